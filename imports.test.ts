@@ -6,7 +6,10 @@ import { Visitor, parseSync } from "rolldown/utils"
 import { expect, test } from "vitest"
 
 const ROOT = import.meta.dirname
-const SOURCES = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], { cwd: ROOT, encoding: "utf8" })
+const SOURCES = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
+  cwd: ROOT,
+  encoding: "utf8",
+})
   .split("\n")
   .filter((file) => file.endsWith(".ts") && existsSync(join(ROOT, file)))
 
@@ -32,10 +35,12 @@ const PARTS: Readonly<Record<string, string>> = {
   cli: "main.ts simulate backup nodetool view-command.ts local shell cdc-command.ts sstable-dump.ts several-nodes.ts packaging options",
   simulation: "operator scenario embedded workloads checkers testbeds cluster client public-types.ts",
   node: "process admin local wiring metrics members ports.ts metadata raft system-tables cdc security faults settings support launcher",
-  coordinator: "statements guardrails moves repair node-coordinator.ts batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
+  coordinator:
+    "statements guardrails moves repair node-coordinator.ts batchlog paxos views indexes replica.ts reads counters hints writes requests cluster",
   "coordinator/views": "jobs view-manager.ts scrub backfill outbox aggregates entries state",
   cql: "compile.ts describe roles rewrite schema writes select terms functions scripts java values protocol plan.ts own-values.ts request.ts unexpected.ts virtual-table.ts permissions language metadata.ts errors.ts",
-  storage: "open-store.ts store.ts store-operations.ts snapshot-rows.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
+  storage:
+    "open-store.ts store.ts store-operations.ts snapshot-rows.ts apply read tables vectors jobs compaction memtable sstable log merge directory",
 }
 
 const isTest = (file: string): boolean => /\.(test|bench)\.ts$/.test(file)
@@ -51,10 +56,17 @@ function importsIn(file: string, source: string): string[] {
     ImportExpression: (node) => found.push("value" in node.source ? node.source.value : undefined),
     TSImportType: (node) => found.push(node.source.value),
   }).visit(parseSync(file, source).program)
-  return found.filter((path) => typeof path === "string" && path.startsWith(".")).map((path) => join(dirname(file), path as string))
+  return found
+    .filter((path) => typeof path === "string" && path.startsWith("."))
+    .map((path) => join(dirname(file), path as string))
 }
 
-const IMPORTS = new Map(SOURCES.filter((file) => !isTest(file)).map((file) => [file, importsIn(file, readFileSync(join(ROOT, file), "utf8"))]))
+const IMPORTS = new Map(
+  SOURCES.filter((file) => !isTest(file)).map((file) => [
+    file,
+    importsIn(file, readFileSync(join(ROOT, file), "utf8")),
+  ]),
+)
 
 test("every form of import is seen", () => {
   const source = `
@@ -69,7 +81,14 @@ test("every form of import is seen", () => {
     export const e = async () => (await import("./dynamic.ts")).e
     // import { f } from "./comment.ts"
     export const g = "./text.ts"`
-  expect(importsIn("x/y.ts", source)).toEqual(["wrapped.ts", "x/type.ts", "x/effect.ts", "x/again.ts", "x/inline-type.ts", "x/dynamic.ts"])
+  expect(importsIn("x/y.ts", source)).toEqual([
+    "wrapped.ts",
+    "x/type.ts",
+    "x/effect.ts",
+    "x/again.ts",
+    "x/inline-type.ts",
+    "x/dynamic.ts",
+  ])
 })
 
 test("imports point down the list of folders", () => {

@@ -9,7 +9,9 @@ import { expect, test } from "vitest"
 const PRODUCTION_FOLDERS = ["cli", "coordinator", "cql", "data", "node", "runtime", "simulation", "storage"]
 /** Files that only pass on the arguments of another call. */
 const EXEMPT = new Set([
-  "runtime/real/faulty-disk.ts", "runtime/simulated/ambient.ts", "simulation/embedded/cluster-thread.ts",
+  "runtime/real/faulty-disk.ts",
+  "runtime/simulated/ambient.ts",
+  "simulation/embedded/cluster-thread.ts",
 ])
 
 interface SyntaxNode {

@@ -5,7 +5,10 @@ import { join } from "node:path"
 import { expect, test } from "vitest"
 
 const root = import.meta.dirname
-const files = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], { cwd: root, encoding: "utf8" })
+const files = execFileSync("git", ["ls-files", "--cached", "--others", "--exclude-standard"], {
+  cwd: root,
+  encoding: "utf8",
+})
   .split("\n")
   .filter((file) => file !== "" && existsSync(join(root, file)))
 const sources = files.filter((file) => file.endsWith(".ts"))
@@ -15,17 +18,21 @@ test("no default exports, no barrels, no unfinished marks", () => {
   for (const file of sources) {
     if (file === "tidy.test.ts") continue
     const text = readFileSync(join(root, file), "utf8")
-    if (/^export default/m.test(text) && !/(^|\/)vitest\.[\w.-]*config\.ts$/.test(file)) wrong.push(`${file}: default export`)
+    if (/^export default/m.test(text) && !/(^|\/)vitest\.[\w.-]*config\.ts$/.test(file))
+      wrong.push(`${file}: default export`)
     if (/^export \*/m.test(text)) wrong.push(`${file}: barrel`)
     if (/\b(TODO|FIXME|XXX)\b/.test(text)) wrong.push(`${file}: unfinished mark`)
-    if (/\b(test|it|describe)\b[\w.]*\.(only|skip|todo)\b/.test(text) && file.endsWith(".test.ts")) wrong.push(`${file}: focused or skipped test`)
+    if (/\b(test|it|describe)\b[\w.]*\.(only|skip|todo)\b/.test(text) && file.endsWith(".test.ts"))
+      wrong.push(`${file}: focused or skipped test`)
   }
   expect(wrong).toEqual([])
 })
 
 test("files end with one newline and have no trailing blanks or tabs", () => {
   const wrong: string[] = []
-  for (const file of files.filter((name) => /\.(ts|mjs|json|md|yaml|yml)$/.test(name) && !name.includes("testdata/") && name !== "package-lock.json")) {
+  for (const file of files.filter(
+    (name) => /\.(ts|mjs|json|md|yaml|yml)$/.test(name) && !name.includes("testdata/") && name !== "package-lock.json",
+  )) {
     const text = readFileSync(join(root, file), "utf8")
     if (!text.endsWith("\n") || text.endsWith("\n\n")) wrong.push(`${file}: end`)
     if (/[ \t]+$/m.test(text)) wrong.push(`${file}: trailing blanks`)
@@ -35,18 +42,25 @@ test("files end with one newline and have no trailing blanks or tabs", () => {
 })
 
 test("the lock file names the optional packages of every platform, without which npm ci refuses it", () => {
-  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as { packages: Record<string, { optionalDependencies?: Record<string, string> }> }
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { optionalDependencies?: Record<string, string> }>
+  }
   const isNamed = (from: string, name: string): boolean => {
     if (packages[join(from, "node_modules", name)] !== undefined) return true
     return from !== "" && isNamed(from.slice(0, Math.max(0, from.lastIndexOf("node_modules/") - 1)), name)
   }
   const missing = Object.entries(packages).flatMap(([from, { optionalDependencies }]) =>
-    Object.keys(optionalDependencies ?? {}).filter((name) => !isNamed(from, name)).map((name) => `${name} of ${from}`))
+    Object.keys(optionalDependencies ?? {})
+      .filter((name) => !isNamed(from, name))
+      .map((name) => `${name} of ${from}`),
+  )
   expect(missing).toEqual([])
 })
 
 test("every package of the lock file has its integrity", () => {
-  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as { packages: Record<string, { integrity?: string }> }
+  const { packages } = JSON.parse(readFileSync(join(root, "package-lock.json"), "utf8")) as {
+    packages: Record<string, { integrity?: string }>
+  }
   const inThisRepository = ["", "node_modules/belvedere-toolchain", "toolchain"]
   expect(Object.keys(packages).filter((path) => packages[path]?.integrity === undefined)).toEqual(inThisRepository)
 })
@@ -55,6 +69,8 @@ test("package.json says of every install script whether it runs: two would compi
   const read = (name: string): unknown => JSON.parse(readFileSync(join(root, name), "utf8"))
   const { packages } = read("package-lock.json") as { packages: Record<string, { hasInstallScript?: true }> }
   const { allowScripts = {} } = read("package.json") as { allowScripts?: object }
-  const names = Object.keys(packages).filter((path) => path !== "" && packages[path]?.hasInstallScript).map((path) => path.replace(/.*node_modules\//, ""))
+  const names = Object.keys(packages)
+    .filter((path) => path !== "" && packages[path]?.hasInstallScript)
+    .map((path) => path.replace(/.*node_modules\//, ""))
   expect(Object.keys(allowScripts)).toEqual(names)
 })

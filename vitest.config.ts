@@ -6,7 +6,17 @@ export default defineConfig({
   test: {
     include: ["**/*.test.ts"],
     // test:long sets the variable.
-    exclude: [...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []), "node_modules/**", "dist/**", "examples/**", "cluster-tests/scenarios/**", "cluster-tests/containers/**", "cluster-tests/page/**", "cluster-tests/clients/{drivers,mappers}.test.ts", "cluster-tests/processes/main-job.test.ts"],
+    exclude: [
+      ...(process.env["RELEASE_TESTS"] === undefined ? ["cluster-tests/release/**"] : []),
+      "node_modules/**",
+      "dist/**",
+      "examples/**",
+      "cluster-tests/scenarios/**",
+      "cluster-tests/containers/**",
+      "cluster-tests/page/**",
+      "cluster-tests/clients/{drivers,mappers}.test.ts",
+      "cluster-tests/processes/main-job.test.ts",
+    ],
     pool: "forks",
     maxWorkers: 2,
     // Files share the compiled code of their worker, which nearly halves the time of simulated clusters: a test leaves no global changed.

@@ -21,7 +21,9 @@ export function barChart(caption: readonly string[], series: readonly string[], 
     parts.push(text(MARGIN, top, label))
     for (const [index, value] of values.entries()) {
       const width = Math.round((LONGEST_BAR * value) / Math.max(1, ...values))
-      parts.push(`<rect x="${BARS_AT}" y="${top}" width="${width}" height="${LINE - 3}" fill="${COLORS[index % COLORS.length]}"/>`)
+      parts.push(
+        `<rect x="${BARS_AT}" y="${top}" width="${width}" height="${LINE - 3}" fill="${COLORS[index % COLORS.length]}"/>`,
+      )
       parts.push(text(BARS_AT + width + 6, top, `${Math.round(value).toLocaleString("en-US")} ${series[index]}`))
       top += LINE
     }

@@ -25,21 +25,39 @@ function workloads(keys: number): Workload[] {
   return [
     { name: "write", query: `INSERT INTO bench.rows ${INSERT}`, values: `k${keys},i1,${TEXTS}`, shapes: SHAPES },
     {
-      name: "read", query: "SELECT * FROM bench.rows WHERE pk = ? AND ck = ?", values: `k${keys},i1`, shapes: SHAPES,
+      name: "read",
+      query: "SELECT * FROM bench.rows WHERE pk = ? AND ck = ?",
+      values: `k${keys},i1`,
+      shapes: SHAPES,
       fill: { query: `INSERT INTO bench.rows ${INSERT}`, values: `s${keys},i1,${TEXTS}`, count: keys },
     },
     {
-      name: "conditional", query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS", values: `b34,k${keys},i1`, shapes: ["3x16"],
+      name: "conditional",
+      query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS",
+      values: `b34,k${keys},i1`,
+      shapes: ["3x16"],
       fill: { query: `INSERT INTO bench.rows ${INSERT}`, values: `s${keys},i1,${TEXTS}`, count: keys },
     },
-    { name: "view1", query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `${moving},${moving},b34,b34,b34`, shapes: SHAPES },
-    { name: "view3", query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)", values: `${moving},${moving},${moving},${moving},b34,b34`, shapes: ["3x32"] },
+    {
+      name: "view1",
+      query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)",
+      values: `${moving},${moving},b34,b34,b34`,
+      shapes: SHAPES,
+    },
+    {
+      name: "view3",
+      query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)",
+      values: `${moving},${moving},${moving},${moving},b34,b34`,
+      shapes: ["3x32"],
+    },
   ]
 }
 
 const SCHEMA = [
   "CREATE TABLE bench.rows (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))",
-  ...["one", "three"].map((name) => `CREATE TABLE bench.${name} (pk text PRIMARY KEY, k1 text, k2 text, k3 text, c0 text, c1 text, c2 text)`),
+  ...["one", "three"].map(
+    (name) => `CREATE TABLE bench.${name} (pk text PRIMARY KEY, k1 text, k2 text, k3 text, c0 text, c1 text, c2 text)`,
+  ),
   ...["one k1", "three k1", "three k2", "three k3"].map((view) => {
     const [table, key] = view.split(" ")
     return `CREATE MATERIALIZED VIEW bench.${table}_by_${key} AS SELECT * FROM bench.${table} WHERE ${key} IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (${key}, pk)`
@@ -57,20 +75,44 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "1" }, keys: { type: "string", default: "200000" },
-      profile: { type: "string" }, address: { type: "string", default: "127.0.84.1" },
-      nodes: { type: "string", default: "3" }, copies: { type: "string", default: "3" },
+      only: { type: "string" },
+      shapes: { type: "string" },
+      seconds: { type: "string", default: "5" },
+      rounds: { type: "string", default: "1" },
+      keys: { type: "string", default: "200000" },
+      profile: { type: "string" },
+      address: { type: "string", default: "127.0.84.1" },
+      nodes: { type: "string", default: "3" },
+      copies: { type: "string", default: "3" },
     },
   })
   const nodes: ServerProcess[] = []
   const figures: ClusterFigure[] = []
   try {
-    for (let index = 0; index < Number(values.nodes); index++) nodes.push(await startNode(addressAfter(values.address, index), values.profile ?? null, [...(index === 0 ? ["--begin"] : []), "--seeds", `${values.address}:7000`, "--rack", `r${index + 1}`]))
+    for (let index = 0; index < Number(values.nodes); index++)
+      nodes.push(
+        await startNode(addressAfter(values.address, index), values.profile ?? null, [
+          ...(index === 0 ? ["--begin"] : []),
+          "--seeds",
+          `${values.address}:7000`,
+          "--rack",
+          `r${index + 1}`,
+        ]),
+      )
     await createSchema(nodes[0]!, Number(values.copies))
     const chosen = choose(workloads(Number(values.keys)), values.only?.split(","))
     for (let round = 0; round < Number(values.rounds); round++) {
       for (const workload of chosen) {
-        if (round === 0 && workload.fill !== undefined) await runLoad({ ...target(nodes), ...workload.fill, connections: nodes.length, outstanding: 64, seconds: 0, warmSeconds: 0, consistency: QUORUM })
+        if (round === 0 && workload.fill !== undefined)
+          await runLoad({
+            ...target(nodes),
+            ...workload.fill,
+            connections: nodes.length,
+            outstanding: 64,
+            seconds: 0,
+            warmSeconds: 0,
+            consistency: QUORUM,
+          })
         for (const shape of values.shapes?.split(",") ?? workload.shapes) {
           figures.push(await measure(nodes, workload, shape, Number(values.seconds)))
         }
@@ -83,9 +125,21 @@ export async function benchCluster(args: readonly string[]): Promise<void> {
   }
 }
 
-async function measure(nodes: readonly ServerProcess[], workload: Workload, shape: string, seconds: number): Promise<ClusterFigure> {
+async function measure(
+  nodes: readonly ServerProcess[],
+  workload: Workload,
+  shape: string,
+  seconds: number,
+): Promise<ClusterFigure> {
   const [perNode, outstanding] = shape.split("x").map(Number) as [number, number]
-  const load = { ...target(nodes), query: workload.query, values: workload.values, connections: perNode * nodes.length, outstanding, consistency: QUORUM }
+  const load = {
+    ...target(nodes),
+    query: workload.query,
+    values: workload.values,
+    connections: perNode * nodes.length,
+    outstanding,
+    consistency: QUORUM,
+  }
   // Warmed apart, so that what is owed after the load belongs to the load.
   await runLoad({ ...load, seconds: Math.min(2, seconds), warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
@@ -93,7 +147,8 @@ async function measure(nodes: readonly ServerProcess[], workload: Workload, shap
   const result = await runLoad({ ...load, seconds, warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
   // Conditional updates that meet on a key may be told that their fate is unknown.
-  if (result.errors > (workload.name === "conditional" ? result.requests / 500 : 0)) throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
+  if (result.errors > (workload.name === "conditional" ? result.requests / 500 : 0))
+    throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
   const figure = { workload: workload.name, shape, ...result, settledUs: (allCpuUs(nodes) - before) / result.requests }
   console.log(JSON.stringify(figure))
   return figure
@@ -102,10 +157,14 @@ async function measure(nodes: readonly ServerProcess[], workload: Workload, shap
 /** Polls the nodes' own figure of view updates that are not delivered. */
 export async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void> {
   for (;;) {
-    const owed = await Promise.all(nodes.map(async ({ address }) => {
-      const health = (await (await fetch(`http://${address}:${ADMIN_PORT}/health`)).json()) as { readonly pendingViewUpdates: number }
-      return health.pendingViewUpdates
-    }))
+    const owed = await Promise.all(
+      nodes.map(async ({ address }) => {
+        const health = (await (await fetch(`http://${address}:${ADMIN_PORT}/health`)).json()) as {
+          readonly pendingViewUpdates: number
+        }
+        return health.pendingViewUpdates
+      }),
+    )
     if (owed.every((count) => count === 0)) return
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
@@ -117,7 +176,9 @@ export function allCpuUs(nodes: readonly ServerProcess[]): number {
 
 async function createSchema(node: ServerProcess, copies: number): Promise<void> {
   const connection = await CqlConnection.connect(node.address, node.port)
-  await connection.query(`CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${copies}}`)
+  await connection.query(
+    `CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${copies}}`,
+  )
   for (const statement of SCHEMA) await connection.query(statement)
   connection.close()
 }
@@ -127,9 +188,19 @@ export function addressAfter(first: string, count: number): string {
   return [...parts.slice(0, 3), Number(parts[3]) + count].join(".")
 }
 
-export function target(nodes: readonly ServerProcess[]): { address: string; port: number; pid: number; others: { address: string; pid: number }[] } {
+export function target(nodes: readonly ServerProcess[]): {
+  address: string
+  port: number
+  pid: number
+  others: { address: string; pid: number }[]
+} {
   const [first, ...others] = nodes as [ServerProcess, ...ServerProcess[]]
-  return { address: first.address, port: first.port, pid: first.pid, others: others.map(({ address, pid }) => ({ address, pid })) }
+  return {
+    address: first.address,
+    port: first.port,
+    pid: first.pid,
+    others: others.map(({ address, pid }) => ({ address, pid })),
+  }
 }
 
 function summary(figures: readonly ClusterFigure[]): Record<string, string | number | null>[] {

@@ -2,7 +2,17 @@
 // at a time. A driver would do, but its start alone costs more than some of what is measured here.
 import { type Socket, createConnection } from "node:net"
 
-export const OPCODE = { error: 0, startup: 1, ready: 2, authenticate: 3, query: 7, result: 8, prepare: 9, execute: 10, authResponse: 15 } as const
+export const OPCODE = {
+  error: 0,
+  startup: 1,
+  ready: 2,
+  authenticate: 3,
+  query: 7,
+  result: 8,
+  prepare: 9,
+  execute: 10,
+  authResponse: 15,
+} as const
 export const HEADER_BYTES = 9
 
 export function frame(opcode: number, body: Buffer): Buffer {
@@ -13,7 +23,10 @@ export function startupFrame(): Buffer {
 }
 /** As `BENCH_LOGIN=name:password`; the default superuser unless given. */
 export function authResponseFrame(): Buffer {
-  return frame(OPCODE.authResponse, longString(`\0${(process.env["BENCH_LOGIN"] ?? "cassandra:cassandra").replace(":", "\0")}`))
+  return frame(
+    OPCODE.authResponse,
+    longString(`\0${(process.env["BENCH_LOGIN"] ?? "cassandra:cassandra").replace(":", "\0")}`),
+  )
 }
 export function int32(value: number): Buffer {
   const bytes = Buffer.alloc(4)

@@ -9,7 +9,13 @@ import { cpuTime } from "./process-cpu.ts"
 import { printTable } from "./report.ts"
 import { createBenchKeyspace, runningServer, startNode } from "./server-process.ts"
 
-const OPTIONS = { rows: { type: "string", default: "200000" }, address: { type: "string", default: "127.0.83.1" }, port: { type: "string" }, pid: { type: "string", default: "0" }, profile: { type: "string" } } as const
+const OPTIONS = {
+  rows: { type: "string", default: "200000" },
+  address: { type: "string", default: "127.0.83.1" },
+  port: { type: "string" },
+  pid: { type: "string", default: "0" },
+  profile: { type: "string" },
+} as const
 const SCHEMA = [
   "DROP KEYSPACE IF EXISTS bench",
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -25,12 +31,19 @@ const QUIET_MS = 2000
 export async function benchDeletion(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const rows = Number(values.rows)
-  const server = values.port === undefined ? await startNode(values.address, values.profile ?? null) : runningServer(`${values.address}:${values.port}:${values.pid}`)
+  const server =
+    values.port === undefined
+      ? await startNode(values.address, values.profile ?? null)
+      : runningServer(`${values.address}:${values.port}:${values.pid}`)
   try {
     await createBenchKeyspace(server, SCHEMA)
     const writer = await CqlConnection.connect(server.address, server.port)
     for (let from = 0; from < rows; from += ROWS_PER_BATCH) {
-      const inserts = Array.from({ length: ROWS_PER_BATCH }, (_, index) => `INSERT INTO bench.log (p, c, x, v) VALUES (1, ${from + index}, ${(from + index) % VIEW_PARTITIONS}, 'some value')`)
+      const inserts = Array.from(
+        { length: ROWS_PER_BATCH },
+        (_, index) =>
+          `INSERT INTO bench.log (p, c, x, v) VALUES (1, ${from + index}, ${(from + index) % VIEW_PARTITIONS}, 'some value')`,
+      )
       await writer.query(`BEGIN UNLOGGED BATCH ${inserts.join("; ")}; APPLY BATCH`)
     }
     await sleep(QUIET_MS)
@@ -43,8 +56,12 @@ export async function benchDeletion(args: readonly string[]): Promise<void> {
     const answeredMs = performance.now()
     while (!(await isEmpty(writer))) await sleep(20)
     const figure = {
-      [answer]: rows, "answer after ms": answeredMs - begunMs, "view empty after ms": performance.now() - begunMs,
-      "longest wait of others ms": others.takeLongest(), "before ms": longestBefore, "main thread CPU ms": (mainUs(server.pid) - cpuBefore) / 1000,
+      [answer]: rows,
+      "answer after ms": answeredMs - begunMs,
+      "view empty after ms": performance.now() - begunMs,
+      "longest wait of others ms": others.takeLongest(),
+      "before ms": longestBefore,
+      "main thread CPU ms": (mainUs(server.pid) - cpuBefore) / 1000,
     }
     await others.stop()
     writer.close()

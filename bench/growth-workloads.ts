@@ -107,19 +107,30 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
       return async () => assert.equal((await query(select)).rows.length, 1)
     },
   },
-  onCollections("a filter of N CONTAINS on N elements", (size) =>
-    `SELECT p FROM ks.t WHERE ${list(size, (i) => `l CONTAINS ${i}`, " AND ")} ALLOW FILTERING`),
-  onCollections("N conditions with CONTAINS on N elements", (size) =>
-    `UPDATE ks.t SET v = 1 WHERE p = 1 IF ${list(size, (i) => `l CONTAINS ${i}`, " AND ")}`),
+  onCollections(
+    "a filter of N CONTAINS on N elements",
+    (size) => `SELECT p FROM ks.t WHERE ${list(size, (i) => `l CONTAINS ${i}`, " AND ")} ALLOW FILTERING`,
+  ),
+  onCollections(
+    "N conditions with CONTAINS on N elements",
+    (size) => `UPDATE ks.t SET v = 1 WHERE p = 1 IF ${list(size, (i) => `l CONTAINS ${i}`, " AND ")}`,
+  ),
   onCollections("N selected elements of a map", (size) => `SELECT ${list(size, (i) => `m[${i}]`)} FROM ks.t`),
   onCollections("N selected slices of a map", (size) => `SELECT ${list(size, (i) => `m[${i}..${i}]`)} FROM ks.t`),
-  onCollections("write times of N elements of a map", (size) =>
-    `SELECT ${list(size, (i) => `writetime(m[${i}])`)} FROM ks.t`),
-  withLongKey("a view with N restricted key columns", (key, size) =>
-    `SELECT p, ${key} FROM ks.t WHERE ${list(size, (i) => `c${i} >= 0`, " AND ")} PRIMARY KEY (${key}, p)`),
+  onCollections(
+    "write times of N elements of a map",
+    (size) => `SELECT ${list(size, (i) => `writetime(m[${i}])`)} FROM ks.t`,
+  ),
+  withLongKey(
+    "a view with N restricted key columns",
+    (key, size) =>
+      `SELECT p, ${key} FROM ks.t WHERE ${list(size, (i) => `c${i} >= 0`, " AND ")} PRIMARY KEY (${key}, p)`,
+  ),
   withLongKey("a view grouped by N columns", (key) => `SELECT ${key}, count(*) FROM ks.t GROUP BY ${key}`),
-  withLongKey("a join view with N key columns", (key) =>
-    `SELECT a.p, v, ${key} FROM ks.t a JOIN ks.r b ON a.p = b.p PRIMARY KEY (p, ${key})`),
+  withLongKey(
+    "a join view with N key columns",
+    (key) => `SELECT a.p, v, ${key} FROM ks.t a JOIN ks.r b ON a.p = b.p PRIMARY KEY (p, ${key})`,
+  ),
   {
     name: "ALTER TABLE that drops and adds N columns",
     size: 400,
@@ -136,7 +147,8 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
     size: 300,
     async prepare({ query }, size) {
       await query(wideTable(size))
-      return () => query(`CREATE MATERIALIZED VIEW ks.v AS SELECT p, ${list(size, (i) => `c${i}`)} FROM ks.t
+      return () =>
+        query(`CREATE MATERIALIZED VIEW ks.v AS SELECT p, ${list(size, (i) => `c${i}`)} FROM ks.t
         WHERE c0 IS NOT NULL AND p IS NOT NULL PRIMARY KEY (c0, p)`)
     },
   },
@@ -149,7 +161,11 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
       await query(`INSERT INTO ks.t (p, s) VALUES (1, {${list(size, String)}})`)
       await query("UPDATE ks.t SET s = s - {0} WHERE p = 1")
       await cluster.sleep(5000)
-      const { store, metadata, process: { clock } } = cluster.node(1)
+      const {
+        store,
+        metadata,
+        process: { clock },
+      } = cluster.node(1)
       const sweeper = new IndexSweeper({ store: () => store, metadata, clock, log: assert.fail, minGrowthBytes: 0 })
       return async () => assert.equal(await cluster.wait(sweeper.sweep()), 1)
     },

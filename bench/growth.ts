@@ -61,7 +61,11 @@ function threadCpuMs(): number {
 
 async function startNode(): Promise<GrowthNode> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 1, simulation: JOBS, warned: () => undefined, configure: () => ({ hasViewExtensions: true }),
+    seed: 1,
+    nodes: 1,
+    simulation: JOBS,
+    warned: () => undefined,
+    configure: () => ({ hasViewExtensions: true }),
   })
   const client = cluster.client(1)
   const query: GrowthNode["query"] = (text) => cluster.wait(client.query(text))

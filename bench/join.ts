@@ -28,15 +28,25 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      megabytes: { type: "string", default: "500" }, row: { type: "string", default: "500" }, view: { type: "boolean", default: false }, rate: { type: "string", default: "0" },
-      profile: { type: "string" }, address: { type: "string", default: "127.0.85.1" },
+      megabytes: { type: "string", default: "500" },
+      row: { type: "string", default: "500" },
+      view: { type: "boolean", default: false },
+      rate: { type: "string", default: "0" },
+      profile: { type: "string" },
+      address: { type: "string", default: "127.0.85.1" },
     },
   })
   const nodes: ServerProcess[] = []
   const start = async (): Promise<void> => {
     const last = values.address.split(".").slice(0, 3)
     const address = [...last, Number(values.address.split(".")[3]) + nodes.length].join(".")
-    nodes.push(await startNode(address, values.profile ?? null, [...(nodes.length === 0 ? ["--begin"] : []), "--seeds", `${values.address}:7000`]))
+    nodes.push(
+      await startNode(address, values.profile ?? null, [
+        ...(nodes.length === 0 ? ["--begin"] : []),
+        "--seeds",
+        `${values.address}:7000`,
+      ]),
+    )
   }
   try {
     while (nodes.length < NODES) await start()
@@ -44,14 +54,45 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
     const bytes = Number(values.row)
     const count = Math.ceil((Number(values.megabytes) * 1e6) / bytes)
     await createSchema(first, values.view)
-    const target = { address: first.address, port: first.port, connections: NODES, consistency: QUORUM, others: nodes.slice(1).map(({ address, pid }) => ({ address, pid })) }
-    await runLoad({ ...target, query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)", values: `s${count},k${KEYS},b${bytes}`, count, outstanding: 64, seconds: 0, warmSeconds: 0 })
+    const target = {
+      address: first.address,
+      port: first.port,
+      connections: NODES,
+      consistency: QUORUM,
+      others: nodes.slice(1).map(({ address, pid }) => ({ address, pid })),
+    }
+    await runLoad({
+      ...target,
+      query: "INSERT INTO bench.rows (pk, k, c) VALUES (?, ?, ?)",
+      values: `s${count},k${KEYS},b${bytes}`,
+      count,
+      outstanding: 64,
+      seconds: 0,
+      warmSeconds: 0,
+    })
     await untilQuiet(nodes)
     const rate = Number(values.rate)
-    const load = (seconds: number): Promise<LoadResult[]> => Promise.all([
-      runLoad({ ...target, query: "SELECT * FROM bench.rows WHERE pk = ?", values: `k${count}`, outstanding: 64, rate: rate / 2, seconds, warmSeconds: 1 }),
-      runLoad({ ...target, query: "INSERT INTO bench.others (pk, c) VALUES (?, ?)", values: `k${KEYS},b${bytes}`, outstanding: 64, rate: rate / 2, seconds, warmSeconds: 1 }),
-    ])
+    const load = (seconds: number): Promise<LoadResult[]> =>
+      Promise.all([
+        runLoad({
+          ...target,
+          query: "SELECT * FROM bench.rows WHERE pk = ?",
+          values: `k${count}`,
+          outstanding: 64,
+          rate: rate / 2,
+          seconds,
+          warmSeconds: 1,
+        }),
+        runLoad({
+          ...target,
+          query: "INSERT INTO bench.others (pk, c) VALUES (?, ?)",
+          values: `k${KEYS},b${bytes}`,
+          outstanding: 64,
+          rate: rate / 2,
+          seconds,
+          warmSeconds: 1,
+        }),
+      ])
     // The first is for the compiler.
     const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
     const cpuBefore = cpuOf(nodes)
@@ -62,10 +103,18 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
     const [source, receiver] = [cpuOf(nodes.slice(0, NODES)) - cpuBefore, cpuOf(nodes.slice(NODES))]
     const share = (await membersOf(first)).at(-1)?.owns ?? Number.NaN
     const megabytes = (share * count * bytes) / 1e6
-    console.log(`${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB came to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`)
-    console.log(`CPU time: ${(source / 1e6).toFixed(1)} s of those that had it, ${(receiver / 1e6).toFixed(1)} s of the new node, its start included`)
+    console.log(
+      `${count} rows of ${bytes} bytes${values.view ? " with a view" : ""}: ${megabytes.toFixed(0)} MB came to the new node in ${seconds.toFixed(1)} s, ${(megabytes / seconds).toFixed(1)} MB/s`,
+    )
+    console.log(
+      `CPU time: ${(source / 1e6).toFixed(1)} s of those that had it, ${(receiver / 1e6).toFixed(1)} s of the new node, its start included`,
+    )
     const after = await during
-    before.forEach((quiet, index) => console.log(`${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms while it joined`))
+    before.forEach((quiet, index) =>
+      console.log(
+        `${index === 0 ? "reads" : "writes"}: p99 ${quiet.p99Ms.toFixed(1)} ms before, ${after[index]?.p99Ms.toFixed(1)} ms while it joined`,
+      ),
+    )
   } finally {
     await Promise.all(nodes.map((node) => node.stop()))
   }
@@ -73,16 +122,25 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
 
 async function createSchema({ address, port }: ServerProcess, hasView: boolean): Promise<void> {
   const connection = await CqlConnection.connect(address, port)
-  await connection.query("CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+  await connection.query(
+    "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+  )
   await connection.query("CREATE TABLE bench.rows (pk text PRIMARY KEY, k text, c text)")
   await connection.query("CREATE TABLE bench.others (pk text PRIMARY KEY, c text)")
-  if (hasView) await connection.query("CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows WHERE k IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (k, pk)")
+  if (hasView)
+    await connection.query(
+      "CREATE MATERIALIZED VIEW bench.by_k AS SELECT * FROM bench.rows WHERE k IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (k, pk)",
+    )
   connection.close()
 }
 
 /** What the loading has left to flush and to compact is no part of a join. */
 async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
-  for (let left = MOST_SETTLING_SECONDS, before = -Infinity; left > 0 && cpuOf(nodes) - before > QUIET_US_PER_SECOND; left--) {
+  for (
+    let left = MOST_SETTLING_SECONDS, before = -Infinity;
+    left > 0 && cpuOf(nodes) - before > QUIET_US_PER_SECOND;
+    left--
+  ) {
     before = cpuOf(nodes)
     await sleep(1000)
   }

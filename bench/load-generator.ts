@@ -61,9 +61,13 @@ class FastConnection {
 
   constructor(address: string, onReady: () => void) {
     this.#out = Buffer.allocUnsafeSlow(Math.max(...templates.map(({ size }) => size)) * load.outstanding)
-    const connect: (options: TcpNetConnectOpts & ConnectionOptions) => Socket = load.isEncrypted === true ? connectTls : createConnection
+    const connect: (options: TcpNetConnectOpts & ConnectionOptions) => Socket =
+      load.isEncrypted === true ? connectTls : createConnection
     this.#socket = connect({
-      host: address, port: load.port, noDelay: true, rejectUnauthorized: false,
+      host: address,
+      port: load.port,
+      noDelay: true,
+      rejectUnauthorized: false,
       onread: {
         buffer: Buffer.allocUnsafeSlow(READ_BYTES),
         callback: (length, bytes) => {
@@ -131,7 +135,8 @@ class FastConnection {
         header = this.#header
         from = 0
       } else at += HEADER_BYTES
-      this.#bodyLeft = (header[from + 5]! << 24) | (header[from + 6]! << 16) | (header[from + 7]! << 8) | header[from + 8]!
+      this.#bodyLeft =
+        (header[from + 5]! << 24) | (header[from + 6]! << 16) | (header[from + 7]! << 8) | header[from + 8]!
       if (this.#isReady) this.#answered((header[from + 2]! << 8) | header[from + 3]!, header[from + 4]!)
       else if (header[from + 4] === OPCODE.authenticate) this.#socket.write(authResponseFrame())
       else {
@@ -216,7 +221,10 @@ if (load.rate !== undefined) startRate(connections, load.rate)
 function serverCpu(): CpuTime | null {
   if (pids.length === 0) return null
   const times = pids.map(cpuTime)
-  return { mainUs: times.reduce((sum, { mainUs }) => sum + mainUs, 0), allUs: times.reduce((sum, { allUs }) => sum + allUs, 0) }
+  return {
+    mainUs: times.reduce((sum, { mainUs }) => sum + mainUs, 0),
+    allUs: times.reduce((sum, { allUs }) => sum + allUs, 0),
+  }
 }
 
 let startedMs = performance.now()
@@ -237,8 +245,13 @@ function finish(): void {
   const own = process.cpuUsage(ownBefore)
   const server = serverCpu()
   const result: LoadResult = {
-    requests, requestsPerSecond: requests / seconds, errors,
-    p50Ms: latencies.quantile(0.5), p99Ms: latencies.quantile(0.99), p999Ms: latencies.quantile(0.999), maximumMs: latencies.maximumMs,
+    requests,
+    requestsPerSecond: requests / seconds,
+    errors,
+    p50Ms: latencies.quantile(0.5),
+    p99Ms: latencies.quantile(0.99),
+    p999Ms: latencies.quantile(0.999),
+    maximumMs: latencies.maximumMs,
     clientUs: (own.user + own.system) / requests,
     serverMainUs: server === null || serverBefore === null ? null : (server.mainUs - serverBefore.mainUs) / requests,
     serverAllUs: server === null || serverBefore === null ? null : (server.allUs - serverBefore.allUs) / requests,

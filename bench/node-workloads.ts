@@ -42,11 +42,28 @@ export function workloads(keys: number): Workload[] {
     { name: "write", ...writeRow(keys), shapes: ["8x128", "8x16", "128x1"] },
     { name: "read", ...readRow(keys), shapes: ["8x128", "8x16", "128x1"], fill: rowsInOrder(keys) },
     {
-      name: "slice", query: "SELECT * FROM bench.wide WHERE pk = ?", values: `k${SLICE_PARTITIONS}`, shapes: ["8x16"],
-      fill: { query: `INSERT INTO bench.wide ${INSERT}`, values: `k${SLICE_PARTITIONS},i${SLICE_ROWS},${TEXTS}`, count: 6 * SLICE_ROWS * SLICE_PARTITIONS },
+      name: "slice",
+      query: "SELECT * FROM bench.wide WHERE pk = ?",
+      values: `k${SLICE_PARTITIONS}`,
+      shapes: ["8x16"],
+      fill: {
+        query: `INSERT INTO bench.wide ${INSERT}`,
+        values: `k${SLICE_PARTITIONS},i${SLICE_ROWS},${TEXTS}`,
+        count: 6 * SLICE_ROWS * SLICE_PARTITIONS,
+      },
     },
-    { name: "view1", query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `${moving},${moving},b34,b34,b34`, shapes: ["8x128", "8x16"] },
-    { name: "view3", query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)", values: `${moving},${moving},${moving},${moving},b34,b34`, shapes: ["8x128", "8x16"] },
+    {
+      name: "view1",
+      query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)",
+      values: `${moving},${moving},b34,b34,b34`,
+      shapes: ["8x128", "8x16"],
+    },
+    {
+      name: "view3",
+      query: "INSERT INTO bench.three (pk, k1, k2, k3, c0, c1) VALUES (?, ?, ?, ?, ?, ?)",
+      values: `${moving},${moving},${moving},${moving},b34,b34`,
+      shapes: ["8x128", "8x16"],
+    },
   ]
 }
 
@@ -58,18 +75,26 @@ export function mergedSlice(): Workload {
 
 /** All, unless some are named. Throws on a name that none has. */
 export function choose(all: readonly Workload[], names: readonly string[] | undefined): readonly Workload[] {
-  return names?.map((wanted) => {
-    const workload = all.find(({ name }) => name === wanted)
-    if (workload === undefined) throw new Error(`no workload ${wanted}; there are ${all.map(({ name }) => name).join(", ")}`)
-    return workload
-  }) ?? all
+  return (
+    names?.map((wanted) => {
+      const workload = all.find(({ name }) => name === wanted)
+      if (workload === undefined)
+        throw new Error(`no workload ${wanted}; there are ${all.map(({ name }) => name).join(", ")}`)
+      return workload
+    }) ?? all
+  )
 }
 
 export const SCHEMA: readonly string[] = [
   "DROP KEYSPACE IF EXISTS bench",
   "CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
-  ...["rows", "wide"].map((name) => `CREATE TABLE bench.${name} (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))`),
-  ...["one", "three"].map((name) => `CREATE TABLE bench.${name} (pk text PRIMARY KEY, k1 text, k2 text, k3 text, c0 text, c1 text, c2 text)`),
+  ...["rows", "wide"].map(
+    (name) =>
+      `CREATE TABLE bench.${name} (pk text, ck int, c0 text, c1 text, c2 text, c3 text, c4 text, PRIMARY KEY (pk, ck))`,
+  ),
+  ...["one", "three"].map(
+    (name) => `CREATE TABLE bench.${name} (pk text PRIMARY KEY, k1 text, k2 text, k3 text, c0 text, c1 text, c2 text)`,
+  ),
   ...["one k1", "three k1", "three k2", "three k3"].map((view) => {
     const [table, key] = view.split(" ")
     return `CREATE MATERIALIZED VIEW bench.${table}_by_${key} AS SELECT * FROM bench.${table} WHERE ${key} IS NOT NULL AND pk IS NOT NULL PRIMARY KEY (${key}, pk)`
@@ -83,18 +108,38 @@ export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
   const write = writeRow(keys)
   const five = Array.from({ length: 5 }, () => write)
   const batch = (kind: string): Statement => ({
-    query: `BEGIN ${kind} ${five.map(({ query }) => query).join("; ")} APPLY BATCH`, values: five.map(({ values }) => values).join(),
+    query: `BEGIN ${kind} ${five.map(({ query }) => query).join("; ")} APPLY BATCH`,
+    values: five.map(({ values }) => values).join(),
   })
   return [
     { name: "mixed", ...write, inTurnWith: [readRow(keys)], shapes, fill },
-    { name: "conditional", query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS", values: `b34,k${keys},i1`, shapes, fill },
+    {
+      name: "conditional",
+      query: "UPDATE bench.rows SET c0 = ? WHERE pk = ? AND ck = ? IF EXISTS",
+      values: `b34,k${keys},i1`,
+      shapes,
+      fill,
+    },
     { name: "counter", query: "UPDATE bench.counts SET n = n + 1 WHERE pk = ?", values: `k${keys}`, shapes },
     { name: "logged-batch", ...batch("BATCH"), shapes },
     { name: "unlogged-batch", ...batch("UNLOGGED BATCH"), shapes },
-    { name: "scan", query: `SELECT * FROM bench.rows WHERE token(pk) > token(?) LIMIT ${SLICE_ROWS}`, values: `k${keys}`, shapes, fill },
     {
-      name: "view-read", query: "SELECT * FROM bench.one_by_k1 WHERE k1 = ?", values: `k${keys}`, shapes,
-      fill: { query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)", values: `s${keys},k${keys},b34,b34,b34`, count: keys },
+      name: "scan",
+      query: `SELECT * FROM bench.rows WHERE token(pk) > token(?) LIMIT ${SLICE_ROWS}`,
+      values: `k${keys}`,
+      shapes,
+      fill,
+    },
+    {
+      name: "view-read",
+      query: "SELECT * FROM bench.one_by_k1 WHERE k1 = ?",
+      values: `k${keys}`,
+      shapes,
+      fill: {
+        query: "INSERT INTO bench.one (pk, k1, c0, c1, c2) VALUES (?, ?, ?, ?, ?)",
+        values: `s${keys},k${keys},b34,b34,b34`,
+        count: keys,
+      },
     },
     { name: "cold-read", ...readRow(coldKeys, "cold"), shapes, fill: rowsInOrder(coldKeys, "cold") },
   ]

@@ -19,7 +19,14 @@ import { type LoadResult, runLoad } from "./load.ts"
 import { SCHEMA, type Workload, choose, mergedSlice, workloads } from "./node-workloads.ts"
 import { residentMiB } from "./process-cpu.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, nodetool, runningServer, startBareServer, startNode } from "./server-process.ts"
+import {
+  type ServerProcess,
+  createBenchKeyspace,
+  nodetool,
+  runningServer,
+  startBareServer,
+  startNode,
+} from "./server-process.ts"
 import { benchSustained } from "./sustained.ts"
 
 export interface NodeFigure extends LoadResult {
@@ -38,10 +45,20 @@ interface Rate {
 }
 
 const OPTIONS = {
-  only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "1" },
-  keys: { type: "string", default: "200000" }, rows: { type: "string", default: "4000000" }, profile: { type: "string" },
-  address: { type: "string", default: "127.0.83.1" }, port: { type: "string" }, pid: { type: "string" }, peer: { type: "string" },
-  "no-bare": { type: "boolean", default: false }, "rate-of": { type: "string" }, rate: { type: "string" },
+  only: { type: "string" },
+  shapes: { type: "string" },
+  seconds: { type: "string", default: "5" },
+  rounds: { type: "string", default: "1" },
+  keys: { type: "string", default: "200000" },
+  rows: { type: "string", default: "4000000" },
+  profile: { type: "string" },
+  address: { type: "string", default: "127.0.83.1" },
+  port: { type: "string" },
+  pid: { type: "string" },
+  peer: { type: "string" },
+  "no-bare": { type: "boolean", default: false },
+  "rate-of": { type: "string" },
+  rate: { type: "string" },
 } as const
 
 export async function benchNode(args: readonly string[]): Promise<void> {
@@ -49,11 +66,17 @@ export async function benchNode(args: readonly string[]): Promise<void> {
   const only = values.only?.split(",") ?? null
   // Only a node that was started here can be told to flush.
   const flushing = values.peer === undefined && values.port === undefined ? [mergedSlice()] : []
-  const chosen = choose([...workloads(Number(values.keys)), ...flushing], only?.filter((name) => name !== "sustained"))
+  const chosen = choose(
+    [...workloads(Number(values.keys)), ...flushing],
+    only?.filter((name) => name !== "sustained"),
+  )
   const shapes = values.shapes?.split(",") ?? null
   const rate: Rate = { share: numberOf(values["rate-of"]), perSecond: numberOf(values.rate) }
   if (chosen.length > 0) {
-    const server = values.port === undefined ? await startNode(values.address, values.profile ?? null) : runningServer(`${values.address}:${values.port}:${values.pid ?? 0}`)
+    const server =
+      values.port === undefined
+        ? await startNode(values.address, values.profile ?? null)
+        : runningServer(`${values.address}:${values.port}:${values.pid ?? 0}`)
     const peer = values.peer === undefined ? null : runningServer(values.peer)
     const bare = values["no-bare"] ? null : await startBareServer(null)
     try {
@@ -63,7 +86,8 @@ export async function benchNode(args: readonly string[]): Promise<void> {
       await server.stop()
     }
   }
-  if (values.port === undefined && (only === null || only.includes("sustained"))) await benchSustained(values.address, Number(values.rows))
+  if (values.port === undefined && (only === null || only.includes("sustained")))
+    await benchSustained(values.address, Number(values.rows))
 }
 
 class NodeBench {
@@ -74,7 +98,13 @@ class NodeBench {
   readonly #rate: Rate
   readonly #figures: NodeFigure[] = []
 
-  constructor(server: ServerProcess, peer: ServerProcess | null, bare: ServerProcess | null, seconds: number, rate: Rate) {
+  constructor(
+    server: ServerProcess,
+    peer: ServerProcess | null,
+    bare: ServerProcess | null,
+    seconds: number,
+    rate: Rate,
+  ) {
     this.#server = server
     this.#peer = peer
     this.#bare = bare
@@ -88,23 +118,39 @@ class NodeBench {
     for (let round = 0; round < rounds; round++) {
       for (const workload of chosen) {
         if (round === 0) for (const server of servers) await fillFor(workload, server)
-        for (const shape of workload.shapes) if (shapes === null || shapes.includes(shape)) await this.#measure(workload, shape, round)
+        for (const shape of workload.shapes)
+          if (shapes === null || shapes.includes(shape)) await this.#measure(workload, shape, round)
       }
     }
     printTable(summary(this.#figures, this.#peer !== null))
-    for (const server of servers) if (server.pid > 0) console.log(`${server === this.#server ? "node" : "peer"}: resident after all ${residentMiB(server.pid).toFixed(0)} MiB`)
+    for (const server of servers)
+      if (server.pid > 0)
+        console.log(
+          `${server === this.#server ? "node" : "peer"}: resident after all ${residentMiB(server.pid).toFixed(0)} MiB`,
+        )
   }
 
   async #measure(workload: Workload, shape: string, round: number): Promise<void> {
     const [connections, outstanding] = shape.split("x").map(Number) as [number, number]
-    const load = { query: workload.query, values: workload.values, connections, outstanding, seconds: this.#seconds, warmSeconds: Math.min(2, this.#seconds) }
-    const bareUs = this.#bare === null ? null : (await runLoad({ ...this.#bare.target, ...load, seconds: Math.min(2, this.#seconds) })).serverMainUs
+    const load = {
+      query: workload.query,
+      values: workload.values,
+      connections,
+      outstanding,
+      seconds: this.#seconds,
+      warmSeconds: Math.min(2, this.#seconds),
+    }
+    const bareUs =
+      this.#bare === null
+        ? null
+        : (await runLoad({ ...this.#bare.target, ...load, seconds: Math.min(2, this.#seconds) })).serverMainUs
     const servers: (readonly ["node" | "peer", ServerProcess])[] = [["node", this.#server]]
     if (this.#peer !== null) servers.push(["peer", this.#peer])
     if (round % 2 === 1) servers.reverse()
     let results = new Map<"node" | "peer", LoadResult>()
     const { perSecond, share } = this.#rate
-    if (perSecond === null) for (const [name, server] of servers) results.set(name, await runLoad({ ...server.target, ...load }))
+    if (perSecond === null)
+      for (const [name, server] of servers) results.set(name, await runLoad({ ...server.target, ...load }))
     if (perSecond !== null || share !== null) {
       const closed = results.get("peer") ?? results.get("node")
       const rate = perSecond ?? (closed as LoadResult).requestsPerSecond * (share as number)
@@ -113,7 +159,13 @@ class NodeBench {
     }
     for (const [server, result] of results) {
       if (result.errors > 0) throw new Error(`${server}, ${workload.name} ${shape}: ${result.errors} errors`)
-      const figure: NodeFigure = { server, workload: workload.name, shape, ...result, bareUs: server === "node" ? bareUs : null }
+      const figure: NodeFigure = {
+        server,
+        workload: workload.name,
+        shape,
+        ...result,
+        bareUs: server === "node" ? bareUs : null,
+      }
       console.log(JSON.stringify(figure))
       this.#figures.push(figure)
     }
@@ -136,7 +188,10 @@ function summary(figures: readonly NodeFigure[], hasPeer: boolean): Record<strin
   const names = [...new Set(figures.map(({ workload, shape }) => `${workload} ${shape}`))]
   return names.map((name) => {
     const of = (server: "node" | "peer", pick: (figure: NodeFigure) => number | null): number | null => {
-      const found = figures.filter((figure) => figure.server === server && `${figure.workload} ${figure.shape}` === name).map(pick).filter((value) => value !== null)
+      const found = figures
+        .filter((figure) => figure.server === server && `${figure.workload} ${figure.shape}` === name)
+        .map(pick)
+        .filter((value) => value !== null)
       return found.length === 0 ? null : median(found)
     }
     const perSecond = of("node", (figure) => figure.requestsPerSecond)
@@ -144,14 +199,25 @@ function summary(figures: readonly NodeFigure[], hasPeer: boolean): Record<strin
     const bareUs = of("node", (figure) => figure.bareUs)
     const peerPerSecond = of("peer", (figure) => figure.requestsPerSecond)
     return {
-      workload: name, "requests/s": perSecond,
-      "main us": mainUs, "all us": of("node", (figure) => figure.serverAllUs), "bare us": bareUs, "above bare": mainUs === null || bareUs === null ? null : mainUs - bareUs,
-      "p50 ms": of("node", (figure) => figure.p50Ms), "p99 ms": of("node", (figure) => figure.p99Ms), "p999 ms": of("node", (figure) => figure.p999Ms),
+      workload: name,
+      "requests/s": perSecond,
+      "main us": mainUs,
+      "all us": of("node", (figure) => figure.serverAllUs),
+      "bare us": bareUs,
+      "above bare": mainUs === null || bareUs === null ? null : mainUs - bareUs,
+      "p50 ms": of("node", (figure) => figure.p50Ms),
+      "p99 ms": of("node", (figure) => figure.p99Ms),
+      "p999 ms": of("node", (figure) => figure.p999Ms),
       "client us": of("node", (figure) => figure.clientUs),
-      ...(hasPeer ? {
-        "peer requests/s": peerPerSecond, ratio: perSecond === null || peerPerSecond === null ? null : perSecond / peerPerSecond,
-        "peer all us": of("peer", (figure) => figure.serverAllUs), "peer p99 ms": of("peer", (figure) => figure.p99Ms), "peer p999 ms": of("peer", (figure) => figure.p999Ms),
-      } : {}),
+      ...(hasPeer
+        ? {
+            "peer requests/s": peerPerSecond,
+            ratio: perSecond === null || peerPerSecond === null ? null : perSecond / peerPerSecond,
+            "peer all us": of("peer", (figure) => figure.serverAllUs),
+            "peer p99 ms": of("peer", (figure) => figure.p99Ms),
+            "peer p999 ms": of("peer", (figure) => figure.p999Ms),
+          }
+        : {}),
     }
   })
 }

@@ -16,15 +16,27 @@ import { barChart } from "./bar-chart.ts"
 import { type Load, type LoadResult, runLoad } from "./load.ts"
 import { MORE_SCHEMA, SCHEMA, type Workload, choose, moreWorkloads, workloads } from "./node-workloads.ts"
 import { median, printTable } from "./report.ts"
-import { type ServerProcess, createBenchKeyspace, runningServer, startBareServer, startNode, whilePaused } from "./server-process.ts"
+import {
+  type ServerProcess,
+  createBenchKeyspace,
+  runningServer,
+  startBareServer,
+  startNode,
+  whilePaused,
+} from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
-  only: { type: "string" }, shapes: { type: "string" }, seconds: { type: "string", default: "5" }, rounds: { type: "string", default: "3" },
-  "most-warm-ups": { type: "string", default: "24" }, keys: { type: "string", default: "200000" },
+  only: { type: "string" },
+  shapes: { type: "string" },
+  seconds: { type: "string", default: "5" },
+  rounds: { type: "string", default: "3" },
+  "most-warm-ups": { type: "string", default: "24" },
+  keys: { type: "string", default: "200000" },
   // Five times the block cache of 128 MiB.
   "cold-keys": { type: "string", default: "2900000" },
-  heap: { type: "string", default: "4G" }, chart: { type: "string", default: "peers.svg" },
+  heap: { type: "string", default: "4G" },
+  chart: { type: "string", default: "peers.svg" },
 } as const
 /** A rate stands still when so many runs in a row lie within this factor. */
 const STEADY_RUNS = 3
@@ -43,7 +55,10 @@ type Figure = Awaited<ReturnType<typeof compare>>
 export async function benchPeers(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const keys = Number(values.keys)
-  const chosen = choose([...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))], values.only?.split(","))
+  const chosen = choose(
+    [...workloads(keys), ...moreWorkloads(keys, Number(values["cold-keys"]))],
+    values.only?.split(","),
+  )
   const caption = circumstances(values.heap)
   const seconds = Number(values.seconds)
   const figures: Figure[] = []
@@ -53,7 +68,9 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
       for (const shape of values.shapes?.split(",") ?? shapes) {
         const [connections, outstanding] = shape.split("x").map(Number) as [number, number]
         const load = { ...statements, connections, outstanding, seconds, warmSeconds: seconds / 5 }
-        figures.push(await compare(`${name} ${shape}`, servers, load, Number(values.rounds), Number(values["most-warm-ups"])))
+        figures.push(
+          await compare(`${name} ${shape}`, servers, load, Number(values.rounds), Number(values["most-warm-ups"])),
+        )
         console.log(JSON.stringify(figures.at(-1)))
       }
     }
@@ -61,9 +78,13 @@ export async function benchPeers(args: readonly string[]): Promise<void> {
   console.log(caption.join("\n"))
   printTable(figures)
   const groups = figures.map((figure) => ({
-    label: `${figure.workload}${figure.warm === "yes" ? "" : " (not warm)"}`, values: SERIES.map((series) => figure[series]),
+    label: `${figure.workload}${figure.warm === "yes" ? "" : " (not warm)"}`,
+    values: SERIES.map((series) => figure[series]),
   }))
-  writeFileSync(values.chart, barChart(["Requests per second; each workload has its own scale", ...caption], SERIES, groups))
+  writeFileSync(
+    values.chart,
+    barChart(["Requests per second; each workload has its own scale", ...caption], SERIES, groups),
+  )
 }
 
 async function withServers(heap: string, run: (servers: Servers) => Promise<void>): Promise<void> {
@@ -86,7 +107,13 @@ async function fillOn({ target }: ServerProcess, fill: NonNullable<Workload["fil
   if (errors > 0) console.error(`${errors} of ${fill.count} rows may be missing at ${target.address}`)
 }
 
-async function compare(workload: string, { ours, peer, bare }: Servers, load: Shaped, rounds: number, mostWarmUps: number) {
+async function compare(
+  workload: string,
+  { ours, peer, bare }: Servers,
+  load: Shaped,
+  rounds: number,
+  mostWarmUps: number,
+) {
   const areWarm = [await warm(ours, load, mostWarmUps), await warm(peer, load, mostWarmUps)]
   const results: (LoadResult & { readonly server: ServerProcess })[] = []
   for (let round = 0; round < rounds; round++) {
@@ -96,7 +123,8 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
   }
   const of = (wanted: ServerProcess): LoadResult[] => results.filter(({ server }) => server === wanted)
   const rate = (server: ServerProcess): number => median(of(server).map(({ requestsPerSecond }) => requestsPerSecond))
-  const cpuUs = (server: ServerProcess): number => median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
+  const cpuUs = (server: ServerProcess): number =>
+    median(of(server).map(({ serverAllUs }) => serverAllUs ?? Number.NaN))
   const open = { ...load, seconds: LATENCY_SECONDS, warmSeconds: 1, rate: LATENCY_SHARE * rate(peer) }
   const oursOpen: LoadResult[] = []
   const peerOpen: LoadResult[] = []
@@ -106,11 +134,22 @@ async function compare(workload: string, { ours, peer, bare }: Servers, load: Sh
     peerOpen.push(await whilePaused(ours, () => runLoad({ ...peer.target, ...open })))
   }
   const p99Ms = (runs: readonly LoadResult[]): number => median(runs.map((run) => run.p99Ms))
-  const errors = [[...of(ours), ...oursOpen], [...of(peer), ...peerOpen]].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
+  const errors = [
+    [...of(ours), ...oursOpen],
+    [...of(peer), ...peerOpen],
+  ].map((runs) => runs.reduce((sum, run) => sum + run.errors, 0))
   return {
-    workload, Belvedere: rate(ours), Cassandra: rate(peer), "bare protocol": rate(bare),
-    "CPU us": cpuUs(ours), "Cassandra's us": cpuUs(peer), "CPU ratio": cpuUs(peer) / cpuUs(ours),
-    "p99 ms at 80 %": p99Ms(oursOpen), "Cassandra's ms": p99Ms(peerOpen), errors: errors.join(" / "), warm: areWarm.every(Boolean) ? "yes" : "no",
+    workload,
+    Belvedere: rate(ours),
+    Cassandra: rate(peer),
+    "bare protocol": rate(bare),
+    "CPU us": cpuUs(ours),
+    "Cassandra's us": cpuUs(peer),
+    "CPU ratio": cpuUs(peer) / cpuUs(ours),
+    "p99 ms at 80 %": p99Ms(oursOpen),
+    "Cassandra's ms": p99Ms(peerOpen),
+    errors: errors.join(" / "),
+    warm: areWarm.every(Boolean) ? "yes" : "no",
   }
 }
 

@@ -12,7 +12,10 @@ export interface CpuTime {
 const US_PER_TICK = 10_000
 
 export function cpuTime(pid: number): CpuTime {
-  return { mainUs: ticks(`/proc/${pid}/task/${pid}/stat`) * US_PER_TICK, allUs: ticks(`/proc/${pid}/stat`) * US_PER_TICK }
+  return {
+    mainUs: ticks(`/proc/${pid}/task/${pid}/stat`) * US_PER_TICK,
+    allUs: ticks(`/proc/${pid}/stat`) * US_PER_TICK,
+  }
 }
 
 /** Whether some thread runs or waits for a core. On a busy machine little CPU time does not mean little work. */
@@ -52,7 +55,8 @@ export function descendants(root: number): number[] {
     }
   }
   const found = [root]
-  for (const parent of found) for (const [pid, of] of parents) if (of === parent && !found.includes(pid)) found.push(pid)
+  for (const parent of found)
+    for (const [pid, of] of parents) if (of === parent && !found.includes(pid)) found.push(pid)
   return found
 }
 

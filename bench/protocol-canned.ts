@@ -44,11 +44,21 @@ class CannedHandler implements RequestHandler {
   prepare(text: string, _keyspace: string | null, reply: Reply): void {
     const id = md5(text)
     const bindVariables = (text.match(/\?/g) ?? []).map((_, i) => column("v" + i))
-    const statement = { id, bindVariables, partitionKeyIndexes: [0], resultMetadata: text.startsWith("SELECT") ? METADATA : null }
+    const statement = {
+      id,
+      bindVariables,
+      partitionKeyIndexes: [0],
+      resultMetadata: text.startsWith("SELECT") ? METADATA : null,
+    }
     this.#statements.set(id.toString("latin1"), statement)
     reply.prepared(statement)
   }
-  execute(id: string, _resultMetadataId: string | null, options: { readonly skipMetadata: boolean }, reply: Reply): void {
+  execute(
+    id: string,
+    _resultMetadataId: string | null,
+    options: { readonly skipMetadata: boolean },
+    reply: Reply,
+  ): void {
     const metadata = this.#statements.get(id)?.resultMetadata ?? null
     if (metadata === null) reply.void()
     else reply.rows(metadata, options.skipMetadata, false, null, 1, this.#row)
@@ -58,11 +68,19 @@ class CannedHandler implements RequestHandler {
   }
 }
 
-const { values } = parseArgs({ options: { port: { type: "string", default: "9142" }, seconds: { type: "string", default: "0" } } })
+const { values } = parseArgs({
+  options: { port: { type: "string", default: "9142" }, seconds: { type: "string", default: "0" } },
+})
 const clock = new RealClock()
-const server = createProtocolServer({ handler: new CannedHandler(), atTurnEnd: (fn) => clock.atTurnEnd(fn), beforeWrite: () => {}, reportBug: throwBug })
+const server = createProtocolServer({
+  handler: new CannedHandler(),
+  atTurnEnd: (fn) => clock.atTurnEnd(fn),
+  beforeWrite: () => {},
+  reportBug: throwBug,
+})
 const listener = new RealByteListener()
 const { port } = await listener.listen("127.0.0.1", Number(values.port), server.accept)
 console.log(JSON.stringify({ port, pid: process.pid }))
 process.once("SIGTERM", () => void listener.stop().then(() => process.exit()))
-if (Number(values.seconds) > 0) setTimeout(() => void listener.stop().then(() => process.exit()), Number(values.seconds) * 1000)
+if (Number(values.seconds) > 0)
+  setTimeout(() => void listener.stop().then(() => process.exit()), Number(values.seconds) * 1000)

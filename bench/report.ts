@@ -5,9 +5,12 @@ export function printTable(rows: readonly Readonly<Record<string, string | numbe
   const columns = Object.keys(rows[0] ?? {})
   const texts = rows.map((row) => columns.map((column) => cell(row[column] ?? null)))
   const widths = columns.map((column, index) => Math.max(column.length, ...texts.map((text) => text[index]!.length)))
-  const line = (cells: readonly string[]): string => `| ${cells.map((text, index) => (index === 0 ? text.padEnd(widths[index]!) : text.padStart(widths[index]!))).join(" | ")} |`
+  const line = (cells: readonly string[]): string =>
+    `| ${cells.map((text, index) => (index === 0 ? text.padEnd(widths[index]!) : text.padStart(widths[index]!))).join(" | ")} |`
   console.log(line(columns))
-  console.log(`|${widths.map((width, index) => (index === 0 ? "-".repeat(width + 2) : `${"-".repeat(width + 1)}:`)).join("|")}|`)
+  console.log(
+    `|${widths.map((width, index) => (index === 0 ? "-".repeat(width + 2) : `${"-".repeat(width + 1)}:`)).join("|")}|`,
+  )
   for (const text of texts) console.log(line(text))
 }
 

@@ -31,7 +31,8 @@ export class RequestTemplate {
   #random = randomInt(1, 2 ** 30)
 
   constructor(id: Buffer, values: string, consistency: number) {
-    for (let variant = 0; variant < VARIANTS; variant++) this.#variants.push(this.#frame(id, values === "" ? [] : values.split(","), consistency, variant === 0))
+    for (let variant = 0; variant < VARIANTS; variant++)
+      this.#variants.push(this.#frame(id, values === "" ? [] : values.split(","), consistency, variant === 0))
     this.size = this.#variants[0]!.length
     this.#timestampAt = this.size - 8
   }
@@ -52,13 +53,22 @@ export class RequestTemplate {
   }
 
   #frame(id: Buffer, values: readonly string[], consistency: number, isFirst: boolean): Buffer {
-    const parts: Buffer[] = [Buffer.from([0, id.length]), id, Buffer.from([0, consistency, FLAG.values | FLAG.skipMetadata | FLAG.timestamp, 0, values.length])]
+    const parts: Buffer[] = [
+      Buffer.from([0, id.length]),
+      id,
+      Buffer.from([0, consistency, FLAG.values | FLAG.skipMetadata | FLAG.timestamp, 0, values.length]),
+    ]
     let at = HEADER_BYTES + parts.reduce((sum, part) => sum + part.length, 0)
     for (const value of values) {
       const kind = value[0] as string
       const amount = Number(value.slice(1))
       if (!"ksib".includes(kind) || !(amount > 0)) throw new Error(`bad value ${value}`)
-      const bytes = kind === "b" ? this.#text(amount) : kind === "i" ? Buffer.alloc(4) : Buffer.from("u".padEnd(1 + KEY_DIGITS, "0"))
+      const bytes =
+        kind === "b"
+          ? this.#text(amount)
+          : kind === "i"
+            ? Buffer.alloc(4)
+            : Buffer.from("u".padEnd(1 + KEY_DIGITS, "0"))
       if (isFirst && kind !== "b") this.#patches.push({ kind: kind as Patch["kind"], at: at + 4, below: amount })
       parts.push(int32(bytes.length), bytes)
       at += 4 + bytes.length

@@ -18,10 +18,13 @@ import { type ServerProcess, createBenchKeyspace, nodetool, startNode } from "./
 import { inDirectory } from "./storage-measure.ts"
 
 const OPTIONS = {
-  gigabytes: { type: "string", default: "5" }, rows: { type: "string", default: "200000" },
-  unflushed: { type: "string", default: "150000" }, address: { type: "string", default: "127.64.1.1" },
+  gigabytes: { type: "string", default: "5" },
+  rows: { type: "string", default: "200000" },
+  unflushed: { type: "string", default: "150000" },
+  address: { type: "string", default: "127.64.1.1" },
 } as const
-const NOT_COMPACTED = "ALTER TABLE bench.rows WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
+const NOT_COMPACTED =
+  "ALTER TABLE bench.rows WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': 'false'}"
 const KEY = "u000000007"
 
 export async function benchRestart(args: readonly string[]): Promise<void> {
@@ -30,7 +33,14 @@ export async function benchRestart(args: readonly string[]): Promise<void> {
     const start = (): Promise<ServerProcess> => startNode(values.address, null, ["--begin"], directory)
     let server = await start()
     const write = (rows: string): Promise<unknown> =>
-      runLoad({ ...server.target, ...rowsInOrder(Number(rows)), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
+      runLoad({
+        ...server.target,
+        ...rowsInOrder(Number(rows)),
+        connections: 8,
+        outstanding: 64,
+        seconds: 0,
+        warmSeconds: 0,
+      })
     const restart = async (after: string): Promise<Record<string, string | number>> => {
       const startedMs = performance.now()
       server = await start()
@@ -67,11 +77,16 @@ function addLinks(data: string, bytes: number): number {
   const manifest = `${data}/manifest`
   const state = decode(readFileSync(manifest), manifest)
   const pathOf = (id: number, number: number): string => sstablePath(`${data}/tables/${id}`, number)
-  const files = state.tables.flatMap(({ id, sstables }) => sstables.map((place) => ({ id, place, size: statSync(pathOf(id, place.number)).size })))
+  const files = state.tables.flatMap(({ id, sstables }) =>
+    sstables.map((place) => ({ id, place, size: statSync(pathOf(id, place.number)).size })),
+  )
   const [largest] = files.toSorted((a, b) => b.size - a.size)
   if (largest === undefined) throw new Error("too few rows for an SSTable")
   const { id, place, size } = largest
-  const links = Array.from({ length: Math.ceil(bytes / size) }, (_, index) => ({ ...place, number: state.nextNumber + index }))
+  const links = Array.from({ length: Math.ceil(bytes / size) }, (_, index) => ({
+    ...place,
+    number: state.nextNumber + index,
+  }))
   for (const { number } of links) linkSync(pathOf(id, place.number), pathOf(id, number))
   const larger = withTable(state, id, (table) => ({ ...table, sstables: [...table.sstables, ...links] }))
   writeFileSync(manifest, encode({ ...larger, nextNumber: state.nextNumber + links.length }))

@@ -17,7 +17,9 @@ export async function largeSchema(count: number): Promise<void> {
   await inDirectory(async (directory) => {
     await withNode(directory, [], (server) => createTables(server, count))
     const startedMs = performance.now()
-    await withNode(directory, [], async ({ pid }) => printTable([{ "restart, s": (performance.now() - startedMs) / 1000, "resident MiB": residentMiB(pid) }]))
+    await withNode(directory, [], async ({ pid }) =>
+      printTable([{ "restart, s": (performance.now() - startedMs) / 1000, "resident MiB": residentMiB(pid) }]),
+    )
   })
 }
 
@@ -25,11 +27,16 @@ async function createTables({ address, port, pid }: ServerProcess, count: number
   const connection = await CqlConnection.connect(address, port)
   await connection.query(KEYSPACE)
   const figures = []
-  for (let made = 0; made < count; ) {
+  for (let made = 0; made < count;) {
     const some = Math.min(Math.ceil(count / REPORTS), count - made)
     const beforeUs = cpuTime(pid).allUs
-    for (let left = some; left > 0; left--) await connection.query(`CREATE TABLE bench.t${++made} (k int PRIMARY KEY, v text)`)
-    figures.push({ tables: made, "CPU ms for one more": (cpuTime(pid).allUs - beforeUs) / some / 1000, "resident MiB": residentMiB(pid) })
+    for (let left = some; left > 0; left--)
+      await connection.query(`CREATE TABLE bench.t${++made} (k int PRIMARY KEY, v text)`)
+    figures.push({
+      tables: made,
+      "CPU ms for one more": (cpuTime(pid).allUs - beforeUs) / some / 1000,
+      "resident MiB": residentMiB(pid),
+    })
     console.log(JSON.stringify(figures.at(-1)))
   }
   connection.close()
@@ -39,26 +46,57 @@ async function createTables({ address, port, pid }: ServerProcess, count: number
 /** Writes one partition of so many bytes, compacts it into one SSTable, and reads from random places in it. */
 export async function widePartition(bytes: number): Promise<void> {
   const rows = Math.ceil(bytes / ROW_BYTES)
-  await inDirectory((directory) => withNode(directory, ["--compaction-throughput", "0"], async (server) => {
-    const { target, address, pid } = server
-    await createBenchKeyspace(server, [KEYSPACE, "CREATE TABLE bench.wide (pk int, ck text, v text, PRIMARY KEY (pk, ck))"])
-    const figures: Record<string, string | number>[] = []
-    const measure = async (what: string, statement: Statement, count?: number): Promise<void> => {
-      const length = count === undefined ? { seconds: READ_SECONDS, warmSeconds: 1 } : { count, seconds: 0, warmSeconds: 0 }
-      const { serverAllUs, p99Ms, errors } = await runLoad({ ...target, ...statement, ...length, connections: 1, outstanding: count === undefined ? 1 : 64 })
-      figures.push({ what, "CPU us": serverAllUs ?? Number.NaN, "p99 ms": p99Ms, errors, "resident MiB": residentMiB(pid) })
-      console.log(JSON.stringify(figures.at(-1)))
-    }
-    await measure("write", { query: "INSERT INTO bench.wide (pk, ck, v) VALUES (0, ?, ?)", values: `s${rows},b${ROW_BYTES}` }, rows)
-    await nodetool(address, "flush")
-    await nodetool(address, "compact", "bench", "wide")
-    const selections = { "one row": "ck = ?", "100 rows": "ck >= ? LIMIT 100", "100 rows backwards": "ck <= ? ORDER BY ck DESC LIMIT 100" }
-    for (const [what, rest] of Object.entries(selections)) await measure(what, { query: `SELECT * FROM bench.wide WHERE pk = 0 AND ${rest}`, values: `k${rows}` })
-    printTable(figures)
-  }))
+  await inDirectory((directory) =>
+    withNode(directory, ["--compaction-throughput", "0"], async (server) => {
+      const { target, address, pid } = server
+      await createBenchKeyspace(server, [
+        KEYSPACE,
+        "CREATE TABLE bench.wide (pk int, ck text, v text, PRIMARY KEY (pk, ck))",
+      ])
+      const figures: Record<string, string | number>[] = []
+      const measure = async (what: string, statement: Statement, count?: number): Promise<void> => {
+        const length =
+          count === undefined ? { seconds: READ_SECONDS, warmSeconds: 1 } : { count, seconds: 0, warmSeconds: 0 }
+        const { serverAllUs, p99Ms, errors } = await runLoad({
+          ...target,
+          ...statement,
+          ...length,
+          connections: 1,
+          outstanding: count === undefined ? 1 : 64,
+        })
+        figures.push({
+          what,
+          "CPU us": serverAllUs ?? Number.NaN,
+          "p99 ms": p99Ms,
+          errors,
+          "resident MiB": residentMiB(pid),
+        })
+        console.log(JSON.stringify(figures.at(-1)))
+      }
+      await measure(
+        "write",
+        { query: "INSERT INTO bench.wide (pk, ck, v) VALUES (0, ?, ?)", values: `s${rows},b${ROW_BYTES}` },
+        rows,
+      )
+      await nodetool(address, "flush")
+      await nodetool(address, "compact", "bench", "wide")
+      const selections = {
+        "one row": "ck = ?",
+        "100 rows": "ck >= ? LIMIT 100",
+        "100 rows backwards": "ck <= ? ORDER BY ck DESC LIMIT 100",
+      }
+      for (const [what, rest] of Object.entries(selections))
+        await measure(what, { query: `SELECT * FROM bench.wide WHERE pk = 0 AND ${rest}`, values: `k${rows}` })
+      printTable(figures)
+    }),
+  )
 }
 
-async function withNode(directory: string, more: readonly string[], work: (server: ServerProcess) => Promise<void>): Promise<void> {
+async function withNode(
+  directory: string,
+  more: readonly string[],
+  work: (server: ServerProcess) => Promise<void>,
+): Promise<void> {
   const server = await startNode(ADDRESS, null, ["--begin", ...more], directory)
   try {
     await work(server)

@@ -20,15 +20,19 @@ import { inDirectory, turn } from "./storage-measure.ts"
 import { benchTable, mutationAt } from "./storage-rows.ts"
 
 const OPTIONS = {
-  only: { type: "string", default: "huge,tables" }, gigabytes: { type: "string", default: "500" },
-  tables: { type: "string", default: "10000" }, rows: { type: "string", default: "100000" }, "partition-gigabytes": { type: "string", default: "10" },
+  only: { type: "string", default: "huge,tables" },
+  gigabytes: { type: "string", default: "500" },
+  tables: { type: "string", default: "10000" },
+  rows: { type: "string", default: "100000" },
+  "partition-gigabytes": { type: "string", default: "10" },
 } as const
 const ROWS_PER_TURN = 1000
 
 export async function benchScale(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const only = values.only.split(",")
-  if (only.includes("tables")) await inDirectory((directory) => manyTables(directory, Number(values.tables), Number(values.rows)))
+  if (only.includes("tables"))
+    await inDirectory((directory) => manyTables(directory, Number(values.tables), Number(values.rows)))
   if (only.includes("huge")) await inDirectory((directory) => hugeFile(directory, Number(values.gigabytes) * 1e9))
   if (only.includes("schema")) await largeSchema(Number(values.tables))
   if (only.includes("wide")) await widePartition(Number(values["partition-gigabytes"]) * 1e9)
@@ -55,10 +59,16 @@ async function hugeFile(directory: string, bytes: number): Promise<void> {
     stepsMs.push(performance.now() - startedMs)
   } while (step.done !== true)
   const { index, filter } = step.value
-  printTable([{
-    "one SSTable, GB": bytes / 1e9, "open, CPU ms": (cpuTime(process.pid).mainUs - before.mainUs) / 1000, steps: stepsMs.length,
-    "median step, ms": median(stepsMs), "longest, ms": Math.max(...stepsMs), "in memory, MB": (index.byteLength + filter.residentBytes) / 1e6,
-  }])
+  printTable([
+    {
+      "one SSTable, GB": bytes / 1e9,
+      "open, CPU ms": (cpuTime(process.pid).mainUs - before.mainUs) / 1000,
+      steps: stepsMs.length,
+      "median step, ms": median(stepsMs),
+      "longest, ms": Math.max(...stepsMs),
+      "in memory, MB": (index.byteLength + filter.residentBytes) / 1e6,
+    },
+  ])
   step.value.retire()
 }
 
@@ -71,10 +81,13 @@ async function manyTables(directory: string, count: number, rows: number): Promi
   const note = (phase: string, stats: readonly { memtableBytes: number; sstables: number }[]): void => {
     const cpu = cpuTime(process.pid)
     figures.push({
-      [`${count} tables`]: phase, seconds: (performance.now() - startedMs) / 1000,
-      "main CPU s": (cpu.mainUs - before.mainUs) / 1e6, "all CPU s": (cpu.allUs - before.allUs) / 1e6,
+      [`${count} tables`]: phase,
+      seconds: (performance.now() - startedMs) / 1000,
+      "main CPU s": (cpu.mainUs - before.mainUs) / 1e6,
+      "all CPU s": (cpu.allUs - before.allUs) / 1e6,
       "memtables, MiB": stats.reduce((sum, { memtableBytes }) => sum + memtableBytes, 0) / 2 ** 20,
-      SSTables: stats.reduce((sum, { sstables }) => sum + sstables, 0), "resident MiB": residentMiB(process.pid),
+      SSTables: stats.reduce((sum, { sstables }) => sum + sstables, 0),
+      "resident MiB": residentMiB(process.pid),
     })
     startedMs = performance.now()
     before = cpu
@@ -83,11 +96,23 @@ async function manyTables(directory: string, count: number, rows: number): Promi
     for (let row = 1; row <= rows; row++) {
       await store.apply(mutationAt(tables[row % count]!, row, rows), "client", null, Number.POSITIVE_INFINITY)
       if (row % ROWS_PER_TURN === 0) await turn()
-      if (row === count || row === rows) note(`${row} rows`, tables.map(({ id }) => store.stats(id)))
+      if (row === count || row === rows)
+        note(
+          `${row} rows`,
+          tables.map(({ id }) => store.stats(id)),
+        )
     }
     await store.flush()
-    note("flush of all", tables.map(({ id }) => store.stats(id)))
+    note(
+      "flush of all",
+      tables.map(({ id }) => store.stats(id)),
+    )
   })
-  await withStoreOptions(directory, { tables }, async (store) => note("close and open", tables.map(({ id }) => store.stats(id))))
+  await withStoreOptions(directory, { tables }, async (store) =>
+    note(
+      "close and open",
+      tables.map(({ id }) => store.stats(id)),
+    ),
+  )
   printTable(figures)
 }

@@ -27,27 +27,52 @@ export interface ServerProcess {
  * stops (null: an empty one, which does not).
  */
 export async function startNode(
-  address: string, profile: string | null, more: readonly string[] = ["--begin"], kept: string | null = null,
+  address: string,
+  profile: string | null,
+  more: readonly string[] = ["--begin"],
+  kept: string | null = null,
 ): Promise<ServerProcess> {
   const directory = kept ?? mkdtempSync(join(tmpdir(), "belvedere-bench-"))
-  const args = [...profiling(profile), LAUNCHER, "node", "--data", directory, "--address", address, "--admin-address", address, ...more]
+  const args = [
+    ...profiling(profile),
+    LAUNCHER,
+    "node",
+    "--data",
+    directory,
+    "--address",
+    address,
+    "--admin-address",
+    address,
+    ...more,
+  ]
   const child = spawn(process.execPath, args, { stdio: ["ignore", "pipe", "inherit", "ipc"] })
   let lastLines = ""
   child.stdout!.setEncoding("utf8").on("data", (text: string) => {
     lastLines = (lastLines + text).slice(-2000)
   })
-  await untilReady(child, (ready) => child.once("message", ready), () => lastLines)
+  await untilReady(
+    child,
+    (ready) => child.once("message", ready),
+    () => lastLines,
+  )
   return serverAt(address, 9042, child.pid as number, directory, () => stop(child, kept === null ? directory : null))
 }
 
 /** The bare protocol server (protocol-canned.ts). */
 export async function startBareServer(profile: string | null): Promise<ServerProcess> {
-  const child = spawn(process.execPath, [...profiling(profile), CANNED, "--port", "0"], { stdio: ["ignore", "pipe", "inherit"] })
+  const child = spawn(process.execPath, [...profiling(profile), CANNED, "--port", "0"], {
+    stdio: ["ignore", "pipe", "inherit"],
+  })
   let line = ""
-  await untilReady(child, (ready) => child.stdout!.setEncoding("utf8").on("data", (text: string) => {
-    line += text
-    if (line.includes("\n")) ready()
-  }), () => line)
+  await untilReady(
+    child,
+    (ready) =>
+      child.stdout!.setEncoding("utf8").on("data", (text: string) => {
+        line += text
+        if (line.includes("\n")) ready()
+      }),
+    () => line,
+  )
   const { port } = JSON.parse(line) as { port: number }
   return serverAt("127.0.0.1", port, child.pid as number, null, () => stop(child, null))
 }
@@ -58,7 +83,13 @@ export function runningServer(text: string): ServerProcess {
   return serverAt(address, Number(port), Number(pid), null, () => Promise.resolve())
 }
 
-function serverAt(address: string, port: number, pid: number, directory: string | null, stopIt: () => Promise<void>): ServerProcess {
+function serverAt(
+  address: string,
+  port: number,
+  pid: number,
+  directory: string | null,
+  stopIt: () => Promise<void>,
+): ServerProcess {
   return { address, port, pid, target: { address, port, ...(pid > 0 ? { pid } : {}) }, directory, stop: stopIt }
 }
 

@@ -37,7 +37,8 @@ export async function benchSimulator(): Promise<void> {
 
 async function drawnSeeds(): Promise<number> {
   let events = 0
-  for (let seed = 1; seed <= DRAWN_SEEDS; seed++) events += (await simulate(parseScenario(drawScenario(seed)), seed)).events
+  for (let seed = 1; seed <= DRAWN_SEEDS; seed++)
+    events += (await simulate(parseScenario(drawScenario(seed)), seed)).events
   return events
 }
 

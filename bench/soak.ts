@@ -17,8 +17,12 @@ import { type ServerProcess, createBenchKeyspace, startNode, whilePaused } from 
 import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
-  periods: { type: "string", default: "10" }, seconds: { type: "string", default: "60" }, keys: { type: "string", default: "20000000" },
-  "memtable-space": { type: "string", default: "64" }, address: { type: "string", default: "127.64.4.1" }, filled: { type: "boolean" },
+  periods: { type: "string", default: "10" },
+  seconds: { type: "string", default: "60" },
+  keys: { type: "string", default: "20000000" },
+  "memtable-space": { type: "string", default: "64" },
+  address: { type: "string", default: "127.64.4.1" },
+  filled: { type: "boolean" },
   twin: { type: "string" },
 } as const
 const LEAST_THROUGHPUT = 0.85
@@ -55,7 +59,10 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
       await runUpTo(count)
     } else {
       await whilePaused(twin, () => runUpTo(count - 1))
-      const both = Promise.all([runPeriod(server, String(count), keys, 2 * seconds), runPeriod(twin, "the twin's 1", keys, 2 * seconds)])
+      const both = Promise.all([
+        runPeriod(server, String(count), keys, 2 * seconds),
+        runPeriod(twin, "the twin's 1", keys, 2 * seconds),
+      ])
       await takeTurns(server, twin, both)
       const [last, first] = (await both).map(ofHalfTheTime) as [Period, Period]
       periods.push(last)
@@ -71,7 +78,11 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   const behind = Math.max(...periods.map((period) => period["SSTables behind"]))
   const errors = all.reduce((sum, period) => sum + period.errors, 0)
   const checks = [
-    [`throughput, last to ${twinsFirst === null ? "" : "the twin's "}first: at least ${LEAST_THROUGHPUT}`, throughput, throughput >= LEAST_THROUGHPUT],
+    [
+      `throughput, last to ${twinsFirst === null ? "" : "the twin's "}first: at least ${LEAST_THROUGHPUT}`,
+      throughput,
+      throughput >= LEAST_THROUGHPUT,
+    ],
     [`memory, last to middle: at most ${MOST_GROWTH}`, growth, growth <= MOST_GROWTH],
     [`SSTables behind: at most ${MOST_BEHIND}`, behind, behind <= MOST_BEHIND],
     ["errors: none", errors, errors === 0],
@@ -89,7 +100,8 @@ async function fill({ target, pid }: ServerProcess, keys: number): Promise<void>
 /** Only one of them runs at a time, with all its threads. */
 async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promise<unknown>): Promise<void> {
   for (let turn = 0; ; turn++) {
-    if ((await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TURN_MS, null)]))) !== null) return
+    if ((await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TURN_MS, null)]))) !== null)
+      return
   }
 }
 
@@ -114,8 +126,15 @@ async function runPeriod(server: ServerProcess, period: string, keys: number, se
   } while ((await Promise.race([running, sleep(LOOK_EVERY_MS, null)])) === null)
   const { requestsPerSecond, serverAllUs, clientUs, p99Ms, errors } = await running
   return {
-    period, "requests/s": requestsPerSecond, "all us": serverAllUs, "client us": clientUs, "p99 ms": p99Ms, errors,
-    "resident MiB": resident, SSTables: median(files), "SSTables behind": behind,
+    period,
+    "requests/s": requestsPerSecond,
+    "all us": serverAllUs,
+    "client us": clientUs,
+    "p99 ms": p99Ms,
+    errors,
+    "resident MiB": resident,
+    SSTables: median(files),
+    "SSTables behind": behind,
   }
 }
 

@@ -30,7 +30,9 @@ export async function benchStart(args: readonly string[]): Promise<StartFigures[
   const figures: StartFigures[] = []
   for (let run = 0; run <= RUNS; run++) {
     const result = await startOnce(run === RUNS ? Number(values["idle-minutes"]) : 0)
-    console.log(`${run === 0 ? "first" : `run ${run}`}: first answer after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`)
+    console.log(
+      `${run === 0 ? "first" : `run ${run}`}: first answer after ${result.firstAnswerSeconds.toFixed(2)} s, ${result.memoryMiB.toFixed(0)} MiB in ${result.processes} processes`,
+    )
     if (run > 0) figures.push(result)
   }
   return figures
@@ -41,14 +43,20 @@ async function reportIdle(nodes: readonly number[], minute: number): Promise<voi
   await sleep(MINUTE_MS)
   for (const { pid, allUs } of before) {
     const share = (cpuTime(pid).allUs - allUs) / (1000 * MINUTE_MS)
-    console.log(`idle node, minute ${minute}: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`)
+    console.log(
+      `idle node, minute ${minute}: ${(100 * share).toFixed(2)} % of a core, ${(proportionalKiB(pid) / 1024).toFixed(0)} MiB`,
+    )
   }
 }
 
 async function startOnce(idleMinutes: number): Promise<StartFigures> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-bench-"))
   const startedMs = performance.now()
-  const child = spawn(process.execPath, [LAUNCHER, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS], { stdio: ["ignore", "pipe", "inherit"] })
+  const child = spawn(
+    process.execPath,
+    [LAUNCHER, "start", "--empty", "--json", "--nodes", "3", "--data", directory, "--first-address", FIRST_ADDRESS],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  )
   try {
     await new Promise<void>((resolve, reject) => {
       child.stdout.once("data", () => resolve())

@@ -33,19 +33,41 @@ class CopySink implements RowSink {
   partitionEnd(): void {}
 }
 
-export function withStore<T>(directory: string, table: TableSchema, blockCacheBytes: number, run: (store: Store) => Promise<T>): Promise<T> {
+export function withStore<T>(
+  directory: string,
+  table: TableSchema,
+  blockCacheBytes: number,
+  run: (store: Store) => Promise<T>,
+): Promise<T> {
   const unflushed = { memtableSpaceBytes: 2 ** 31, commitlogTotalBytes: 2 ** 32 }
-  return withStoreOptions(directory, { tables: [table], ...unflushed, blockCacheBytes, compactionThroughputBytes: 0 }, run)
+  return withStoreOptions(
+    directory,
+    { tables: [table], ...unflushed, blockCacheBytes, compactionThroughputBytes: 0 },
+    run,
+  )
 }
 
-export async function withStoreOptions<T>(directory: string, options: StoreParts["options"], run: (store: Store) => Promise<T>): Promise<T> {
-  const modules = { flush: moduleUrl("../storage/jobs/flush.ts", import.meta.url), compact: moduleUrl("../storage/jobs/compact.ts", import.meta.url) }
+export async function withStoreOptions<T>(
+  directory: string,
+  options: StoreParts["options"],
+  run: (store: Store) => Promise<T>,
+): Promise<T> {
+  const modules = {
+    flush: moduleUrl("../storage/jobs/flush.ts", import.meta.url),
+    compact: moduleUrl("../storage/jobs/compact.ts", import.meta.url),
+  }
   const jobs = new RealJobs({ modules, workerCount: 1 })
   // The store's timers and workers keep no process alive, and there is no socket here that would.
   const alive = setInterval(() => undefined, 1000)
   const store = await openStore({
-    disk: new RealDisk(), clock: new RealClock(), jobs, directory: `${directory}/data`, hostId: "00000000-0000-0000-0000-000000000001", clusterName: "bench",
-    options, events: { obligation: () => undefined },
+    disk: new RealDisk(),
+    clock: new RealClock(),
+    jobs,
+    directory: `${directory}/data`,
+    hostId: "00000000-0000-0000-0000-000000000001",
+    clusterName: "bench",
+    options,
+    events: { obligation: () => undefined },
   })
   try {
     return await run(store)
@@ -56,7 +78,13 @@ export async function withStoreOptions<T>(directory: string, options: StoreParts
   }
 }
 
-export async function insert(store: LocalStore, table: TableSchema, from: number, to: number, { rows, batch }: StorageWork): Promise<void> {
+export async function insert(
+  store: LocalStore,
+  table: TableSchema,
+  from: number,
+  to: number,
+  { rows, batch }: StorageWork,
+): Promise<void> {
   for (let at = from; at < to; at += batch) {
     for (let index = at; index < Math.min(at + batch, to); index++) {
       const applied = store.apply(mutationAt(table, index, rows), "client", null)
@@ -68,9 +96,21 @@ export async function insert(store: LocalStore, table: TableSchema, from: number
   }
 }
 
-const READ = { nowSeconds: 0, slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null } as const
+const READ = {
+  nowSeconds: 0,
+  slices: null,
+  reversed: false,
+  limit: NO_LIMIT,
+  perPartitionLimit: NO_LIMIT,
+  after: null,
+} as const
 
-async function read(store: LocalStore, table: TableSchema, isPresent: boolean, { rows, reads }: StorageWork): Promise<void> {
+async function read(
+  store: LocalStore,
+  table: TableSchema,
+  isPresent: boolean,
+  { rows, reads }: StorageWork,
+): Promise<void> {
   const sink = new CopySink()
   await inTurns(reads, (index) => {
     setKey(index * 37, rows, isPresent)
@@ -145,7 +185,12 @@ async function measureCompaction(directory: string, measure: Measure, work: Stor
 const PLAIN_ROW_BYTES = 236
 
 /** Writes files of about 64 MiB until there are so many bytes, then opens them. */
-export async function measureOpen(directory: string, measure: Measure, gigabytes: number, work: StorageWork): Promise<void> {
+export async function measureOpen(
+  directory: string,
+  measure: Measure,
+  gigabytes: number,
+  work: StorageWork,
+): Promise<void> {
   const table = benchTable({ compaction: NOT_COMPACTED })
   const bytes = await withStore(directory, table, work.smallCacheBytes, async (store) => {
     for (let from = 0; store.stats(table.id).diskBytes < gigabytes * 1e9; from += ROWS_PER_FILE) {

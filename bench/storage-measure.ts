@@ -65,7 +65,10 @@ export class Measure {
   }
 }
 
-export function summary(figures: readonly Figure[], engines: readonly string[]): Record<string, string | number | null>[] {
+export function summary(
+  figures: readonly Figure[],
+  engines: readonly string[],
+): Record<string, string | number | null>[] {
   return [...new Set(figures.map(({ what }) => what))].map((what) => {
     const row: Record<string, string | number | null> = { what }
     for (const engine of engines) {
@@ -102,6 +105,7 @@ export async function inDirectory(run: (directory: string) => Promise<void>): Pr
 
 export function bytesOnDisk(directory: string): number {
   let sum = 0
-  for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true })) if (entry.isFile()) sum += statSync(join(entry.parentPath, entry.name)).size
+  for (const entry of readdirSync(directory, { withFileTypes: true, recursive: true }))
+    if (entry.isFile()) sum += statSync(join(entry.parentPath, entry.name)).size
   return sum
 }

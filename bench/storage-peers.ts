@@ -4,7 +4,11 @@ import { open as openLmdb } from "lmdb"
 import { type Measure, type StorageWork, bytesOnDisk, inTurns } from "./storage-measure.ts"
 import { key, setKey, valueAt } from "./storage-rows.ts"
 
-export async function measureLevel(directory: string, measure: Measure, { rows, reads, batch, cacheBytes, smallCacheBytes }: StorageWork): Promise<void> {
+export async function measureLevel(
+  directory: string,
+  measure: Measure,
+  { rows, reads, batch, cacheBytes, smallCacheBytes }: StorageWork,
+): Promise<void> {
   const options = { keyEncoding: "buffer", valueEncoding: "buffer", compression: true } as const
   const read = (db: ClassicLevel<Buffer, Buffer>, isPresent: boolean): Promise<void> =>
     inTurns(reads, (index) => {
@@ -40,8 +44,18 @@ export async function measureLevel(directory: string, measure: Measure, { rows, 
   await small.close()
 }
 
-export async function measureLmdb(directory: string, measure: Measure, { rows, reads, batch }: StorageWork): Promise<void> {
-  const db = openLmdb<Buffer, Buffer>({ path: directory, keyEncoding: "binary", encoding: "binary", noSync: true, mapSize: 4 * 1024 ** 3 })
+export async function measureLmdb(
+  directory: string,
+  measure: Measure,
+  { rows, reads, batch }: StorageWork,
+): Promise<void> {
+  const db = openLmdb<Buffer, Buffer>({
+    path: directory,
+    keyEncoding: "binary",
+    encoding: "binary",
+    noSync: true,
+    mapSize: 4 * 1024 ** 3,
+  })
   const read = (isPresent: boolean): Promise<void> =>
     inTurns(reads, (index) => {
       setKey(index * 37, rows, isPresent)

@@ -52,12 +52,25 @@ export function valueAt(index: number): Buffer {
 export function benchTable(options: Partial<TableOptions> = {}): TableSchema {
   const column = (id: number, name: string, kind: ColumnKind, position: number) =>
     ({ id, name, type: { kind: "native", name: "text" }, kind, position, reversed: false, hidden: null }) as const
-  const columns = [column(0, "pk", "partition_key", 0), ...Array.from({ length: COLUMNS }, (_, index) => column(index + 1, `c${index}`, "regular", -1))]
+  const columns = [
+    column(0, "pk", "partition_key", 0),
+    ...Array.from({ length: COLUMNS }, (_, index) => column(index + 1, `c${index}`, "regular", -1)),
+  ]
   return resolveTable(
     {
-      id: 1000, uuid: "00000000-0000-0000-0000-000000000000", keyspace: "bench", name: "rows", columns, nextColumnId: COLUMNS + 1, droppedColumns: [],
-      options: { ...DEFAULT_TABLE_OPTIONS, ...options }, view: null, epoch: 1, truncationEpoch: 0,
-    }, [],
+      id: 1000,
+      uuid: "00000000-0000-0000-0000-000000000000",
+      keyspace: "bench",
+      name: "rows",
+      columns,
+      nextColumnId: COLUMNS + 1,
+      droppedColumns: [],
+      options: { ...DEFAULT_TABLE_OPTIONS, ...options },
+      view: null,
+      epoch: 1,
+      truncationEpoch: 0,
+    },
+    [],
   )
 }
 

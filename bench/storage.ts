@@ -19,22 +19,29 @@ import { measureLevel, measureLmdb } from "./storage-peers.ts"
 const WARM_ROWS = 30_000
 const SIZES = { batch: 100, cacheBytes: 512 << 20, smallCacheBytes: 1 << 20 } as const
 const ENGINES: Readonly<Record<string, (directory: string, measure: Measure, work: StorageWork) => Promise<void>>> = {
-  belvedere: measureBelvedere, level: measureLevel, lmdb: measureLmdb,
+  belvedere: measureBelvedere,
+  level: measureLevel,
+  lmdb: measureLmdb,
 }
 
 export async function benchStorage(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({
     args: [...args],
     options: {
-      rows: { type: "string", default: "1000000" }, reads: { type: "string", default: "200000" }, rounds: { type: "string", default: "3" },
-      only: { type: "string", default: "belvedere,level,lmdb" }, "open-gigabytes": { type: "string", default: "0" },
+      rows: { type: "string", default: "1000000" },
+      reads: { type: "string", default: "200000" },
+      rounds: { type: "string", default: "3" },
+      only: { type: "string", default: "belvedere,level,lmdb" },
+      "open-gigabytes": { type: "string", default: "0" },
     },
   })
   const work: StorageWork = { ...SIZES, rows: Number(values.rows), reads: Number(values.reads) }
   const figures: Figure[] = []
   const engines = values.only === "" ? [] : values.only.split(",")
   for (const engine of engines) {
-    await inDirectory((directory) => ENGINES[engine]!(directory, new Measure(engine, 1, true), { ...work, rows: WARM_ROWS, reads: WARM_ROWS }))
+    await inDirectory((directory) =>
+      ENGINES[engine]!(directory, new Measure(engine, 1, true), { ...work, rows: WARM_ROWS, reads: WARM_ROWS }),
+    )
     const measure = new Measure(engine, Number(values.rounds), false)
     await inDirectory((directory) => ENGINES[engine]!(directory, measure, work))
     measure.value("resident MiB of the process at the end", residentMiB(process.pid))

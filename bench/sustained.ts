@@ -17,7 +17,15 @@ export async function benchSustained(address: string, rows: number): Promise<voi
   const server = await startNode(address, null)
   try {
     await createBenchKeyspace(server, SCHEMA)
-    const target = { address: server.address, port: server.port, pid: server.pid, connections: 8, outstanding: 128, seconds: 0, warmSeconds: 0 }
+    const target = {
+      address: server.address,
+      port: server.port,
+      pid: server.pid,
+      connections: 8,
+      outstanding: 128,
+      seconds: 0,
+      warmSeconds: 0,
+    }
     await runLoad({ ...target, ...rowsInOrder(MILLION) })
     const residentOfMillion = residentMiB(server.pid)
     const bytesBefore = writtenBytes(server.pid)
@@ -26,14 +34,17 @@ export async function benchSustained(address: string, rows: number): Promise<voi
     await untilIdle(server.pid)
     const cpu = cpuTime(server.pid)
     const figure = {
-      workload: "sustained writes 8x128", rows,
+      workload: "sustained writes 8x128",
+      rows,
       "requests/s": result.requestsPerSecond,
       "main us": (cpu.mainUs - cpuBefore.mainUs) / rows,
       "all us": (cpu.allUs - cpuBefore.allUs) / rows,
-      "p99 ms": result.p99Ms, "p999 ms": result.p999Ms,
+      "p99 ms": result.p99Ms,
+      "p999 ms": result.p999Ms,
       "written / sent": (writtenBytes(server.pid) - bytesBefore) / (rows * ROW_BYTES),
       ...sstables(server),
-      "MiB with 1M rows": residentOfMillion, "MiB at the end": residentMiB(server.pid),
+      "MiB with 1M rows": residentOfMillion,
+      "MiB at the end": residentMiB(server.pid),
     }
     console.log(JSON.stringify(figure))
     printTable([figure])
@@ -44,8 +55,13 @@ export async function benchSustained(address: string, rows: number): Promise<voi
 
 /** SSTables carry numbers that count up: those that are missing were compacted. */
 function sstables(server: ServerProcess): { readonly "SSTables written": number; readonly "SSTables left": number } {
-  const names = readdirSync(server.directory as string, { recursive: true, encoding: "utf8" }).filter((name) => name.endsWith(".sst"))
-  return { "SSTables written": Math.max(0, ...names.map((name) => Number(/(\d+)\.sst$/.exec(name)?.[1] ?? 0))), "SSTables left": names.length }
+  const names = readdirSync(server.directory as string, { recursive: true, encoding: "utf8" }).filter((name) =>
+    name.endsWith(".sst"),
+  )
+  return {
+    "SSTables written": Math.max(0, ...names.map((name) => Number(/(\d+)\.sst$/.exec(name)?.[1] ?? 0))),
+    "SSTables left": names.length,
+  }
 }
 
 /** Says so when the process is still busy at the limit. */

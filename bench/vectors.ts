@@ -12,8 +12,11 @@ import { type ServerProcess, startNode } from "./server-process.ts"
 import { untilIdle } from "./sustained.ts"
 
 const OPTIONS = {
-  vectors: { type: "string", default: "20000" }, dimension: { type: "string", default: "384" }, nodes: { type: "string", default: "1" },
-  replicas: { type: "string", default: "1" }, searches: { type: "string", default: "200" },
+  vectors: { type: "string", default: "20000" },
+  dimension: { type: "string", default: "384" },
+  nodes: { type: "string", default: "1" },
+  replicas: { type: "string", default: "1" },
+  searches: { type: "string", default: "200" },
 } as const
 const NETWORK = "127.64.2"
 const LATENT = 24
@@ -27,23 +30,38 @@ export async function benchVectors(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const servers: ServerProcess[] = []
   const client = new cassandra.Client({
-    contactPoints: [`${NETWORK}.1`], policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
-    queryOptions: { prepare: true, consistency: cassandra.types.consistencies.quorum }, socketOptions: { readTimeout: 0 },
+    contactPoints: [`${NETWORK}.1`],
+    policies: { loadBalancing: new cassandra.policies.loadBalancing.RoundRobinPolicy() },
+    queryOptions: { prepare: true, consistency: cassandra.types.consistencies.quorum },
+    socketOptions: { readTimeout: 0 },
   })
   try {
     for (let node = 1; node <= Number(values.nodes); node++) {
-      servers.push(await startNode(`${NETWORK}.${node}`, null, node === 1 ? ["--begin"] : ["--seeds", `${NETWORK}.1:7000`]))
+      servers.push(
+        await startNode(`${NETWORK}.${node}`, null, node === 1 ? ["--begin"] : ["--seeds", `${NETWORK}.1:7000`]),
+      )
     }
-    await client.execute(`CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${values.replicas}}`)
+    await client.execute(
+      `CREATE KEYSPACE bench WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${values.replicas}}`,
+    )
     await client.execute(`CREATE TABLE bench.items (id int PRIMARY KEY, embedding vector<float, ${values.dimension}>)`)
     await client.execute("CREATE CUSTOM INDEX ON bench.items (embedding) USING 'StorageAttachedIndex'")
     const draw = embeddings(Number(values.dimension))
     const vectors = Array.from({ length: Number(values.vectors) }, draw)
     for (let from = 0; from < vectors.length; from += WRITES_AT_ONCE) {
       const some = vectors.slice(from, from + WRITES_AT_ONCE)
-      await Promise.all(some.map((vector, at) => client.execute("INSERT INTO bench.items (id, embedding) VALUES (?, ?)", [from + at, bytesOf(vector)])))
+      await Promise.all(
+        some.map((vector, at) =>
+          client.execute("INSERT INTO bench.items (id, embedding) VALUES (?, ?)", [from + at, bytesOf(vector)]),
+        ),
+      )
     }
-    printTable([{ ...values, ...(await measure(client, servers, vectors, Array.from({ length: Number(values.searches) }, draw))) }])
+    printTable([
+      {
+        ...values,
+        ...(await measure(client, servers, vectors, Array.from({ length: Number(values.searches) }, draw))),
+      },
+    ])
   } finally {
     await client.shutdown()
     await Promise.all(servers.map((server) => server.stop()))
@@ -51,10 +69,14 @@ export async function benchVectors(args: readonly string[]): Promise<void> {
 }
 
 async function measure(
-  client: cassandra.Client, servers: readonly ServerProcess[], vectors: readonly Float32Array[], questions: readonly Float32Array[],
+  client: cassandra.Client,
+  servers: readonly ServerProcess[],
+  vectors: readonly Float32Array[],
+  questions: readonly Float32Array[],
 ): Promise<Record<string, number>> {
   const cpuMs = (): number => servers.reduce((sum, { pid }) => sum + cpuTime(pid).allUs / 1000, 0)
-  const search = async (wanted: Float32Array): Promise<number[]> => (await client.execute(SEARCH, [bytesOf(wanted)])).rows.map((row) => row["id"] as number)
+  const search = async (wanted: Float32Array): Promise<number[]> =>
+    (await client.execute(SEARCH, [bytesOf(wanted)])).rows.map((row) => row["id"] as number)
   const loadedMs = cpuMs()
   // Each node packs its vectors at its first search.
   for (const wanted of questions.slice(0, servers.length)) await search(wanted)
@@ -73,8 +95,11 @@ async function measure(
     latenciesMs.push(performance.now() - startedMs)
   }
   return {
-    "build, CPU s": (builtMs - loadedMs) / 1000, "CPU ms, all nodes": (cpuMs() - warmMs) / questions.length, "median ms": median(latenciesMs),
-    recall: hits / LIMIT / Math.min(RECALL_SEARCHES, questions.length), "resident MiB": Math.max(...servers.map(({ pid }) => residentMiB(pid))),
+    "build, CPU s": (builtMs - loadedMs) / 1000,
+    "CPU ms, all nodes": (cpuMs() - warmMs) / questions.length,
+    "median ms": median(latenciesMs),
+    recall: hits / LIMIT / Math.min(RECALL_SEARCHES, questions.length),
+    "resident MiB": Math.max(...servers.map(({ pid }) => residentMiB(pid))),
   }
 }
 
@@ -100,7 +125,11 @@ function dot(a: Float32Array, b: Float32Array): number {
 }
 
 function nearestOf(vectors: readonly Float32Array[], wanted: Float32Array): number[] {
-  return vectors.map((vector, id) => ({ id, near: dot(vector, wanted) })).toSorted((a, b) => b.near - a.near).slice(0, LIMIT).map(({ id }) => id)
+  return vectors
+    .map((vector, id) => ({ id, near: dot(vector, wanted) }))
+    .toSorted((a, b) => b.near - a.near)
+    .slice(0, LIMIT)
+    .map(({ id }) => id)
 }
 
 function bytesOf(vector: Float32Array): Buffer {

@@ -21,7 +21,9 @@ async function print(directory: string, options: ReadOptions): Promise<void> {
   process.stdout.on("error", () => undefined)
   for await (const change of readChanges(directory, options)) {
     // Waited for: a segment must not be removed while its lines are in a buffer here.
-    const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) => process.stdout.write(`${JSON.stringify(change)}\n`, resolve))
+    const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
+      process.stdout.write(`${JSON.stringify(change)}\n`, resolve),
+    )
     if (error?.code === "EPIPE") return
     if (error) throw error
   }

@@ -17,7 +17,10 @@ export interface MachineOptions {
   readonly seeds?: string
 }
 
-type Place = Pick<NodeConfig, "address" | "broadcastAddress" | "nativeAddress" | "nativePort" | "listenPort" | "adminPort" | "dataDirectory">
+type Place = Pick<
+  NodeConfig,
+  "address" | "broadcastAddress" | "nativeAddress" | "nativePort" | "listenPort" | "adminPort" | "dataDirectory"
+>
 
 /** `words`: those behind `belvedere node`. Ends the process when the nodes have ended. Throws an Error when the options do not go together. */
 export function runSeveralNodes(config: NodeConfig, options: MachineOptions, words: readonly string[]): void {
@@ -25,7 +28,11 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
   const places = placesOf(config, options)
   const own = places.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
   // A seed without a port means the first node of its machine, also to nodes that have other ports.
-  const seeds = (options.seeds === undefined ? own : config.seeds.map((seed) => (/:\d+$/.test(seed) ? seed : `${seed}:${config.listenPort}`))).join(",")
+  const seeds = (
+    options.seeds === undefined
+      ? own
+      : config.seeds.map((seed) => (/:\d+$/.test(seed) ? seed : `${seed}:${config.listenPort}`))
+  ).join(",")
   process.env[MEMORY_SHARES] = String(places.length)
   process.stdout.on("error", () => undefined)
   const stop = async (code: number): Promise<void> => {
@@ -33,22 +40,36 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
     await Promise.all(nodes.map((node) => node.stop()))
     process.exit(code)
   }
-  const nodes: LocalNode[] = places.map((place, index) => new LocalNode({
-    ...place, node: index + 1, onClaim: () => true,
-    words: () => [...words.filter((word) => index === 0 || word !== "--begin"), "--seeds", seeds, ...wordsOf(place, config)],
-    // Tools wait for this line, and mean all nodes.
-    onLine: (line) => void (line.endsWith("- Startup complete") || process.stdout.write(`${line.replace("[main]", `[node${index + 1}]`)}\n`)),
-    onReady: () => {
-      if (nodes.some(({ state }) => state !== "running")) return
-      log.info("Startup complete")
-      process.send?.({ ready: true } satisfies NodeWord)
-    },
-    onEnd: ({ code, signal }) => {
-      // Ctrl-C reaches the nodes too, perhaps first.
-      if (code !== 0) log.error(`node${index + 1} has ended (${signal ?? `code ${code}`}): the others are stopped`)
-      void stop(code ?? 1)
-    },
-  }))
+  const nodes: LocalNode[] = places.map(
+    (place, index) =>
+      new LocalNode({
+        ...place,
+        node: index + 1,
+        onClaim: () => true,
+        words: () => [
+          ...words.filter((word) => index === 0 || word !== "--begin"),
+          "--seeds",
+          seeds,
+          ...wordsOf(place, config),
+        ],
+        // Tools wait for this line, and mean all nodes.
+        onLine: (line) =>
+          void (
+            line.endsWith("- Startup complete") ||
+            process.stdout.write(`${line.replace("[main]", `[node${index + 1}]`)}\n`)
+          ),
+        onReady: () => {
+          if (nodes.some(({ state }) => state !== "running")) return
+          log.info("Startup complete")
+          process.send?.({ ready: true } satisfies NodeWord)
+        },
+        onEnd: ({ code, signal }) => {
+          // Ctrl-C reaches the nodes too, perhaps first.
+          if (code !== 0) log.error(`node${index + 1} has ended (${signal ?? `code ${code}`}): the others are stopped`)
+          void stop(code ?? 1)
+        },
+      }),
+  )
   onStopSignal(() => void stop(0))
   // A join may take hours; a failure comes to `onEnd`.
   for (const node of nodes) node.start().catch(() => undefined)
@@ -56,17 +77,25 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
 
 function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Place[] {
   const { dataDirectory } = config
-  if (config.replace !== undefined) throw new Error("--replace is for one node: start that one alone, with its directory and ports")
-  if (existsSync(`${dataDirectory}/metadata`)) throw new Error(`${dataDirectory} is the directory of one node: move what is in it to node1 below it`)
-  if (addresses !== undefined && new Set(addresses).size !== nodes) throw new Error(`--addresses must name ${nodes} different ones`)
-  if (addresses !== undefined && config.broadcastNativeAddress !== undefined) throw new Error("nodes with --addresses tell clients those")
+  if (config.replace !== undefined)
+    throw new Error("--replace is for one node: start that one alone, with its directory and ports")
+  if (existsSync(`${dataDirectory}/metadata`))
+    throw new Error(`${dataDirectory} is the directory of one node: move what is in it to node1 below it`)
+  if (addresses !== undefined && new Set(addresses).size !== nodes)
+    throw new Error(`--addresses must name ${nodes} different ones`)
+  if (addresses !== undefined && config.broadcastNativeAddress !== undefined)
+    throw new Error("nodes with --addresses tell clients those")
   return Array.from({ length: nodes }, (_, index) => {
     const own = addresses?.[index]
     const shift = own === undefined ? index : 0
     return {
-      dataDirectory: `${dataDirectory}/node${index + 1}`, address: own ?? config.address, broadcastAddress: own ?? config.broadcastAddress,
+      dataDirectory: `${dataDirectory}/node${index + 1}`,
+      address: own ?? config.address,
+      broadcastAddress: own ?? config.broadcastAddress,
       // Admin ports stay on their one address, which is loopback unless told.
-      nativePort: config.nativePort + shift, listenPort: config.listenPort + shift, adminPort: config.adminPort + index,
+      nativePort: config.nativePort + shift,
+      listenPort: config.listenPort + shift,
+      adminPort: config.adminPort + index,
       ...(own === undefined ? {} : { nativeAddress: own }),
     }
   })
@@ -75,8 +104,22 @@ function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Pla
 function wordsOf(place: Place, config: NodeConfig): string[] {
   const told = (config.broadcastNativePort ?? config.nativePort) + place.nativePort - config.nativePort
   return [
-    "--nodes", 1, "--data", place.dataDirectory, "--address", place.address, "--broadcast-address", place.broadcastAddress,
-    "--native-port", place.nativePort, "--broadcast-native-port", told, "--listen-port", place.listenPort, "--admin-port", place.adminPort,
+    "--nodes",
+    1,
+    "--data",
+    place.dataDirectory,
+    "--address",
+    place.address,
+    "--broadcast-address",
+    place.broadcastAddress,
+    "--native-port",
+    place.nativePort,
+    "--broadcast-native-port",
+    told,
+    "--listen-port",
+    place.listenPort,
+    "--admin-port",
+    place.adminPort,
     ...(place.nativeAddress === undefined ? [] : ["--native-address", place.nativeAddress]),
   ].map(String)
 }

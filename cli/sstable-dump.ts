@@ -95,13 +95,21 @@ function findTable(disk: RealDisk, path: string): TableDescriptor {
     return (JSON.parse(bytes.toString()) as { table: TableDescriptor }).table
   }
   const id = Number(basename(folder))
-  const system = systemKeyspaces().flatMap(({ tables }) => [...tables.values()]).find((table) => table.id === id)
+  const system = systemKeyspaces()
+    .flatMap(({ tables }) => [...tables.values()])
+    .find((table) => table.id === id)
   if (system !== undefined) return system.descriptor
   const directory = resolve(folder, "../../..")
   const state = readMembership(disk, directory)?.state
-  const schema = state === undefined ? undefined : applyCommitted(state, readLog<Proposal>(disk, directory, logStart(state)).saved).schema
+  const schema =
+    state === undefined
+      ? undefined
+      : applyCommitted(state, readLog<Proposal>(disk, directory, logStart(state)).saved).schema
   const table = schema?.keyspaces.flatMap(({ tables }) => tables).find((each) => each.id === id)
-  if (table === undefined) throw new UnknownTableError(`${path} lies neither in a node's data directory nor in a snapshot: its table's columns are not known`)
+  if (table === undefined)
+    throw new UnknownTableError(
+      `${path} lies neither in a node's data directory nor in a snapshot: its table's columns are not known`,
+    )
   return table
 }
 
@@ -134,11 +142,23 @@ function rowText(table: TableSchema, row: Row): string {
   if (row.marker !== null) parts.push(`"liveness_info": ${livenessInfo(row.marker)}`)
   if (row.deletion !== null) parts.push(`"deletion_info": ${deletionInfo(row.deletion)}`)
   const cells = [
-    ...row.complexDeletions.map(({ column, deletion }) => ({ column, text: `{ "name": ${nameOf(table, column)}, "deletion_info": ${deletionInfo(deletion)} }` })),
+    ...row.complexDeletions.map(({ column, deletion }) => ({
+      column,
+      text: `{ "name": ${nameOf(table, column)}, "deletion_info": ${deletionInfo(deletion)} }`,
+    })),
     ...row.cells.map((cell) => ({ column: cell.column, text: cellText(table, row.marker, cell) })),
   ]
   // A deletion of a whole collection stands before its elements.
-  parts.push(`"cells": [${cells.length === 0 ? "" : ` ${cells.toSorted((a, b) => a.column - b.column).map(({ text }) => text).join(", ")} `}]`)
+  parts.push(
+    `"cells": [${
+      cells.length === 0
+        ? ""
+        : ` ${cells
+            .toSorted((a, b) => a.column - b.column)
+            .map(({ text }) => text)
+            .join(", ")} `
+    }]`,
+  )
   return `{ ${parts.join(", ")} }`
 }
 
@@ -147,11 +167,14 @@ function cellText(table: TableSchema, marker: Marker | null, cell: Cell): string
   const parts = [`"name": ${nameOf(table, cell.column)}`]
   const path = cell.path === null ? null : Buffer.from(cell.path)
   if (path !== null) parts.push(`"path": [${JSON.stringify(pathText(column, path))}]`)
-  if (cell.kind === CELL_KIND.tombstone) parts.push(`"deletion_info": { "local_delete_time": "${instant(cell.expiresAt)}" }`)
+  if (cell.kind === CELL_KIND.tombstone)
+    parts.push(`"deletion_info": { "local_delete_time": "${instant(cell.expiresAt)}" }`)
   else parts.push(`"value": ${valueText(column, path, Buffer.from(cell.value as Uint8Array))}`)
-  const hasOwnTime = marker === null || marker.timestampHigh !== cell.timestampHigh || marker.timestampLow !== cell.timestampLow
+  const hasOwnTime =
+    marker === null || marker.timestampHigh !== cell.timestampHigh || marker.timestampLow !== cell.timestampLow
   if (hasOwnTime) parts.push(`"tstamp": ${micros(cell.timestampHigh, cell.timestampLow)}`)
-  if (cell.kind === CELL_KIND.expiring) parts.push(`"ttl": ${cell.ttlSeconds}, "expires_at": "${instant(cell.expiresAt)}"`)
+  if (cell.kind === CELL_KIND.expiring)
+    parts.push(`"ttl": ${cell.ttlSeconds}, "expires_at": "${instant(cell.expiresAt)}"`)
   return `{ ${parts.join(", ")} }`
 }
 
@@ -172,7 +195,14 @@ function valueText(column: ColumnSchema | null, path: Buffer | null, value: Buff
 
 function pathText(column: ColumnSchema | null, path: Buffer): string {
   const type = column?.type
-  const text = type?.kind === "map" ? jsonText(type.key, path) : type?.kind === "set" ? jsonText(type.element, path) : type?.kind === "udt" ? fieldOf(type, path).name : path.toString("hex")
+  const text =
+    type?.kind === "map"
+      ? jsonText(type.key, path)
+      : type?.kind === "set"
+        ? jsonText(type.element, path)
+        : type?.kind === "udt"
+          ? fieldOf(type, path).name
+          : path.toString("hex")
   return plain(text)
 }
 
@@ -181,19 +211,26 @@ function fieldOf(type: CqlType & { kind: "udt" }, path: Buffer): { name: string;
   return field ?? { name: `field ${path.readUInt16BE(0)}`, type: { kind: "native", name: "blob" } }
 }
 
-function rangeTombstoneText(table: TableSchema, { start, startInclusive, end, endInclusive, deletion }: RangeTombstone): string {
-  const bound = (prefix: Uint8Array, isInclusive: boolean): string => `{ "type": "${isInclusive ? "inclusive" : "exclusive"}", "clustering": ${clusteringText(table, prefix)} }`
+function rangeTombstoneText(
+  table: TableSchema,
+  { start, startInclusive, end, endInclusive, deletion }: RangeTombstone,
+): string {
+  const bound = (prefix: Uint8Array, isInclusive: boolean): string =>
+    `{ "type": "${isInclusive ? "inclusive" : "exclusive"}", "clustering": ${clusteringText(table, prefix)} }`
   return `{ "type": "range_tombstone", "start": ${bound(start, startInclusive)}, "end": ${bound(end, endInclusive)}, "deletion_info": ${deletionInfo(deletion)} }`
 }
 
 function clusteringText(table: TableSchema, clustering: Uint8Array): string {
   const values = decodeClustering(clustering)
-  const text = (type: CqlType, value: Buffer | undefined): string => (value === undefined ? '"*"' : value === MISSING_VALUE ? "null" : jsonText(type, value))
+  const text = (type: CqlType, value: Buffer | undefined): string =>
+    value === undefined ? '"*"' : value === MISSING_VALUE ? "null" : jsonText(type, value)
   return `[ ${table.clustering.map(({ type }, index) => text(type, values[index])).join(", ")} ]`
 }
 
 function keyTexts(table: TableSchema, key: Buffer): string[] {
-  return splitPartitionKey(table.partitionKey.length, key).map((value, index) => plain(jsonText((table.partitionKey[index] as ColumnSchema).type, value)))
+  return splitPartitionKey(table.partitionKey.length, key).map((value, index) =>
+    plain(jsonText((table.partitionKey[index] as ColumnSchema).type, value)),
+  )
 }
 
 /** JSON of a text without its quotes; other JSON as it is. */
@@ -202,7 +239,8 @@ function plain(json: string): string {
 }
 
 function livenessInfo(marker: Marker): string {
-  const expiry = marker.expiresAt === 0 ? "" : `, "ttl": ${marker.ttlSeconds}, "expires_at": "${instant(marker.expiresAt)}"`
+  const expiry =
+    marker.expiresAt === 0 ? "" : `, "ttl": ${marker.ttlSeconds}, "expires_at": "${instant(marker.expiresAt)}"`
   return `{ "tstamp": ${micros(marker.timestampHigh, marker.timestampLow)}${expiry} }`
 }
 

@@ -10,7 +10,11 @@ import { type Ask, type Target, askNode } from "../node/admin/admin-client.ts"
 import { DEFAULT_DATA } from "./local/command-text.ts"
 
 const EXIT = { equal: 0, different: 1, trouble: 2 } as const
-const STEERING = { pause: "stop a job where it is", resume: "let a paused job go on", cancel: "end a job; what it has mended stays" }
+const STEERING = {
+  pause: "stop a job where it is",
+  resume: "let a paused job go on",
+  cancel: "end a job; what it has mended stays",
+}
 
 interface Place {
   readonly data: string
@@ -43,34 +47,63 @@ function viewCommand(): Command {
     .configureHelp({ showGlobalOptions: true })
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : EXIT.trouble))
   let target: Target | undefined
-  const ask: Ask = async (verb, parameters) => askNode((target ??= await targetOf(tool.opts<Place>())), `view${verb}`, parameters)
+  const ask: Ask = async (verb, parameters) =>
+    askNode((target ??= await targetOf(tool.opts<Place>())), `view${verb}`, parameters)
   const addJob = (verb: string, description: string): Command =>
-    tool.command(`${verb} <keyspace.view>`).description(description).option("--rate <rows>", "rows a second on each node; 0: no limit", "0")
+    tool
+      .command(`${verb} <keyspace.view>`)
+      .description(description)
+      .option("--rate <rows>", "rows a second on each node; 0: no limit", "0")
       .action(async (view: string, { rate, dryRun }: { rate: string; dryRun?: true }) => {
-        const { job } = await ask(verb, [["view", view], ["rate", rate], ...(dryRun === true ? [["dry-run", ""] as const] : [])])
+        const { job } = await ask(verb, [
+          ["view", view],
+          ["rate", rate],
+          ...(dryRun === true ? [["dry-run", ""] as const] : []),
+        ])
         process.exitCode = await follow(ask, String(job))
       })
   addJob("verify", "compare every replica of a view with the base table, and print the rows that differ")
-  addJob("repair", "make every replica of a view equal to the base table").option("--dry-run", "only print the rows that differ")
-  tool.command("follow <job>").description("wait for a job that was started before, and print what it finds").action(async (job: string) => {
-    process.exitCode = await follow(ask, job)
-  })
-  for (const verb of ["status", "jobs"]) {
-    tool.command(verb).description(`print the rows of system_views.view_${verb}`).action(async () => {
-      for (const row of (await ask(verb, []))["rows"] as unknown[]) console.log(JSON.stringify(row))
+  addJob("repair", "make every replica of a view equal to the base table").option(
+    "--dry-run",
+    "only print the rows that differ",
+  )
+  tool
+    .command("follow <job>")
+    .description("wait for a job that was started before, and print what it finds")
+    .action(async (job: string) => {
+      process.exitCode = await follow(ask, job)
     })
+  for (const verb of ["status", "jobs"]) {
+    tool
+      .command(verb)
+      .description(`print the rows of system_views.view_${verb}`)
+      .action(async () => {
+        for (const row of (await ask(verb, []))["rows"] as unknown[]) console.log(JSON.stringify(row))
+      })
   }
   for (const [verb, description] of Object.entries(STEERING)) {
-    tool.command(`${verb} <job>`).description(description).action(async (job: string) => void (await ask(verb, [["job", job]])))
+    tool
+      .command(`${verb} <job>`)
+      .description(description)
+      .action(async (job: string) => void (await ask(verb, [["job", job]])))
   }
-  tool.command("rate <job> <rows>").description("limit a job to so many rows a second on each node; 0: no limit")
-    .action(async (job: string, rate: string) => void (await ask("rate", [["job", job], ["rate", rate]])))
+  tool
+    .command("rate <job> <rows>")
+    .description("limit a job to so many rows a second on each node; 0: no limit")
+    .action(
+      async (job: string, rate: string) =>
+        void (await ask("rate", [
+          ["job", job],
+          ["rate", rate],
+        ])),
+    )
   return tool
 }
 
 async function targetOf({ data, host, port }: Place): Promise<Target> {
   if (host !== undefined || port !== undefined) {
-    const [, name = host ?? "127.0.0.1", own = port ?? String(DEFAULTS.adminPort)] = /^([^:]+):(\d+)$/.exec(host ?? "") ?? []
+    const [, name = host ?? "127.0.0.1", own = port ?? String(DEFAULTS.adminPort)] =
+      /^([^:]+):(\d+)$/.exec(host ?? "") ?? []
     return { host: name, port: own }
   }
   const { nodes } = (await askCluster(data, "GET", "/watch")) as unknown as ClusterWatch
@@ -85,7 +118,7 @@ async function follow(ask: Ask, id: string): Promise<number> {
   if (/^(build|scrub)-/.test(id)) throw new Error("Builds and the background scrub are shown by `belvedere view jobs`")
   let known: KnownFindings = {}
   let printed = 0
-  for (let told = ""; ; ) {
+  for (let told = ""; ;) {
     const counts = Object.entries(known).map(([node, count]) => [node, String(count)] as const)
     const progress = (await ask("progress", [["job", id], ...counts])) as unknown as Progress
     const { job, lines } = progress
@@ -94,7 +127,8 @@ async function follow(ask: Ask, id: string): Promise<number> {
     known = progress.known
     if (job.state === "running" || job.state === "paused") {
       const text = `${id}: ${Math.floor(job.progress_percent)} %, ${job.waits_for ?? job.state}`
-      if (text !== told) console.error(job.remaining_seconds === null ? text : `${text}, about ${job.remaining_seconds} s left`)
+      if (text !== told)
+        console.error(job.remaining_seconds === null ? text : `${text}, about ${job.remaining_seconds} s left`)
       told = text
     } else if (lines.length === 0) return conclude(job, printed)
   }
@@ -103,9 +137,13 @@ async function follow(ask: Ask, id: string): Promise<number> {
 function conclude(job: JobStatus, printed: number): number {
   const { missing = 0, ghost = 0, stale = 0, hiding = 0, unsettled = 0 } = job
   const differing = missing + ghost + stale + hiding
-  console.error(`${job.job_id} ${job.state}: ${job.checked} comparisons; ${missing} missing, ${ghost} ghost, ${stale} stale, ${hiding} hiding`)
-  if (unsettled > 0) console.error(`${unsettled} entries are unsettled: their rows kept changing, or a replica did not answer`)
+  console.error(
+    `${job.job_id} ${job.state}: ${job.checked} comparisons; ${missing} missing, ${ghost} ghost, ${stale} stale, ${hiding} hiding`,
+  )
+  if (unsettled > 0)
+    console.error(`${unsettled} entries are unsettled: their rows kept changing, or a replica did not answer`)
   if (!job.dry_run || differing === 0) return job.state === "done" ? EXIT.equal : EXIT.trouble
-  if (printed < differing) console.error(`${differing - printed} more rows differ than the nodes have kept for printing`)
+  if (printed < differing)
+    console.error(`${differing - printed} more rows differ than the nodes have kept for printing`)
   return EXIT.different
 }

@@ -30,97 +30,188 @@ interface Campaign {
 const REPORTED = "reported: "
 
 const { values } = parseArgs({
-  options: { minutes: { type: "string", default: "30" }, only: { type: "string" }, workloads: { type: "string", default: "" }, seconds: { type: "string", default: "10" } },
+  options: {
+    minutes: { type: "string", default: "30" },
+    only: { type: "string" },
+    workloads: { type: "string", default: "" },
+    seconds: { type: "string", default: "10" },
+  },
 })
 
 const CAMPAIGNS: readonly Campaign[] = [
   {
-    name: "simulated clusters", file: "cluster-tests/simulated", unit: "seeds", perRound: 500, isInLedger: true,
-    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count), SIMULATION_SECONDS: values.seconds }),
+    name: "simulated clusters",
+    file: "cluster-tests/simulated",
+    unit: "seeds",
+    perRound: 500,
+    isInLedger: true,
+    environment: (first, count) => ({
+      SIMULATION_FIRST_SEED: String(first),
+      SIMULATION_SEEDS: String(count),
+      SIMULATION_SECONDS: values.seconds,
+    }),
   },
   {
-    name: "drawn scenarios", file: "simulation/scenario/simulate.test.ts", unit: "seeds", perRound: 80, isInLedger: true,
+    name: "drawn scenarios",
+    file: "simulation/scenario/simulate.test.ts",
+    unit: "seeds",
+    perRound: 80,
+    isInLedger: true,
     environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count) }),
   },
   {
-    name: "protocol fuzz", file: "cql/protocol/fuzz.test.ts", unit: "conversations", perRound: 100_000,
+    name: "protocol fuzz",
+    file: "cql/protocol/fuzz.test.ts",
+    unit: "conversations",
+    perRound: 100_000,
     environment: (first, count) => ({ FUZZ_SEED: String(first), FUZZ_COUNT: String(count) }),
   },
   {
-    name: "release", file: "cluster-tests/release", unit: "times the standalone file, the manual, a rolling restart and an upgrade", perRound: 1,
+    name: "release",
+    file: "cluster-tests/release",
+    unit: "times the standalone file, the manual, a rolling restart and an upgrade",
+    perRound: 1,
     environment: () => ({ RELEASE_TESTS: "1" }),
   },
   {
-    name: "growing and shrinking", file: "cluster-tests/processes/grow-and-shrink.test.ts", unit: "times from three nodes to six and back", perRound: 1,
-    environment: () => ({ GROW_TO: "6", GROW_ROWS: "20000" }), log: /(add|remove|replace)\b.*: [\d.]+ s/g,
+    name: "growing and shrinking",
+    file: "cluster-tests/processes/grow-and-shrink.test.ts",
+    unit: "times from three nodes to six and back",
+    perRound: 1,
+    environment: () => ({ GROW_TO: "6", GROW_ROWS: "20000" }),
+    log: /(add|remove|replace)\b.*: [\d.]+ s/g,
   },
   {
-    name: "Raft", file: "node/raft/raft.test.ts", unit: "seeds", perRound: 2000,
+    name: "Raft",
+    file: "node/raft/raft.test.ts",
+    unit: "seeds",
+    perRound: 2000,
     environment: (first, count) => ({ RAFT_FIRST_SEED: String(first), RAFT_SEEDS: String(count) }),
   },
   {
-    name: "backups", file: "cluster-tests/processes/backup.test.ts", unit: "restores into another size", perRound: 1,
+    name: "backups",
+    file: "cluster-tests/processes/backup.test.ts",
+    unit: "restores into another size",
+    perRound: 1,
     environment: (first) => ({ BACKUP_SIZES: ["3,5", "5,2", "2,3"][first % 3] as string }),
   },
   {
-    name: "damaged frames before login", file: "cluster-tests/processes/network-surface.test.ts", unit: "frames", perRound: 1_000_000,
+    name: "damaged frames before login",
+    file: "cluster-tests/processes/network-surface.test.ts",
+    unit: "frames",
+    perRound: 1_000_000,
     environment: (first, count) => ({ SEED: String(first), DAMAGED_FRAMES: String(count) }),
   },
   {
-    name: "statement fuzz", file: "cluster-tests/cql/fuzz.test.ts", unit: "damaged statements, each number through the parser and through a node", perRound: 100_000,
-    environment: (first, count) => ({ CQL_FUZZ_SEED: String(first), CQL_FUZZ_PARSES: String(count), CQL_FUZZ_STATEMENTS: String(count) }),
+    name: "statement fuzz",
+    file: "cluster-tests/cql/fuzz.test.ts",
+    unit: "damaged statements, each number through the parser and through a node",
+    perRound: 100_000,
+    environment: (first, count) => ({
+      CQL_FUZZ_SEED: String(first),
+      CQL_FUZZ_PARSES: String(count),
+      CQL_FUZZ_STATEMENTS: String(count),
+    }),
   },
   {
-    name: "valid statements", file: "cluster-tests/generator", unit: "valid statements on one node, and a tenth as many on three", perRound: 100_000,
-    environment: (first, count) => ({ GENERATOR_SEED: String(first), GENERATOR_STATEMENTS: String(count), GENERATOR_CLUSTER_STATEMENTS: String(count / 10), GENERATOR_REPORT: "1" }),
+    name: "valid statements",
+    file: "cluster-tests/generator",
+    unit: "valid statements on one node, and a tenth as many on three",
+    perRound: 100_000,
+    environment: (first, count) => ({
+      GENERATOR_SEED: String(first),
+      GENERATOR_STATEMENTS: String(count),
+      GENERATOR_CLUSTER_STATEMENTS: String(count / 10),
+      GENERATOR_REPORT: "1",
+    }),
   },
   {
-    name: "statements on a real Cassandra", file: "cluster-tests/oracle/generated.ts", unit: "statements that answer alike", perRound: 20_000, isScript: true,
-    environment: () => ({}), log: /^Cassandra .*$/gm,
+    name: "statements on a real Cassandra",
+    file: "cluster-tests/oracle/generated.ts",
+    unit: "statements that answer alike",
+    perRound: 20_000,
+    isScript: true,
+    environment: () => ({}),
+    log: /^Cassandra .*$/gm,
   },
   {
-    name: "storage model", file: "storage/model.test.ts", unit: "histories", perRound: 2000,
+    name: "storage model",
+    file: "storage/model.test.ts",
+    unit: "histories",
+    perRound: 2000,
     environment: (_first, count) => ({ BELVEDERE_RUNS: String(count) }),
   },
   {
-    name: "crashes of the simulated disk", file: "storage/crash.test.ts", unit: "seeds of every operation in every mode, by kill and by loss of power", perRound: 3,
+    name: "crashes of the simulated disk",
+    file: "storage/crash.test.ts",
+    unit: "seeds of every operation in every mode, by kill and by loss of power",
+    perRound: 3,
     environment: (first, count) => ({ CRASH_SEED: String(first), CRASH_SEEDS: String(count) }),
   },
   {
-    name: "large deletions under views", file: "cluster-tests/engine/large-deletions.test.ts", unit: "histories, and one with a crash at every disk operation", perRound: 500,
-    environment: (first, count) => ({ SIMULATION_FIRST_SEED: String(first), SIMULATION_SEEDS: String(count), CRASH_SEEDS: "1" }),
+    name: "large deletions under views",
+    file: "cluster-tests/engine/large-deletions.test.ts",
+    unit: "histories, and one with a crash at every disk operation",
+    perRound: 500,
+    environment: (first, count) => ({
+      SIMULATION_FIRST_SEED: String(first),
+      SIMULATION_SEEDS: String(count),
+      CRASH_SEEDS: "1",
+    }),
   },
   {
-    name: "refusals of the simulated disk", file: "storage/refusals.test.ts", unit: "sweeps of every operation, each with one of six errors", perRound: 2,
+    name: "refusals of the simulated disk",
+    file: "storage/refusals.test.ts",
+    unit: "sweeps of every operation, each with one of six errors",
+    perRound: 2,
     environment: (first, count) => ({ REFUSAL_SWEEP: String(first), REFUSAL_SWEEPS: String(count) }),
   },
   {
-    name: "views on real nodes", file: "cluster-tests/processes/view-updates.test.ts", unit: "conflicting writes under faults", perRound: 200_000,
+    name: "views on real nodes",
+    file: "cluster-tests/processes/view-updates.test.ts",
+    unit: "conflicting writes under faults",
+    perRound: 200_000,
     environment: (first, count) => ({ SEED: String(first), VIEW_UPDATES: String(count) }),
   },
   {
-    name: "kill -9 under load", file: "cluster-tests/processes/kill-rounds.test.ts", unit: "rounds", perRound: 10,
+    name: "kill -9 under load",
+    file: "cluster-tests/processes/kill-rounds.test.ts",
+    unit: "rounds",
+    perRound: 10,
     environment: (first, count) => ({ SEED: String(first), KILL_ROUNDS: String(count) }),
   },
   {
-    name: "kill -9 under load, commitlog_sync batch", file: "cluster-tests/processes/kill-rounds.test.ts", unit: "rounds", perRound: 10,
+    name: "kill -9 under load, commitlog_sync batch",
+    file: "cluster-tests/processes/kill-rounds.test.ts",
+    unit: "rounds",
+    perRound: 10,
     environment: (first, count) => ({ SEED: String(first), KILL_ROUNDS: String(count), KILL_SYNC: "batch" }),
   },
   {
-    name: "faults under load", file: "cluster-tests/fault-rounds", unit: "rounds of kill -9, pause, lag and partition", perRound: 10,
-    environment: (first, count) => ({ SEED: String(first), FAULT_ROUNDS: String(count) }), log: /round \d+ of seed .*/g,
+    name: "faults under load",
+    file: "cluster-tests/fault-rounds",
+    unit: "rounds of kill -9, pause, lag and partition",
+    perRound: 10,
+    environment: (first, count) => ({ SEED: String(first), FAULT_ROUNDS: String(count) }),
+    log: /round \d+ of seed .*/g,
   },
 ]
 
 const minutes = Number(values.minutes)
 if (!(minutes > 0 && Number(values.seconds) > 0)) throw new Error("--minutes and --seconds take positive numbers")
 const hasJava = spawnSync("java", ["-version"]).status === 0
-const campaigns = CAMPAIGNS.filter(({ name, isScript = false }) => (values.only === undefined ? !isScript : name.includes(values.only)) && (hasJava || !isScript))
-if (campaigns.length === 0) throw new Error(`--only: no campaign is called so; there are: ${CAMPAIGNS.map(({ name }) => name).join(", ")}`)
+const campaigns = CAMPAIGNS.filter(
+  ({ name, isScript = false }) =>
+    (values.only === undefined ? !isScript : name.includes(values.only)) && (hasJava || !isScript),
+)
+if (campaigns.length === 0)
+  throw new Error(`--only: no campaign is called so; there are: ${CAMPAIGNS.map(({ name }) => name).join(", ")}`)
 
 /** What vitest writes with --reporter=json, as far as it is read here. */
 interface Report {
-  readonly testResults: readonly { readonly assertionResults: readonly { readonly title: string; readonly status: string }[] }[]
+  readonly testResults: readonly {
+    readonly assertionResults: readonly { readonly title: string; readonly status: string }[]
+  }[]
 }
 
 /** Adds what the report says of each workload's seeds, and returns how many ran. */
@@ -153,21 +244,32 @@ for (let round = 0; performance.now() < deadlineMs; round++) {
     const environment = campaign.environment(first, campaign.perRound)
     const words = Object.entries(environment).map(([key, value]) => `${key}=${value}`)
     const reportFile = join(reports, "report.json")
-    const only = isInLedger ? ["-t", `(${values.workloads}).*, seed `, "--reporter=dot", "--reporter=json", `--outputFile.json=${reportFile}`] : []
+    const only = isInLedger
+      ? ["-t", `(${values.workloads}).*, seed `, "--reporter=dot", "--reporter=json", `--outputFile.json=${reportFile}`]
+      : []
     const commit = currentCommit()
     const script = [campaign.file, "--seed", String(first), "--statements", String(campaign.perRound)]
-    const run = spawnSync(process.execPath, campaign.isScript === true ? script : [vitest, "run", campaign.file, "--test-timeout", "3600000", ...only], { env: { ...process.env, ...environment }, encoding: "utf8", maxBuffer: 256 * 1024 * 1024 })
-    const count = isInLedger ? record(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit) : campaign.perRound
+    const run = spawnSync(
+      process.execPath,
+      campaign.isScript === true ? script : [vitest, "run", campaign.file, "--test-timeout", "3600000", ...only],
+      { env: { ...process.env, ...environment }, encoding: "utf8", maxBuffer: 256 * 1024 * 1024 },
+    )
+    const count = isInLedger
+      ? record(JSON.parse(readFileSync(reportFile, "utf8")) as Report, commit)
+      : campaign.perRound
     if (run.status !== 0) {
       console.error(run.stdout + run.stderr)
-      console.error(`failed: ${campaign.name}; again with: ${campaign.isScript === true ? `node ${script.join(" ")}` : `${words.join(" ")} npx vitest run ${campaign.file}`}`)
+      console.error(
+        `failed: ${campaign.name}; again with: ${campaign.isScript === true ? `node ${script.join(" ")}` : `${words.join(" ")} npx vitest run ${campaign.file}`}`,
+      )
       process.exit(1)
     }
     for (const [line] of campaign.log === undefined ? [] : run.stdout.matchAll(campaign.log)) console.log(line)
     done.set(campaign.name, (done.get(campaign.name) ?? 0) + count)
     console.log(`${campaign.name}: ${done.get(campaign.name)} ${campaign.unit}`)
     // Colours may stand before the first.
-    for (const line of run.stdout.split("\n")) if (line.includes(REPORTED)) console.log(`  ${line.slice(line.indexOf(REPORTED) + REPORTED.length)}`)
+    for (const line of run.stdout.split("\n"))
+      if (line.includes(REPORTED)) console.log(`  ${line.slice(line.indexOf(REPORTED) + REPORTED.length)}`)
   }
 }
 rmSync(reports, { recursive: true })

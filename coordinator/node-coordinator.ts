@@ -92,7 +92,12 @@ export class NodeCoordinator implements Coordinator {
     const view = new ClusterView(deps.self, deps.metadata, deps.liveness)
     const { router, clock, random } = deps
     this.tracing = router.tracing
-    this.traceParts = new TraceParts({ router, clock, random: random.child("tracing"), addressOf: (node) => view.addressOf(node) })
+    this.traceParts = new TraceParts({
+      router,
+      clock,
+      random: random.child("tracing"),
+      addressOf: (node) => view.addressOf(node),
+    })
     this.#metadata = deps.metadata
     this.#voided = deps.voided
     const keptBatches = new KeptBatches()
@@ -108,7 +113,9 @@ export class NodeCoordinator implements Coordinator {
     this.#reconciler = new ReadReconciler(deps, view, exchanges, this.#writes)
     this.#reads = new ReadPath(deps, view, exchanges, this.#reconciler, latency)
     this.#nearestReads = new NearestReads({ deps, view, exchanges, latency }, this.#reads)
-    this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) => this.read(command, consistency, sink, completion))
+    this.#indexReads = new IndexReads({ deps, view, exchanges, latency }, (command, consistency, sink, completion) =>
+      this.read(command, consistency, sink, completion),
+    )
     this.#groupReads = { deps, view, exchanges, latency, reads: this.#reads }
     new Replica(deps, readLocally, () => acceptor.settled().then(deps.writesSettled), this.#local)
     this.#batches = new BatchLog(deps, view, this.#writes, this, keptBatches)
@@ -130,16 +137,27 @@ export class NodeCoordinator implements Coordinator {
     return this.#exchanges.held.bytes
   }
 
-  write(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, writeType: WriteType, completion: Completion, readAt?: Epoch): void {
+  write(
+    keyspace: string,
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+    readAt?: Epoch,
+  ): void {
     this.#writes.write(keyspace, mutations, count, consistency, writeType, completion, readAt)
   }
 
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { nearest } = command
     if (command.index !== undefined) this.#indexReads.read(command, consistency, sink, completion)
-    else if (command.figures !== undefined) new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & FiguresSink, completion)
-    else if (nearest !== undefined && command.target.kind === "range") this.#nearestReads.read(command, nearest, consistency, sink, completion)
-    else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table") this.#readSerially(command, consistency, sink, completion)
+    else if (command.figures !== undefined)
+      new GroupRead(this.#groupReads, command, consistency).start(sink as RowSink & FiguresSink, completion)
+    else if (nearest !== undefined && command.target.kind === "range")
+      this.#nearestReads.read(command, nearest, consistency, sink, completion)
+    else if (isSerial(consistency) && command.target.kind === "partition" && command.table.kind === "table")
+      this.#readSerially(command, consistency, sink, completion)
     else this.#reads.read(command, consistency, sink, completion)
   }
 
@@ -149,9 +167,16 @@ export class NodeCoordinator implements Coordinator {
    */
   async reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<number> {
     let mutations = 0
-    await this.#reconciler.read(command, { required: replicas.length, contacts: [...replicas], spares: [] }, CONSISTENCY.all, sink, null, (sent) => {
-      mutations += sent
-    })
+    await this.#reconciler.read(
+      command,
+      { required: replicas.length, contacts: [...replicas], spares: [] },
+      CONSISTENCY.all,
+      sink,
+      null,
+      (sent) => {
+        mutations += sent
+      },
+    )
     return mutations
   }
 
@@ -188,12 +213,23 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /** As `write`, of counter tables. */
-  writeCounters(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, completion: Completion): void {
+  writeCounters(
+    keyspace: string,
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    completion: Completion,
+  ): void {
     this.#counters.write(keyspace, mutations, count, consistency, completion)
   }
 
   /** A conditional update: resolves with whether it was applied. `commit`: the level at which its write must be kept. */
-  conditionalUpdate(request: CasRequest, serial: Consistency, commit: Consistency, nowSeconds: number): Promise<boolean> {
+  conditionalUpdate(
+    request: CasRequest,
+    serial: Consistency,
+    commit: Consistency,
+    nowSeconds: number,
+  ): Promise<boolean> {
     return this.#paxos.update(request, serial, commit, nowSeconds)
   }
 
@@ -201,7 +237,8 @@ export class NodeCoordinator implements Coordinator {
   beginImport(): (mutation: Buffer) => Maybe<boolean> {
     const madeAt = Math.max(this.#metadata.current().epoch, this.#voided.epoch)
     const batches = this.#metadata.current().schema.table("system", "batches")?.id
-    return (mutation) => this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
+    return (mutation) =>
+      this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
   }
 
   /** For rows that are about to be read elsewhere and brought to this node's store. */

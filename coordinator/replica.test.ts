@@ -37,7 +37,12 @@ class ReplicaBench {
     const router = new MessageRouter(network, () => 5, throwBug)
     const snapshot = { epoch: 1, schema: resolveSchema(testSchema(3), []), truncationEpoch: () => 0 }
     new Replica({
-      self: 1, router, derive: null, voided: new VoidedTables(), waiting: new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() })), timeouts: { readMs: 1, rangeMs: 1, writeMs: 1 },
+      self: 1,
+      router,
+      derive: null,
+      voided: new VoidedTables(),
+      waiting: new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() })),
+      timeouts: { readMs: 1, rangeMs: 1, writeMs: 1 },
       clock: { atTurnEnd: (fn: () => void) => this.#turnEnd.push(fn), monotonicMs: () => 0 },
       metadata: { current: () => snapshot, waitFor: () => undefined },
       store: {

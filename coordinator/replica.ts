@@ -97,27 +97,45 @@ export class Replica {
 
   /** `fence`: see BulkTurns. */
   constructor(
-    deps: CoordinatorDeps, readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink),
-    fence: (() => Promise<unknown>) | null = null, local = new LocalWrites(deps),
+    deps: CoordinatorDeps,
+    readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink),
+    fence: (() => Promise<unknown>) | null = null,
+    local = new LocalWrites(deps),
   ) {
     this.#readLocally = readLocally
     this.#deps = deps
     this.#local = local
     const handle = (verb: number, handler: MessageHandler, failed: number): void => {
       // Half the sender's patience: a refusal that comes too late helps nobody.
-      deps.router.handle(verb, afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, handler, (message, error) => this.#refuse(message, failed, error)))
+      deps.router.handle(
+        verb,
+        afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, handler, (message, error) =>
+          this.#refuse(message, failed, error),
+        ),
+      )
     }
     const { tracing } = deps.router
-    const traced = (serve: MessageHandler): MessageHandler => (message) => {
-      if (message.trace === null) serve(message)
-      else tracing.run(message.trace, () => serve(message))
-    }
-    for (const [verb, source] of SOURCES) handle(verb, traced((message) => this.#write(message, source)), VERB.writeFailed)
+    const traced =
+      (serve: MessageHandler): MessageHandler =>
+      (message) => {
+        if (message.trace === null) serve(message)
+        else tracing.run(message.trace, () => serve(message))
+      }
+    for (const [verb, source] of SOURCES)
+      handle(
+        verb,
+        traced((message) => this.#write(message, source)),
+        VERB.writeFailed,
+      )
     const read = traced((message) => void this.#read(message))
     const refuseRead = (message: Message, error: unknown): void => this.#refuse(message, VERB.readFailed, error)
     const turns = new ReadTurns(deps, read, refuseRead)
     this.#bulk = new BulkTurns(deps, (message) => this.#read(message), refuseRead, fence)
-    handle(VERB.read, (message) => ((message.flags & READ_FLAG.bulk) === 0 ? turns : this.#bulk).take(message), VERB.readFailed)
+    handle(
+      VERB.read,
+      (message) => ((message.flags & READ_FLAG.bulk) === 0 ? turns : this.#bulk).take(message),
+      VERB.readFailed,
+    )
   }
 
   #write(message: Message, source: ApplySource): void {
@@ -189,17 +207,27 @@ export class Replica {
       this.#deps.waiting.admit(message)
       command = this.#command(asker, new ByteReader(message.bytes, message.at))
       const { namesOf, table } = command
-      reading = namesOf === undefined ? this.#readLocally(command, writer) : writeNearest(this.#deps.store, table.id, namesOf, writer.out)
+      reading =
+        namesOf === undefined
+          ? this.#readLocally(command, writer)
+          : writeNearest(this.#deps.store, table.id, namesOf, writer.out)
       if (!isPromise(reading)) this.#answer(asker, command, writer, flags)
     } catch (error) {
       failed(error)
       return
     }
-    if (isPromise(reading)) return this.#readLater(message, reading, writer, () => this.#answer(asker, command, writer, flags), failed)
+    if (isPromise(reading))
+      return this.#readLater(message, reading, writer, () => this.#answer(asker, command, writer, flags), failed)
   }
 
   /** A read that nobody waits for any more stops at its next row. */
-  #readLater(message: Message, reading: Promise<void>, writer: ResponseWriter, answer: () => void, failed: (error: unknown) => void): Promise<void> {
+  #readLater(
+    message: Message,
+    reading: Promise<void>,
+    writer: ResponseWriter,
+    answer: () => void,
+    failed: (error: unknown) => void,
+  ): Promise<void> {
     const { clock } = this.#deps
     const waiting = this.#deps.waiting.begin(message)
     const timer = message.patienceMs === 0 ? null : clock.after(message.patienceMs, () => writer.stop())
@@ -213,14 +241,16 @@ export class Replica {
       }
       return isInTime
     }
-    return reading.then(
-      () => {
-        if (isWaitedFor()) answer()
-      },
-      (error: unknown) => {
-        if (isWaitedFor()) throw error
-      },
-    ).catch(failed)
+    return reading
+      .then(
+        () => {
+          if (isWaitedFor()) answer()
+        },
+        (error: unknown) => {
+          if (isWaitedFor()) throw error
+        },
+      )
+      .catch(failed)
   }
 
   #command(asker: Asker, reader: ByteReader): ReadCommand {
@@ -233,7 +263,9 @@ export class Replica {
       const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
       // Entries of an index lie elsewhere than what they stand for: any range may be meant. A search is of all ranges.
       const isOfAll = table.kind === "index" || command.namesOf !== undefined
-      const since = isOfAll ? lastMove(snapshot, table.keyspace) : snapshot.placement(table.keyspace, token.high, token.low).since
+      const since = isOfAll
+        ? lastMove(snapshot, table.keyspace)
+        : snapshot.placement(table.keyspace, token.high, token.low).since
       if (asker.epoch < Math.max(since, snapshot.truncationEpoch(tableId))) throw new Refusal(FAILURE.staleEpoch)
     }
     return command
@@ -243,7 +275,8 @@ export class Replica {
     const { router, voided, metadata } = this.#deps
     const { id } = command.table
     // Only now: the rows may have gone while the read waited for the disk.
-    if ((flags & READ_FLAG.serial) !== 0 && (voided.isEmptied(id) || isVoid(id, asker.epoch, metadata.current()))) throw VOIDED
+    if ((flags & READ_FLAG.serial) !== 0 && (voided.isEmptied(id) || isVoid(id, asker.epoch, metadata.current())))
+      throw VOIDED
     const isDigest = (flags & READ_FLAG.digest) !== 0
     if (!isDigest && ENVELOPE_SIZE + writer.out.length > MAX_MESSAGE_SIZE) throw TOO_LARGE
     endTrace(asker, "Enqueuing response")
@@ -263,13 +296,21 @@ export class Replica {
   #giveBack(writer: ResponseWriter): void {
     writer.reset()
     const { length } = writer.out.buffer
-    if (length > MAX_POOLED_BYTES && (length > MAX_LARGE_POOLED_BYTES || this.#writers.some(({ out }) => out.buffer.length > MAX_POOLED_BYTES))) return
+    if (
+      length > MAX_POOLED_BYTES &&
+      (length > MAX_LARGE_POOLED_BYTES || this.#writers.some(({ out }) => out.buffer.length > MAX_POOLED_BYTES))
+    )
+      return
     if (this.#writers.length < MAX_POOLED_WRITERS) this.#writers.push(writer)
   }
 
   #refuse(asker: Pick<Asker, "from" | "requestId" | "trace">, verb: number, error: unknown): void {
     const { router, reportBug } = this.#deps
-    const code = failureCodeOf(error, reportBug, `a ${verb === VERB.readFailed ? "read" : "write"} that node ${asker.from} asked for`)
+    const code = failureCodeOf(
+      error,
+      reportBug,
+      `a ${verb === VERB.readFailed ? "read" : "write"} that node ${asker.from} asked for`,
+    )
     endTrace(asker, "Refusing the request")
     router.begin(verb, 0, asker.requestId).uint16(code)
     router.send(asker.from)

@@ -4,7 +4,13 @@ import type { RowSink } from "../data/local-store.ts"
 import { MutationWriter } from "../data/mutation.ts"
 import { CELL_KIND, type Cell, type Deletion, type Row } from "../data/row.ts"
 import { decodeClustering, decodeRow, encodeClustering } from "../data/row-format.ts"
-import type { ColumnDescriptor, ColumnKind, KeyspaceDescriptor, SchemaDescriptor, TableDescriptor } from "../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  ColumnKind,
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+} from "../data/schema.ts"
 import type { NativeTypeName } from "../data/cql-type.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../data/table-options.ts"
 import { Buffer } from "../runtime/pure.ts"
@@ -18,21 +24,42 @@ function column(id: number, name: string, type: NativeTypeName, kind: ColumnKind
 }
 
 /** The options of a keyspace; a number is a replication factor. */
-export function replicationOf(replication: number | Readonly<Record<string, string>>): Readonly<Record<string, string>> {
-  return typeof replication === "number" ? { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(replication) } : replication
+export function replicationOf(
+  replication: number | Readonly<Record<string, string>>,
+): Readonly<Record<string, string>> {
+  return typeof replication === "number"
+    ? { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(replication) }
+    : replication
 }
 
 /** CREATE TABLE ks.t (k text, c int, s text STATIC, v text, PRIMARY KEY (k, c)) with this replication factor, or these options. */
-export function testSchema(replication: number | Readonly<Record<string, string>>, options: Partial<TableDescriptor["options"]> = {}): SchemaDescriptor {
+export function testSchema(
+  replication: number | Readonly<Record<string, string>>,
+  options: Partial<TableDescriptor["options"]> = {},
+): SchemaDescriptor {
   const table: TableDescriptor = {
-    id: TABLE_ID, uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18", keyspace: "ks", name: "t", nextColumnId: 4, droppedColumns: [], view: null, epoch: 0, truncationEpoch: 0,
+    id: TABLE_ID,
+    uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18",
+    keyspace: "ks",
+    name: "t",
+    nextColumnId: 4,
+    droppedColumns: [],
+    view: null,
+    epoch: 0,
+    truncationEpoch: 0,
     columns: [
-      column(0, "k", "text", "partition_key", 0), column(1, "c", "int", "clustering", 0), column(STATIC_COLUMN, "s", "text", "static"), column(VALUE_COLUMN, "v", "text", "regular"),
+      column(0, "k", "text", "partition_key", 0),
+      column(1, "c", "int", "clustering", 0),
+      column(STATIC_COLUMN, "s", "text", "static"),
+      column(VALUE_COLUMN, "v", "text", "regular"),
     ],
     options: { ...DEFAULT_TABLE_OPTIONS, ...options },
   }
   const keyspace: KeyspaceDescriptor = {
-    name: "ks", durableWrites: true, types: [], tables: [table],
+    name: "ks",
+    durableWrites: true,
+    types: [],
+    tables: [table],
     replication: replicationOf(replication),
   }
   return { keyspaces: [keyspace], nextTableId: TABLE_ID + 1 }
@@ -55,13 +82,27 @@ function mutation(key: string, fill: (writer: MutationWriter) => void): Buffer {
 }
 
 function row(clustering: number, part: Partial<Row>): Row {
-  return { isStatic: false, clustering: clusteringOf(clustering), marker: null, deletion: null, complexDeletions: [], cells: [], ...part }
+  return {
+    isStatic: false,
+    clustering: clusteringOf(clustering),
+    marker: null,
+    deletion: null,
+    complexDeletions: [],
+    cells: [],
+    ...part,
+  }
 }
 
 export function cellOf(value: string | null, timestamp: number, nowSeconds = 0, column = VALUE_COLUMN): Cell {
   return {
-    column, path: null, kind: value === null ? CELL_KIND.tombstone : CELL_KIND.plain, timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0,
-    expiresAt: value === null ? nowSeconds : 0, value: value === null ? null : Buffer.from(value),
+    column,
+    path: null,
+    kind: value === null ? CELL_KIND.tombstone : CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: timestamp,
+    ttlSeconds: 0,
+    expiresAt: value === null ? nowSeconds : 0,
+    value: value === null ? null : Buffer.from(value),
   }
 }
 
@@ -77,7 +118,16 @@ export function insert(key: string, clustering: number, value: string, timestamp
 
 export function insertStatic(key: string, value: string, timestamp: number): Buffer {
   const cells = [cellOf(value, timestamp, 0, STATIC_COLUMN)]
-  return mutation(key, (writer) => writer.row({ isStatic: true, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells }))
+  return mutation(key, (writer) =>
+    writer.row({
+      isStatic: true,
+      clustering: Buffer.alloc(0),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells,
+    }),
+  )
 }
 
 export function deleteRow(key: string, clustering: number, timestamp: number, nowSeconds: number): Buffer {
@@ -91,7 +141,13 @@ export function deletePartition(key: string, timestamp: number, nowSeconds: numb
 /** Both bounds inclusive. */
 export function deleteRange(key: string, from: number, to: number, timestamp: number, nowSeconds: number): Buffer {
   return mutation(key, (writer) =>
-    writer.rangeTombstone({ start: clusteringOf(from), startInclusive: true, end: clusteringOf(to), endInclusive: true, deletion: deletion(timestamp, nowSeconds) }),
+    writer.rangeTombstone({
+      start: clusteringOf(from),
+      startInclusive: true,
+      end: clusteringOf(to),
+      endInclusive: true,
+      deletion: deletion(timestamp, nowSeconds),
+    }),
   )
 }
 

@@ -26,7 +26,13 @@ import { refuseReadOnly } from "./writes/write-table.ts"
  * Compiles one statement against a schema. `keyspace`: the session's. `functions`: what now() and its like ask; one
  * object for the life of the node. `hidesMasked`: for clients that see masks instead of masked columns. Throws SyntaxError, InvalidRequestError and the other RequestErrors.
  */
-export function compileStatement(text: string, schema: Schema, keyspace: string | null, functions: FunctionContext, hidesMasked = false): Prepared {
+export function compileStatement(
+  text: string,
+  schema: Schema,
+  keyspace: string | null,
+  functions: FunctionContext,
+  hidesMasked = false,
+): Prepared {
   const context: CompileContext = { schema, keyspace, variables: new BindVariables(), functions, hidesMasked }
   const { statement, tokenCount } = parseCounted(text)
   const plan = compilePlan(statement, context)
@@ -63,7 +69,8 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
     case "viewJob":
       return compileViewJob(statement, context)
     case "use":
-      if (!context.schema.keyspaces.has(statement.keyspace)) throw new InvalidRequestError(`Keyspace '${statement.keyspace}' does not exist`)
+      if (!context.schema.keyspaces.has(statement.keyspace))
+        throw new InvalidRequestError(`Keyspace '${statement.keyspace}' does not exist`)
       return statement
     case "describe":
       return compileDescribe(statement, context.keyspace)
@@ -87,8 +94,10 @@ function compilePlan(statement: Statement, context: CompileContext): Plan {
 
 function compileChecked(statement: SelectStatement, context: CompileContext): Plan {
   const { view } = findTable(statement.table, context)
-  const base = view === null || (view.groups ?? view.join) !== undefined ? null : context.schema.tableById(view.baseTable)
-  if (base === null) throw new InvalidRequestError("WITH CHECK is only supported on materialized views whose rows are rows of one table")
+  const base =
+    view === null || (view.groups ?? view.join) !== undefined ? null : context.schema.tableById(view.baseTable)
+  if (base === null)
+    throw new InvalidRequestError("WITH CHECK is only supported on materialized views whose rows are rows of one table")
   const plan = compileSelect(statement, context)
   plan.checkedAgainst = base
   return plan
@@ -100,14 +109,16 @@ function conditional(plan: ModificationPlan): Plan {
 
 function compileTruncate(statement: TruncateStatement, context: CompileContext): Plan {
   const table = findTable(statement.table, context)
-  if (table.kind === "view") throw new InvalidRequestError("Cannot TRUNCATE materialized view directly; must truncate base table instead")
+  if (table.kind === "view")
+    throw new InvalidRequestError("Cannot TRUNCATE materialized view directly; must truncate base table instead")
   refuseReadOnly(table, "Truncation")
   return { kind: "truncate", table }
 }
 
 /** Of statements on one table; of a batch when all its statements are on one. */
 function keyIndexes(plan: Plan, variables: BindVariables): readonly number[] {
-  if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas") return variables.partitionKeyIndexes(plan.table)
+  if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas")
+    return variables.partitionKeyIndexes(plan.table)
   if (plan.kind !== "batch") return []
   const first = plan.statements[0]
   if (first === undefined) return []

@@ -2,10 +2,25 @@
 // body layout; the text is Cassandra's.
 
 export const ERROR_CODE = {
-  server: 0x0000, protocol: 0x000a, badCredentials: 0x0100, unavailable: 0x1000, overloaded: 0x1001, isBootstrapping: 0x1002,
-  truncate: 0x1003, writeTimeout: 0x1100, readTimeout: 0x1200, readFailure: 0x1300, functionFailure: 0x1400, writeFailure: 0x1500,
+  server: 0x0000,
+  protocol: 0x000a,
+  badCredentials: 0x0100,
+  unavailable: 0x1000,
+  overloaded: 0x1001,
+  isBootstrapping: 0x1002,
+  truncate: 0x1003,
+  writeTimeout: 0x1100,
+  readTimeout: 0x1200,
+  readFailure: 0x1300,
+  functionFailure: 0x1400,
+  writeFailure: 0x1500,
   casWriteUnknown: 0x1700,
-  syntax: 0x2000, unauthorized: 0x2100, invalid: 0x2200, config: 0x2300, alreadyExists: 0x2400, unprepared: 0x2500,
+  syntax: 0x2000,
+  unauthorized: 0x2100,
+  invalid: 0x2200,
+  config: 0x2300,
+  alreadyExists: 0x2400,
+  unprepared: 0x2500,
 } as const
 export type ErrorCode = (typeof ERROR_CODE)[keyof typeof ERROR_CODE]
 
@@ -13,7 +28,17 @@ export type WriteType = "SIMPLE" | "BATCH" | "UNLOGGED_BATCH" | "COUNTER" | "BAT
 
 /** The protocol's [consistency] values. */
 export const CONSISTENCY = {
-  any: 0, one: 1, two: 2, three: 3, quorum: 4, all: 5, localQuorum: 6, eachQuorum: 7, serial: 8, localSerial: 9, localOne: 10,
+  any: 0,
+  one: 1,
+  two: 2,
+  three: 3,
+  quorum: 4,
+  all: 5,
+  localQuorum: 6,
+  eachQuorum: 7,
+  serial: 8,
+  localSerial: 9,
+  localOne: 10,
 } as const
 export type Consistency = (typeof CONSISTENCY)[keyof typeof CONSISTENCY]
 
@@ -79,7 +104,14 @@ export class WriteTimeoutError extends RequestError {
   readonly writeType: WriteType
   /** How often a conditional update lost to another; told for writeType CAS (v5). */
   readonly contentions: number
-  constructor(consistency: Consistency, received: number, required: number, writeType: WriteType, contentions = 0, message: string | null = null) {
+  constructor(
+    consistency: Consistency,
+    received: number,
+    required: number,
+    writeType: WriteType,
+    contentions = 0,
+    message: string | null = null,
+  ) {
     super(ERROR_CODE.writeTimeout, message ?? "Operation timed out - received only " + received + " responses.")
     this.consistency = consistency
     this.received = received
@@ -89,7 +121,12 @@ export class WriteTimeoutError extends RequestError {
   }
 }
 
-export function casTimeout(consistency: Consistency, received: number, required: number, contentions: number): WriteTimeoutError {
+export function casTimeout(
+  consistency: Consistency,
+  received: number,
+  required: number,
+  contentions: number,
+): WriteTimeoutError {
   const message = `CAS operation timed out: received ${received} of ${required} required responses after ${contentions} contention retries`
   return new WriteTimeoutError(consistency, received, required, "CAS", contentions, message)
 }
@@ -100,7 +137,10 @@ export class CasWriteUnknownError extends RequestError {
   readonly received: number
   readonly required: number
   constructor(consistency: Consistency, received: number, required: number) {
-    super(ERROR_CODE.casWriteUnknown, `CAS operation result is unknown - proposal accepted by ${received} but not a quorum.`)
+    super(
+      ERROR_CODE.casWriteUnknown,
+      `CAS operation result is unknown - proposal accepted by ${received} but not a quorum.`,
+    )
     this.consistency = consistency
     this.received = received
     this.required = required
@@ -112,7 +152,13 @@ export class ReadTimeoutError extends RequestError {
   readonly received: number
   readonly required: number
   readonly dataPresent: boolean
-  constructor(consistency: Consistency, received: number, required: number, dataPresent: boolean, message: string | null = null) {
+  constructor(
+    consistency: Consistency,
+    received: number,
+    required: number,
+    dataPresent: boolean,
+    message: string | null = null,
+  ) {
     super(ERROR_CODE.readTimeout, message ?? "Operation timed out - received only " + received + " responses.")
     this.consistency = consistency
     this.received = received
@@ -133,7 +179,13 @@ export class WriteFailureError extends RequestError {
   readonly required: number
   readonly failures: readonly ReplicaFailure[]
   readonly writeType: WriteType
-  constructor(consistency: Consistency, received: number, required: number, failures: readonly ReplicaFailure[], writeType: WriteType) {
+  constructor(
+    consistency: Consistency,
+    received: number,
+    required: number,
+    failures: readonly ReplicaFailure[],
+    writeType: WriteType,
+  ) {
     super(ERROR_CODE.writeFailure, `Operation failed - received ${received} responses and ${failures.length} failures`)
     this.consistency = consistency
     this.received = received
@@ -149,7 +201,13 @@ export class ReadFailureError extends RequestError {
   readonly required: number
   readonly failures: readonly ReplicaFailure[]
   readonly dataPresent: boolean
-  constructor(consistency: Consistency, received: number, required: number, failures: readonly ReplicaFailure[], dataPresent: boolean) {
+  constructor(
+    consistency: Consistency,
+    received: number,
+    required: number,
+    failures: readonly ReplicaFailure[],
+    dataPresent: boolean,
+  ) {
     super(ERROR_CODE.readFailure, `Operation failed - received ${received} responses and ${failures.length} failures`)
     this.consistency = consistency
     this.received = received
@@ -186,12 +244,27 @@ export class AlreadyExistsError extends RequestError {
 export class UnpreparedError extends RequestError {
   readonly id: Uint8Array
   constructor(id: Uint8Array, hex: string) {
-    super(ERROR_CODE.unprepared, `Prepared query with ID ${hex} not found (either the query was not prepared on this host (maybe the host has been restarted?) or you have prepared too many queries and it has been evicted from the internal cache)`)
+    super(
+      ERROR_CODE.unprepared,
+      `Prepared query with ID ${hex} not found (either the query was not prepared on this host (maybe the host has been restarted?) or you have prepared too many queries and it has been evicted from the internal cache)`,
+    )
     this.id = id
   }
 }
 
-const CONSISTENCY_NAMES = ["ANY", "ONE", "TWO", "THREE", "QUORUM", "ALL", "LOCAL_QUORUM", "EACH_QUORUM", "SERIAL", "LOCAL_SERIAL", "LOCAL_ONE"] as const
+const CONSISTENCY_NAMES = [
+  "ANY",
+  "ONE",
+  "TWO",
+  "THREE",
+  "QUORUM",
+  "ALL",
+  "LOCAL_QUORUM",
+  "EACH_QUORUM",
+  "SERIAL",
+  "LOCAL_SERIAL",
+  "LOCAL_ONE",
+] as const
 
 export function consistencyName(consistency: Consistency): string {
   return CONSISTENCY_NAMES[consistency]

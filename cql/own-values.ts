@@ -16,6 +16,13 @@ export function ownValues({ buffer, count, offsets, lengths, names }: BoundValue
     to = Math.max(to, offset + length)
   }
   const own = offsets.slice(0, count)
-  for (let index = 0; index < count; index++) own[index] = (lengths[index] as number) < 0 ? 0 : (own[index] as number) - from
-  return { buffer: copyOf(buffer, Math.min(from, to), to), count, offsets: own, lengths: lengths.slice(0, count), names: names === null ? null : [...names] }
+  for (let index = 0; index < count; index++)
+    own[index] = (lengths[index] as number) < 0 ? 0 : (own[index] as number) - from
+  return {
+    buffer: copyOf(buffer, Math.min(from, to), to),
+    count,
+    offsets: own,
+    lengths: lengths.slice(0, count),
+    names: names === null ? null : [...names],
+  }
 }

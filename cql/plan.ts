@@ -30,7 +30,17 @@ export interface Prepared extends PreparedDescription {
   readonly needs: Needs
 }
 
-export type Plan = ReadPlan | WritePlan | BatchPlan | CasPlan | SchemaPlan | UsePlan | TruncatePlan | DescribePlan | RolePlan | ViewJobPlan
+export type Plan =
+  | ReadPlan
+  | WritePlan
+  | BatchPlan
+  | CasPlan
+  | SchemaPlan
+  | UsePlan
+  | TruncatePlan
+  | DescribePlan
+  | RolePlan
+  | ViewJobPlan
 
 /** Gives elements of lists their places. */
 export interface ListPaths {
@@ -107,7 +117,10 @@ export interface CasRequest {
   /** Writes at most one mutation, of this partition; returns how many. REQUIRES: the conditions hold. */
   encode(context: EncodeContext): number
   /** `[applied]`, and what was read when it was not. `hidesMasked`: masked columns are null. */
-  result(applied: boolean, hidesMasked?: boolean): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer }
+  result(
+    applied: boolean,
+    hidesMasked?: boolean,
+  ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer }
 }
 
 export interface ReadPlan {
@@ -162,7 +175,13 @@ export interface DirectSelect extends DirectRead, DirectSink {
 export interface Select extends RowSink {
   next(): ReadCommand | null
   /** Rows as [bytes] values, valid until the next bind of the same plan. `pagingState` null: no more pages. */
-  result(): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer; readonly pagingState: Buffer | null; readonly warnings: readonly string[] }
+  result(): {
+    readonly metadata: ResultMetadata
+    readonly count: number
+    readonly rows: Buffer
+    readonly pagingState: Buffer | null
+    readonly warnings: readonly string[]
+  }
 }
 
 /** What a schema statement wants to be; `event` null when there is nothing to do (IF NOT EXISTS). */
@@ -187,7 +206,13 @@ export interface SchemaPlan {
    * Pure: run again against a newer schema when somebody else was faster. `newUuid` gives UUID texts for tables. Throws
    * RequestErrors. Without `cluster` data centres are neither checked nor filled in, and no factor is warned about.
    */
-  transform(schema: Schema, descriptor: SchemaDescriptor, nowMicros: number, newUuid: () => string, cluster?: ClusterShape): SchemaOutcome
+  transform(
+    schema: Schema,
+    descriptor: SchemaDescriptor,
+    nowMicros: number,
+    newUuid: () => string,
+    cluster?: ClusterShape,
+  ): SchemaOutcome
   /** The plan of the same statement with these options of tables and views left out. */
   withoutProperties(names: readonly string[]): SchemaPlan
 }
@@ -208,7 +233,12 @@ export interface ViewJobPlan {
   readonly view: TableSchema
   /** How long the statement waits; a job goes on afterwards. */
   readonly timeoutMs: number
-  readonly settings: { readonly isDryRun: boolean; readonly isComplete: boolean; readonly concurrency?: number; readonly rowsPerSecond?: number }
+  readonly settings: {
+    readonly isDryRun: boolean
+    readonly isComplete: boolean
+    readonly concurrency?: number
+    readonly rowsPerSecond?: number
+  }
   /** Null: the whole view. Throws InvalidRequestError. */
   scope(values: BoundValues): ViewScope | null
 }
@@ -235,5 +265,14 @@ export interface DescribeContext {
 export interface DescribePlan {
   readonly kind: "describe"
   /** Rows as [bytes] values; paged by the options. */
-  run(schema: Schema, context: DescribeContext, options: QueryOptions): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer; readonly pagingState: Buffer | null }
+  run(
+    schema: Schema,
+    context: DescribeContext,
+    options: QueryOptions,
+  ): {
+    readonly metadata: ResultMetadata
+    readonly count: number
+    readonly rows: Buffer
+    readonly pagingState: Buffer | null
+  }
 }

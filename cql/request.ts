@@ -80,7 +80,14 @@ export interface Reply {
   tracingId: Buffer | null
   void(): void
   /** `rows` holds `count` rows of [bytes] values and is copied. `metadata` is left out when the client asked so and its id is the current one. */
-  rows(metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null, count: number, rows: Buffer): void
+  rows(
+    metadata: ResultMetadata,
+    skipMetadata: boolean,
+    metadataChanged: boolean,
+    pagingState: Buffer | null,
+    count: number,
+    rows: Buffer,
+  ): void
   /**
    * `rows` in parts: the metadata now, then whoever is asked appends rows to what this returns, then `endRows` with their number
    * and the paging state, or `dropRows` as if this had never been called. REQUIRES: nothing else is answered in between.

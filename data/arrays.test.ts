@@ -4,20 +4,24 @@ import { maxOf, minOf, pushAll, replaceRange } from "./arrays.ts"
 
 test("replaceRange agrees with splice", () => {
   const numbers = fc.array(fc.integer())
-  fc.assert(fc.property(numbers, numbers, fc.nat(), fc.nat(), (target, items, a, b) => {
-    const from = a % (target.length + 1)
-    const removed = b % (target.length - from + 1)
-    const expected = target.toSpliced(from, removed, ...items)
-    replaceRange(target, from, from + removed, items)
-    expect(target).toEqual(expected)
-  }))
+  fc.assert(
+    fc.property(numbers, numbers, fc.nat(), fc.nat(), (target, items, a, b) => {
+      const from = a % (target.length + 1)
+      const removed = b % (target.length - from + 1)
+      const expected = target.toSpliced(from, removed, ...items)
+      replaceRange(target, from, from + removed, items)
+      expect(target).toEqual(expected)
+    }),
+  )
 })
 
 test("maxOf and minOf agree with Math.max and Math.min", () => {
-  fc.assert(fc.property(fc.array(fc.double()), fc.double(), (values, limit) => {
-    expect([maxOf(values), maxOf(values, limit)]).toEqual([Math.max(...values), Math.max(limit, ...values)])
-    expect([minOf(values), minOf(values, limit)]).toEqual([Math.min(...values), Math.min(limit, ...values)])
-  }))
+  fc.assert(
+    fc.property(fc.array(fc.double()), fc.double(), (values, limit) => {
+      expect([maxOf(values), maxOf(values, limit)]).toEqual([Math.max(...values), Math.max(limit, ...values)])
+      expect([minOf(values), minOf(values, limit)]).toEqual([Math.min(...values), Math.min(limit, ...values)])
+    }),
+  )
 })
 
 test("arrays too large for the stack", () => {

@@ -38,7 +38,7 @@ export function replaceRange<T>(target: T[], from: number, to: number, items: re
 /** How many items are before, by binary search. REQUIRES: those that are before come first. */
 export function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
   let low = 0
-  for (let high = items.length; low < high; ) {
+  for (let high = items.length; low < high;) {
     const middle = (low + high) >>> 1
     if (isBefore(items[middle] as T)) low = middle + 1
     else high = middle

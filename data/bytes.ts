@@ -16,7 +16,12 @@ const SHORT = 32
 // As Buffer's own (`readInt32BE` and so on) without their checks of arguments, which cost as much as the rest of them: 10 ns
 // each, and a write passes fifty. REQUIRES: the bytes are there.
 export function readInt32(bytes: Uint8Array, at: number): number {
-  return ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
+  return (
+    ((bytes[at] as number) << 24) |
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number)
+  )
 }
 export function readUint32(bytes: Uint8Array, at: number): number {
   return readInt32(bytes, at) >>> 0
@@ -166,7 +171,10 @@ export class ByteWriter {
   }
 
   #enlarge(needed: number): void {
-    if (needed > this.#mostBytes) throw new TooLargeError(`An answer may have ${this.#mostBytes} bytes at most: ask for fewer rows or columns, or for smaller pages`)
+    if (needed > this.#mostBytes)
+      throw new TooLargeError(
+        `An answer may have ${this.#mostBytes} bytes at most: ask for fewer rows or columns, or for smaller pages`,
+      )
     let capacity = this.buffer.length * 2
     while (capacity < needed) capacity *= 2
     const larger = Buffer.allocUnsafe(capacity)

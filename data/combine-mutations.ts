@@ -42,7 +42,11 @@ interface TableUpdate {
  * `mutations` holds `count` mutations one behind the other; so does the result. It is `mutations` itself when all keys
  * differ. Mutations of tables that the schema does not know stay apart. Throws CorruptionError.
  */
-export function combineMutations(mutations: Buffer, count: number, schema: Pick<Schema, "tableById">): { bytes: Buffer; count: number } {
+export function combineMutations(
+  mutations: Buffer,
+  count: number,
+  schema: Pick<Schema, "tableById">,
+): { bytes: Buffer; count: number } {
   if (tokensDiffer(mutations, count)) return { bytes: mutations, count }
   const groups = groupByKey(mutations, count)
   if (groups.size === count) return { bytes: mutations, count }
@@ -75,7 +79,8 @@ function tokensDiffer(mutations: Buffer, count: number): boolean {
   for (let index = 0; index < count; index++) {
     const high = readInt32(mutations, at + TOKEN_AT)
     const low = readInt32(mutations, at + TOKEN_AT + 4)
-    for (let other = 0; other < index; other++) if (tokens[2 * other] === high && tokens[2 * other + 1] === low) return false
+    for (let other = 0; other < index; other++)
+      if (tokens[2 * other] === high && tokens[2 * other + 1] === low) return false
     tokens[2 * index] = high
     tokens[2 * index + 1] = low
     at += readUint32(mutations, at)
@@ -131,11 +136,20 @@ function writeUpdate(update: TableUpdate, writer: MutationWriter): void {
   const tombstones = disjointRangeTombstones(update.tombstones, deletion, compare)
   for (const tombstone of tombstones) writer.rangeTombstone(tombstone)
   rows.sort((a, b) => compareItems(table, a, b))
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     const first = rows[at] as Item
     let end = at + 1
     while (end < rows.length && compareItems(table, first, rows[end] as Item) === 0) end++
-    const ranged = tombstones.length === 0 ? null : coveringDeletion(tombstones, first.bytes, clusteringStart(first.from), clusteringEnd(first.bytes, first.from), compare)
+    const ranged =
+      tombstones.length === 0
+        ? null
+        : coveringDeletion(
+            tombstones,
+            first.bytes,
+            clusteringStart(first.from),
+            clusteringEnd(first.bytes, first.from),
+            compare,
+          )
     writeMerged(table, rows.slice(at, end), strongerDeletion(deletion, ranged), writer)
     at = end
   }
@@ -144,13 +158,22 @@ function writeUpdate(update: TableUpdate, writer: MutationWriter): void {
 
 function compareItems(table: TableSchema, a: Item, b: Item): number {
   return table.compareClustering(
-    a.bytes, clusteringStart(a.from), clusteringEnd(a.bytes, a.from),
-    b.bytes, clusteringStart(b.from), clusteringEnd(b.bytes, b.from),
+    a.bytes,
+    clusteringStart(a.from),
+    clusteringEnd(a.bytes, a.from),
+    b.bytes,
+    clusteringStart(b.from),
+    clusteringEnd(b.bytes, b.from),
   )
 }
 
 /** Writes the versions of one row as one, or nothing when `covering` removes all of it. */
-function writeMerged(table: TableSchema, versions: readonly Item[], covering: Deletion | null, writer: MutationWriter): void {
+function writeMerged(
+  table: TableSchema,
+  versions: readonly Item[],
+  covering: Deletion | null,
+  writer: MutationWriter,
+): void {
   const [first] = versions
   if (first !== undefined && versions.length === 1 && covering === null) {
     writer.item(first.bytes, first.from, first.to)

@@ -15,25 +15,37 @@ interface Column {
 }
 const TYPES: readonly (readonly [CqlType, fc.Arbitrary<CqlValue>])[] = [
   [nativeType("int"), fc.oneof(fc.integer(), fc.integer({ min: -2, max: 2 }))],
-  [nativeType("bigint"), fc.oneof(fc.bigInt({ min: -(1n << 63n), max: (1n << 63n) - 1n }), fc.bigInt({ min: -2n, max: 2n }))],
+  [
+    nativeType("bigint"),
+    fc.oneof(fc.bigInt({ min: -(1n << 63n), max: (1n << 63n) - 1n }), fc.bigInt({ min: -2n, max: 2n })),
+  ],
   [nativeType("timestamp"), fc.bigInt({ min: -2n, max: 2n })],
   [nativeType("text"), fc.oneof(fc.string({ maxLength: 3 }), fc.constantFrom("", "a", "aa"))],
   [nativeType("blob"), fc.uint8Array({ maxLength: 3 }).map((bytes) => Buffer.from(bytes))],
   [nativeType("boolean"), fc.boolean()],
   [nativeType("varint"), fc.bigInt()],
-  [{ kind: "tuple", elements: [nativeType("int"), nativeType("text")] }, fc.tuple(fc.integer({ min: -1, max: 1 }), fc.option(fc.string({ maxLength: 1 }))) as fc.Arbitrary<CqlValue>],
+  [
+    { kind: "tuple", elements: [nativeType("int"), nativeType("text")] },
+    fc.tuple(fc.integer({ min: -1, max: 1 }), fc.option(fc.string({ maxLength: 1 }))) as fc.Arbitrary<CqlValue>,
+  ],
 ]
-const column: fc.Arbitrary<Column> = fc.tuple(fc.constantFrom(...TYPES), fc.boolean()).map(([[type, values], reversed]) => ({ type, values, reversed }))
+const column: fc.Arbitrary<Column> = fc
+  .tuple(fc.constantFrom(...TYPES), fc.boolean())
+  .map(([[type, values], reversed]) => ({ type, values, reversed }))
 const columns = fc.array(column, { minLength: 1, maxLength: 3 })
 
 /** Two clusterings (or prefixes) of the columns. */
 const cases = columns.chain((list) => {
-  const values = fc.tuple(...list.map((item) => item.values)).chain((all) => fc.nat(all.length).map((count) => (count === 0 ? all : all.slice(0, count))))
+  const values = fc
+    .tuple(...list.map((item) => item.values))
+    .chain((all) => fc.nat(all.length).map((count) => (count === 0 ? all : all.slice(0, count))))
   return fc.tuple(fc.constant(list), values, values)
 })
 
-const encode = (list: readonly Column[], values: readonly CqlValue[]): Buffer => encodeClustering(values.map((value, index) => encodeValue((list[index] as Column).type, value)))
-const sign = (list: readonly Column[], a: Buffer, b: Buffer): number => Math.sign(clusteringComparator(list)(a, 0, a.length, b, 0, b.length)) + 0
+const encode = (list: readonly Column[], values: readonly CqlValue[]): Buffer =>
+  encodeClustering(values.map((value, index) => encodeValue((list[index] as Column).type, value)))
+const sign = (list: readonly Column[], a: Buffer, b: Buffer): number =>
+  Math.sign(clusteringComparator(list)(a, 0, a.length, b, 0, b.length)) + 0
 
 describe("clusterings", () => {
   test("sort by their values, each column in its direction; a prefix equals what starts with it", () => {
@@ -53,11 +65,25 @@ describe("clusterings", () => {
   })
 
   test("come first when they lack their last values, in either direction; their prefixes hold them all the same", () => {
-    const list: Column[] = [false, true, false].map((reversed) => ({ type: nativeType("int"), reversed, values: fc.integer() }))
+    const list: Column[] = [false, true, false].map((reversed) => ({
+      type: nativeType("int"),
+      reversed,
+      values: fc.integer(),
+    }))
     const row = (...values: (number | null)[]): Buffer =>
       encodeClustering(values.map((value) => (value === null ? MISSING_VALUE : encodeValue(nativeType("int"), value))))
-    const ordered = [row(1, null, null), row(1, 5, null), row(1, 5, -1), row(1, 5, 0), row(1, -1, null), row(1, -1, 3), row(2, null, null)]
-    ordered.forEach((a, index) => ordered.forEach((b, other) => expect(sign(list, a, b)).toBe(Math.sign(index - other) + 0)))
+    const ordered = [
+      row(1, null, null),
+      row(1, 5, null),
+      row(1, 5, -1),
+      row(1, 5, 0),
+      row(1, -1, null),
+      row(1, -1, 3),
+      row(2, null, null),
+    ]
+    ordered.forEach((a, index) =>
+      ordered.forEach((b, other) => expect(sign(list, a, b)).toBe(Math.sign(index - other) + 0)),
+    )
     expect(ordered.map((one) => sign(list, one, row(1, 5)))).toEqual([-1, 0, 0, 0, 1, 1, 1])
     expect(ordered.map((one) => componentCount(one, 0, one.length))).toEqual(ordered.map(() => 3))
     expect(decodeClustering(row(1, null, null)).map((value) => value === MISSING_VALUE)).toEqual([false, true, true])
@@ -70,7 +96,9 @@ describe("clusterings", () => {
         const a = encode(list, left)
         const b = encode(list, right)
         const padded = Buffer.concat([Buffer.from([1, 2, 3]), b, Buffer.from([4])])
-        expect(Math.sign(clusteringComparator(list)(a, 0, a.length, padded, 3, 3 + b.length)) + 0).toBe(sign(list, a, b))
+        expect(Math.sign(clusteringComparator(list)(a, 0, a.length, padded, 3, 3 + b.length)) + 0).toBe(
+          sign(list, a, b),
+        )
       }),
     )
   })
@@ -78,7 +106,12 @@ describe("clusterings", () => {
   test("the empty prefix equals everything, the empty value comes first", () => {
     for (const [type] of TYPES) {
       const list = [{ type, reversed: false, values: fc.constant(0) }]
-      const value = encodeClustering([encodeValue(type, fc.sample(TYPES.find(([known]) => known === type)![1], { numRuns: 1, seed: 3 })[0] as CqlValue)])
+      const value = encodeClustering([
+        encodeValue(
+          type,
+          fc.sample(TYPES.find(([known]) => known === type)![1], { numRuns: 1, seed: 3 })[0] as CqlValue,
+        ),
+      ])
       const empty = encodeClustering([Buffer.alloc(0)])
       expect(sign(list, Buffer.alloc(0), value)).toBe(0)
       expect(sign(list, value, Buffer.alloc(0))).toBe(0)

@@ -20,11 +20,18 @@ export type ClusteringComparator = ValueComparator
 
 type ComparedColumn = Pick<ColumnSchema, "type" | "reversed"> & Partial<Pick<ColumnSchema, "id">>
 
-export function clusteringComparator(columns: readonly ComparedColumn[], equalForms?: ViewEqualForms): ClusteringComparator {
+export function clusteringComparator(
+  columns: readonly ComparedColumn[],
+  equalForms?: ViewEqualForms,
+): ClusteringComparator {
   const [only] = columns
   if (only === undefined) return () => 0
   if (columns.length === 1 && equalForms === undefined) return singleComparator(only)
-  const compares = columns.map(({ id, type }) => (id !== undefined && equalForms?.apart.includes(id) === true ? thenByBytes(compareValues(type)) : compareValues(type)))
+  const compares = columns.map(({ id, type }) =>
+    id !== undefined && equalForms?.apart.includes(id) === true
+      ? thenByBytes(compareValues(type))
+      : compareValues(type),
+  )
   const reversed = columns.map((column) => column.reversed)
   const last = columns.length
   return (a, aFrom, aTo, b, bFrom, bTo) => {
@@ -47,7 +54,8 @@ export function clusteringComparator(columns: readonly ComparedColumn[], equalFo
 }
 
 function thenByBytes(compare: ValueComparator): ValueComparator {
-  return (a, aFrom, aTo, b, bFrom, bTo) => compare(a, aFrom, aTo, b, bFrom, bTo) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
+  return (a, aFrom, aTo, b, bFrom, bTo) =>
+    compare(a, aFrom, aTo, b, bFrom, bTo) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
 }
 
 function singleComparator(column: Pick<ColumnSchema, "type" | "reversed">): ClusteringComparator {
@@ -63,7 +71,8 @@ function singleAscending(column: Pick<ColumnSchema, "type">): ClusteringComparat
     if (type.name === "text" || type.name === "ascii" || type.name === "blob") return compareText
   }
   const compare = compareValues(type)
-  return (a, aFrom, aTo, b, bFrom, bTo) => (aFrom === aTo || bFrom === bTo ? 0 : compare(a, aFrom + 4, aTo, b, bFrom + 4, bTo))
+  return (a, aFrom, aTo, b, bFrom, bTo) =>
+    aFrom === aTo || bFrom === bTo ? 0 : compare(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
 }
 
 /** One int: 8 bytes, or 4 when the int is the empty value. */

@@ -1,8 +1,26 @@
 // CQL types as plain frozen data. The tree holds no code: codecs and comparators are looked up by kind.
 
 export type NativeTypeName =
-  | "ascii" | "bigint" | "blob" | "boolean" | "counter" | "date" | "decimal" | "double" | "duration" | "float"
-  | "inet" | "int" | "smallint" | "text" | "time" | "timestamp" | "timeuuid" | "tinyint" | "uuid" | "varint"
+  | "ascii"
+  | "bigint"
+  | "blob"
+  | "boolean"
+  | "counter"
+  | "date"
+  | "decimal"
+  | "double"
+  | "duration"
+  | "float"
+  | "inet"
+  | "int"
+  | "smallint"
+  | "text"
+  | "time"
+  | "timestamp"
+  | "timeuuid"
+  | "tinyint"
+  | "uuid"
+  | "varint"
 
 export type CqlType =
   | { readonly kind: "native"; readonly name: NativeTypeName; readonly custom?: CustomType }
@@ -10,7 +28,13 @@ export type CqlType =
   | { readonly kind: "set"; readonly element: CqlType; readonly frozen: boolean }
   | { readonly kind: "map"; readonly key: CqlType; readonly value: CqlType; readonly frozen: boolean }
   | { readonly kind: "tuple"; readonly elements: readonly CqlType[] }
-  | { readonly kind: "udt"; readonly keyspace: string; readonly name: string; readonly fields: readonly UdtField[]; readonly frozen: boolean }
+  | {
+      readonly kind: "udt"
+      readonly keyspace: string
+      readonly name: string
+      readonly fields: readonly UdtField[]
+      readonly frozen: boolean
+    }
   | { readonly kind: "vector"; readonly element: CqlType; readonly dimension: number }
 
 /** A type that the language has no word for, of bytes: a blob to all who do not ask. */

@@ -22,14 +22,19 @@ const MAX_HIGH = 0x7fffffff
 const MAX_LOW = 0xffffffff
 
 /** Null: no column was ever dropped, as in nearly all tables. */
-export function droppedCells(dropped: readonly DroppedColumn[], columns: readonly ColumnDescriptor[]): DroppedCells | null {
+export function droppedCells(
+  dropped: readonly DroppedColumn[],
+  columns: readonly ColumnDescriptor[],
+): DroppedCells | null {
   if (dropped.length === 0) return null
   const last = new Map<ColumnId, number>()
   for (const { id, droppedAtMicros } of dropped) last.set(id, Math.max(droppedAtMicros, last.get(id) ?? -Infinity))
   const present = new Set(columns.map(({ id }) => id))
   const again = new Map([...last].filter(([id]) => present.has(id)))
   return {
-    hidden: new DropFilter(last, (id) => !present.has(id)), gone: new DropFilter(last, () => false), again: again.size === 0 ? null : new DropFilter(again, () => false),
+    hidden: new DropFilter(last, (id) => !present.has(id)),
+    gone: new DropFilter(last, () => false),
+    again: again.size === 0 ? null : new DropFilter(again, () => false),
   }
 }
 
@@ -54,7 +59,10 @@ class DropFilter implements CellFilter {
   }
 
   has(column: ColumnId, high: number, low: number): boolean {
-    return this.#isFiltered[column] === 1 && compareInt64(high, low, this.#highs[column] as number, this.#lows[column] as number) <= 0
+    return (
+      this.#isFiltered[column] === 1 &&
+      compareInt64(high, low, this.#highs[column] as number, this.#lows[column] as number) <= 0
+    )
   }
 
   touches(bytes: Buffer, at: number): boolean {
@@ -62,8 +70,12 @@ class DropFilter implements CellFilter {
   }
 
   filter(row: Row): Row | null {
-    const cells = row.cells.filter(({ column, timestampHigh, timestampLow }) => !this.has(column, timestampHigh, timestampLow))
-    const complexDeletions = row.complexDeletions.filter(({ column, deletion }) => !this.has(column, deletion.timestampHigh, deletion.timestampLow))
+    const cells = row.cells.filter(
+      ({ column, timestampHigh, timestampLow }) => !this.has(column, timestampHigh, timestampLow),
+    )
+    const complexDeletions = row.complexDeletions.filter(
+      ({ column, deletion }) => !this.has(column, deletion.timestampHigh, deletion.timestampLow),
+    )
     if (cells.length === row.cells.length && complexDeletions.length === row.complexDeletions.length) return row
     if (cells.length === 0 && complexDeletions.length === 0 && row.marker === null && row.deletion === null) return null
     return { ...row, cells, complexDeletions }

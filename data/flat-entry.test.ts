@@ -25,27 +25,82 @@ const CLUSTERING = encodeClustering([Buffer.from("q1")])
 const COLUMNS = [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.u]
 
 // Few different values, so that everything ties with everything.
-const stamp = fc.constantFrom([0, 1], [0, 2], [0, 0xffffffff], [-1, 5], [3, 0x80000000]) as fc.Arbitrary<[number, number]>
+const stamp = fc.constantFrom([0, 1], [0, 2], [0, 0xffffffff], [-1, 5], [3, 0x80000000]) as fc.Arbitrary<
+  [number, number]
+>
 const cell = (column: number): fc.Arbitrary<Cell> =>
-  fc.record({ kind: fc.constantFrom(0, 0, 0, 1, 2), stamp, expiresAt: fc.constantFrom(7, 0xfffffff0), ttl: fc.constantFrom(3, 4), value: fc.constantFrom("", "x", "y", "x".repeat(40), "x".repeat(39) + "y") }).map(
-    ({ kind, stamp: [timestampHigh, timestampLow], expiresAt, ttl, value }) => ({
-      column, path: null, kind: kind as Cell["kind"], timestampHigh, timestampLow,
-      ttlSeconds: kind === CELL_KIND.expiring ? ttl : 0, expiresAt: kind === CELL_KIND.plain ? 0 : expiresAt, value: kind === CELL_KIND.tombstone ? null : Buffer.from(value),
-    }),
-  )
-const deletion = stamp.chain(([timestampHigh, timestampLow]) => fc.constantFrom(1, 0xfffffffe).map((localDeletionTime) => ({ timestampHigh, timestampLow, localDeletionTime })))
-const marker = fc.tuple(stamp, fc.constantFrom([0, 0], [5, 9])).map(([[timestampHigh, timestampLow], [ttlSeconds, expiresAt]]) => ({ timestampHigh, timestampLow, ttlSeconds: ttlSeconds!, expiresAt: expiresAt! }))
+  fc
+    .record({
+      kind: fc.constantFrom(0, 0, 0, 1, 2),
+      stamp,
+      expiresAt: fc.constantFrom(7, 0xfffffff0),
+      ttl: fc.constantFrom(3, 4),
+      value: fc.constantFrom("", "x", "y", "x".repeat(40), "x".repeat(39) + "y"),
+    })
+    .map(({ kind, stamp: [timestampHigh, timestampLow], expiresAt, ttl, value }) => ({
+      column,
+      path: null,
+      kind: kind as Cell["kind"],
+      timestampHigh,
+      timestampLow,
+      ttlSeconds: kind === CELL_KIND.expiring ? ttl : 0,
+      expiresAt: kind === CELL_KIND.plain ? 0 : expiresAt,
+      value: kind === CELL_KIND.tombstone ? null : Buffer.from(value),
+    }))
+const deletion = stamp.chain(([timestampHigh, timestampLow]) =>
+  fc.constantFrom(1, 0xfffffffe).map((localDeletionTime) => ({ timestampHigh, timestampLow, localDeletionTime })),
+)
+const marker = fc
+  .tuple(stamp, fc.constantFrom([0, 0], [5, 9]))
+  .map(([[timestampHigh, timestampLow], [ttlSeconds, expiresAt]]) => ({
+    timestampHigh,
+    timestampLow,
+    ttlSeconds: ttlSeconds!,
+    expiresAt: expiresAt!,
+  }))
 /** Any row of one write: what its deletion removes may still be in it. */
 const anyRow: fc.Arbitrary<Row> = fc
-  .record({ cells: fc.tuple(...COLUMNS.map((column) => fc.option(cell(column)))), marker: fc.option(marker), deletion: fc.option(deletion, { freq: 3 }) })
-  .map(({ cells, ...rest }) => ({ isStatic: false, clustering: CLUSTERING, complexDeletions: [], cells: cells.filter((each) => each !== null), ...rest }))
-/** One write's cells usually share a timestamp. */
-const simpleRow: fc.Arbitrary<Row> = fc.tuple(stamp, fc.boolean(), fc.tuple(...COLUMNS.map((column) => fc.option(fc.constantFrom("", "x", "y").map((value) => ({ column, value }))))))
-  .map(([[timestampHigh, timestampLow], hasMarker, cells]) => ({
-    isStatic: false, clustering: CLUSTERING, complexDeletions: [], deletion: null, marker: hasMarker ? { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 } : null,
-    cells: cells.filter((each) => each !== null).map(({ column, value }) => ({ column, path: null, kind: CELL_KIND.plain, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(value) })),
+  .record({
+    cells: fc.tuple(...COLUMNS.map((column) => fc.option(cell(column)))),
+    marker: fc.option(marker),
+    deletion: fc.option(deletion, { freq: 3 }),
+  })
+  .map(({ cells, ...rest }) => ({
+    isStatic: false,
+    clustering: CLUSTERING,
+    complexDeletions: [],
+    cells: cells.filter((each) => each !== null),
+    ...rest,
   }))
-const row = fc.oneof(anyRow, simpleRow).filter((each) => each.cells.length > 0 || each.marker !== null || each.deletion !== null)
+/** One write's cells usually share a timestamp. */
+const simpleRow: fc.Arbitrary<Row> = fc
+  .tuple(
+    stamp,
+    fc.boolean(),
+    fc.tuple(...COLUMNS.map((column) => fc.option(fc.constantFrom("", "x", "y").map((value) => ({ column, value }))))),
+  )
+  .map(([[timestampHigh, timestampLow], hasMarker, cells]) => ({
+    isStatic: false,
+    clustering: CLUSTERING,
+    complexDeletions: [],
+    deletion: null,
+    marker: hasMarker ? { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 } : null,
+    cells: cells
+      .filter((each) => each !== null)
+      .map(({ column, value }) => ({
+        column,
+        path: null,
+        kind: CELL_KIND.plain,
+        timestampHigh,
+        timestampLow,
+        ttlSeconds: 0,
+        expiresAt: 0,
+        value: Buffer.from(value),
+      })),
+  }))
+const row = fc
+  .oneof(anyRow, simpleRow)
+  .filter((each) => each.cells.length > 0 || each.marker !== null || each.deletion !== null)
 
 function flat(source: Row): FlatRow {
   const result = new FlatRow()
@@ -83,8 +138,21 @@ describe("a FlatRow", () => {
 
   test("takes more cells than it has room for, and is not disturbed by what it held before", () => {
     const large: Row = {
-      isStatic: false, clustering: CLUSTERING, marker: null, deletion: null, complexDeletions: [],
-      cells: Array.from({ length: 100 }, (_, column) => ({ column, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: column, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(`v${column}`) })),
+      isStatic: false,
+      clustering: CLUSTERING,
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: Array.from({ length: 100 }, (_, column) => ({
+        column,
+        path: null,
+        kind: CELL_KIND.plain,
+        timestampHigh: 0,
+        timestampLow: column,
+        ttlSeconds: 0,
+        expiresAt: 0,
+        value: Buffer.from(`v${column}`),
+      })),
     }
     const reused = flat(large)
     expect(bytesOf(reused)).toEqual(rowBytes(large))
@@ -98,7 +166,16 @@ describe("a FlatRow", () => {
     const target = new FlatRow()
     expect(readFlatRow(target, rowBytes(withPath), 0)).toBe(false)
     expect(readFlatRow(target, rowBytes({ ...SIMPLE, isStatic: true, clustering: Buffer.alloc(0) }), 0)).toBe(false)
-    expect(readFlatRow(target, rowBytes({ ...SIMPLE, complexDeletions: [{ column: 8, deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } }] }), 0)).toBe(false)
+    expect(
+      readFlatRow(
+        target,
+        rowBytes({
+          ...SIMPLE,
+          complexDeletions: [{ column: 8, deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } }],
+        }),
+        0,
+      ),
+    ).toBe(false)
   })
 
   test("refuses rows that are cut or lie about their sizes", () => {
@@ -128,8 +205,23 @@ describe("a FlatRow", () => {
 })
 
 const SIMPLE: Row = {
-  isStatic: false, clustering: CLUSTERING, marker: null, deletion: null, complexDeletions: [],
-  cells: [{ column: BASE_ID.a, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: 1, ttlSeconds: 0, expiresAt: 0, value: Buffer.from("v") }],
+  isStatic: false,
+  clustering: CLUSTERING,
+  marker: null,
+  deletion: null,
+  complexDeletions: [],
+  cells: [
+    {
+      column: BASE_ID.a,
+      path: null,
+      kind: CELL_KIND.plain,
+      timestampHigh: 0,
+      timestampLow: 1,
+      ttlSeconds: 0,
+      expiresAt: 0,
+      value: Buffer.from("v"),
+    },
+  ],
 }
 
 interface Entry {
@@ -138,11 +230,21 @@ interface Entry {
 }
 
 /** Entries by view-entry.ts. */
-function plainly(base: TableSchema, view: TableSchema, p: Buffer, existing: Row | null, incoming: Row, merged: Row): Entry[] {
+function plainly(
+  base: TableSchema,
+  view: TableSchema,
+  p: Buffer,
+  existing: Row | null,
+  incoming: Row,
+  merged: Row,
+): Entry[] {
   const rowView = (each: Row): RowView => ({ row: each, key: p, token: tokenOf(p) })
-  return keysToNotify(base, view, existing === null ? null : rowView(existing), rowView(incoming), rowView(merged)).map((key) => ({
-    key: key.map((value) => value.toString("latin1")), row: rowBytes(projectEntry(base, view, rowView(merged), key)),
-  }))
+  return keysToNotify(base, view, existing === null ? null : rowView(existing), rowView(incoming), rowView(merged)).map(
+    (key) => ({
+      key: key.map((value) => value.toString("latin1")),
+      row: rowBytes(projectEntry(base, view, rowView(merged), key)),
+    }),
+  )
 }
 
 /** Entries by flat-entry.ts. */
@@ -163,7 +265,16 @@ function flatly(base: TableSchema, view: TableSchema, p: Buffer, existing: Row |
   return Array.from({ length: keys.count }, (_, index) => {
     writer.reset()
     entries.place(shape, parts, keys.rows[index]!, keys.cells[index]!)
-    entries.write(writer, shape, parts, keys.rows[index]!, keys.cells[index]!, merged, entries.tokenHigh, entries.tokenLow)
+    entries.write(
+      writer,
+      shape,
+      parts,
+      keys.rows[index]!,
+      keys.cells[index]!,
+      merged,
+      entries.tokenHigh,
+      entries.tokenLow,
+    )
     return entryOf(view, Buffer.from(writer.out.view()))
   })
 }
@@ -180,8 +291,17 @@ function entryOf(view: TableSchema, mutation: Buffer): Entry {
   const entry = decodeRow(new ByteReader(found!))
   // Canonical: encoding again what was decoded changes nothing.
   expect(rowBytes(entry)).toEqual(found)
-  const values = view.partitionKey.length === 1 ? [partitionKey] : [partitionKey.subarray(2, 2 + partitionKey.readUInt16BE(0)), partitionKey.subarray(5 + partitionKey.readUInt16BE(0), -1)]
-  return { key: [...values, ...decodeClustering(entry.clustering)].map((value) => value.toString("latin1")), row: found! }
+  const values =
+    view.partitionKey.length === 1
+      ? [partitionKey]
+      : [
+          partitionKey.subarray(2, 2 + partitionKey.readUInt16BE(0)),
+          partitionKey.subarray(5 + partitionKey.readUInt16BE(0), -1),
+        ]
+  return {
+    key: [...values, ...decodeClustering(entry.clustering)].map((value) => value.toString("latin1")),
+    row: found!,
+  }
 }
 
 const DEFINITIONS: readonly ViewDefinition[] = [
@@ -206,41 +326,62 @@ describe("entries of usual rows", () => {
 
   test("are the same bytes when the new key column names partitions by value", () => {
     const typed = ({ columns, ...table }: TableDescriptor): TableDescriptor => ({
-      ...table, columns: columns.map((each) => (each.name.endsWith("a") ? { ...each, type: VARINT } : each)),
+      ...table,
+      columns: columns.map((each) => (each.name.endsWith("a") ? { ...each, type: VARINT } : each)),
     })
     const base = resolveTable(typed(BASE_DESCRIPTOR))
     const { descriptor } = makeView({ keys: ["a"], select: ["b"] })
     const equalForms = { joined: [0], apart: [] }
     const view = resolveTable(typed({ ...descriptor, view: { ...descriptor.view!, equalForms } }))
     const withValue = (each: Row, hex: string): Row => ({
-      ...each, cells: each.cells.map((one) => (one.value === null ? one : { ...one, value: Buffer.from(hex, "hex") })),
+      ...each,
+      cells: each.cells.map((one) => (one.value === null ? one : { ...one, value: Buffer.from(hex, "hex") })),
     })
-    const padded = fc.tuple(row, fc.constantFrom("01", "0001", "000001", "02", "0002", ""))
+    const padded = fc
+      .tuple(row, fc.constantFrom("01", "0001", "000001", "02", "0002", ""))
       .map(([each, hex]) => withValue(each, hex))
     const rowsOf = (entries: Entry[]): unknown => entries.map(({ key, row: bytes }) => [key[0], bytes])
     fc.assert(
       fc.property(fc.option(padded), padded, (first, incoming) => {
         const existing = first === null ? null : mergeRows([first], null)
         const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null) as Row
-        expect(rowsOf(flatly(base, view, P, existing, incoming)))
-          .toEqual(rowsOf(plainly(base, view, P, existing, incoming, merged)))
+        expect(rowsOf(flatly(base, view, P, existing, incoming))).toEqual(
+          rowsOf(plainly(base, view, P, existing, incoming, merged)),
+        )
       }),
       { numRuns: 500 },
     )
   })
 
   test("keys of several columns, in the base and in the view", () => {
-    const base = resolveTable({ ...BASE_DESCRIPTOR, columns: BASE_DESCRIPTOR.columns.map((column) => (column.name === "q" ? { ...column, kind: "partition_key" as const, position: 1 } : column)) })
+    const base = resolveTable({
+      ...BASE_DESCRIPTOR,
+      columns: BASE_DESCRIPTOR.columns.map((column) =>
+        column.name === "q" ? { ...column, kind: "partition_key" as const, position: 1 } : column,
+      ),
+    })
     const made = makeView({ keys: ["a"], select: ["b"] })
-    const view = resolveTable({ ...made.descriptor, columns: made.descriptor.columns.map((column) => (column.name === "p" ? { ...column, kind: "partition_key" as const, position: 1 } : column.name === "q" ? { ...column, position: 0 } : column)) })
+    const view = resolveTable({
+      ...made.descriptor,
+      columns: made.descriptor.columns.map((column) =>
+        column.name === "p"
+          ? { ...column, kind: "partition_key" as const, position: 1 }
+          : column.name === "q"
+            ? { ...column, position: 0 }
+            : column,
+      ),
+    })
     const key = serializePartitionKey([Buffer.from("left"), Buffer.from("right")])
     fc.assert(
-      fc.property(simpleRow.filter(({ cells }) => cells.length > 0), (given) => {
-        const incoming = { ...given, clustering: Buffer.alloc(0) }
-        const entries = flatly(base, view, key, null, incoming)
-        expect(entries).toEqual(plainly(base, view, key, null, incoming, incoming))
-        if (entries.length > 0) expect(entries[0]!.key.slice(1)).toEqual(["left", "right"])
-      }),
+      fc.property(
+        simpleRow.filter(({ cells }) => cells.length > 0),
+        (given) => {
+          const incoming = { ...given, clustering: Buffer.alloc(0) }
+          const entries = flatly(base, view, key, null, incoming)
+          expect(entries).toEqual(plainly(base, view, key, null, incoming, incoming))
+          if (entries.length > 0) expect(entries[0]!.key.slice(1)).toEqual(["left", "right"])
+        },
+      ),
     )
   })
 
@@ -257,7 +398,10 @@ describe("entries of usual rows", () => {
 
 test("views with filters or several new key columns are not usual, and neither is a table with one of them", () => {
   const usual = makeView({ keys: ["a"], select: ["b"] })
-  const filtered = makeView({ keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "on" }] }, 1002)
+  const filtered = makeView(
+    { keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "on" }] },
+    1002,
+  )
   const twoKeys = makeView({ keys: ["a", "b"], select: ["c"] }, 1003)
   expect([flatViewOf(BASE, filtered), flatViewOf(BASE, twoKeys)]).toEqual([null, null])
   expect(flatViewsOf(resolveTable(BASE_DESCRIPTOR, [usual]))).toHaveLength(1)

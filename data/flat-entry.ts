@@ -68,13 +68,22 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const parts = shape.keyColumns.map((id) => {
     if (shape.computed.has(id)) return base.partitionKey.length + base.clustering.length
     const column = base.columnById[id]
-    return column?.kind === "partition_key" ? column.position : column?.kind === "clustering" ? base.partitionKey.length + column.position : -1
+    return column?.kind === "partition_key"
+      ? column.position
+      : column?.kind === "clustering"
+        ? base.partitionKey.length + column.position
+        : -1
   })
   if (parts.filter((part) => part < 0).length !== shape.newKeys.length) return null
   return {
-    view, parts, partitionParts: shape.partitionColumns, newKey: shape.newKeys[0]?.baseColumn ?? -1,
+    view,
+    parts,
+    partitionParts: shape.partitionColumns,
+    newKey: shape.newKeys[0]?.baseColumn ?? -1,
     keyForm: view.keyForms.partition?.[keyIndex] ?? null,
-    projections: shape.projections, contextProjections: shape.contextProjections, witness: shape.witness,
+    projections: shape.projections,
+    contextProjections: shape.contextProjections,
+    witness: shape.witness,
   }
 }
 
@@ -110,7 +119,8 @@ export class KeyParts {
     const wanted = parts + base.clustering.length
     for (let at = row.clusteringStart; parts < wanted; parts++) {
       const size = at + 4 <= row.clusteringEnd ? this.clustering.readInt32BE(at) : -1
-      if (size < 0 || at + 4 + size > row.clusteringEnd) throw new CorruptionError(`expected ${base.clustering.length} clustering values`, at)
+      if (size < 0 || at + 4 + size > row.clusteringEnd)
+        throw new CorruptionError(`expected ${base.clustering.length} clustering values`, at)
       this.#starts[parts] = at + 4
       this.#ends[parts] = at + 4 + size
       at += 4 + size
@@ -182,7 +192,8 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
   let clustering = 0
   for (let index = 0; index < view.parts.length; index++) {
     const part = view.parts[index] as number
-    const size = part < 0 ? (row.ends[cell] as number) - (row.starts[cell] as number) : parts.end(part) - parts.start(part)
+    const size =
+      part < 0 ? (row.ends[cell] as number) - (row.starts[cell] as number) : parts.end(part) - parts.start(part)
     if (index < view.partitionParts) partition += view.partitionParts === 1 ? size : size + 3
     else clustering += size + 4
   }
@@ -244,12 +255,22 @@ export class FlatEntryWriter {
   }
 
   /** Writes the mutation of the entry that `merged` makes at the key (row, cell), which was given to `place` or `locate` last. */
-  write(writer: MutationWriter, view: FlatView, parts: KeyParts, row: FlatRow, cell: number, merged: FlatRow, tokenHigh: number, tokenLow: number): void {
+  write(
+    writer: MutationWriter,
+    view: FlatView,
+    parts: KeyParts,
+    row: FlatRow,
+    cell: number,
+    merged: FlatRow,
+    tokenHigh: number,
+    tokenLow: number,
+  ): void {
     writer.beginWithToken(this.#keyBytes, this.#keyStart, this.#keyEnd, tokenHigh, tokenLow)
     writer.beginUpdate(view.view.id)
     const at = writer.beginItem()
     writer.out.grow(HEADER_BYTES)
-    for (let index = view.partitionParts; index < view.parts.length; index++) writeValue(writer.out, view.parts[index] as number, parts, row, cell)
+    for (let index = view.partitionParts; index < view.parts.length; index++)
+      writeValue(writer.out, view.parts[index] as number, parts, row, cell)
     const matches = isAt(view, row, cell, merged)
     if (matches && view.keyForm !== null) writeWrittenForm(writer.out, at + HEADER_BYTES, view, row, cell, merged)
     this.#project(view, matches, merged)
@@ -273,7 +294,8 @@ export class FlatEntryWriter {
       hint = found + 1
     }
     if (!matches) return
-    if (view.newKey < 0 && merged.hasMarker) entry.setMarker(merged.markerHigh, merged.markerLow, merged.markerTtl, merged.markerExpiresAt)
+    if (view.newKey < 0 && merged.hasMarker)
+      entry.setMarker(merged.markerHigh, merged.markerLow, merged.markerTtl, merged.markerExpiresAt)
     insertWitness(entry, view.witness)
   }
 }
@@ -289,7 +311,12 @@ function isAt(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): bool
 
 /** As writtenClustering (key-forms.ts): adds the row's value to the clustering at `from`, unless it is the key's. */
 function writeWrittenForm(
-  out: ByteWriter, from: number, view: FlatView, row: FlatRow, cell: number, merged: FlatRow,
+  out: ByteWriter,
+  from: number,
+  view: FlatView,
+  row: FlatRow,
+  cell: number,
+  merged: FlatRow,
 ): void {
   const own = merged.find(view.newKey, 0)
   if (compareValues(merged, own, row, cell) === 0) return

@@ -20,7 +20,10 @@ export function readFlatRow(row: FlatRow, bytes: Buffer, at: number): boolean {
   const clusteringEnd = at + HEADER_BYTES + itemClusteringSize(bytes, at)
   if (end > bytes.length || clusteringEnd > end) new ByteReader(bytes, at).fail("a whole row")
   row.clear(bytes, at + HEADER_BYTES, clusteringEnd)
-  const to = (flags & FLAG.simple) !== 0 ? readSimple(row, bytes, clusteringEnd, flags) : readGeneral(row, bytes, clusteringEnd, end, flags)
+  const to =
+    (flags & FLAG.simple) !== 0
+      ? readSimple(row, bytes, clusteringEnd, flags)
+      : readGeneral(row, bytes, clusteringEnd, end, flags)
   if (to < 0) return false
   if (to !== end) new ByteReader(bytes, at).fail(`a row of ${end - at} bytes, found ${to - at}`)
   return true
@@ -111,7 +114,8 @@ export function endFlatItem(row: FlatRow, out: ByteWriter, at: number): void {
   writeValues(row, out)
   const bytes = out.buffer
   writeInt32(bytes, at, out.length - at)
-  bytes[at + 4] = (isSimple ? FLAG.simple : 0) | (row.hasMarker ? FLAG.marker : 0) | (row.hasDeletion ? FLAG.deletion : 0)
+  bytes[at + 4] =
+    (isSimple ? FLAG.simple : 0) | (row.hasMarker ? FLAG.marker : 0) | (row.hasDeletion ? FLAG.deletion : 0)
   setItemClusteringSize(bytes, at, clusteringSize)
 }
 
@@ -169,7 +173,8 @@ function writeGeneralHeader(row: FlatRow, out: ByteWriter): void {
 function writeValues(row: FlatRow, out: ByteWriter): void {
   let size = 0
   for (let index = 0; index < row.count; index++) {
-    if (row.kinds[index] !== CELL_KIND.tombstone) size += 4 + (row.ends[index] as number) - (row.starts[index] as number)
+    if (row.kinds[index] !== CELL_KIND.tombstone)
+      size += 4 + (row.ends[index] as number) - (row.starts[index] as number)
   }
   let to = out.grow(size)
   const bytes = out.buffer

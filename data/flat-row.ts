@@ -89,7 +89,10 @@ export class FlatRow {
 
   /** Whether the row's deletion removes the cell. */
   removes(index: number): boolean {
-    return this.hasDeletion && compareStamps(this.highs[index] as number, this.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0
+    return (
+      this.hasDeletion &&
+      compareStamps(this.highs[index] as number, this.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0
+    )
   }
 
   /** Becomes `a` merged with `b`, less what the stronger deletion of the two removes: mergeRows. REQUIRES: equal clusterings; `mayDiffer`: their bytes may not be. */
@@ -98,7 +101,8 @@ export class FlatRow {
     const forms = mayDiffer ? compareForms(a, b) : 0
     const shown = forms === 0 || (compareAges(a, b) || forms) > 0 ? a : b
     this.clear(shown.clusteringIn, shown.clusteringStart, shown.clusteringEnd)
-    if (a.hasDeletion && (!b.hasDeletion || compareDeletionsOf(a, b) >= 0)) this.setDeletion(a.deletionHigh, a.deletionLow, a.deletionTime)
+    if (a.hasDeletion && (!b.hasDeletion || compareDeletionsOf(a, b) >= 0))
+      this.setDeletion(a.deletionHigh, a.deletionLow, a.deletionTime)
     else if (b.hasDeletion) this.setDeletion(b.deletionHigh, b.deletionLow, b.deletionTime)
     this.#takeMarker(a)
     this.#takeMarker(b)
@@ -129,13 +133,18 @@ export class FlatRow {
 
   #takeMarker(row: FlatRow): void {
     if (!row.hasMarker) return
-    if (this.hasDeletion && compareStamps(row.markerHigh, row.markerLow, this.deletionHigh, this.deletionLow) <= 0) return
+    if (this.hasDeletion && compareStamps(row.markerHigh, row.markerLow, this.deletionHigh, this.deletionLow) <= 0)
+      return
     if (this.hasMarker && compareMarkersOf(this, row) >= 0) return
     this.setMarker(row.markerHigh, row.markerLow, row.markerTtl, row.markerExpiresAt)
   }
 
   #takeStanding(row: FlatRow, index: number): void {
-    if (this.hasDeletion && compareStamps(row.highs[index] as number, row.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0) return
+    if (
+      this.hasDeletion &&
+      compareStamps(row.highs[index] as number, row.lows[index] as number, this.deletionHigh, this.deletionLow) <= 0
+    )
+      return
     this.add(row, index, row.columns[index] as number, false)
   }
 
@@ -188,7 +197,12 @@ export class FlatRow {
     const high = this.hasMarker ? this.markerHigh : this.highs[0]
     const low = (this.hasMarker ? this.markerLow : this.lows[0]) as number
     for (let index = 0; index < this.count; index++) {
-      if (this.kinds[index] !== CELL_KIND.plain || this.highs[index] !== high || ((this.lows[index] as number) ^ low) !== 0) return false
+      if (
+        this.kinds[index] !== CELL_KIND.plain ||
+        this.highs[index] !== high ||
+        ((this.lows[index] as number) ^ low) !== 0
+      )
+        return false
     }
     return true
   }
@@ -216,7 +230,12 @@ function enlarged(old: Int32Array<ArrayBuffer>, capacity: number): Int32Array<Ar
 
 /** As compareCells of reconcile.ts. */
 export function compareFlatCells(a: FlatRow, at: number, b: FlatRow, bAt: number): number {
-  const stamps = compareStamps(a.highs[at] as number, a.lows[at] as number, b.highs[bAt] as number, b.lows[bAt] as number)
+  const stamps = compareStamps(
+    a.highs[at] as number,
+    a.lows[at] as number,
+    b.highs[bAt] as number,
+    b.lows[bAt] as number,
+  )
   if (stamps !== 0) return stamps
   const kind = a.kinds[at] as number
   if (kind !== b.kinds[bAt]) return kind - (b.kinds[bAt] as number)
@@ -288,5 +307,8 @@ function compareMarkersOf(a: FlatRow, b: FlatRow): number {
 }
 
 function compareDeletionsOf(a: FlatRow, b: FlatRow): number {
-  return compareStamps(a.deletionHigh, a.deletionLow, b.deletionHigh, b.deletionLow) || (a.deletionTime >>> 0) - (b.deletionTime >>> 0)
+  return (
+    compareStamps(a.deletionHigh, a.deletionLow, b.deletionHigh, b.deletionLow) ||
+    (a.deletionTime >>> 0) - (b.deletionTime >>> 0)
+  )
 }

@@ -6,7 +6,15 @@ import { Buffer } from "../runtime/pure.ts"
 import { ByteWriter } from "./bytes.ts"
 import { MutationWriter, visitMutation } from "./mutation.ts"
 import { CELL_KIND, type RangeTombstone, type Row } from "./row.ts"
-import { FLAG, decodeRangeTombstone, decodeRow, encodeClustering, encodeRangeTombstone, itemFlags, rowBytes } from "./row-format.ts"
+import {
+  FLAG,
+  decodeRangeTombstone,
+  decodeRow,
+  encodeClustering,
+  encodeRangeTombstone,
+  itemFlags,
+  rowBytes,
+} from "./row-format.ts"
 import { AnnotatingReader } from "./testdata/annotating-reader.ts"
 
 function expectGolden(name: string, dump: string): void {
@@ -41,21 +49,64 @@ const GENERAL: Row = {
   clustering: encodeClustering([int(7)]),
   marker: { ...stamp, ttlSeconds: 86_400, expiresAt: 1_800_086_400 },
   deletion: { timestampHigh: 0x0006_3f25, timestampLow: 0x1122_0000, localDeletionTime: 1_800_000_000 },
-  complexDeletions: [{ column: 4, deletion: { timestampHigh: 0x0006_3f25, timestampLow: 0x1122_3343, localDeletionTime: 1_800_000_000 } }],
+  complexDeletions: [
+    {
+      column: 4,
+      deletion: { timestampHigh: 0x0006_3f25, timestampLow: 0x1122_3343, localDeletionTime: 1_800_000_000 },
+    },
+  ],
   cells: [
-    { ...stamp, column: 2, path: null, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: 1_800_000_000, value: null },
-    { ...stamp, column: 3, path: null, kind: CELL_KIND.expiring, ttlSeconds: 86_400, expiresAt: 1_800_086_400, value: Buffer.from("soon gone") },
+    {
+      ...stamp,
+      column: 2,
+      path: null,
+      kind: CELL_KIND.tombstone,
+      ttlSeconds: 0,
+      expiresAt: 1_800_000_000,
+      value: null,
+    },
+    {
+      ...stamp,
+      column: 3,
+      path: null,
+      kind: CELL_KIND.expiring,
+      ttlSeconds: 86_400,
+      expiresAt: 1_800_086_400,
+      value: Buffer.from("soon gone"),
+    },
     { ...plain, ...stamp, column: 4, path: Buffer.from("fr"), value: Buffer.from("bonjour") },
-    { ...stamp, column: 4, path: Buffer.from("no"), kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: 1_800_000_000, value: null },
+    {
+      ...stamp,
+      column: 4,
+      path: Buffer.from("no"),
+      kind: CELL_KIND.tombstone,
+      ttlSeconds: 0,
+      expiresAt: 1_800_000_000,
+      value: null,
+    },
   ],
 }
 const STATIC: Row = {
-  isStatic: true, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [],
+  isStatic: true,
+  clustering: Buffer.alloc(0),
+  marker: null,
+  deletion: null,
+  complexDeletions: [],
   cells: [{ ...plain, timestampHigh: -1, timestampLow: 0xffff_fffe, column: 1, value: Buffer.from("before 1970") }],
 }
-const RANGE: RangeTombstone = { start: encodeClustering([int(1)]), startInclusive: true, end: Buffer.alloc(0), endInclusive: false, deletion: { ...stamp, localDeletionTime: 1_800_000_000 } }
+const RANGE: RangeTombstone = {
+  start: encodeClustering([int(1)]),
+  startInclusive: true,
+  end: Buffer.alloc(0),
+  endInclusive: false,
+  deletion: { ...stamp, localDeletionTime: 1_800_000_000 },
+}
 
-test.each([["row-simple.hex", SIMPLE], ["row-general.hex", GENERAL], ["row-static.hex", STATIC]] as const)("%s", (file, row) => {
+test.each([
+  ["row-simple.hex", SIMPLE],
+  ["row-general.hex", GENERAL],
+  ["row-static.hex", STATIC],
+] as const)("%s", (file, row) => {
   const reader = new AnnotatingReader(rowBytes(row))
   expect(decodeRow(reader)).toEqual(row)
   expectGolden(file, reader.dump)
@@ -71,10 +122,30 @@ test("range-tombstone.hex", () => {
 test("mutation.hex", () => {
   const clustering = (city: string): Buffer => encodeClustering([Buffer.from(city)])
   const row: Row = {
-    isStatic: false, clustering: clustering("Bergen"), marker: { ...stamp, ttlSeconds: 0, expiresAt: 0 }, deletion: null, complexDeletions: [],
-    cells: [{ ...stamp, column: 2, path: null, kind: CELL_KIND.plain, ttlSeconds: 0, expiresAt: 0, value: Buffer.from([0, 4, 0x5c, 0xcc]) }],
+    isStatic: false,
+    clustering: clustering("Bergen"),
+    marker: { ...stamp, ttlSeconds: 0, expiresAt: 0 },
+    deletion: null,
+    complexDeletions: [],
+    cells: [
+      {
+        ...stamp,
+        column: 2,
+        path: null,
+        kind: CELL_KIND.plain,
+        ttlSeconds: 0,
+        expiresAt: 0,
+        value: Buffer.from([0, 4, 0x5c, 0xcc]),
+      },
+    ],
   }
-  const range: RangeTombstone = { start: clustering("A"), startInclusive: true, end: clustering("B"), endInclusive: false, deletion: { ...stamp, localDeletionTime: 1_800_000_000 } }
+  const range: RangeTombstone = {
+    start: clustering("A"),
+    startInclusive: true,
+    end: clustering("B"),
+    endInclusive: false,
+    deletion: { ...stamp, localDeletionTime: 1_800_000_000 },
+  }
   const writer = new MutationWriter()
   writer.begin(Buffer.from("NO"), 0, 2)
   writer.beginUpdate(1000)

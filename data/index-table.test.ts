@@ -3,7 +3,19 @@ import { expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
 import { analyze } from "./index-analyzer.ts"
 import {
-  KNOWN_TERMS, LONG_TERMS, allShards, comparePositions, decodeEntry, encodeEntry, indexTableDescriptor, isStorageAttachedClass, shardKey, shardOf, shardRange, shardToken, termPrefix,
+  KNOWN_TERMS,
+  LONG_TERMS,
+  allShards,
+  comparePositions,
+  decodeEntry,
+  encodeEntry,
+  indexTableDescriptor,
+  isStorageAttachedClass,
+  shardKey,
+  shardOf,
+  shardRange,
+  shardToken,
+  termPrefix,
 } from "./index-table.ts"
 import { indexEntries } from "./index-terms.ts"
 import { clusteringComparator } from "./comparator.ts"
@@ -19,19 +31,46 @@ const INT: CqlType = { kind: "native", name: "int" }
 const TEXT: CqlType = { kind: "native", name: "text" }
 const TOKEN = { high: -5, low: 7 }
 
-function column(id: number, name: string, type: CqlType, kind: ColumnDescriptor["kind"], position = -1): ColumnDescriptor {
+function column(
+  id: number,
+  name: string,
+  type: CqlType,
+  kind: ColumnDescriptor["kind"],
+  position = -1,
+): ColumnDescriptor {
   return { id, name, type, kind, position, reversed: false, hidden: null }
 }
 const COLUMNS = [
-  column(0, "k", INT, "partition_key", 0), column(1, "j", TEXT, "partition_key", 1), column(2, "c", INT, "clustering", 0), column(3, "s", INT, "static"),
-  column(4, "v", TEXT, "regular"), column(5, "m", { kind: "map", key: INT, value: TEXT, frozen: false }, "regular"), column(6, "l", { kind: "set", element: INT, frozen: false }, "regular"),
+  column(0, "k", INT, "partition_key", 0),
+  column(1, "j", TEXT, "partition_key", 1),
+  column(2, "c", INT, "clustering", 0),
+  column(3, "s", INT, "static"),
+  column(4, "v", TEXT, "regular"),
+  column(5, "m", { kind: "map", key: INT, value: TEXT, frozen: false }, "regular"),
+  column(6, "l", { kind: "set", element: INT, frozen: false }, "regular"),
 ]
 const BASE: TableDescriptor = {
-  id: 1000, uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18", keyspace: "ks", name: "t", columns: COLUMNS, nextColumnId: 7, droppedColumns: [], options: DEFAULT_TABLE_OPTIONS, view: null,
-  epoch: 4, truncationEpoch: 2,
+  id: 1000,
+  uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18",
+  keyspace: "ks",
+  name: "t",
+  columns: COLUMNS,
+  nextColumnId: 7,
+  droppedColumns: [],
+  options: DEFAULT_TABLE_OPTIONS,
+  view: null,
+  epoch: 4,
+  truncationEpoch: 2,
 }
 function indexOn(name: string, part: IndexPart = "simple", options: IndexDescriptor["options"] = {}): IndexDescriptor {
-  return { id: 1001, name: "i", kind: "COMPOSITES", column: COLUMNS.find((each) => each.name === name)?.id ?? -1, part, options }
+  return {
+    id: 1001,
+    name: "i",
+    kind: "COMPOSITES",
+    column: COLUMNS.find((each) => each.name === name)?.id ?? -1,
+    part,
+    options,
+  }
 }
 const int = (value: number): Buffer => {
   const bytes = Buffer.alloc(4)
@@ -39,25 +78,57 @@ const int = (value: number): Buffer => {
   return bytes
 }
 function cell(id: number, value: Buffer, extra: Partial<Cell> = {}): Cell {
-  return { column: id, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: 9, ttlSeconds: 0, expiresAt: 0, value, ...extra }
+  return {
+    column: id,
+    path: null,
+    kind: CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: 9,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value,
+    ...extra,
+  }
 }
-const row = (cells: Cell[], extra: Partial<Row> = {}): Row => ({ isStatic: false, clustering: Buffer.concat([int(4), int(3)]), marker: null, deletion: null, complexDeletions: [], cells, ...extra })
+const row = (cells: Cell[], extra: Partial<Row> = {}): Row => ({
+  isStatic: false,
+  clustering: Buffer.concat([int(4), int(3)]),
+  marker: null,
+  deletion: null,
+  complexDeletions: [],
+  cells,
+  ...extra,
+})
 
 /** Terms in hex, each with where it points. */
 function entriesOf(index: IndexDescriptor, given: Row): string[] {
   const table = resolveTable({ ...BASE, indexes: [index] })
   const found: string[] = []
   const key = Buffer.concat([Buffer.from([0, 4]), int(1), Buffer.from([0, 0, 1]), Buffer.from("j"), Buffer.from([0])])
-  indexEntries(table, TOKEN, key, given, (entry) => {
-    const [, term] = decodeClustering(entry.row.clustering) as [Buffer, Buffer]
-    const { clustering } = decodeEntry(entry.row.clustering)
-    found.push(`${term.toString("hex")} ${clustering.length === 0 ? "partition" : "row"} ${entry.row.marker?.timestampLow ?? -1} ${entry.row.marker?.expiresAt ?? -1}`)
-  }, { position: { segment: 1, offset: 500 } })
+  indexEntries(
+    table,
+    TOKEN,
+    key,
+    given,
+    (entry) => {
+      const [, term] = decodeClustering(entry.row.clustering) as [Buffer, Buffer]
+      const { clustering } = decodeEntry(entry.row.clustering)
+      found.push(
+        `${term.toString("hex")} ${clustering.length === 0 ? "partition" : "row"} ${entry.row.marker?.timestampLow ?? -1} ${entry.row.marker?.expiresAt ?? -1}`,
+      )
+    },
+    { position: { segment: 1, offset: 500 } },
+  )
   return found
 }
 
 test("the bytes of an entry", () => {
-  expect(encodeEntry(Buffer.from("ab"), { high: -2, low: 1 }, int(7), Buffer.concat([int(4), int(3)])).toString("hex").replace(/(.{2})/g, "$1 ").trim()).toBe(
+  expect(
+    encodeEntry(Buffer.from("ab"), { high: -2, low: 1 }, int(7), Buffer.concat([int(4), int(3)]))
+      .toString("hex")
+      .replace(/(.{2})/g, "$1 ")
+      .trim(),
+  ).toBe(
     [
       "00 00 00 01 00", // class: the term is known
       "00 00 00 02 61 62", // term
@@ -94,7 +165,9 @@ test("entries lie in the order of the ring within their term, and shards in the 
     fc.property(token, token, fc.nat(3), fc.nat(3), (a, b, aKey, bKey) => {
       const x = encodeEntry(Buffer.from("t"), a, int(aKey), int(1))
       const y = encodeEntry(Buffer.from("t"), b, int(bKey), int(1))
-      expect(Math.sign(compare(x, 0, x.length, y, 0, y.length))).toBe(Math.sign(comparePositions(decodeEntry(x), decodeEntry(y), () => 0)))
+      expect(Math.sign(compare(x, 0, x.length, y, 0, y.length))).toBe(
+        Math.sign(comparePositions(decodeEntry(x), decodeEntry(y), () => 0)),
+      )
       if (compareTokens(a, b) < 0) expect(shardOf(a)).toBeLessThanOrEqual(shardOf(b))
       if (compareTokens(a, b) >= 0) return
       const range = shardRange({ start: a, end: b })
@@ -112,29 +185,47 @@ test("entries lie in the order of the ring within their term, and shards in the 
 })
 
 test("what a row adds to an index", () => {
-  const given = row([cell(4, Buffer.from("x")), cell(5, Buffer.from("one"), { path: int(1) }), cell(5, Buffer.from("two"), { path: int(2) }), cell(6, Buffer.alloc(0), { path: int(5) })])
+  const given = row([
+    cell(4, Buffer.from("x")),
+    cell(5, Buffer.from("one"), { path: int(1) }),
+    cell(5, Buffer.from("two"), { path: int(2) }),
+    cell(6, Buffer.alloc(0), { path: int(5) }),
+  ])
   expect(entriesOf(indexOn("v"), given)).toEqual(["78 row 9 0"])
   expect(entriesOf(indexOn("m", "keys"), given)).toEqual(["00000001 row 9 0", "00000002 row 9 0"])
   expect(entriesOf(indexOn("m", "values"), given)).toEqual(["6f6e65 row 500 0", "74776f row 500 0"])
-  expect(entriesOf(indexOn("m", "entries"), given)).toEqual(["0000000400000001000000036f6e65 row 9 0", "00000004000000020000000374776f row 9 0"])
+  expect(entriesOf(indexOn("m", "entries"), given)).toEqual([
+    "0000000400000001000000036f6e65 row 9 0",
+    "00000004000000020000000374776f row 9 0",
+  ])
   expect(entriesOf(indexOn("l", "values"), given)).toEqual(["00000005 row 9 0"])
   expect(entriesOf(indexOn("c"), given)).toEqual(["00000003 row 500 0"])
   expect(entriesOf(indexOn("j"), given)).toEqual(["6a partition 500 0"])
   expect(entriesOf(indexOn("s"), given)).toEqual([])
-  expect(entriesOf(indexOn("s"), row([cell(3, int(8))], { isStatic: true, clustering: Buffer.alloc(0) }))).toEqual(["00000008 partition 9 0"])
+  expect(entriesOf(indexOn("s"), row([cell(3, int(8))], { isStatic: true, clustering: Buffer.alloc(0) }))).toEqual([
+    "00000008 partition 9 0",
+  ])
 })
 
 test("deletions add nothing, and what expires leaves with its cell", () => {
   const gone = cell(4, Buffer.alloc(0), { kind: CELL_KIND.tombstone, value: null, expiresAt: 5 })
   expect(entriesOf(indexOn("v"), row([gone]))).toEqual([])
   expect(entriesOf(indexOn("c"), row([gone]))).toEqual([])
-  expect(entriesOf(indexOn("v"), row([cell(4, Buffer.from("x"), { kind: CELL_KIND.expiring, ttlSeconds: 10, expiresAt: 99 })]))).toEqual(["78 row 9 99"])
-  expect(entriesOf(indexOn("c"), row([], { marker: { timestampHigh: 0, timestampLow: 3, ttlSeconds: 0, expiresAt: 0 } }))).toEqual(["00000003 row 500 0"])
+  expect(
+    entriesOf(
+      indexOn("v"),
+      row([cell(4, Buffer.from("x"), { kind: CELL_KIND.expiring, ttlSeconds: 10, expiresAt: 99 })]),
+    ),
+  ).toEqual(["78 row 9 99"])
+  expect(
+    entriesOf(indexOn("c"), row([], { marker: { timestampHigh: 0, timestampLow: 3, ttlSeconds: 0, expiresAt: 0 } })),
+  ).toEqual(["00000003 row 500 0"])
 })
 
 test("entries that are dated by the log are not kept in windows of time", () => {
   const windowed = { ...BASE, options: { ...BASE.options, compaction: { class: "TimeWindowCompactionStrategy" } } }
-  const isWindowed = (index: IndexDescriptor): boolean => indexTableDescriptor(windowed, index).options.compaction === windowed.options.compaction
+  const isWindowed = (index: IndexDescriptor): boolean =>
+    indexTableDescriptor(windowed, index).options.compaction === windowed.options.compaction
   expect([indexOn("v"), indexOn("c"), indexOn("m", "values")].map(isWindowed)).toEqual([true, false, false])
 })
 

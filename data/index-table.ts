@@ -43,7 +43,11 @@ const NO_BYTES = Buffer.alloc(0)
 /** In this order they lie in a partition. */
 export const ENTRY_CLASS = { term: 0, long: 1, part: 2 } as const
 export type EntryClass = (typeof ENTRY_CLASS)[keyof typeof ENTRY_CLASS]
-const CLASS = { term: Buffer.from([ENTRY_CLASS.term]), long: Buffer.from([ENTRY_CLASS.long]), part: Buffer.from([ENTRY_CLASS.part]) } as const
+const CLASS = {
+  term: Buffer.from([ENTRY_CLASS.term]),
+  long: Buffer.from([ENTRY_CLASS.long]),
+  part: Buffer.from([ENTRY_CLASS.part]),
+} as const
 
 const native = (name: "blob" | "tinyint" | "bigint"): CqlType => ({ kind: "native", name })
 
@@ -67,8 +71,13 @@ export function isStorageAttached({ kind, options }: IndexDescriptor): boolean {
 }
 
 export function indexAnalyzer({ options }: IndexDescriptor): IndexSchema["analyzer"] {
-  const isTrue = (name: string, missing: boolean): boolean => (options[name] === undefined ? missing : options[name].toLowerCase() === "true")
-  const analyzer = { caseSensitive: isTrue("case_sensitive", true), normalize: isTrue("normalize", false), ascii: isTrue("ascii", false) }
+  const isTrue = (name: string, missing: boolean): boolean =>
+    options[name] === undefined ? missing : options[name].toLowerCase() === "true"
+  const analyzer = {
+    caseSensitive: isTrue("case_sensitive", true),
+    normalize: isTrue("normalize", false),
+    ascii: isTrue("ascii", false),
+  }
   return analyzer.caseSensitive && !analyzer.normalize && !analyzer.ascii ? null : analyzer
 }
 
@@ -80,7 +89,11 @@ export function indexTermType({ type }: Pick<ColumnDescriptor, "type">, part: In
     case "set":
       return type.element
     case "map":
-      return part === "keys" ? type.key : part === "entries" ? { kind: "tuple", elements: [type.key, type.value] } : type.value
+      return part === "keys"
+        ? type.key
+        : part === "entries"
+          ? { kind: "tuple", elements: [type.key, type.value] }
+          : type.value
     default:
       return type
   }
@@ -89,7 +102,13 @@ export function indexTermType({ type }: Pick<ColumnDescriptor, "type">, part: In
 export function indexTableDescriptor(base: TableDescriptor, index: IndexDescriptor): TableDescriptor {
   const column = base.columns.find(({ id }) => id === index.column) as ColumnDescriptor
   const key = { reversed: false, hidden: null }
-  const clustering = ([["class", native("tinyint")], ["term", indexTermType(column, index.part)], ["token", native("bigint")], ["key", native("blob")], ["row", native("blob")]] as const)
+  const clustering = [
+    ["class", native("tinyint")],
+    ["term", indexTermType(column, index.part)],
+    ["token", native("bigint")],
+    ["key", native("blob")],
+    ["row", native("blob")],
+  ] as const
   return {
     id: index.id,
     uuid: base.uuid,
@@ -97,14 +116,24 @@ export function indexTableDescriptor(base: TableDescriptor, index: IndexDescript
     name: `${base.name}.${index.name}`,
     columns: [
       { id: 0, name: "shard", type: native("blob"), kind: "partition_key", position: 0, ...key },
-      ...clustering.map(([name, type], position): ColumnDescriptor => ({ id: position + 1, name, type, kind: "clustering", position, ...key })),
+      ...clustering.map(([name, type], position): ColumnDescriptor => ({
+        id: position + 1,
+        name,
+        type,
+        kind: "clustering",
+        position,
+        ...key,
+      })),
     ],
     nextColumnId: clustering.length + 1,
     droppedColumns: [],
     // Replicas' entries differ whenever their rows do, and nobody owes them another's. What a tombstone of an entry that is
     // gone early lets come back is a place to look at in vain.
     options: {
-      ...base.options, readRepair: "NONE", defaultTimeToLive: 0, gcGraceSeconds: 0,
+      ...base.options,
+      readRepair: "NONE",
+      defaultTimeToLive: 0,
+      gcGraceSeconds: 0,
       // Windows of time would keep entries that are dated by the log apart from their tombstones.
       compaction: (hasSharedTerms(column, index.part) ? DEFAULT_TABLE_OPTIONS : base.options).compaction,
     },
@@ -194,7 +223,13 @@ export function encodeToken({ high, low }: Token): Buffer {
  * The clustering of an entry. `row`: empty when any row of the partition is meant. Every write of an indexed table comes by: one
  * buffer. A term that is too long makes an entry of class `long`, whatever `entryClass` says.
  */
-export function encodeEntry(given: Uint8Array, token: Token, key: Uint8Array, row: Uint8Array, entryClass: EntryClass = ENTRY_CLASS.term): Buffer {
+export function encodeEntry(
+  given: Uint8Array,
+  token: Token,
+  key: Uint8Array,
+  row: Uint8Array,
+  entryClass: EntryClass = ENTRY_CLASS.term,
+): Buffer {
   const isLong = entryClass === ENTRY_CLASS.long || given.length > MAX_TERM_BYTES
   const term = isLong ? NO_BYTES : given
   const fixed = FIXED_BYTES + term.length
@@ -231,9 +266,14 @@ export function formedEntry(entry: Uint8Array, form: (clustering: Uint8Array) =>
 }
 
 /** In the order of the ring, then of keys; rows of a partition by `compareClustering`, any row first. */
-export function comparePositions(a: EntryPosition, b: EntryPosition, compareClustering: (a: Buffer, b: Buffer) => number): number {
+export function comparePositions(
+  a: EntryPosition,
+  b: EntryPosition,
+  compareClustering: (a: Buffer, b: Buffer) => number,
+): number {
   const order = compareInt64(a.token.high, a.token.low, b.token.high, b.token.low) || Buffer.compare(a.key, b.key)
   if (order !== 0) return order
-  if (a.clustering.length === 0 || b.clustering.length === 0) return Math.min(a.clustering.length, 1) - Math.min(b.clustering.length, 1)
+  if (a.clustering.length === 0 || b.clustering.length === 0)
+    return Math.min(a.clustering.length, 1) - Math.min(b.clustering.length, 1)
   return compareClustering(a.clustering, b.clustering)
 }

@@ -5,7 +5,15 @@
 // dated by their place in this node's commit log, so that whatever is written behind a sweep is newer than what the sweep has deleted.
 import { Buffer } from "../runtime/pure.ts"
 import { isMultiCell } from "./cql-type.ts"
-import { ENTRY_CLASS, type EntryClass, encodeEntry, hasSharedTerms, shardKey, shardOf, shardToken } from "./index-table.ts"
+import {
+  ENTRY_CLASS,
+  type EntryClass,
+  encodeEntry,
+  hasSharedTerms,
+  shardKey,
+  shardOf,
+  shardToken,
+} from "./index-table.ts"
 import { analyze } from "./index-analyzer.ts"
 import { splitPartitionKey } from "./partition-key.ts"
 import { CELL_KIND, type Cell, type Marker, type Row } from "./row.ts"
@@ -31,7 +39,14 @@ const LOG_TIME_HIGH = 1 << 30
 export type EntrySource = { readonly position: LogPosition } | { readonly index: IndexSchema }
 
 /** Calls `add` for each entry that the row makes. `row` may be static, and part of a row. */
-export function indexEntries(table: TableSchema, token: Token, key: Uint8Array, row: Row, add: (entry: IndexEntry) => void, source: EntrySource): void {
+export function indexEntries(
+  table: TableSchema,
+  token: Token,
+  key: Uint8Array,
+  row: Row,
+  add: (entry: IndexEntry) => void,
+  source: EntrySource,
+): void {
   const { segment, offset } = "position" in source ? source.position : { segment: 0, offset: 0 }
   const byLog: Marker = { timestampHigh: LOG_TIME_HIGH + segment, timestampLow: offset, ttlSeconds: 0, expiresAt: 0 }
   const { clustering: form } = table.keyForms
@@ -42,18 +57,40 @@ export function indexEntries(table: TableSchema, token: Token, key: Uint8Array, 
       const marker = cell === null ? byLog : life(cell)
       const rowPart = anyRow ? NO_BYTES : form === null ? row.clustering : form(row.clustering)
       if (index.sasi === null) add(entryOf(index, analyze(index, term), ENTRY_CLASS.term, token, key, rowPart, marker))
-      else visitSasiEntries(index.sasi, term, (part, entryClass) => add(entryOf(index, part, entryClass, token, key, rowPart, marker)))
+      else
+        visitSasiEntries(index.sasi, term, (part, entryClass) =>
+          add(entryOf(index, part, entryClass, token, key, rowPart, marker)),
+        )
     })
   }
 }
 
-function entryOf(index: IndexSchema, term: Uint8Array, entryClass: EntryClass, token: Token, key: Uint8Array, rowPart: Uint8Array, marker: Marker): IndexEntry {
+function entryOf(
+  index: IndexSchema,
+  term: Uint8Array,
+  entryClass: EntryClass,
+  token: Token,
+  key: Uint8Array,
+  rowPart: Uint8Array,
+  marker: Marker,
+): IndexEntry {
   const shard = shardOf(token)
-  const row: Row = { isStatic: false, clustering: encodeEntry(term, token, key, rowPart, entryClass), marker, deletion: null, complexDeletions: [], cells: [] }
+  const row: Row = {
+    isStatic: false,
+    clustering: encodeEntry(term, token, key, rowPart, entryClass),
+    marker,
+    deletion: null,
+    complexDeletions: [],
+    cells: [],
+  }
   return { index, shardToken: shardToken(shard), shardKey: shardKey(shard), row }
 }
 
-function visitSasiEntries(sasi: SasiIndex, value: Uint8Array, visit: (term: Uint8Array, entryClass: EntryClass) => void): void {
+function visitSasiEntries(
+  sasi: SasiIndex,
+  value: Uint8Array,
+  visit: (term: Uint8Array, entryClass: EntryClass) => void,
+): void {
   const { terms, parts, isCut } = sasiEntries(sasi, value)
   for (const term of terms) visit(term, ENTRY_CLASS.term)
   for (const part of parts) visit(part, ENTRY_CLASS.part)
@@ -61,7 +98,13 @@ function visitSasiEntries(sasi: SasiIndex, value: Uint8Array, visit: (term: Uint
 }
 
 /** Calls `visit` for each term that the row makes in the index, with the only cell that can make it; null: others can as well. */
-export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Array, row: Row, visit: (term: Uint8Array, cell: Cell | null) => void): void {
+export function visitTerms(
+  table: TableSchema,
+  index: IndexSchema,
+  key: Uint8Array,
+  row: Row,
+  visit: (term: Uint8Array, cell: Cell | null) => void,
+): void {
   const { column } = index
   // Nothing looks for vectors by value: their order is worked out from the rows.
   if (column.type.kind === "vector" && index.isStorageAttached) return
@@ -70,7 +113,10 @@ export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Arr
     case "clustering": {
       if (column.kind === "clustering" && row.isStatic) return
       if (row.marker === null && row.cells.every(({ kind }) => kind === CELL_KIND.tombstone)) return
-      const values = column.kind === "clustering" ? decodeClustering(row.clustering) : splitPartitionKey(table.partitionKey.length, key)
+      const values =
+        column.kind === "clustering"
+          ? decodeClustering(row.clustering)
+          : splitPartitionKey(table.partitionKey.length, key)
       const value = values[column.position] as Buffer
       if (value !== MISSING_VALUE) visit(value, null)
       return
@@ -79,7 +125,8 @@ export function visitTerms(table: TableSchema, index: IndexSchema, key: Uint8Arr
     case "regular":
       if (row.isStatic !== (column.kind === "static")) return
       for (const cell of row.cells) {
-        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone) visit(termOf(index, cell), hasSharedTerms(column, index.descriptor.part) ? null : cell)
+        if (cell.column === column.id && cell.kind !== CELL_KIND.tombstone)
+          visit(termOf(index, cell), hasSharedTerms(column, index.descriptor.part) ? null : cell)
       }
   }
 }

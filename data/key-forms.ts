@@ -16,20 +16,40 @@
 import type { Buffer } from "../runtime/pure.ts"
 import { MAX_KEY_SIZE, serializePartitionKey, splitPartitionKey } from "./partition-key.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
-import type { ColumnDescriptor, ColumnId, ColumnKind, ColumnSchema, KeyForms, TableSchema, ViewDescriptor, ViewEqualForms } from "./schema.ts"
+import type {
+  ColumnDescriptor,
+  ColumnId,
+  ColumnKind,
+  ColumnSchema,
+  KeyForms,
+  TableSchema,
+  ViewDescriptor,
+  ViewEqualForms,
+} from "./schema.ts"
 import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 
 export const NO_KEY_FORMS: KeyForms = { clustering: null, partition: null }
 
-export function keyFormsOf(partitionKey: readonly ColumnSchema[], clustering: readonly ColumnSchema[], equalForms: ViewEqualForms | undefined): KeyForms {
-  const partition = partitionKey.map(({ id, type }) => (equalForms?.joined.includes(id) === true ? keyFormOf(type) : null))
+export function keyFormsOf(
+  partitionKey: readonly ColumnSchema[],
+  clustering: readonly ColumnSchema[],
+  equalForms: ViewEqualForms | undefined,
+): KeyForms {
+  const partition = partitionKey.map(({ id, type }) =>
+    equalForms?.joined.includes(id) === true ? keyFormOf(type) : null,
+  )
   const forms = clustering.map(({ id, type }) => (equalForms?.apart.includes(id) === true ? null : keyFormOf(type)))
   const isJoined = partition.some((form) => form !== null)
   if (!isJoined && forms.every((form) => form === null)) return NO_KEY_FORMS
   return {
     partition: isJoined ? partition : null,
     // What stands behind the last column is not part of the key.
-    clustering: (bytes) => encodeClustering(decodeClustering(bytes).slice(0, forms.length).map((value, index) => (value === MISSING_VALUE ? value : (forms[index]?.(value) ?? value)))),
+    clustering: (bytes) =>
+      encodeClustering(
+        decodeClustering(bytes)
+          .slice(0, forms.length)
+          .map((value, index) => (value === MISSING_VALUE ? value : (forms[index]?.(value) ?? value))),
+      ),
   }
 }
 
@@ -37,9 +57,14 @@ export function keyFormsOf(partitionKey: readonly ColumnSchema[], clustering: re
  * What of it a new view must know. `columns`: its key columns, `held`: what each of them is in the base. Nothing when there is nothing
  * to know, so that the descriptors of nearly all views stay as they are.
  */
-export function viewEqualForms(columns: readonly ColumnDescriptor[], held: readonly ColumnDescriptor[]): Pick<ViewDescriptor, "equalForms"> {
+export function viewEqualForms(
+  columns: readonly ColumnDescriptor[],
+  held: readonly ColumnDescriptor[],
+): Pick<ViewDescriptor, "equalForms"> {
   const find = (here: ColumnKind, there: ColumnKind): ColumnId[] =>
-    columns.filter(({ kind, type }, index) => kind === here && held[index]?.kind === there && keyFormOf(type) !== null).map(({ id }) => id)
+    columns
+      .filter(({ kind, type }, index) => kind === here && held[index]?.kind === there && keyFormOf(type) !== null)
+      .map(({ id }) => id)
   const equalForms = { joined: find("partition_key", "clustering"), apart: find("clustering", "partition_key") }
   return equalForms.joined.length + equalForms.apart.length === 0 ? {} : { equalForms }
 }
@@ -49,7 +74,10 @@ export function nameOfViewKey(view: TableSchema, key: readonly Buffer[]): readon
   const { clustering, partition } = view.keyForms
   if (clustering === null) return key
   const columns = view.partitionKey.length
-  return [...namedPartition(partition, key.slice(0, columns)), ...decodeClustering(clustering(encodeClustering(key.slice(columns))))]
+  return [
+    ...namedPartition(partition, key.slice(0, columns)),
+    ...decodeClustering(clustering(encodeClustering(key.slice(columns)))),
+  ]
 }
 
 /** The values of a partition key in the form that partitions are named by. The same array when they go by bytes. */
@@ -64,17 +92,24 @@ export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Bu
   if (partition === null) return encodeClustering(clustering)
   const joined = key.filter((_value, index) => (partition[index] ?? null) !== null)
   const forms = partition.filter((form) => form !== null)
-  if (joined.every((value, index) => (forms[index] as KeyForm)(value).equals(value))) return encodeClustering(clustering)
+  if (joined.every((value, index) => (forms[index] as KeyForm)(value).equals(value)))
+    return encodeClustering(clustering)
   const written = encodeClustering([...clustering, encodeClustering(joined)])
   // There is room for a whole key, and seldom none for this: then readers see the key form.
   return written.length <= MAX_KEY_SIZE ? written : encodeClustering(clustering)
 }
 
 /** The partition key of the view's row with this clustering, as its values were written. */
-export function writtenPartitionKey({ keyForms, partitionKey, clustering: columns }: TableSchema, key: Uint8Array, clustering: Uint8Array): Uint8Array {
+export function writtenPartitionKey(
+  { keyForms, partitionKey, clustering: columns }: TableSchema,
+  key: Uint8Array,
+  clustering: Uint8Array,
+): Uint8Array {
   const written = decodeClustering(clustering)[columns.length]
   if (written === undefined || keyForms.partition === null) return key
   const joined = decodeClustering(written)
   const values = splitPartitionKey(partitionKey.length, key)
-  return serializePartitionKey(values.map((value, index) => ((keyForms.partition?.[index] ?? null) === null ? value : (joined.shift() ?? value))))
+  return serializePartitionKey(
+    values.map((value, index) => ((keyForms.partition?.[index] ?? null) === null ? value : (joined.shift() ?? value))),
+  )
 }

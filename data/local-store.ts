@@ -70,7 +70,16 @@ export interface FlatDerive {
   /** Whether every view of the table can be derived from FlatRows. */
   takes(table: TableSchema): boolean
   /** The base row's partition key is `key[keyStart, keyEnd)`. Rows and key are valid during the call only. */
-  row(table: TableSchema, key: Buffer, keyStart: number, keyEnd: number, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow, out: DerivedWriter): void
+  row(
+    table: TableSchema,
+    key: Buffer,
+    keyStart: number,
+    keyEnd: number,
+    existing: FlatRow | null,
+    incoming: FlatRow,
+    merged: FlatRow,
+    out: DerivedWriter,
+  ): void
 }
 
 /** Takes entries and obligations where they are written, without a copy. REQUIRES: what is begun is ended before anything else is begun. */

@@ -7,7 +7,9 @@ import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 interface DriverTokenizer {
   hash(key: Buffer): { toString(): string }
 }
-const { Murmur3Tokenizer } = createRequire(import.meta.url)("cassandra-driver/lib/tokenizer.js") as { Murmur3Tokenizer: new () => DriverTokenizer }
+const { Murmur3Tokenizer } = createRequire(import.meta.url)("cassandra-driver/lib/tokenizer.js") as {
+  Murmur3Tokenizer: new () => DriverTokenizer
+}
 
 function tokenText(bytes: Uint8Array, from = 0, length = bytes.length): string {
   murmur3Token(bytes, from, length)
@@ -32,7 +34,8 @@ function reference(bytes: Uint8Array): string {
   }
   const signed = (from: number, to: number): bigint => {
     let value = 0n
-    for (let index = from; index < to; index++) value ^= (BigInt.asIntN(8, BigInt(bytes[index] as number)) << BigInt(8 * (index - from))) & MASK
+    for (let index = from; index < to; index++)
+      value ^= (BigInt.asIntN(8, BigInt(bytes[index] as number)) << BigInt(8 * (index - from))) & MASK
     return value
   }
   const first = (k: bigint): bigint => (rotate((k * c1) & MASK, 31n) * c2) & MASK
@@ -72,7 +75,8 @@ describe("murmur3Token", () => {
         }),
         { numRuns: 40 },
       )
-      for (const fill of [0, 0x7f, 0x80, 0xff]) expect(tokenText(Buffer.alloc(length, fill))).toBe(reference(Buffer.alloc(length, fill)))
+      for (const fill of [0, 0x7f, 0x80, 0xff])
+        expect(tokenText(Buffer.alloc(length, fill))).toBe(reference(Buffer.alloc(length, fill)))
     }
   })
 

@@ -88,7 +88,12 @@ function upperProduct(a: number, b: number): number {
 
 /** A little-endian word. */
 function word(source: Uint8Array, at: number): number {
-  return (source[at] as number) | ((source[at + 1] as number) << 8) | ((source[at + 2] as number) << 16) | ((source[at + 3] as number) << 24)
+  return (
+    (source[at] as number) |
+    ((source[at + 1] as number) << 8) |
+    ((source[at + 2] as number) << 16) |
+    ((source[at + 3] as number) << 24)
+  )
 }
 
 /** rotl(k * c1, 31) * c2 */
@@ -115,7 +120,8 @@ function mixSecond(kHigh: number, kLow: number): void {
 function signedWord(source: Uint8Array, at: number, count: number): void {
   let high = 0
   let low = 0
-  for (let index = count - 1; index >= 4; index--) high ^= (((source[at + index] as number) << 24) >> 24) << ((index - 4) << 3)
+  for (let index = count - 1; index >= 4; index--)
+    high ^= (((source[at + index] as number) << 24) >> 24) << ((index - 4) << 3)
   for (let index = count < 4 ? count - 1 : 3; index >= 0; index--) {
     const byte = ((source[at + index] as number) << 24) >> 24
     low ^= byte << (index << 3)

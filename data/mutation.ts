@@ -237,7 +237,11 @@ function visitUpdate(reader: ByteReader, visitor: MutationVisitor): void {
   reader.uint8("reserved")
   const deletion =
     (flags & 1) !== 0
-      ? { timestampHigh: reader.int32("deletion"), timestampLow: reader.uint32("deletion"), localDeletionTime: reader.uint32("local deletion time") }
+      ? {
+          timestampHigh: reader.int32("deletion"),
+          timestampLow: reader.uint32("deletion"),
+          localDeletionTime: reader.uint32("local deletion time"),
+        }
       : null
   const items = reader.uint32("items")
   visitor.update(table, deletion, items)

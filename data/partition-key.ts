@@ -9,7 +9,8 @@ export const MAX_KEY_SIZE = 0xffff
 /** The values, in key order, as one key. With one value: a view of it. */
 export function serializePartitionKey(values: readonly Uint8Array[]): Buffer {
   const only = values.length === 1 ? values[0] : undefined
-  if (only !== undefined) return Buffer.isBuffer(only) ? only : Buffer.from(only.buffer, only.byteOffset, only.byteLength)
+  if (only !== undefined)
+    return Buffer.isBuffer(only) ? only : Buffer.from(only.buffer, only.byteOffset, only.byteLength)
   let size = 0
   for (const value of values) {
     assert(value.length <= MAX_KEY_SIZE, "a component of a partition key fits its 16-bit size")
@@ -33,7 +34,8 @@ export function splitPartitionKey(columns: number, key: Uint8Array): Buffer[] {
   const values: Buffer[] = []
   let at = 0
   for (let column = 0; column < columns; column++) {
-    if (at + 2 > bytes.length) throw new CorruptionError(`expected ${columns} components of a partition key, found ${column}`, at)
+    if (at + 2 > bytes.length)
+      throw new CorruptionError(`expected ${columns} components of a partition key, found ${column}`, at)
     const end = at + 2 + bytes.readUInt16BE(at)
     if (end >= bytes.length) throw new CorruptionError(`component ${column} of a partition key ends beyond it`, at)
     values.push(bytes.subarray(at + 2, end))

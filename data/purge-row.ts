@@ -24,7 +24,13 @@ export function purgeRow(row: Row, rules: PurgeRules): Row | null {
   const deletion = mayDeletionGo(row.deletion, rules) ? null : row.deletion
   const complexDeletions = row.complexDeletions.filter((item) => !mayDeletionGo(item.deletion, rules))
   const cells = row.cells.filter((cell) => !mayCellGo(cell, rules))
-  if (marker === row.marker && deletion === row.deletion && complexDeletions.length === row.complexDeletions.length && cells.length === row.cells.length) return row
+  if (
+    marker === row.marker &&
+    deletion === row.deletion &&
+    complexDeletions.length === row.complexDeletions.length &&
+    cells.length === row.cells.length
+  )
+    return row
   if (marker === null && deletion === null && complexDeletions.length === 0 && cells.length === 0) return null
   return { ...row, marker, deletion, complexDeletions, cells }
 }
@@ -36,14 +42,21 @@ export function purgeRow(row: Row, rules: PurgeRules): Row | null {
 export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Row | null {
   const shape = viewShape(view)
   const witness = entry.cells.find((cell) => isWitness(cell, shape))
-  if (witness === undefined) return isWhollyUnneeded(entry, rules) && (rules.masks || isWhollyDead(entry, rules)) ? null : entry
+  if (witness === undefined)
+    return isWhollyUnneeded(entry, rules) && (rules.masks || isWhollyDead(entry, rules)) ? null : entry
   if (hasExpiredContext(entry, shape, rules)) return isWhollyUnneeded(entry, rules) ? null : entry
   const marker = mayMarkerGo(entry.marker, rules) ? null : entry.marker
   const deletion = mayDeletionGo(entry.deletion, rules) ? null : entry.deletion
   const complexDeletions = entry.complexDeletions.filter((item) => !mayDeletionGo(item.deletion, rules))
   // The context stays: none of it may go, or it would have expired. So does the witness, which is a plain cell.
   const cells = entry.cells.filter((cell) => !mayCellGo(cell, rules))
-  if (marker === entry.marker && deletion === entry.deletion && complexDeletions.length === entry.complexDeletions.length && cells.length === entry.cells.length) return entry
+  if (
+    marker === entry.marker &&
+    deletion === entry.deletion &&
+    complexDeletions.length === entry.complexDeletions.length &&
+    cells.length === entry.cells.length
+  )
+    return entry
   if (marker === null && deletion === null && complexDeletions.length === 0 && cells.length === 1) return null
   const purged: Row = { ...entry, marker, deletion, complexDeletions, cells }
   // The witness has the timestamp of the newest cell, which may be gone: merging sets it anew.
@@ -55,7 +68,11 @@ function isWitness(cell: Cell, shape: ViewShape): boolean {
 }
 
 function mayMarkerGo(marker: Marker | null, rules: PurgeRules): boolean {
-  return marker !== null && marker.expiresAt !== 0 && rules.mayGo(marker.timestampHigh, marker.timestampLow, marker.expiresAt)
+  return (
+    marker !== null &&
+    marker.expiresAt !== 0 &&
+    rules.mayGo(marker.timestampHigh, marker.timestampLow, marker.expiresAt)
+  )
 }
 
 function mayDeletionGo(deletion: Deletion | null, rules: PurgeRules): boolean {
@@ -68,17 +85,23 @@ function mayCellGo(cell: Cell, rules: PurgeRules): boolean {
 
 /** A key or filter cell of it has expired for good: it is not seen again before a newer one comes, and then counts no more. */
 function hasExpiredContext(entry: Row, shape: ViewShape, rules: PurgeRules): boolean {
-  return entry.cells.some((cell) => cell.path === null && shape.contextColumns.includes(cell.column) && mayCellGo(cell, rules))
+  return entry.cells.some(
+    (cell) => cell.path === null && shape.contextColumns.includes(cell.column) && mayCellGo(cell, rules),
+  )
 }
 
 /** Nothing of it shadows anything elsewhere. The witness has no timestamp of its own. */
 function isWhollyUnneeded({ marker, deletion, complexDeletions, cells }: Row, rules: PurgeRules): boolean {
-  const isUnneeded = ({ timestampHigh, timestampLow }: { timestampHigh: number; timestampLow: number }): boolean => rules.isUnneeded(timestampHigh, timestampLow)
+  const isUnneeded = ({ timestampHigh, timestampLow }: { timestampHigh: number; timestampLow: number }): boolean =>
+    rules.isUnneeded(timestampHigh, timestampLow)
   if ((marker !== null && !isUnneeded(marker)) || (deletion !== null && !isUnneeded(deletion))) return false
   return complexDeletions.every((item) => isUnneeded(item.deletion)) && cells.every(isUnneeded)
 }
 
 /** A mask that is nothing but deletions and expired cells. */
 function isWhollyDead(mask: Row, rules: PurgeRules): boolean {
-  return (mask.deletion === null || mayDeletionGo(mask.deletion, rules)) && mask.cells.every((cell) => mayCellGo(cell, rules))
+  return (
+    (mask.deletion === null || mayDeletionGo(mask.deletion, rules)) &&
+    mask.cells.every((cell) => mayCellGo(cell, rules))
+  )
 }

@@ -53,7 +53,12 @@ export interface FileDigests {
 }
 
 /** `cursor`: over the order's range; it is closed. Between steps waits for `pause`; null when that says to stop. */
-export async function digestRange(cursor: RowCursor, table: TableSchema, { leaves, cut }: DigestOrder, pause: () => Promise<boolean>): Promise<LeafDigest[] | null> {
+export async function digestRange(
+  cursor: RowCursor,
+  table: TableSchema,
+  { leaves, cut }: DigestOrder,
+  pause: () => Promise<boolean>,
+): Promise<LeafDigest[] | null> {
   const sink = new LeafDigests(table, leaves, cut)
   try {
     while (await cursor.next(ROWS_PER_STEP, sink)) {
@@ -122,7 +127,11 @@ class LeafDigests implements RowSink {
     this.#stepBytes += to - from
     if (!hasDead(bytes, from, this.#cut)) this.#row(bytes, from, to)
     else {
-      const left = purgeRow(decodeRow(new ByteReader(bytes, from)), { masks: false, isUnneeded: () => true, mayGo: (_high, _low, second) => second < this.#cut })
+      const left = purgeRow(decodeRow(new ByteReader(bytes, from)), {
+        masks: false,
+        isUnneeded: () => true,
+        mayGo: (_high, _low, second) => second < this.#cut,
+      })
       if (left !== null) {
         const canonical = rowBytes(left)
         this.#row(canonical, 0, canonical.length)
@@ -180,7 +189,8 @@ class LeafDigests implements RowSink {
     if (this.#rows > 0 || this.#out.length > 0) {
       this.#fold()
       // Where all is dead the leaf is as if it were empty.
-      if (this.#digest !== NO_DIGEST) this.#found.push({ leaf: this.#leaf, digest: this.#digest, rows: this.#rows, bytes: this.#bytes })
+      if (this.#digest !== NO_DIGEST)
+        this.#found.push({ leaf: this.#leaf, digest: this.#digest, rows: this.#rows, bytes: this.#bytes })
     }
     this.#digest = NO_DIGEST
     this.#rows = 0

@@ -8,11 +8,20 @@ import { replaceRange } from "./arrays.ts"
 import { componentCount } from "./comparator.ts"
 import type { Deletion, RangeTombstone } from "./row.ts"
 
-export type CompareClustering = (a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number) => number
+export type CompareClustering = (
+  a: Uint8Array,
+  aFrom: number,
+  aTo: number,
+  b: Uint8Array,
+  bFrom: number,
+  bTo: number,
+) => number
 
 /** Higher timestamp, then later local deletion time. */
 export function compareDeletions(a: Deletion, b: Deletion): number {
-  return a.timestampHigh - b.timestampHigh || a.timestampLow - b.timestampLow || a.localDeletionTime - b.localDeletionTime
+  return (
+    a.timestampHigh - b.timestampHigh || a.timestampLow - b.timestampLow || a.localDeletionTime - b.localDeletionTime
+  )
 }
 
 /** The stronger of two deletions. */
@@ -45,7 +54,14 @@ export function compareBounds(a: Bound, b: Bound, compare: CompareClustering): n
 }
 
 /** Order of a clustering (or longer prefix) and a bound: never 0. */
-export function compareToBound(clustering: Uint8Array, from: number, to: number, prefix: Uint8Array, side: number, compare: CompareClustering): number {
+export function compareToBound(
+  clustering: Uint8Array,
+  from: number,
+  to: number,
+  prefix: Uint8Array,
+  side: number,
+  compare: CompareClustering,
+): number {
   if (prefix.length === 0) return -side
   return compare(clustering, from, to, prefix, 0, prefix.length) || -side
 }
@@ -73,7 +89,11 @@ interface Span {
  * The disjoint form of the tombstones, in clustering order. Tombstones that are empty or not stronger than `covering`
  * (the partition's deletion) are dropped.
  */
-export function disjointRangeTombstones(tombstones: readonly RangeTombstone[], covering: Deletion | null, compare: CompareClustering): RangeTombstone[] {
+export function disjointRangeTombstones(
+  tombstones: readonly RangeTombstone[],
+  covering: Deletion | null,
+  compare: CompareClustering,
+): RangeTombstone[] {
   if (areApart(tombstones, covering, compare)) return [...tombstones]
   const edges: Edge[] = []
   for (const tombstone of tombstones) {
@@ -89,10 +109,11 @@ export function disjointRangeTombstones(tombstones: readonly RangeTombstone[], c
   // Open tombstones, as a binary heap with the strongest first.
   const open: Span[] = []
   let since: Bound | null = null
-  for (let index = 0; index < edges.length; ) {
+  for (let index = 0; index < edges.length;) {
     const bound = (edges[index] as Edge).bound
     const before = open[0]?.deletion ?? null
-    for (; index < edges.length && compareBounds((edges[index] as Edge).bound, bound, compare) === 0; index++) toggle(open, edges[index] as Edge)
+    for (; index < edges.length && compareBounds((edges[index] as Edge).bound, bound, compare) === 0; index++)
+      toggle(open, edges[index] as Edge)
     const now = open[0]?.deletion ?? null
     if (before !== null && now !== null && compareDeletions(before, now) === 0) continue
     if (before !== null && since !== null) result.push(makeTombstone(since, bound, before))
@@ -102,7 +123,11 @@ export function disjointRangeTombstones(tombstones: readonly RangeTombstone[], c
 }
 
 /** In order, none empty or too weak, none meeting the next: as a list from an SSTable is, which needs no sorting then. */
-function areApart(tombstones: readonly RangeTombstone[], covering: Deletion | null, compare: CompareClustering): boolean {
+function areApart(
+  tombstones: readonly RangeTombstone[],
+  covering: Deletion | null,
+  compare: CompareClustering,
+): boolean {
   let behind: Bound | null = null
   for (const tombstone of tombstones) {
     const start = startBound(tombstone)
@@ -110,7 +135,11 @@ function areApart(tombstones: readonly RangeTombstone[], covering: Deletion | nu
     if (behind !== null && compareBounds(behind, start, compare) >= 0) return false
     if (compareBounds(start, end, compare) >= 0) return false
     // Open bounds have one form in a list.
-    if ((tombstone.start.length === 0 && !tombstone.startInclusive) || (tombstone.end.length === 0 && !tombstone.endInclusive)) return false
+    if (
+      (tombstone.start.length === 0 && !tombstone.startInclusive) ||
+      (tombstone.end.length === 0 && !tombstone.endInclusive)
+    )
+      return false
     if (covering !== null && compareDeletions(tombstone.deletion, covering) <= 0) return false
     behind = end
   }
@@ -161,7 +190,13 @@ function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombs
 }
 
 /** The deletion of the tombstone that covers the clustering, or null. REQUIRES: `tombstones` as `disjointRangeTombstones` gives them. */
-export function coveringDeletion(tombstones: readonly RangeTombstone[], clustering: Uint8Array, from: number, to: number, compare: CompareClustering): Deletion | null {
+export function coveringDeletion(
+  tombstones: readonly RangeTombstone[],
+  clustering: Uint8Array,
+  from: number,
+  to: number,
+  compare: CompareClustering,
+): Deletion | null {
   let low = 0
   let high = tombstones.length
   // The first tombstone whose end is behind the clustering.
@@ -179,7 +214,10 @@ export function coveringDeletion(tombstones: readonly RangeTombstone[], clusteri
 
 /** Whether the tombstone touches a slice `(start, end)` of rows; bounds as in ClusteringSlice. */
 export function tombstoneTouches(tombstone: RangeTombstone, slice: Slice, compare: CompareClustering): boolean {
-  return compareBounds(startBound(tombstone), sliceEnd(slice), compare) < 0 && compareBounds(sliceStart(slice), endBound(tombstone), compare) < 0
+  return (
+    compareBounds(startBound(tombstone), sliceEnd(slice), compare) < 0 &&
+    compareBounds(sliceStart(slice), endBound(tombstone), compare) < 0
+  )
 }
 
 /** Of disjoint tombstones, the index of the first that touches a slice of rows. */
@@ -194,7 +232,10 @@ export function firstBehind(tombstones: readonly RangeTombstone[], slice: Slice,
 
 /** As `addDisjoint` for each of `added`, but never much costlier than making the list again. */
 export function addAllDisjoint(
-  tombstones: RangeTombstone[], added: readonly RangeTombstone[], covering: Deletion | null, compare: CompareClustering,
+  tombstones: RangeTombstone[],
+  added: readonly RangeTombstone[],
+  covering: Deletion | null,
+  compare: CompareClustering,
 ): void {
   let budget = tombstones.length
   let next = 0
@@ -212,7 +253,10 @@ export function addAllDisjoint(
  * with it. Returns how many tombstones it touched, which is what it costs.
  */
 export function addDisjoint(
-  tombstones: RangeTombstone[], added: RangeTombstone, covering: Deletion | null, compare: CompareClustering,
+  tombstones: RangeTombstone[],
+  added: RangeTombstone,
+  covering: Deletion | null,
+  compare: CompareClustering,
 ): number {
   const start = startBound(added)
   const end = endBound(added)

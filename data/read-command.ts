@@ -70,13 +70,28 @@ export function ownReadCommand(command: ReadCommand): ReadCommand {
   return {
     ...command,
     target: target.kind === "partition" ? { ...target, key: Buffer.from(target.key) } : target,
-    slices: slices === null ? null : slices.map((slice) => ({ ...slice, start: Buffer.from(slice.start), end: Buffer.from(slice.end) })),
-    after: after === null ? null : { ...after, key: Buffer.from(after.key), clustering: after.clustering === null ? null : Buffer.from(after.clustering) },
+    slices:
+      slices === null
+        ? null
+        : slices.map((slice) => ({ ...slice, start: Buffer.from(slice.start), end: Buffer.from(slice.end) })),
+    after:
+      after === null
+        ? null
+        : {
+            ...after,
+            key: Buffer.from(after.key),
+            clustering: after.clustering === null ? null : Buffer.from(after.clustering),
+          },
   }
 }
 
-export function isInSlice(table: TableSchema, clustering: Uint8Array, { start, startInclusive, end, endInclusive }: ClusteringSlice): boolean {
-  const order = (bound: Uint8Array): number => table.compareClustering(clustering, 0, clustering.length, bound, 0, bound.length)
+export function isInSlice(
+  table: TableSchema,
+  clustering: Uint8Array,
+  { start, startInclusive, end, endInclusive }: ClusteringSlice,
+): boolean {
+  const order = (bound: Uint8Array): number =>
+    table.compareClustering(clustering, 0, clustering.length, bound, 0, bound.length)
   if (start.length > 0 && (startInclusive ? order(start) < 0 : order(start) <= 0)) return false
   return end.length === 0 || (endInclusive ? order(end) <= 0 : order(end) < 0)
 }

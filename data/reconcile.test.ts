@@ -4,16 +4,38 @@ import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
 import { clusteringComparator } from "./comparator.ts"
-import { compareDeletions, coveringDeletion as coveringRange, disjointRangeTombstones, strongerDeletion } from "./range-tombstones.ts"
-import { compareCellPlaces, compareCells, compareMarkers, isLive, mergeRows, removes, rowDifference, shownClustering } from "./reconcile.ts"
+import {
+  compareDeletions,
+  coveringDeletion as coveringRange,
+  disjointRangeTombstones,
+  strongerDeletion,
+} from "./range-tombstones.ts"
+import {
+  compareCellPlaces,
+  compareCells,
+  compareMarkers,
+  isLive,
+  mergeRows,
+  removes,
+  rowDifference,
+  shownClustering,
+} from "./reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type RangeTombstone, type Row } from "./row.ts"
 import { decodeRow, rowBytes } from "./row-format.ts"
 import { nativeType } from "./types/type-name.ts"
-import { arbitraryClustering, arbitraryDeletion, arbitraryRangeTombstone, arbitraryRow } from "./testdata/arbitrary-rows.ts"
+import {
+  arbitraryClustering,
+  arbitraryDeletion,
+  arbitraryRangeTombstone,
+  arbitraryRow,
+} from "./testdata/arbitrary-rows.ts"
 
 const row = arbitraryRow()
 /** Versions of one row whose clusterings are equal and may have other bytes. */
-const rows = fc.array(arbitraryRow(fc.constantFrom("1.5", "1.50", "1.500").map((form) => Buffer.from(form))), { minLength: 1, maxLength: 5 })
+const rows = fc.array(arbitraryRow(fc.constantFrom("1.5", "1.50", "1.500").map((form) => Buffer.from(form))), {
+  minLength: 1,
+  maxLength: 5,
+})
 const covering = fc.option(arbitraryDeletion, { freq: 3 })
 
 const text = (merged: Row | null): string => (merged === null ? "nothing" : rowBytes(merged).toString("hex"))
@@ -30,14 +52,20 @@ function mergeGrouped(parts: readonly Row[], random: () => number): Row | null {
   return pool[0] === undefined ? null : mergeRows([pool[0]], null)
 }
 
-const randomness = fc.infiniteStream(fc.double({ min: 0, max: 0.999, noNaN: true })).map((stream) => () => stream.next().value as number)
+const randomness = fc
+  .infiniteStream(fc.double({ min: 0, max: 0.999, noNaN: true }))
+  .map((stream) => () => stream.next().value as number)
 
 describe("laws", () => {
   test("M1 commutative: the order of versions does not matter", () => {
     fc.assert(
-      fc.property(rows.chain((list) => fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length }))), covering, ([list, shuffled], over) => {
-        expect(text(mergeRows(shuffled, over))).toBe(text(mergeRows(list, over)))
-      }),
+      fc.property(
+        rows.chain((list) => fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length }))),
+        covering,
+        ([list, shuffled], over) => {
+          expect(text(mergeRows(shuffled, over))).toBe(text(mergeRows(list, over)))
+        },
+      ),
       { numRuns: 500 },
     )
   })
@@ -78,11 +106,21 @@ describe("laws", () => {
       fc.property(rows, arbitraryDeletion, (list, over) => {
         // A covering deletion has no clustering, and so no say in which form of it is shown.
         const first = { ...(list[0] as Row), clustering: Buffer.from(shownClustering(list)) }
-        const inside = mergeRows([...list, { ...first, marker: null, deletion: over, complexDeletions: [], cells: [] }], null) as Row
+        const inside = mergeRows(
+          [...list, { ...first, marker: null, deletion: over, complexDeletions: [], cells: [] }],
+          null,
+        ) as Row
         const outside = mergeRows(list, over)
         const deletion = inside.deletion as Deletion
         const expected = { ...inside, deletion: compareDeletions(deletion, over) > 0 ? deletion : null }
-        expect(text(outside)).toBe(expected.deletion === null && expected.marker === null && expected.cells.length === 0 && expected.complexDeletions.length === 0 ? "nothing" : text(expected))
+        expect(text(outside)).toBe(
+          expected.deletion === null &&
+            expected.marker === null &&
+            expected.cells.length === 0 &&
+            expected.complexDeletions.length === 0
+            ? "nothing"
+            : text(expected),
+        )
       }),
     )
   })
@@ -91,16 +129,38 @@ describe("laws", () => {
     fc.assert(
       fc.property(rows, covering, (list, over) => {
         const merged = mergeRows(list, over)
-        const strongest = list.reduce<Deletion | null>((deletion, item) => strongerDeletion(deletion, item.deletion), over)
+        const strongest = list.reduce<Deletion | null>(
+          (deletion, item) => strongerDeletion(deletion, item.deletion),
+          over,
+        )
         const complexOf = (column: number): Deletion | null =>
-          list.flatMap((item) => item.complexDeletions).filter((item) => item.column === column).reduce<Deletion | null>((deletion, item) => strongerDeletion(deletion, item.deletion), null)
+          list
+            .flatMap((item) => item.complexDeletions)
+            .filter((item) => item.column === column)
+            .reduce<Deletion | null>((deletion, item) => strongerDeletion(deletion, item.deletion), null)
         const survivors = list
           .flatMap((item) => item.cells)
-          .filter((cell) => !removes(strongest, cell.timestampHigh, cell.timestampLow) && !(cell.path !== null && removes(complexOf(cell.column), cell.timestampHigh, cell.timestampLow)))
-        const greatest = survivors.filter((cell) => survivors.every((other) => compareCellPlaces(cell, other) !== 0 || compareCells(cell, other) >= 0))
-        for (const cell of greatest) expect(merged?.cells.some((kept) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0)).toBe(true)
-        for (const kept of merged?.cells ?? []) expect(greatest.some((cell) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0)).toBe(true)
-        const markers = list.flatMap((item) => (item.marker !== null && !removes(strongest, item.marker.timestampHigh, item.marker.timestampLow) ? [item.marker] : []))
+          .filter(
+            (cell) =>
+              !removes(strongest, cell.timestampHigh, cell.timestampLow) &&
+              !(cell.path !== null && removes(complexOf(cell.column), cell.timestampHigh, cell.timestampLow)),
+          )
+        const greatest = survivors.filter((cell) =>
+          survivors.every((other) => compareCellPlaces(cell, other) !== 0 || compareCells(cell, other) >= 0),
+        )
+        for (const cell of greatest)
+          expect(
+            merged?.cells.some((kept) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0),
+          ).toBe(true)
+        for (const kept of merged?.cells ?? [])
+          expect(greatest.some((cell) => compareCellPlaces(kept, cell) === 0 && compareCells(kept, cell) === 0)).toBe(
+            true,
+          )
+        const markers = list.flatMap((item) =>
+          item.marker !== null && !removes(strongest, item.marker.timestampHigh, item.marker.timestampLow)
+            ? [item.marker]
+            : [],
+        )
         expect(merged?.marker ?? null).toEqual(markers.toSorted(compareMarkers).at(-1) ?? null)
       }),
     )
@@ -161,30 +221,66 @@ describe("laws", () => {
 })
 
 describe("which version wins", () => {
-  const base: Cell = { column: 1, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: 5, ttlSeconds: 0, expiresAt: 0, value: Buffer.from("m") }
+  const base: Cell = {
+    column: 1,
+    path: null,
+    kind: CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: 5,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value: Buffer.from("m"),
+  }
   const order: readonly (readonly [string, Cell])[] = [
     ["plain, smaller value", { ...base, value: Buffer.from("a") }],
     ["plain, larger value", { ...base, value: Buffer.from("b") }],
     ["plain, longer value", { ...base, value: Buffer.from("ba") }],
     ["plain, value with a high byte", { ...base, value: Buffer.from([0xff]) }],
     ["expiring", { ...base, kind: CELL_KIND.expiring, ttlSeconds: 9, expiresAt: 100, value: Buffer.from("z") }],
-    ["expiring later, whatever its value", { ...base, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 101, value: Buffer.from("a") }],
-    ["expiring at the same time, larger value", { ...base, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 101, value: Buffer.from("b") }],
-    ["expiring with the larger TTL", { ...base, kind: CELL_KIND.expiring, ttlSeconds: 2, expiresAt: 101, value: Buffer.from("b") }],
+    [
+      "expiring later, whatever its value",
+      { ...base, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 101, value: Buffer.from("a") },
+    ],
+    [
+      "expiring at the same time, larger value",
+      { ...base, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 101, value: Buffer.from("b") },
+    ],
+    [
+      "expiring with the larger TTL",
+      { ...base, kind: CELL_KIND.expiring, ttlSeconds: 2, expiresAt: 101, value: Buffer.from("b") },
+    ],
     ["tombstone", { ...base, kind: CELL_KIND.tombstone, expiresAt: 1, value: null }],
     ["tombstone of a later time", { ...base, kind: CELL_KIND.tombstone, expiresAt: 2, value: null }],
     ["higher timestamp", { ...base, timestampLow: 6, value: Buffer.from("a") }],
     ["timestamp over 2^53", { ...base, timestampHigh: 0x7fffffff, timestampLow: 1, value: Buffer.from("a") }],
     ["and one more", { ...base, timestampHigh: 0x7fffffff, timestampLow: 2, value: Buffer.from("a") }],
   ]
-  test.each(order.slice(1).map(([name, cell], index) => [name, order[index]?.[0] as string, cell, order[index]?.[1] as Cell] as const))("%s over %s", (_name, _other, greater, less) => {
-    const make = (cell: Cell): Row => ({ isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: [cell] })
+  test.each(
+    order
+      .slice(1)
+      .map(([name, cell], index) => [name, order[index]?.[0] as string, cell, order[index]?.[1] as Cell] as const),
+  )("%s over %s", (_name, _other, greater, less) => {
+    const make = (cell: Cell): Row => ({
+      isStatic: false,
+      clustering: Buffer.alloc(0),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: [cell],
+    })
     expect(mergeRows([make(less), make(greater)], null)?.cells).toEqual([greater])
     expect(mergeRows([make(greater), make(less)], null)?.cells).toEqual([greater])
   })
 
   test("an expired cell still hides the older value", () => {
-    const expired: Row = { isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: [{ ...base, timestampLow: 9, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 10 }] }
+    const expired: Row = {
+      isStatic: false,
+      clustering: Buffer.alloc(0),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: [{ ...base, timestampLow: 9, kind: CELL_KIND.expiring, ttlSeconds: 1, expiresAt: 10 }],
+    }
     const older: Row = { ...expired, cells: [base] }
     const merged = mergeRows([older, expired], null) as Row
     expect(isLive(merged, 9)).toBe(true)
@@ -192,14 +288,24 @@ describe("which version wins", () => {
   })
 
   test("a deletion at the timestamp of the write wins", () => {
-    const written: Row = { isStatic: false, clustering: Buffer.alloc(0), marker: { timestampHigh: 0, timestampLow: 5, ttlSeconds: 0, expiresAt: 0 }, deletion: null, complexDeletions: [], cells: [base] }
+    const written: Row = {
+      isStatic: false,
+      clustering: Buffer.alloc(0),
+      marker: { timestampHigh: 0, timestampLow: 5, ttlSeconds: 0, expiresAt: 0 },
+      deletion: null,
+      complexDeletions: [],
+      cells: [base],
+    }
     expect(mergeRows([written], { timestampHigh: 0, timestampLow: 5, localDeletionTime: 1 })).toBeNull()
     expect(mergeRows([written], { timestampHigh: 0, timestampLow: 4, localDeletionTime: 1 })).toBe(written)
   })
 })
 
 describe("M11 range tombstones", () => {
-  const compare = clusteringComparator([{ type: nativeType("int"), reversed: false }, { type: nativeType("int"), reversed: true }])
+  const compare = clusteringComparator([
+    { type: nativeType("int"), reversed: false },
+    { type: nativeType("int"), reversed: true },
+  ])
   /** Straight from the definition. */
   const covers = (tombstone: RangeTombstone, place: Buffer): boolean => {
     const start = compare(place, 0, place.length, tombstone.start, 0, tombstone.start.length)
@@ -209,7 +315,9 @@ describe("M11 range tombstones", () => {
     return afterStart && beforeEnd
   }
   const strongest = (list: readonly RangeTombstone[], place: Buffer): Deletion | null =>
-    list.filter((tombstone) => covers(tombstone, place)).reduce<Deletion | null>((deletion, tombstone) => strongerDeletion(deletion, tombstone.deletion), null)
+    list
+      .filter((tombstone) => covers(tombstone, place))
+      .reduce<Deletion | null>((deletion, tombstone) => strongerDeletion(deletion, tombstone.deletion), null)
 
   const lists = fc.array(arbitraryRangeTombstone, { maxLength: 6 })
 
@@ -219,7 +327,10 @@ describe("M11 range tombstones", () => {
         const merged = disjointRangeTombstones(list, null, compare)
         merged.forEach((tombstone, index) => {
           const next = merged[index + 1]
-          const touches = next !== undefined && Buffer.compare(tombstone.end, next.start) === 0 && tombstone.endInclusive !== next.startInclusive
+          const touches =
+            next !== undefined &&
+            Buffer.compare(tombstone.end, next.start) === 0 &&
+            tombstone.endInclusive !== next.startInclusive
           if (touches) expect(tombstone.deletion).not.toEqual(next.deletion)
         })
         for (const place of places) {
@@ -233,25 +344,40 @@ describe("M11 range tombstones", () => {
 
   test("any order and any grouping give the same list", () => {
     fc.assert(
-      fc.property(lists.chain((list) => fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length }), fc.nat(6))), ([list, shuffled, cut]) => {
-        const merged = disjointRangeTombstones(list, null, compare)
-        expect(disjointRangeTombstones(shuffled, null, compare)).toEqual(merged)
-        const grouped = [...disjointRangeTombstones(shuffled.slice(0, cut), null, compare), ...disjointRangeTombstones(shuffled.slice(cut), null, compare)]
-        expect(disjointRangeTombstones(grouped, null, compare)).toEqual(merged)
-      }),
+      fc.property(
+        lists.chain((list) =>
+          fc.tuple(fc.constant(list), fc.shuffledSubarray(list, { minLength: list.length }), fc.nat(6)),
+        ),
+        ([list, shuffled, cut]) => {
+          const merged = disjointRangeTombstones(list, null, compare)
+          expect(disjointRangeTombstones(shuffled, null, compare)).toEqual(merged)
+          const grouped = [
+            ...disjointRangeTombstones(shuffled.slice(0, cut), null, compare),
+            ...disjointRangeTombstones(shuffled.slice(cut), null, compare),
+          ]
+          expect(disjointRangeTombstones(grouped, null, compare)).toEqual(merged)
+        },
+      ),
       { numRuns: 500 },
     )
   })
 
   test("what a partition deletion covers is left out", () => {
     fc.assert(
-      fc.property(lists, arbitraryDeletion, fc.array(arbitraryClustering, { minLength: 1, maxLength: 8 }), (list, deletion, places) => {
-        const merged = disjointRangeTombstones(list, deletion, compare)
-        for (const tombstone of merged) expect(compareDeletions(tombstone.deletion, deletion)).toBeGreaterThan(0)
-        for (const place of places) {
-          expect(strongerDeletion(coveringRange(merged, place, 0, place.length, compare), deletion)).toEqual(strongerDeletion(strongest(list, place), deletion))
-        }
-      }),
+      fc.property(
+        lists,
+        arbitraryDeletion,
+        fc.array(arbitraryClustering, { minLength: 1, maxLength: 8 }),
+        (list, deletion, places) => {
+          const merged = disjointRangeTombstones(list, deletion, compare)
+          for (const tombstone of merged) expect(compareDeletions(tombstone.deletion, deletion)).toBeGreaterThan(0)
+          for (const place of places) {
+            expect(strongerDeletion(coveringRange(merged, place, 0, place.length, compare), deletion)).toEqual(
+              strongerDeletion(strongest(list, place), deletion),
+            )
+          }
+        },
+      ),
     )
   })
 })

@@ -11,8 +11,21 @@
 // order for clients is made where they are read). Merging neither changes its arguments nor copies bytes.
 //
 // Not here: rows of views, which are entries (view-entry.ts); range tombstones among themselves (range-tombstones.ts).
-import { compareDeletions, coveringDeletion as coveringRangeTombstone, disjointRangeTombstones, strongerDeletion } from "./range-tombstones.ts"
-import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type RangeTombstone, type Row } from "./row.ts"
+import {
+  compareDeletions,
+  coveringDeletion as coveringRangeTombstone,
+  disjointRangeTombstones,
+  strongerDeletion,
+} from "./range-tombstones.ts"
+import {
+  CELL_KIND,
+  type Cell,
+  type ComplexDeletion,
+  type Deletion,
+  type Marker,
+  type RangeTombstone,
+  type Row,
+} from "./row.ts"
 import type { TableSchema } from "./schema.ts"
 import { compareInt64 } from "./timestamp.ts"
 import { compareBytes } from "./types/operations.ts"
@@ -53,7 +66,9 @@ export function compareCellPlaces(a: Cell, b: Cell): number {
 
 /** True when `deletion` removes what was written at the timestamp. */
 export function removes(deletion: Deletion | null, timestampHigh: number, timestampLow: number): boolean {
-  return deletion !== null && compareInt64(timestampHigh, timestampLow, deletion.timestampHigh, deletion.timestampLow) <= 0
+  return (
+    deletion !== null && compareInt64(timestampHigh, timestampLow, deletion.timestampHigh, deletion.timestampLow) <= 0
+  )
 }
 
 /**
@@ -93,9 +108,11 @@ function union(rows: readonly Row[], from: number, to: number, clustering: Uint8
 export function shownClustering(rows: readonly Row[]): Uint8Array {
   const first = rows[0] as Row
   let haveOneForm = true
-  for (let index = 1; index < rows.length && haveOneForm; index++) haveOneForm = compareForms(rows[index] as Row, first) === 0
+  for (let index = 1; index < rows.length && haveOneForm; index++)
+    haveOneForm = compareForms(rows[index] as Row, first) === 0
   if (haveOneForm) return first.clustering
-  return rows.reduce((shown, row) => ((compareAges(row, shown) || compareForms(row, shown)) > 0 ? row : shown)).clustering
+  return rows.reduce((shown, row) => ((compareAges(row, shown) || compareForms(row, shown)) > 0 ? row : shown))
+    .clustering
 }
 
 function compareForms({ clustering: a }: Row, { clustering: b }: Row): number {
@@ -105,14 +122,21 @@ function compareForms({ clustering: a }: Row, { clustering: b }: Row): number {
 function compareAges(a: Row, b: Row): number {
   const x = newestTimestamp(a)
   const y = newestTimestamp(b)
-  return x === null || y === null ? Number(x !== null) - Number(y !== null) : compareInt64(x.timestampHigh, x.timestampLow, y.timestampHigh, y.timestampLow)
+  return x === null || y === null
+    ? Number(x !== null) - Number(y !== null)
+    : compareInt64(x.timestampHigh, x.timestampLow, y.timestampHigh, y.timestampLow)
 }
 
 /** Of anything in the row; null: there is nothing. */
 function newestTimestamp({ marker, deletion, complexDeletions, cells }: Row): Timestamped | null {
   let newest: Timestamped | null = marker
   for (const next of [deletion, ...complexDeletions.map((complex) => complex.deletion), ...cells]) {
-    if (next !== null && (newest === null || compareInt64(next.timestampHigh, next.timestampLow, newest.timestampHigh, newest.timestampLow) > 0)) newest = next
+    if (
+      next !== null &&
+      (newest === null ||
+        compareInt64(next.timestampHigh, next.timestampLow, newest.timestampHigh, newest.timestampLow) > 0)
+    )
+      newest = next
   }
   return newest
 }
@@ -121,11 +145,19 @@ function newestTimestamp({ marker, deletion, complexDeletions, cells }: Row): Ti
 function normalise(row: Row, covering: Deletion | null): Row | null {
   if (row.deletion === null && covering === null && row.complexDeletions.length === 0) return isEmpty(row) ? null : row
   const strongest = strongerDeletion(row.deletion, covering)
-  const deletion = row.deletion !== null && covering !== null && compareDeletions(row.deletion, covering) <= 0 ? null : row.deletion
-  const marker = row.marker !== null && removes(strongest, row.marker.timestampHigh, row.marker.timestampLow) ? null : row.marker
+  const deletion =
+    row.deletion !== null && covering !== null && compareDeletions(row.deletion, covering) <= 0 ? null : row.deletion
+  const marker =
+    row.marker !== null && removes(strongest, row.marker.timestampHigh, row.marker.timestampLow) ? null : row.marker
   const complexDeletions = dropCovered(row.complexDeletions, strongest)
   const cells = dropRemoved(row.cells, strongest, complexDeletions)
-  if (deletion === row.deletion && marker === row.marker && complexDeletions === row.complexDeletions && cells === row.cells) return isEmpty(row) ? null : row
+  if (
+    deletion === row.deletion &&
+    marker === row.marker &&
+    complexDeletions === row.complexDeletions &&
+    cells === row.cells
+  )
+    return isEmpty(row) ? null : row
   const result: Row = { isStatic: row.isStatic, clustering: row.clustering, marker, deletion, complexDeletions, cells }
   return isEmpty(result) ? null : result
 }
@@ -134,18 +166,26 @@ function isEmpty(row: Row): boolean {
   return row.cells.length === 0 && row.marker === null && row.deletion === null && row.complexDeletions.length === 0
 }
 
-function dropCovered(complexDeletions: readonly ComplexDeletion[], strongest: Deletion | null): readonly ComplexDeletion[] {
+function dropCovered(
+  complexDeletions: readonly ComplexDeletion[],
+  strongest: Deletion | null,
+): readonly ComplexDeletion[] {
   if (strongest === null || complexDeletions.length === 0) return complexDeletions
   const kept = complexDeletions.filter(({ deletion }) => compareDeletions(deletion, strongest) > 0)
   return kept.length === complexDeletions.length ? complexDeletions : kept
 }
 
 /** The same array when nothing is removed, which is nearly always. */
-function dropRemoved(cells: readonly Cell[], strongest: Deletion | null, complexDeletions: readonly ComplexDeletion[]): readonly Cell[] {
+function dropRemoved(
+  cells: readonly Cell[],
+  strongest: Deletion | null,
+  complexDeletions: readonly ComplexDeletion[],
+): readonly Cell[] {
   let kept: Cell[] | null = null
   for (let index = 0; index < cells.length; index++) {
     const cell = cells[index] as Cell
-    const removed = removes(strongest, cell.timestampHigh, cell.timestampLow) || isRemovedByComplex(cell, complexDeletions)
+    const removed =
+      removes(strongest, cell.timestampHigh, cell.timestampLow) || isRemovedByComplex(cell, complexDeletions)
     if (removed && kept === null) kept = cells.slice(0, index)
     else if (!removed && kept !== null) kept.push(cell)
   }
@@ -199,7 +239,10 @@ export function mergeCells(a: readonly Cell[], b: readonly Cell[]): readonly Cel
 }
 
 /** Merges two lists sorted by column; of two deletions of a column the stronger one. */
-export function mergeComplexDeletions(a: readonly ComplexDeletion[], b: readonly ComplexDeletion[]): readonly ComplexDeletion[] {
+export function mergeComplexDeletions(
+  a: readonly ComplexDeletion[],
+  b: readonly ComplexDeletion[],
+): readonly ComplexDeletion[] {
   if (a.length === 0) return b
   if (b.length === 0) return a
   const byColumn = new Map<number, ComplexDeletion>()
@@ -237,8 +280,16 @@ export function mergeRangeTombstones(table: TableSchema, tombstones: readonly Ra
  * The strongest deletion over the row at `clustering`, its own excepted; null: none. REQUIRES: `tombstones` as
  * mergeRangeTombstones gives them. For a static row (which range tombstones do not touch) pass none.
  */
-export function coveringDeletion(table: TableSchema, clustering: Uint8Array, partitionDeletion: Deletion | null, tombstones: readonly RangeTombstone[]): Deletion | null {
-  return strongerDeletion(partitionDeletion, coveringRangeTombstone(tombstones, clustering, 0, clustering.length, table.compareClustering))
+export function coveringDeletion(
+  table: TableSchema,
+  clustering: Uint8Array,
+  partitionDeletion: Deletion | null,
+  tombstones: readonly RangeTombstone[],
+): Deletion | null {
+  return strongerDeletion(
+    partitionDeletion,
+    coveringRangeTombstone(tombstones, clustering, 0, clustering.length, table.compareClustering),
+  )
 }
 
 /**
@@ -247,8 +298,15 @@ export function coveringDeletion(table: TableSchema, clustering: Uint8Array, par
  */
 export function rowDifference(merged: Row, existing: Row | null): Row | null {
   if (existing === null) return merged
-  const marker = merged.marker !== null && (existing.marker === null || compareMarkers(merged.marker, existing.marker) !== 0) ? merged.marker : null
-  const deletion = merged.deletion !== null && (existing.deletion === null || compareDeletions(merged.deletion, existing.deletion) !== 0) ? merged.deletion : null
+  const marker =
+    merged.marker !== null && (existing.marker === null || compareMarkers(merged.marker, existing.marker) !== 0)
+      ? merged.marker
+      : null
+  const deletion =
+    merged.deletion !== null &&
+    (existing.deletion === null || compareDeletions(merged.deletion, existing.deletion) !== 0)
+      ? merged.deletion
+      : null
   const complexDeletions = merged.complexDeletions.filter((item) => {
     const known = complexDeletionOf(existing.complexDeletions, item.column)
     return known === null || compareDeletions(known, item.deletion) !== 0
@@ -260,6 +318,13 @@ export function rowDifference(merged: Row, existing: Row | null): Row | null {
     const known = existing.cells[at]
     if (known === undefined || compareCellPlaces(known, cell) !== 0 || compareCells(known, cell) !== 0) cells.push(cell)
   }
-  const difference: Row = { isStatic: merged.isStatic, clustering: merged.clustering, marker, deletion, complexDeletions, cells }
+  const difference: Row = {
+    isStatic: merged.isStatic,
+    clustering: merged.clustering,
+    marker,
+    deletion,
+    complexDeletions,
+    cells,
+  }
   return isEmpty(difference) ? null : difference
 }

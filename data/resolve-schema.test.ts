@@ -10,7 +10,15 @@ const view = (name: string, id: number): TableDescriptor => ({ ...firstView, nam
 
 const schema: SchemaDescriptor = {
   nextTableId: 1003,
-  keyspaces: [{ name: "k", durableWrites: true, replication: { class: "x", replication_factor: "1" }, types: [{ name: "t", fields: [] }], tables: [view("z", 1002), base, view("y", 1001)] }],
+  keyspaces: [
+    {
+      name: "k",
+      durableWrites: true,
+      replication: { class: "x", replication_factor: "1" },
+      types: [{ name: "t", fields: [] }],
+      tables: [view("z", 1002), base, view("y", 1001)],
+    },
+  ],
 }
 
 describe("a resolved schema", () => {
@@ -35,8 +43,12 @@ describe("a resolved schema", () => {
   })
 
   test("takes over the tables that are as before, unless they have or had views", () => {
-    const [plain, altered] = [{ ...base, id: 1003, name: "plain" }, { ...base, id: 1004, name: "altered" }]
-    const after = (previous: Schema | null, ...tables: TableDescriptor[]): Schema => resolveSchema({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] }, [], null, previous)
+    const [plain, altered] = [
+      { ...base, id: 1003, name: "plain" },
+      { ...base, id: 1004, name: "altered" },
+    ]
+    const after = (previous: Schema | null, ...tables: TableDescriptor[]): Schema =>
+      resolveSchema({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] }, [], null, previous)
     const first = after(null, base, plain, altered)
     const second = after(first, base, view("y", 1001), plain, { ...altered, epoch: 7 })
     expect(second.table("k", "plain")).toBe(first.table("k", "plain"))
@@ -46,7 +58,18 @@ describe("a resolved schema", () => {
   })
 
   test("system keyspaces are part of it, but not of its version", () => {
-    const system = { name: "system", durableWrites: true, replication: {}, tables: new Map([["local", { ...resolveTable({ ...base, id: 1, name: "local", keyspace: "system" }), kind: "virtual" as const }]]), types: new Map(), functions: [], aggregates: [], virtual: false }
+    const system = {
+      name: "system",
+      durableWrites: true,
+      replication: {},
+      tables: new Map([
+        ["local", { ...resolveTable({ ...base, id: 1, name: "local", keyspace: "system" }), kind: "virtual" as const }],
+      ]),
+      types: new Map(),
+      functions: [],
+      aggregates: [],
+      virtual: false,
+    }
     const all = resolveSchema(schema, [system])
     expect(all.table("system", "local")?.kind).toBe("virtual")
     expect(all.tableById(1)?.name).toBe("local")
@@ -56,10 +79,27 @@ describe("a resolved schema", () => {
 
 describe("a resolved table", () => {
   test("sorts its columns: keys by position, the others by name, hidden ones apart", () => {
-    const column = (id: number, name: string, kind: ColumnDescriptor["kind"], position: number): ColumnDescriptor => ({ id, name, type: { kind: "native", name: "int" }, kind, position, reversed: false, hidden: null })
+    const column = (id: number, name: string, kind: ColumnDescriptor["kind"], position: number): ColumnDescriptor => ({
+      id,
+      name,
+      type: { kind: "native", name: "int" },
+      kind,
+      position,
+      reversed: false,
+      hidden: null,
+    })
     const table = resolveTable({
-      ...base, nextColumnId: 9,
-      columns: [column(1, "z", "regular", -1), column(2, "b", "partition_key", 1), column(3, "c", "clustering", 0), column(4, "a", "partition_key", 0), column(5, "s", "static", -1), column(6, "y", "regular", -1), { ...column(7, "h", "regular", -1), hidden: "witness" }],
+      ...base,
+      nextColumnId: 9,
+      columns: [
+        column(1, "z", "regular", -1),
+        column(2, "b", "partition_key", 1),
+        column(3, "c", "clustering", 0),
+        column(4, "a", "partition_key", 0),
+        column(5, "s", "static", -1),
+        column(6, "y", "regular", -1),
+        { ...column(7, "h", "regular", -1), hidden: "witness" },
+      ],
     })
     expect(table.columns.map((item) => item.name)).toEqual(["a", "b", "c", "s", "y", "z"])
     expect(table.hidden.map((item) => item.name)).toEqual(["h"])
@@ -68,7 +108,12 @@ describe("a resolved table", () => {
   })
 
   test("a column id that is used twice is a bug", () => {
-    expect(() => resolveTable({ ...base, columns: [...base.columns, { ...(base.columns[0] as ColumnDescriptor), name: "again" }] })).toThrow("used once")
+    expect(() =>
+      resolveTable({
+        ...base,
+        columns: [...base.columns, { ...(base.columns[0] as ColumnDescriptor), name: "again" }],
+      }),
+    ).toThrow("used once")
   })
 })
 
@@ -77,7 +122,9 @@ describe("the version", () => {
     const version = schemaVersion(schema)
     expect(version).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-3[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
     const shuffled = JSON.parse(JSON.stringify(schema), (_key, value: unknown) =>
-      typeof value === "object" && value !== null && !Array.isArray(value) ? Object.fromEntries(Object.entries(value).toReversed()) : value,
+      typeof value === "object" && value !== null && !Array.isArray(value)
+        ? Object.fromEntries(Object.entries(value).toReversed())
+        : value,
     ) as SchemaDescriptor
     expect(schemaVersion(shuffled)).toBe(version)
     const changed = { ...schema, keyspaces: [{ ...schema.keyspaces[0]!, durableWrites: false }] }
@@ -87,13 +134,21 @@ describe("the version", () => {
   test("reads a table once, however many schemas have it, and tells a table that differs", () => {
     let reads = 0
     const watched = new Proxy(base, { ownKeys: (table) => (reads++, Reflect.ownKeys(table)) })
-    const versionOf = (...tables: TableDescriptor[]): string => schemaVersion({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] })
-    const versions = [versionOf(watched), versionOf(watched, view("y", 1001)), versionOf(watched, view("z", 1001)), versionOf({ ...base, epoch: 99 })]
+    const versionOf = (...tables: TableDescriptor[]): string =>
+      schemaVersion({ ...schema, keyspaces: [{ ...schema.keyspaces[0]!, tables }] })
+    const versions = [
+      versionOf(watched),
+      versionOf(watched, view("y", 1001)),
+      versionOf(watched, view("z", 1001)),
+      versionOf({ ...base, epoch: 99 }),
+    ]
     expect(new Set(versions).size).toBe(4)
     expect(reads).toBe(1)
   })
 
   test("canonical JSON", () => {
-    expect(canonicalJson({ b: [1, { d: null, c: "x" }], a: true, u: undefined })).toBe('{"a":true,"b":[1,{"c":"x","d":null}]}')
+    expect(canonicalJson({ b: [1, { d: null, c: "x" }], a: true, u: undefined })).toBe(
+      '{"a":true,"b":[1,{"c":"x","d":null}]}',
+    )
   })
 })

@@ -5,7 +5,19 @@ import { canonicalJson } from "./canonical-json.ts"
 import { clusteringComparator } from "./comparator.ts"
 import { droppedCells } from "./dropped-cells.ts"
 import { indexAnalyzer, indexTableDescriptor, indexTermType, isStorageAttached } from "./index-table.ts"
-import type { ColumnSchema, IndexDescriptor, IndexSchema, KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId, TableSchema, TypeDescriptor } from "./schema.ts"
+import type {
+  ColumnSchema,
+  IndexDescriptor,
+  IndexSchema,
+  KeyspaceDescriptor,
+  KeyspaceSchema,
+  Schema,
+  SchemaDescriptor,
+  TableDescriptor,
+  TableId,
+  TableSchema,
+  TypeDescriptor,
+} from "./schema.ts"
 import { keyFormsOf } from "./key-forms.ts"
 import { SASI_CLASS, sasiIndex } from "./sasi-index.ts"
 import { formatUuid } from "./types/uuids.ts"
@@ -15,13 +27,18 @@ type EvaluatorOf = TableSchema["evaluatorOf"]
 
 /** As resolved; `views` of a base table are its views' resolved forms. `virtual`: a table without storage. */
 export function resolveTable(
-  descriptor: TableDescriptor, views: readonly TableSchema[] = [], virtual = false, evaluatorOf: EvaluatorOf = null,
+  descriptor: TableDescriptor,
+  views: readonly TableSchema[] = [],
+  virtual = false,
+  evaluatorOf: EvaluatorOf = null,
 ): TableSchema {
   const { columns } = descriptor
   const byPosition = (kind: ColumnSchema["kind"]): ColumnSchema[] =>
     columns.filter((column) => column.kind === kind).toSorted((a, b) => a.position - b.position)
   const byName = (kind: ColumnSchema["kind"]): ColumnSchema[] =>
-    columns.filter((column) => column.kind === kind && column.hidden === null).toSorted((a, b) => (a.name < b.name ? -1 : 1))
+    columns
+      .filter((column) => column.kind === kind && column.hidden === null)
+      .toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const partitionKey = byPosition("partition_key")
   const clustering = byPosition("clustering")
   assert(partitionKey.length > 0, `table ${descriptor.keyspace}.${descriptor.name} has a partition key`)
@@ -30,7 +47,10 @@ export function resolveTable(
   const visible = [...partitionKey, ...clustering.filter((column) => column.hidden === null), ...statics, ...regulars]
   const columnById = new Array<ColumnSchema | null>(descriptor.nextColumnId).fill(null)
   for (const column of columns) {
-    assert(column.id < descriptor.nextColumnId && columnById[column.id] === null, `column id ${column.id} is used once and below the next`)
+    assert(
+      column.id < descriptor.nextColumnId && columnById[column.id] === null,
+      `column id ${column.id} is used once and below the next`,
+    )
     columnById[column.id] = column
   }
   const sortedViews = views.toSorted((a, b) => (a.name < b.name ? -1 : 1))
@@ -39,7 +59,8 @@ export function resolveTable(
     id: descriptor.id,
     keyspace: descriptor.keyspace,
     name: descriptor.name,
-    kind: descriptor.view !== null ? "view" : descriptor.indexOf !== undefined ? "index" : virtual ? "virtual" : "table",
+    kind:
+      descriptor.view !== null ? "view" : descriptor.indexOf !== undefined ? "index" : virtual ? "virtual" : "table",
     partitionKey,
     clustering,
     statics,
@@ -78,14 +99,23 @@ function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): Index
 }
 
 /** A keyspace with its views attached to their base tables. Those without views that `previous` has of the same descriptor are the same objects. */
-export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false, evaluatorOf: EvaluatorOf = null, previous: Schema | null = null): KeyspaceSchema {
+export function resolveKeyspace(
+  descriptor: KeyspaceDescriptor,
+  virtual = false,
+  evaluatorOf: EvaluatorOf = null,
+  previous: Schema | null = null,
+): KeyspaceSchema {
   const views = descriptor.tables.filter((table) => table.view !== null).map((table) => resolveTable(table))
   const viewsByBase = Map.groupBy(views, ({ view }) => view?.baseTable)
-  const tables = descriptor.tables.filter((table) => table.view === null).map((table) => {
-    const own = viewsByBase.get(table.id)
-    const known = previous?.tableById(table.id)
-    return own === undefined && known?.descriptor === table && known.views.length === 0 ? known : resolveTable(table, own, virtual, evaluatorOf)
-  })
+  const tables = descriptor.tables
+    .filter((table) => table.view === null)
+    .map((table) => {
+      const own = viewsByBase.get(table.id)
+      const known = previous?.tableById(table.id)
+      return own === undefined && known?.descriptor === table && known.views.length === 0
+        ? known
+        : resolveTable(table, own, virtual, evaluatorOf)
+    })
   const all = [...tables, ...views].toSorted((a, b) => (a.name < b.name ? -1 : 1))
   return {
     name: descriptor.name,
@@ -103,14 +133,27 @@ export function resolveKeyspace(descriptor: KeyspaceDescriptor, virtual = false,
  * The user's keyspaces and the system's, which every release brings itself; of one that was altered the descriptor says how it is replicated.
  * REQUIRES: `previous` was resolved with the same `evaluatorOf`.
  */
-export function resolveSchema(descriptor: SchemaDescriptor, system: readonly KeyspaceSchema[], evaluatorOf: EvaluatorOf = null, previous: Schema | null = null): Schema {
+export function resolveSchema(
+  descriptor: SchemaDescriptor,
+  system: readonly KeyspaceSchema[],
+  evaluatorOf: EvaluatorOf = null,
+  previous: Schema | null = null,
+): Schema {
   const keyspaces = new Map<string, KeyspaceSchema>()
   for (const keyspace of system) keyspaces.set(keyspace.name, keyspace)
   for (const keyspace of descriptor.keyspaces) {
     const known = keyspaces.get(keyspace.name)
-    assert(known === undefined || (system.includes(known) && keyspace.tables.length === 0), `keyspace ${keyspace.name} is there once`)
+    assert(
+      known === undefined || (system.includes(known) && keyspace.tables.length === 0),
+      `keyspace ${keyspace.name} is there once`,
+    )
     const { replication, durableWrites } = keyspace
-    keyspaces.set(keyspace.name, known === undefined ? resolveKeyspace(keyspace, false, evaluatorOf, previous) : { ...known, replication, durableWrites })
+    keyspaces.set(
+      keyspace.name,
+      known === undefined
+        ? resolveKeyspace(keyspace, false, evaluatorOf, previous)
+        : { ...known, replication, durableWrites },
+    )
   }
   const byId = new Map<TableId, TableSchema>()
   for (const keyspace of keyspaces.values()) {
@@ -138,7 +181,11 @@ export function resolveSchema(descriptor: SchemaDescriptor, system: readonly Key
 /** UUID text (version 3, as Cassandra's): a digest of the descriptors. */
 export function schemaVersion(descriptor: SchemaDescriptor): string {
   const keyspaces = descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))
-  const digest = md5(keyspaces.map(({ tables, ...rest }) => `${canonicalJson(rest)}${tables.length} ${tables.map(tableDigest).join("")}`).join(""))
+  const digest = md5(
+    keyspaces
+      .map(({ tables, ...rest }) => `${canonicalJson(rest)}${tables.length} ${tables.map(tableDigest).join("")}`)
+      .join(""),
+  )
   digest[6] = ((digest[6] as number) & 0x0f) | 0x30
   digest[8] = ((digest[8] as number) & 0x3f) | 0x80
   return formatUuid(digest)

@@ -1,10 +1,31 @@
 // Roles and what they may, as plain data: part of the cluster metadata, JSON, no maps.
 import type { CidrGroup } from "./cidr.ts"
 
-export type Permission = "CREATE" | "ALTER" | "DROP" | "SELECT" | "MODIFY" | "AUTHORIZE" | "DESCRIBE" | "EXECUTE" | "UNMASK" | "SELECT_MASKED"
+export type Permission =
+  | "CREATE"
+  | "ALTER"
+  | "DROP"
+  | "SELECT"
+  | "MODIFY"
+  | "AUTHORIZE"
+  | "DESCRIBE"
+  | "EXECUTE"
+  | "UNMASK"
+  | "SELECT_MASKED"
 
 /** In the order in which Cassandra lists them. */
-export const PERMISSIONS: readonly Permission[] = ["CREATE", "ALTER", "DROP", "SELECT", "MODIFY", "AUTHORIZE", "DESCRIBE", "EXECUTE", "UNMASK", "SELECT_MASKED"]
+export const PERMISSIONS: readonly Permission[] = [
+  "CREATE",
+  "ALTER",
+  "DROP",
+  "SELECT",
+  "MODIFY",
+  "AUTHORIZE",
+  "DESCRIBE",
+  "EXECUTE",
+  "UNMASK",
+  "SELECT_MASKED",
+]
 
 /** On one resource, by its name: `data/ks/t`, `roles/r`, ... (cql/permissions/resources.ts). */
 export interface Grant {
@@ -72,17 +93,33 @@ export function withoutGrant(role: RoleDescriptor, resource: string, removed: re
   return changed(role, resource, (permission, had) => had && !removed.includes(permission))
 }
 
-function changed(role: RoleDescriptor, resource: string, isGranted: (permission: Permission, had: boolean) => boolean): RoleDescriptor {
+function changed(
+  role: RoleDescriptor,
+  resource: string,
+  isGranted: (permission: Permission, had: boolean) => boolean,
+): RoleDescriptor {
   const old = role.grants.find((grant) => grant.resource === resource)?.permissions ?? []
   const permissions = PERMISSIONS.filter((permission) => isGranted(permission, old.includes(permission)))
   const others = role.grants.filter((grant) => grant.resource !== resource)
-  return { ...role, grants: permissions.length === 0 ? others : [...others, { resource, permissions }].sort((a, b) => (a.resource < b.resource ? -1 : 1)) }
+  return {
+    ...role,
+    grants:
+      permissions.length === 0
+        ? others
+        : [...others, { resource, permissions }].sort((a, b) => (a.resource < b.resource ? -1 : 1)),
+  }
 }
 
 /** Nobody has any permission on these any more: whatever gets their names next is another thing. */
 export function withoutResources(descriptor: RolesDescriptor, isGone: (resource: string) => boolean): RolesDescriptor {
   if (!descriptor.roles.some(({ grants }) => grants.some(({ resource }) => isGone(resource)))) return descriptor
-  return { ...descriptor, roles: descriptor.roles.map((role) => ({ ...role, grants: role.grants.filter(({ resource }) => !isGone(resource)) })) }
+  return {
+    ...descriptor,
+    roles: descriptor.roles.map((role) => ({
+      ...role,
+      grants: role.grants.filter(({ resource }) => !isGone(resource)),
+    })),
+  }
 }
 
 /** The role, those granted to it, those granted to these, ... */
@@ -122,7 +159,10 @@ export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): Rol
 }
 
 /** REQUIRES: `before` is what the patch was made from. */
-export function patchRoles(before: RolesDescriptor, { changed: roles, dropped, ...whole }: RolesPatch): RolesDescriptor {
+export function patchRoles(
+  before: RolesDescriptor,
+  { changed: roles, dropped, ...whole }: RolesPatch,
+): RolesDescriptor {
   const kept = { roles: before.roles.filter(({ name }) => !dropped.includes(name)), ...whole }
   return roles.reduce(withRole, kept)
 }

@@ -4,10 +4,31 @@ import { Buffer } from "../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "./bytes.ts"
 import { CELL_KIND, type RangeTombstone } from "./row.ts"
 import {
-  FLAG, behindPath, cellKindOf, clusteringEnd, clusteringStart, decodeClustering, decodeRangeTombstone, decodeRow, encodeClustering, encodeColumnsHeader, encodeRangeTombstone, encodeRow,
-  itemFlags, itemSize, rowBytes, simpleColumnsAt, simpleTimestampAt, simpleValuesAt,
+  FLAG,
+  behindPath,
+  cellKindOf,
+  clusteringEnd,
+  clusteringStart,
+  decodeClustering,
+  decodeRangeTombstone,
+  decodeRow,
+  encodeClustering,
+  encodeColumnsHeader,
+  encodeRangeTombstone,
+  encodeRow,
+  itemFlags,
+  itemSize,
+  rowBytes,
+  simpleColumnsAt,
+  simpleTimestampAt,
+  simpleValuesAt,
 } from "./row-format.ts"
-import { arbitraryClustering, arbitraryRangeTombstone, arbitraryRow, arbitrarySimpleRow } from "./testdata/arbitrary-rows.ts"
+import {
+  arbitraryClustering,
+  arbitraryRangeTombstone,
+  arbitraryRow,
+  arbitrarySimpleRow,
+} from "./testdata/arbitrary-rows.ts"
 
 const anyRow = fc.oneof(arbitraryRow(arbitraryClustering), arbitrarySimpleRow(arbitraryClustering))
 
@@ -49,21 +70,33 @@ describe("rows", () => {
       { ...time, column: 3, path: Buffer.alloc(size, 2), kind: CELL_KIND.plain, expiresAt: 0, value: Buffer.from("v") },
       { ...time, column: 4, path: null, kind: CELL_KIND.plain, expiresAt: 0, value: Buffer.from("w") },
     ] as const
-    const row = { isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells }
+    const row = {
+      isStatic: false,
+      clustering: Buffer.alloc(0),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells,
+    }
     const bytes = rowBytes(row)
     expect(decodeRow(new ByteReader(bytes))).toEqual(row)
     // As those walk the cells who do not decode them.
     const first = clusteringEnd(bytes, 0) + 6
     const second = behindPath(bytes, first + 15, bytes[first + 2] as number)
     const third = behindPath(bytes, second + 11, bytes[second + 2] as number)
-    expect([first, second, third].map((at) => [bytes.readUInt16BE(at), cellKindOf(bytes[at + 2] as number)])).toEqual([[3, CELL_KIND.tombstone], [3, CELL_KIND.plain], [4, CELL_KIND.plain]])
+    expect([first, second, third].map((at) => [bytes.readUInt16BE(at), cellKindOf(bytes[at + 2] as number)])).toEqual([
+      [3, CELL_KIND.tombstone],
+      [3, CELL_KIND.plain],
+      [4, CELL_KIND.plain],
+    ])
   })
 
   test("a row cut at any byte is corrupt", () => {
     fc.assert(
       fc.property(anyRow, (row) => {
         const bytes = rowBytes(row)
-        for (let size = 0; size < bytes.length; size++) expect(() => decodeRow(new ByteReader(bytes, 0, size))).toThrow(CorruptionError)
+        for (let size = 0; size < bytes.length; size++)
+          expect(() => decodeRow(new ByteReader(bytes, 0, size))).toThrow(CorruptionError)
       }),
       { numRuns: 50 },
     )
@@ -89,8 +122,24 @@ describe("rows", () => {
         expect(() => decodeRow(new ByteReader(bytes))).toThrow(CorruptionError)
       }),
     )
-    const cell = { column: 1, path: null, kind: CELL_KIND.tombstone, timestampHigh: 0, timestampLow: 1, ttlSeconds: 0, expiresAt: 1, value: null }
-    const bytes = rowBytes({ isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: [cell] })
+    const cell = {
+      column: 1,
+      path: null,
+      kind: CELL_KIND.tombstone,
+      timestampHigh: 0,
+      timestampLow: 1,
+      ttlSeconds: 0,
+      expiresAt: 1,
+      value: null,
+    }
+    const bytes = rowBytes({
+      isStatic: false,
+      clustering: Buffer.alloc(0),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: [cell],
+    })
     const kindAt = 8 + 2 + 4 + 2
     expect(bytes[kindAt]).toBe(CELL_KIND.tombstone)
     bytes[kindAt] = 3
@@ -105,8 +154,14 @@ describe("rows", () => {
     )
     fc.assert(
       fc.property(arbitraryRow(), (row) => {
-        const stamps = new Set([...row.cells, ...(row.marker === null ? [] : [row.marker])].map((item) => `${item.timestampHigh} ${item.timestampLow}`))
-        const plain = row.cells.every((cell) => cell.kind === CELL_KIND.plain && cell.path === null) && (row.marker?.expiresAt ?? 0) === 0
+        const stamps = new Set(
+          [...row.cells, ...(row.marker === null ? [] : [row.marker])].map(
+            (item) => `${item.timestampHigh} ${item.timestampLow}`,
+          ),
+        )
+        const plain =
+          row.cells.every((cell) => cell.kind === CELL_KIND.plain && cell.path === null) &&
+          (row.marker?.expiresAt ?? 0) === 0
         const simple = plain && stamps.size === 1 && row.deletion === null && row.complexDeletions.length === 0
         expect((itemFlags(rowBytes(row), 0) & FLAG.simple) !== 0).toBe(simple)
       }),
@@ -151,7 +206,8 @@ describe("range tombstones", () => {
     fc.assert(
       fc.property(arbitraryRangeTombstone, anyRow, (tombstone, row) => {
         const bytes = tombstoneBytes(tombstone)
-        for (let size = 0; size < bytes.length; size++) expect(() => decodeRangeTombstone(new ByteReader(bytes, 0, size))).toThrow(CorruptionError)
+        for (let size = 0; size < bytes.length; size++)
+          expect(() => decodeRangeTombstone(new ByteReader(bytes, 0, size))).toThrow(CorruptionError)
         expect(() => decodeRangeTombstone(new ByteReader(rowBytes(row)))).toThrow(CorruptionError)
       }),
       { numRuns: 50 },
@@ -162,7 +218,9 @@ describe("range tombstones", () => {
 test("clusterings", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 5 }), { maxLength: 4 }), (values) => {
-      expect(decodeClustering(encodeClustering(values)).map((value) => [...value])).toEqual(values.map((value) => [...value]))
+      expect(decodeClustering(encodeClustering(values)).map((value) => [...value])).toEqual(
+        values.map((value) => [...value]),
+      )
     }),
   )
 })

@@ -89,14 +89,19 @@ export function simpleValuesAt(bytes: Buffer, at: number): number {
  * Whether `test` says so of some cell or complex deletion of the row at `at`: of its column and timestamp. Reads the bytes in place.
  * REQUIRES: no range tombstone.
  */
-export function someCell(bytes: Buffer, at: number, test: (column: number, timestampHigh: number, timestampLow: number) => boolean): boolean {
+export function someCell(
+  bytes: Buffer,
+  at: number,
+  test: (column: number, timestampHigh: number, timestampLow: number) => boolean,
+): boolean {
   const flags = itemFlags(bytes, at)
   let to = clusteringEnd(bytes, at)
   if ((flags & FLAG.simple) !== 0) {
     const high = readInt32(bytes, to)
     const low = readUint32(bytes, to + 4)
     const end = simpleValuesAt(bytes, at)
-    for (let id = simpleColumnsAt(bytes, at) + 2; id < end; id += 2) if (test(readUint16(bytes, id), high, low)) return true
+    for (let id = simpleColumnsAt(bytes, at) + 2; id < end; id += 2)
+      if (test(readUint16(bytes, id), high, low)) return true
     return false
   }
   if ((flags & FLAG.marker) !== 0) to += 16
@@ -195,7 +200,10 @@ export function encodeRow(row: Row, out: ByteWriter): void {
   const start = out.length
   const simple = isSimple(row)
   const flags =
-    (row.isStatic ? FLAG.static : 0) | (simple ? FLAG.simple : 0) | (row.marker !== null ? FLAG.marker : 0) | (row.deletion !== null ? FLAG.deletion : 0)
+    (row.isStatic ? FLAG.static : 0) |
+    (simple ? FLAG.simple : 0) |
+    (row.marker !== null ? FLAG.marker : 0) |
+    (row.deletion !== null ? FLAG.deletion : 0)
   out.uint32(0)
   out.uint8(flags)
   out.uint8(row.clustering.length >>> 16)
@@ -265,7 +273,8 @@ export function decodeRow(reader: ByteReader): Row {
   if ((flags & FLAG.range) !== 0) reader.fail("a row, found a range tombstone")
   const sizeHigh = reader.uint8("high byte of the size") << 16
   const clustering = reader.bytes(sizeHigh | reader.uint16("clustering size"), "clustering")
-  const row = (flags & FLAG.simple) !== 0 ? decodeSimple(reader, flags, clustering) : decodeGeneral(reader, flags, clustering)
+  const row =
+    (flags & FLAG.simple) !== 0 ? decodeSimple(reader, flags, clustering) : decodeGeneral(reader, flags, clustering)
   if (reader.at !== start + size) reader.fail(`a row of ${size} bytes, found ${reader.at - start}`)
   return row
 }
@@ -279,7 +288,16 @@ function decodeSimple(reader: ByteReader, flags: number, clustering: Uint8Array)
   const cells: Cell[] = []
   for (const column of ids) {
     const value = reader.bytes(reader.int32("value size"), "value")
-    cells.push({ column, path: null, kind: CELL_KIND.plain, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0, value })
+    cells.push({
+      column,
+      path: null,
+      kind: CELL_KIND.plain,
+      timestampHigh,
+      timestampLow,
+      ttlSeconds: 0,
+      expiresAt: 0,
+      value,
+    })
   }
   const marker = (flags & FLAG.marker) !== 0 ? { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 } : null
   return { isStatic: (flags & FLAG.static) !== 0, clustering, marker, deletion: null, complexDeletions: [], cells }
@@ -288,11 +306,17 @@ function decodeSimple(reader: ByteReader, flags: number, clustering: Uint8Array)
 function decodeGeneral(reader: ByteReader, flags: number, clustering: Uint8Array): Row {
   const marker =
     (flags & FLAG.marker) !== 0
-      ? { timestampHigh: reader.int32("marker"), timestampLow: reader.uint32("marker"), ttlSeconds: reader.uint32("marker TTL"), expiresAt: reader.uint32("marker expiry") }
+      ? {
+          timestampHigh: reader.int32("marker"),
+          timestampLow: reader.uint32("marker"),
+          ttlSeconds: reader.uint32("marker TTL"),
+          expiresAt: reader.uint32("marker expiry"),
+        }
       : null
   const deletion = (flags & FLAG.deletion) !== 0 ? decodeDeletion(reader) : null
   const complexDeletions: ComplexDeletion[] = []
-  for (let left = reader.uint16("complex deletions"); left > 0; left--) complexDeletions.push({ column: reader.uint16("column id"), deletion: decodeDeletion(reader) })
+  for (let left = reader.uint16("complex deletions"); left > 0; left--)
+    complexDeletions.push({ column: reader.uint16("column id"), deletion: decodeDeletion(reader) })
   const cells: { -readonly [K in keyof Cell]: Cell[K] }[] = []
   for (let left = reader.uint32("cells"); left > 0; left--) cells.push(decodeCellHeader(reader))
   for (const cell of cells) {
@@ -305,17 +329,29 @@ function decodeCellHeader(reader: ByteReader): { -readonly [K in keyof Cell]: Ce
   const column = reader.uint16("column id")
   const kindByte = reader.uint8("cell kind")
   const kind = cellKindOf(kindByte) as CellKind
-  if (kind > CELL_KIND.tombstone || (kindByte & (HAS_PATH | LONG_PATH)) === LONG_PATH) reader.fail(`a cell kind, found ${kindByte}`)
+  if (kind > CELL_KIND.tombstone || (kindByte & (HAS_PATH | LONG_PATH)) === LONG_PATH)
+    reader.fail(`a cell kind, found ${kindByte}`)
   const timestampHigh = reader.int32("timestamp")
   const timestampLow = reader.uint32("timestamp")
   const ttlSeconds = kind === CELL_KIND.expiring ? reader.uint32("TTL") : 0
   const expiresAt = kind === CELL_KIND.plain ? 0 : reader.uint32("expiry")
-  const path = (kindByte & HAS_PATH) === 0 ? null : reader.bytes((kindByte & LONG_PATH) === 0 ? reader.uint16("path size") : reader.uint32("path size"), "path")
+  const path =
+    (kindByte & HAS_PATH) === 0
+      ? null
+      : reader.bytes((kindByte & LONG_PATH) === 0 ? reader.uint16("path size") : reader.uint32("path size"), "path")
   return { column, path, kind, timestampHigh, timestampLow, ttlSeconds, expiresAt, value: null }
 }
 
-function decodeDeletion(reader: ByteReader): { timestampHigh: number; timestampLow: number; localDeletionTime: number } {
-  return { timestampHigh: reader.int32("deletion"), timestampLow: reader.uint32("deletion"), localDeletionTime: reader.uint32("local deletion time") }
+function decodeDeletion(reader: ByteReader): {
+  timestampHigh: number
+  timestampLow: number
+  localDeletionTime: number
+} {
+  return {
+    timestampHigh: reader.int32("deletion"),
+    timestampLow: reader.uint32("deletion"),
+    localDeletionTime: reader.uint32("local deletion time"),
+  }
 }
 
 /** Appends a range tombstone. */

@@ -68,7 +68,8 @@ export class RowMutations {
   /** Into the mutation at hand, the next one, or several. */
   *#add(bytes: Buffer, at: number): Generator<RowMutation> {
     const size = itemSize(bytes, at)
-    if (this.#items > 0 && (this.#items >= MAX_ITEMS || this.#writer.out.length + size > this.#mostBytes)) yield this.#take()
+    if (this.#items > 0 && (this.#items >= MAX_ITEMS || this.#writer.out.length + size > this.#mostBytes))
+      yield this.#take()
     if (size <= this.#mostBytes) {
       this.#begin()
       this.#writer.item(bytes, at, at + size)
@@ -115,5 +116,7 @@ function partsOf(row: Row, mostBytes: number): Row[] {
     bytes += size
     parts.at(-1)?.push(cell)
   }
-  return parts.map((cells, index) => (index === 0 ? { ...row, cells } : { ...row, cells, marker: null, deletion: null, complexDeletions: [] }))
+  return parts.map((cells, index) =>
+    index === 0 ? { ...row, cells } : { ...row, cells, marker: null, deletion: null, complexDeletions: [] },
+  )
 }

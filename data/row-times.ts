@@ -15,8 +15,13 @@ export function hasDead(bytes: Buffer, at: number, before: number): boolean {
 }
 
 /** Calls `visit` with each timestamp, and the second of its deletion or expiry; Infinity: neither. */
-export function visitTimes(bytes: Buffer, at: number, visit: (high: number, low: number, second: number) => void): void {
-  const one = (from: number, second: number): void => visit(bytes.readInt32BE(from), readUint32(bytes, from + 4), second)
+export function visitTimes(
+  bytes: Buffer,
+  at: number,
+  visit: (high: number, low: number, second: number) => void,
+): void {
+  const one = (from: number, second: number): void =>
+    visit(bytes.readInt32BE(from), readUint32(bytes, from + 4), second)
   const flags = itemFlags(bytes, at)
   if ((flags & FLAG.simple) !== 0) {
     one(simpleTimestampAt(bytes, at), Number.POSITIVE_INFINITY)
@@ -42,7 +47,14 @@ export function visitTimes(bytes: Buffer, at: number, visit: (high: number, low:
   for (let left = cells; left > 0; left--) {
     const kindByte = bytes[to + 2] as number
     const kind = cellKindOf(kindByte)
-    one(to + 3, kind === CELL_KIND.expiring ? readUint32(bytes, to + 15) : kind === CELL_KIND.tombstone ? readUint32(bytes, to + 11) : Number.POSITIVE_INFINITY)
+    one(
+      to + 3,
+      kind === CELL_KIND.expiring
+        ? readUint32(bytes, to + 15)
+        : kind === CELL_KIND.tombstone
+          ? readUint32(bytes, to + 11)
+          : Number.POSITIVE_INFINITY,
+    )
     to += kind === CELL_KIND.expiring ? 19 : kind === CELL_KIND.tombstone ? 15 : 11
     to = behindPath(bytes, to, kindByte)
   }

@@ -27,8 +27,20 @@ const MAX_KNOWN_STEMS = 10_000
 const MAX_KNOWN_WORD_LENGTH = 64
 /** Languages whose words are stemmed, by ISO 639-1. */
 const STEMMERS: Readonly<Record<string, string>> = {
-  da: "danish", de: "german", en: "english", es: "spanish", fr: "french", hu: "hungarian", it: "italian", nl: "dutch", no: "norwegian",
-  pt: "portuguese", ro: "romanian", ru: "russian", sv: "swedish", tr: "turkish",
+  da: "danish",
+  de: "german",
+  en: "english",
+  es: "spanish",
+  fr: "french",
+  hu: "hungarian",
+  it: "italian",
+  nl: "dutch",
+  no: "norwegian",
+  pt: "portuguese",
+  ro: "romanian",
+  ru: "russian",
+  sv: "swedish",
+  tr: "turkish",
 }
 
 /** As Java reads one: whatever is not "true" is false. */
@@ -51,14 +63,22 @@ export function sasiAnalyzer(options: SasiOptions, isText: boolean): SasiAnalyze
     case SASI_ANALYZERS.nonTokenizing:
       return wholeAnalyzer(options)
     case SASI_ANALYZERS.delimiter:
-      return { splits: true, terms: (text) => text.split(options["delimiter"] ?? ",").filter((term) => term.length > 0) }
+      return {
+        splits: true,
+        terms: (text) => text.split(options["delimiter"] ?? ",").filter((term) => term.length > 0),
+      }
     default:
       return null
   }
 }
 
 function wholeAnalyzer(options: SasiOptions): SasiAnalyzer {
-  const fold = foldCase(options["case_sensitive"] !== undefined && !isTrue(options["case_sensitive"]) ? "true" : options["normalize_lowercase"], options["normalize_uppercase"])
+  const fold = foldCase(
+    options["case_sensitive"] !== undefined && !isTrue(options["case_sensitive"])
+      ? "true"
+      : options["normalize_lowercase"],
+    options["normalize_uppercase"],
+  )
   return { splits: false, terms: (text) => [fold(text).normalize("NFC")] }
 }
 
@@ -66,11 +86,16 @@ function wordAnalyzer(options: SasiOptions): SasiAnalyzer {
   const fold = foldCase(options["tokenization_normalize_lowercase"], options["tokenization_normalize_uppercase"])
   const language = options["tokenization_locale"]?.toLowerCase().slice(0, 2) ?? ""
   const skipped = isTrue(options["tokenization_skip_stop_words"]) ? lazily(() => stopWords(language)) : null
-  const stem = isTrue(options["tokenization_enable_stemming"]) && Object.hasOwn(STEMMERS, language) ? lazily(() => stemmerOf(language)) : null
+  const stem =
+    isTrue(options["tokenization_enable_stemming"]) && Object.hasOwn(STEMMERS, language)
+      ? lazily(() => stemmerOf(language))
+      : null
   return {
     splits: true,
     terms(text) {
-      const words = splitWords(text).filter(({ length }) => length <= MAX_WORD_LENGTH).map(fold)
+      const words = splitWords(text)
+        .filter(({ length }) => length <= MAX_WORD_LENGTH)
+        .map(fold)
       const kept = skipped === null ? words : words.filter((word) => !skipped().has(word))
       return (stem === null ? kept : kept.map((word) => stem()(word))).map((word) => word.normalize("NFC"))
     },

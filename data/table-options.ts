@@ -7,7 +7,11 @@ export const DEFAULT_TABLE_OPTIONS: TableOptions = Object.freeze({
   defaultTimeToLive: 0,
   bloomFilterFpChance: 0.01,
   caching: Object.freeze({ keys: "ALL", rows_per_partition: "NONE" }),
-  compaction: Object.freeze({ class: "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy", max_threshold: "32", min_threshold: "4" }),
+  compaction: Object.freeze({
+    class: "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy",
+    max_threshold: "32",
+    min_threshold: "4",
+  }),
   compression: Object.freeze({ chunk_length_in_kb: "16", class: "org.apache.cassandra.io.compress.LZ4Compressor" }),
   memtable: "default",
   crcCheckChance: 1,

@@ -42,7 +42,7 @@ export function lowOfBigInt(value: bigint): number {
 
 /** The decimal text. */
 export function int64Text(high: number, low: number): string {
-  if ((high === 0) || (high === -1 && low !== 0)) return String(toNumber(high, low))
+  if (high === 0 || (high === -1 && low !== 0)) return String(toNumber(high, low))
   return toBigInt(high, low).toString()
 }
 

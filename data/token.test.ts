@@ -4,7 +4,17 @@ import { Buffer } from "../runtime/pure.ts"
 import { CorruptionError } from "./bytes.ts"
 import { serializePartitionKey, splitPartitionKey } from "./partition-key.ts"
 import { compareInt64, highOf, highOfBigInt, int64Text, lowOf, lowOfBigInt, toBigInt, toNumber } from "./timestamp.ts"
-import { FULL_RANGE, MIN_TOKEN, compareTokens, formatToken, parseToken, rangeContains, rangesIntersect, tokenOf, unwrap } from "./token.ts"
+import {
+  FULL_RANGE,
+  MIN_TOKEN,
+  compareTokens,
+  formatToken,
+  parseToken,
+  rangeContains,
+  rangesIntersect,
+  tokenOf,
+  unwrap,
+} from "./token.ts"
 import type { Token, TokenRange } from "./topology.ts"
 
 const int64 = fc.oneof(
@@ -44,7 +54,8 @@ describe("tokens", () => {
         expect(parseToken(value.toString())).toEqual(tokenFor(value))
       }),
     )
-    for (const text of ["", "-", "1.5", "9223372036854775808", "-9223372036854775809", "0x1", "99999999999999999999"]) expect(parseToken(text)).toBeNull()
+    for (const text of ["", "-", "1.5", "9223372036854775808", "-9223372036854775809", "0x1", "99999999999999999999"])
+      expect(parseToken(text)).toBeNull()
     expect(formatToken(MIN_TOKEN)).toBe("-9223372036854775808")
     expect(formatToken(tokenOf(Buffer.from("hello")))).toBe("-3758069500696749310")
   })
@@ -89,7 +100,9 @@ describe("tokens", () => {
       fc.property(small, small, small, small, (a, b, c, d) => {
         const one: TokenRange = { start: tokenFor(a), end: tokenFor(b) }
         const other: TokenRange = { start: tokenFor(c), end: tokenFor(d) }
-        const shared = values.some((token) => rangeContains(one, token.high, token.low) && rangeContains(other, token.high, token.low))
+        const shared = values.some(
+          (token) => rangeContains(one, token.high, token.low) && rangeContains(other, token.high, token.low),
+        )
         expect(rangesIntersect(one, other)).toBe(shared)
       }),
     )
@@ -101,7 +114,9 @@ describe("partition keys", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 }), { minLength: 1, maxLength: 4 }), (values) => {
         const key = serializePartitionKey(values)
-        expect(splitPartitionKey(values.length, key).map((value) => [...value])).toEqual(values.map((value) => [...value]))
+        expect(splitPartitionKey(values.length, key).map((value) => [...value])).toEqual(
+          values.map((value) => [...value]),
+        )
       }),
     )
   })
@@ -110,7 +125,8 @@ describe("partition keys", () => {
   })
   test("a key cut anywhere is corrupt", () => {
     const key = serializePartitionKey([Buffer.from("abc"), Buffer.from("de")])
-    for (let size = 0; size < key.length; size++) expect(() => splitPartitionKey(2, key.subarray(0, size))).toThrow(CorruptionError)
+    for (let size = 0; size < key.length; size++)
+      expect(() => splitPartitionKey(2, key.subarray(0, size))).toThrow(CorruptionError)
     expect(() => splitPartitionKey(2, Buffer.concat([key, Buffer.from([0])]))).toThrow(CorruptionError)
   })
 })

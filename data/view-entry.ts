@@ -23,7 +23,18 @@ import { nameOfViewKey, writtenClustering } from "./key-forms.ts"
 import type { RowView } from "./local-store.ts"
 import { MAX_KEY_SIZE, partitionKeyValues } from "./partition-key.ts"
 import { strongerDeletion } from "./range-tombstones.ts"
-import { compareCellPlaces, compareCells, compareMarkers, isLiveCell, isLiveMarker, mergeCells, mergeComplexDeletions, mergeRows, removes, shownClustering } from "./reconcile.ts"
+import {
+  compareCellPlaces,
+  compareCells,
+  compareMarkers,
+  isLiveCell,
+  isLiveMarker,
+  mergeCells,
+  mergeComplexDeletions,
+  mergeRows,
+  removes,
+  shownClustering,
+} from "./reconcile.ts"
 import { CELL_KIND, type Cell, type ComplexDeletion, type Deletion, type Marker, type Row } from "./row.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
 import type { ColumnId, ColumnSchema, ComputedColumn, TableSchema } from "./schema.ts"
@@ -38,28 +49,47 @@ const NO_VALUE = Buffer.alloc(0)
  * told apart by (key-forms.ts).
  * `incoming` is the mutation's part alone, with everything it says, also what loses. Expiry is ignored.
  */
-export function keysToNotify(base: TableSchema, view: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView): readonly (readonly Buffer[])[] {
+export function keysToNotify(
+  base: TableSchema,
+  view: TableSchema,
+  existing: RowView | null,
+  incoming: RowView,
+  merged: RowView,
+): readonly (readonly Buffer[])[] {
   if (merged.row.isStatic) return []
   const shape = viewShape(view)
   const primaryKey = baseKeyValues(base, merged)
   // The merged row comes first, so that a condition which fails for it is always evaluated, and can be counted.
   if (!mayMatchFilters(base, shape, primaryKey, [merged.row, incoming.row, existing?.row ?? null])) return []
   const keys = new KeySet(view)
-  if (existing !== null) keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(existing.row, existing.row.deletion, column)))
+  if (existing !== null)
+    keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(existing.row, existing.row.deletion, column)))
   keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(merged.row, merged.row.deletion, column)))
   keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(incoming.row, null, column)))
   // Several new key columns: other replicas may have met each of this write's key cells alone.
-  if (shape.newKeys.length > 1 && existing !== null) addSubstitutions(base, shape, primaryKey, existing.row, incoming.row, keys)
+  if (shape.newKeys.length > 1 && existing !== null)
+    addSubstitutions(base, shape, primaryKey, existing.row, incoming.row, keys)
   return keys.keys
 }
 
-function addSubstitutions(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], existing: Row, incoming: Row, keys: KeySet): void {
-  const changed = shape.newKeys.map((key) => key.baseColumn).filter((column) => keyValue(incoming, null, column) !== null)
+function addSubstitutions(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  existing: Row,
+  incoming: Row,
+  keys: KeySet,
+): void {
+  const changed = shape.newKeys
+    .map((key) => key.baseColumn)
+    .filter((column) => keyValue(incoming, null, column) !== null)
   for (let subset = 1; subset < 1 << changed.length; subset++) {
     keys.add(
       keyOf(base, shape, primaryKey, (column) => {
         const index = changed.indexOf(column)
-        return index >= 0 && (subset & (1 << index)) !== 0 ? keyValue(incoming, null, column) : keyValue(existing, null, column)
+        return index >= 0 && (subset & (1 << index)) !== 0
+          ? keyValue(incoming, null, column)
+          : keyValue(existing, null, column)
       }),
     )
   }
@@ -106,7 +136,13 @@ function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
 type CellValue = (column: ColumnId) => Buffer | null
 
 /** The value of a column of the view's key or filters. One that is computed is null as soon as one of its sources is. */
-function columnValue(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], column: ColumnId, cellValue: CellValue): Buffer | null {
+function columnValue(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  column: ColumnId,
+  cellValue: CellValue,
+): Buffer | null {
   if (column < FIRST_COMPUTED_ID) {
     const index = primaryKeyIndex(base, column)
     const value = index >= 0 ? (primaryKey[index] ?? null) : cellValue(column)
@@ -127,7 +163,12 @@ function columnValue(base: TableSchema, shape: ViewShape, primaryKey: readonly B
 }
 
 /** keyRaw: null unless every new key column has a value, and for a key that is too long to be one. */
-function keyOf(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], newKeyValue: CellValue): Buffer[] | null {
+function keyOf(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  newKeyValue: CellValue,
+): Buffer[] | null {
   const key: Buffer[] = []
   for (const column of shape.keyColumns) {
     const value = columnValue(base, shape, primaryKey, column, newKeyValue)
@@ -157,7 +198,9 @@ export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): num
 function keyValue(row: Row, deletion: Deletion | null, column: ColumnId): Buffer | null {
   const cell = findCell(row, column)
   if (cell === null || cell.value === null || removes(deletion, cell.timestampHigh, cell.timestampLow)) return null
-  return Buffer.isBuffer(cell.value) ? cell.value : Buffer.from(cell.value.buffer, cell.value.byteOffset, cell.value.byteLength)
+  return Buffer.isBuffer(cell.value)
+    ? cell.value
+    : Buffer.from(cell.value.buffer, cell.value.byteOffset, cell.value.byteLength)
 }
 
 function findCell(row: Row, column: ColumnId): Cell | null {
@@ -166,10 +209,18 @@ function findCell(row: Row, column: ColumnId): Cell | null {
 }
 
 /** False when some condition holds in none of the rows: then no replica can show the row because of this write. */
-function mayMatchFilters(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], rows: readonly (Row | null)[]): boolean {
+function mayMatchFilters(
+  base: TableSchema,
+  shape: ViewShape,
+  primaryKey: readonly Buffer[],
+  rows: readonly (Row | null)[],
+): boolean {
   for (const filter of shape.filters) {
     const accepted = rows.some((row) => {
-      const value = row === null ? null : columnValue(base, shape, primaryKey, filter.baseColumn, (column) => keyValue(row, null, column))
+      const value =
+        row === null
+          ? null
+          : columnValue(base, shape, primaryKey, filter.baseColumn, (column) => keyValue(row, null, column))
       return value !== null && filter.accepts(value)
     })
     if (!accepted) return false
@@ -185,7 +236,8 @@ export function projectEntry(base: TableSchema, view: TableSchema, row: RowView,
   const primaryKey = baseKeyValues(base, row)
   const key = keyOf(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
   const name = nameOfViewKey(view, viewKey)
-  const matches = key !== null && equalKeys(nameOfViewKey(view, key), name) && matchesFilters(base, shape, primaryKey, source)
+  const matches =
+    key !== null && equalKeys(nameOfViewKey(view, key), name) && matchesFilters(base, shape, primaryKey, source)
   const marker = matches && shape.newKeys.length === 0 ? source.marker : null
   const cells = isFlat(source) ? projectFlatCells(shape, source, matches) : projectCells(shape, source, matches)
   if (matches) insertCell(cells, witnessCell(shape, cells, marker))
@@ -233,7 +285,16 @@ function projectCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
 
 function projectCell(cell: Cell, column: ColumnId, isVirtual: boolean): Cell {
   const { path, kind, timestampHigh, timestampLow, ttlSeconds, expiresAt, value } = cell
-  return { column, path, kind, timestampHigh, timestampLow, ttlSeconds, expiresAt, value: isVirtual && value !== null ? NO_VALUE : value }
+  return {
+    column,
+    path,
+    kind,
+    timestampHigh,
+    timestampLow,
+    ttlSeconds,
+    expiresAt,
+    value: isVirtual && value !== null ? NO_VALUE : value,
+  }
 }
 
 /** Puts a cell in its place among sorted ones. */
@@ -245,7 +306,9 @@ function insertCell(cells: Cell[], cell: Cell): void {
 
 function matchesFilters(base: TableSchema, shape: ViewShape, primaryKey: readonly Buffer[], row: Row): boolean {
   for (const filter of shape.filters) {
-    const value = columnValue(base, shape, primaryKey, filter.baseColumn, (column) => keyValue(row, row.deletion, column))
+    const value = columnValue(base, shape, primaryKey, filter.baseColumn, (column) =>
+      keyValue(row, row.deletion, column),
+    )
     if (value === null || !filter.accepts(value)) return false
   }
   return true
@@ -264,7 +327,11 @@ function projectComplexDeletions(shape: ViewShape, complexDeletions: readonly Co
 function witnessCell(shape: ViewShape, cells: readonly Cell[], marker: Marker | null): Cell {
   let newest: Cell | Marker | null = marker
   for (const cell of cells) {
-    if (newest === null || compareInt64(cell.timestampHigh, cell.timestampLow, newest.timestampHigh, newest.timestampLow) > 0) newest = cell
+    if (
+      newest === null ||
+      compareInt64(cell.timestampHigh, cell.timestampLow, newest.timestampHigh, newest.timestampLow) > 0
+    )
+      newest = cell
   }
   return {
     column: shape.witness,
@@ -300,10 +367,20 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
     complexDeletions = mergeComplexDeletions(complexDeletions, row.complexDeletions)
     cells = mergeCells(cells, row.cells)
   }
-  const standing = context.filter((cell) => cell !== null && !removes(deletion, cell.timestampHigh, cell.timestampLow)) as Cell[]
+  const standing = context.filter(
+    (cell) => cell !== null && !removes(deletion, cell.timestampHigh, cell.timestampLow),
+  ) as Cell[]
   // The witness says that this context matched the key; D may have taken a cell of it since.
   const matches = witnesses.length > 0 && standing.length === context.length
-  if (!matches) return { ...first, clustering: unseenClustering(view, first), marker: null, deletion, complexDeletions: [], cells: standing }
+  if (!matches)
+    return {
+      ...first,
+      clustering: unseenClustering(view, first),
+      marker: null,
+      deletion,
+      complexDeletions: [],
+      cells: standing,
+    }
   const others = cells.filter((cell) => cell.column !== shape.witness)
   const merged = mergeRows([{ ...first, marker, deletion, complexDeletions, cells: others }], null)
   const kept = merged?.cells ?? []
@@ -348,7 +425,12 @@ export function isWitnessed(view: TableSchema, entry: Row): boolean {
 }
 
 /** Whether readers see the entry at `viewKey`. REQUIRES: the entry is merged. */
-export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Uint8Array[], nowSeconds: number): boolean {
+export function entryVisible(
+  view: TableSchema,
+  entry: Row,
+  viewKey: readonly Uint8Array[],
+  nowSeconds: number,
+): boolean {
   const shape = viewShape(view)
   if (findCell(entry, shape.witness) === null) return false
   for (const { contextColumn, keyIndex } of shape.newKeys) {
@@ -358,7 +440,10 @@ export function entryVisible(view: TableSchema, entry: Row, viewKey: readonly Ui
   for (const filter of shape.filters) {
     // The witness vouches for what is computed from the context. Other filters see to it that the sources are live.
     if (filter.baseColumn >= FIRST_COMPUTED_ID) continue
-    const value = filter.contextColumn >= 0 ? liveValue(entry, filter.contextColumn, nowSeconds) : (viewKey[filter.keyIndex] as Uint8Array)
+    const value =
+      filter.contextColumn >= 0
+        ? liveValue(entry, filter.contextColumn, nowSeconds)
+        : (viewKey[filter.keyIndex] as Uint8Array)
     if (value === null || !filter.accepts(value)) return false
   }
   for (const column of shape.nonEmpty) {
@@ -394,7 +479,12 @@ function liveValue(entry: Row, column: ColumnId, nowSeconds: number): Uint8Array
  * What readers see of the entry: an ordinary live row with a marker and the live cells of the selected columns, or null.
  * REQUIRES: the entry is merged.
  */
-export function visibleRow(view: TableSchema, entry: Row, viewKey: readonly Uint8Array[], nowSeconds: number): Row | null {
+export function visibleRow(
+  view: TableSchema,
+  entry: Row,
+  viewKey: readonly Uint8Array[],
+  nowSeconds: number,
+): Row | null {
   if (!entryVisible(view, entry, viewKey, nowSeconds)) return null
   const shape = viewShape(view)
   const witness = findCell(entry, shape.witness) as Cell

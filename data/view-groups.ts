@@ -18,8 +18,10 @@ export function showsWrittenKey(view: TableSchema): boolean {
   if (view.keyForms.clustering === null) return false
   const hasForms = ({ type }: ColumnSchema): boolean => keyFormOf(type) !== null
   const isPlain = ({ type }: ColumnSchema): boolean => type.kind === "native" && INDISTINCT.has(type.name)
-  return view.clustering.slice(0, groupDepth(view)).some(hasForms)
-    || view.partitionKey.some((column) => hasForms(column) && !isPlain(column))
+  return (
+    view.clustering.slice(0, groupDepth(view)).some(hasForms) ||
+    view.partitionKey.some((column) => hasForms(column) && !isPlain(column))
+  )
 }
 
 /** The partition key, a text, of all entries of a view that aggregates a whole table. */
@@ -65,5 +67,11 @@ export interface EntryStore {
    * Hands the merged entries of a slice to `visit`, in order and in this turn, until it returns false. Blocks while the disk is read.
    * Throws CorruptFileError, DiskError.
    */
-  scan(view: TableId, token: Token, key: Buffer, slice: ClusteringSlice, visit: (bytes: Buffer, at: number) => boolean): void
+  scan(
+    view: TableId,
+    token: Token,
+    key: Buffer,
+    slice: ClusteringSlice,
+    visit: (bytes: Buffer, at: number) => boolean,
+  ): void
 }

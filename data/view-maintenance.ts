@@ -7,7 +7,11 @@ interface MaybeView {
 }
 
 export const DEFAULT_MAINTENANCE: ViewMaintenance = {
-  refresh: "immediate", isSynchronous: false, isDeferred: false, maxStalenessSeconds: 0, sinceSeconds: 0,
+  refresh: "immediate",
+  isSynchronous: false,
+  isDeferred: false,
+  maxStalenessSeconds: 0,
+  sinceSeconds: 0,
 }
 
 export function maintenanceOf({ view }: MaybeView): ViewMaintenance {

@@ -85,10 +85,14 @@ function buildShape(view: TableSchema): ViewShape {
   const selectedOf = columnMap(descriptor.selected)
   const virtualOf = columnMap(descriptor.virtual)
   const elementsOf = ({ column }: ViewFilter): ColumnId | undefined =>
-    (contextOf.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column)))
+    contextOf.has(column) ? undefined : (selectedOf.get(column) ?? virtualOf.get(column))
   return {
     contextProjections,
-    projections: [...contextProjections, ...projectionsOf(descriptor.selected, false), ...projectionsOf(descriptor.virtual, true)].toSorted(byViewColumn),
+    projections: [
+      ...contextProjections,
+      ...projectionsOf(descriptor.selected, false),
+      ...projectionsOf(descriptor.virtual, true),
+    ].toSorted(byViewColumn),
     keyColumns: descriptor.keyColumns,
     partitionColumns: view.partitionKey.length,
     clusteringOverheadBytes: descriptor.longKeys === true ? 0 : 4,
@@ -97,7 +101,8 @@ function buildShape(view: TableSchema): ViewShape {
       assert(contextColumn !== undefined, "every new key column is in the context")
       return { baseColumn, keyIndex: keyIndexOf.get(baseColumn) ?? -1, contextColumn }
     }),
-    filters: descriptor.filters.filter((filter) => elementsOf(filter) === undefined)
+    filters: descriptor.filters
+      .filter((filter) => elementsOf(filter) === undefined)
       .map((filter) => filterShape(view, filter, keyIndexOf.get(filter.column) ?? -1, { contextOf, computed })),
     nonEmpty: descriptor.filters.flatMap((filter) => elementsOf(filter) ?? []),
     computed,
@@ -127,7 +132,10 @@ export function baseColumnOf(descriptor: ViewDescriptor, id: ColumnId): ColumnId
 
 const heldColumns = new WeakMap<ViewDescriptor, ReadonlyMap<ColumnId, ColumnId>>()
 
-function projectionsOf(pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[], isVirtual: boolean): Projection[] {
+function projectionsOf(
+  pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[],
+  isVirtual: boolean,
+): Projection[] {
   return pairs.map(({ base, view }) => ({ base, view, isVirtual })).toSorted(byViewColumn)
 }
 
@@ -135,12 +143,16 @@ function byViewColumn(a: Projection, b: Projection): number {
   return a.view - b.view
 }
 
-function columnMap(pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[]): ReadonlyMap<ColumnId, ColumnId> {
+function columnMap(
+  pairs: readonly { readonly base: ColumnId; readonly view: ColumnId }[],
+): ReadonlyMap<ColumnId, ColumnId> {
   return new Map(pairs.map(({ base, view }) => [base, view]))
 }
 
 function filterShape(
-  view: TableSchema, filter: ViewFilter, keyIndex: number,
+  view: TableSchema,
+  filter: ViewFilter,
+  keyIndex: number,
   { contextOf, computed }: Pick<ViewShape, "contextOf" | "computed">,
 ): FilterShape {
   const contextColumn = contextOf.get(filter.column) ?? -1
@@ -148,7 +160,12 @@ function filterShape(
   const holder = computed.get(filter.column) ?? (keyIndex >= 0 ? inKey : view.columnById[contextColumn])
   assert(holder !== undefined && holder !== null, "every filter column is in the key or in the context")
   const operand = Buffer.from(filter.value, "base64")
-  return { baseColumn: filter.column, keyIndex, contextColumn, accepts: condition(filter.operator, holder.type, operand) }
+  return {
+    baseColumn: filter.column,
+    keyIndex,
+    contextColumn,
+    accepts: condition(filter.operator, holder.type, operand),
+  }
 }
 
 function condition(operator: ViewFilter["operator"], type: CqlType, operand: Buffer): (value: Uint8Array) => boolean {

@@ -36,7 +36,12 @@ export class ViewVisibility {
   isVisible(key: Buffer, bytes: Buffer, from: number, nowSeconds: number): boolean {
     if (this.#isPlain && (itemFlags(bytes, from) & FLAG.simple) !== 0) return this.#isSimpleVisible(key, bytes, from)
     const entry = decodeRow(new ByteReader(bytes, from))
-    return entryVisible(this.view, entry, [...partitionKeyValues(this.view, key), ...decodeClustering(entry.clustering)], nowSeconds)
+    return entryVisible(
+      this.view,
+      entry,
+      [...partitionKeyValues(this.view, key), ...decodeClustering(entry.clustering)],
+      nowSeconds,
+    )
   }
 
   #isSimpleVisible(key: Buffer, bytes: Buffer, from: number): boolean {

@@ -11,7 +11,7 @@ test.each([
   ["日本語 カタカナ ひら", ["日", "本", "語", "カタカナ", "ひ", "ら"]],
   ["ไทย ๑๒", ["ไทย", "๑๒"]],
   ["한국어 漢字", ["한국어", "漢", "字"]],
-  ['צה"ל א\'', ['צה"ל', "א'"]],
+  ["צה\"ל א'", ['צה"ל', "א'"]],
   ["🇩🇪 😀", []],
   ["", []],
 ])("%s", (text, words) => {
@@ -19,18 +19,25 @@ test.each([
 })
 
 test("words lie in the text one behind the other, and between them are no letters or digits", () => {
-  const character = fc.oneof(fc.constantFrom(..."abZ19_.,:;'\" -"), fc.constantFrom(..."éßΑ日カひไב٠\u0301\u200b😀"), fc.integer({ min: 0xa0, max: 0xd7ff }).map((code) => String.fromCodePoint(code)))
+  const character = fc.oneof(
+    fc.constantFrom(..."abZ19_.,:;'\" -"),
+    fc.constantFrom(..."éßΑ日カひไב٠\u0301\u200b😀"),
+    fc.integer({ min: 0xa0, max: 0xd7ff }).map((code) => String.fromCodePoint(code)),
+  )
   fc.assert(
-    fc.property(fc.array(character, { maxLength: 40 }).map((parts) => parts.join("")), (text) => {
-      const between: string[] = []
-      let at = 0
-      for (const word of splitWords(text)) {
-        const from = text.indexOf(word, at)
-        between.push(from < at ? "not in the text" : text.slice(at, from))
-        at = from + word.length
-      }
-      expect([...between, text.slice(at)].filter((rest) => /[a-z0-9]/i.test(rest))).toEqual([])
-    }),
+    fc.property(
+      fc.array(character, { maxLength: 40 }).map((parts) => parts.join("")),
+      (text) => {
+        const between: string[] = []
+        let at = 0
+        for (const word of splitWords(text)) {
+          const from = text.indexOf(word, at)
+          between.push(from < at ? "not in the text" : text.slice(at, from))
+          at = from + word.length
+        }
+        expect([...between, text.slice(at)].filter((rest) => /[a-z0-9]/i.test(rest))).toEqual([])
+      },
+    ),
     { numRuns: 1000 },
   )
 })

@@ -7,18 +7,32 @@
 
 /** What a character does in a word. */
 const KIND = {
-  other: 0, letter: 1, hebrew: 2, digit: 3, katakana: 4, connector: 5,
+  other: 0,
+  letter: 1,
+  hebrew: 2,
+  digit: 3,
+  katakana: 4,
+  connector: 5,
   /** Marks belong to the character before them. */
   mark: 6,
   /** Between two letters, between two digits, between either. */
-  midLetter: 7, midDigit: 8, midBoth: 9, singleQuote: 10, doubleQuote: 11,
-  han: 12, hiragana: 13, southeastAsian: 14,
+  midLetter: 7,
+  midDigit: 8,
+  midBoth: 9,
+  singleQuote: 10,
+  doubleQuote: 11,
+  han: 12,
+  hiragana: 13,
+  southeastAsian: 14,
 } as const
 type Kind = (typeof KIND)[keyof typeof KIND]
 
 /** In this order: the first that fits. */
 const PATTERNS: readonly (readonly [RegExp, Kind])[] = [
-  [/[\p{Script=Thai}\p{Script=Lao}\p{Script=Myanmar}\p{Script=Khmer}\p{Script=Tai_Le}\p{Script=New_Tai_Lue}\p{Script=Tai_Tham}\p{Script=Tai_Viet}]/u, KIND.southeastAsian],
+  [
+    /[\p{Script=Thai}\p{Script=Lao}\p{Script=Myanmar}\p{Script=Khmer}\p{Script=Tai_Le}\p{Script=New_Tai_Lue}\p{Script=Tai_Tham}\p{Script=Tai_Viet}]/u,
+    KIND.southeastAsian,
+  ],
   [/[\p{M}\p{Cf}]/u, KIND.mark],
   // The iteration marks are letters.
   [/[\u3005\u303b]/u, KIND.letter],
@@ -37,7 +51,13 @@ const DIGIT = /[\p{Nd}\u066b]/u
 const ZERO_WIDTH_SPACE = 0x200b
 
 const ASCII: Readonly<Record<string, Kind>> = {
-  _: KIND.connector, ":": KIND.midLetter, ",": KIND.midDigit, ";": KIND.midDigit, ".": KIND.midBoth, "'": KIND.singleQuote, '"': KIND.doubleQuote,
+  _: KIND.connector,
+  ":": KIND.midLetter,
+  ",": KIND.midDigit,
+  ";": KIND.midDigit,
+  ".": KIND.midBoth,
+  "'": KIND.singleQuote,
+  '"': KIND.doubleQuote,
 }
 
 function kindOf(code: number): Kind {

@@ -37,7 +37,10 @@ async function choose(addresses, seeds) {
 
 const interfaces = Object.values(networkInterfaces()).flat()
 const addresses = interfaces.filter((one) => one.family === "IPv4" && !one.internal).map((one) => one.address)
-const seeds = (process.env.CASSANDRA_SEEDS ?? "").split(",").map((seed) => seed.trim().replace(/:\d+$/, "")).filter((seed) => seed !== "")
+const seeds = (process.env.CASSANDRA_SEEDS ?? "")
+  .split(",")
+  .map((seed) => seed.trim().replace(/:\d+$/, ""))
+  .filter((seed) => seed !== "")
 const address = await choose(addresses, seeds)
 if (address === undefined) {
   process.stderr.write("This container has no IPv4 address besides loopback: set CASSANDRA_LISTEN_ADDRESS.\n")

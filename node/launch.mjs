@@ -5,7 +5,8 @@ import { join } from "node:path"
 import { fileURLToPath } from "node:url"
 
 // The version is tested here, not by launcher/private-node.mjs, so that a usual start loads no further module.
-if (Number.parseInt(process.versions.node) < 24) (await import("./launcher/relaunch.mjs")).relaunch(fileURLToPath(import.meta.url))
+if (Number.parseInt(process.versions.node) < 24)
+  (await import("./launcher/relaunch.mjs")).relaunch(fileURLToPath(import.meta.url))
 else await run()
 
 async function run() {
@@ -26,5 +27,8 @@ async function findBundle() {
   const beside = (path) => join(import.meta.dirname, path)
   if (process.getBuiltinModule("node:fs").existsSync(beside("../bundle/main.cjs"))) return beside("../bundle")
   const { cachedBundle } = await import("../cli/packaging/cached-bundle.ts")
-  return cachedBundle([beside("../cli/main.ts"), beside("process/node-process.ts")], beside("../node_modules/.cache/belvedere-bundle"))
+  return cachedBundle(
+    [beside("../cli/main.ts"), beside("process/node-process.ts")],
+    beside("../node_modules/.cache/belvedere-bundle"),
+  )
 }

@@ -10,8 +10,14 @@ Object.defineProperty(process, "version", { value: "v20.1.0" })`
 
 /** The Node.js that is installed on this machine, besides the one that npm scripts run under. */
 function machineNode(): { readonly path: string; readonly major: number } | null {
-  const path = (process.env["PATH"] ?? "").split(delimiter).filter((entry) => !entry.includes("node_modules")).join(delimiter)
-  const found = spawnSync("node", ["-p", "process.execPath + ' ' + process.versions.node"], { env: { PATH: path }, encoding: "utf8" })
+  const path = (process.env["PATH"] ?? "")
+    .split(delimiter)
+    .filter((entry) => !entry.includes("node_modules"))
+    .join(delimiter)
+  const found = spawnSync("node", ["-p", "process.execPath + ' ' + process.versions.node"], {
+    env: { PATH: path },
+    encoding: "utf8",
+  })
   const match = /^(.*) (\d+)\.[\d.]+\n$/.exec(found.stdout ?? "")
   return match === null ? null : { path: match[1] as string, major: Number(match[2]) }
 }
@@ -20,7 +26,10 @@ function belvedere(...words: readonly string[]): ReturnType<typeof launch> {
   return spawnSync(process.execPath, [LAUNCHER, ...words], { encoding: "utf8" })
 }
 
-function launch(node: string, words: readonly string[]): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
+function launch(
+  node: string,
+  words: readonly string[],
+): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
   return spawnSync(node, [...words, LAUNCHER, "start", "--no-such-option"], { encoding: "utf8" })
 }
 
@@ -37,8 +46,11 @@ test.runIf(machine !== null && machine.major < 24)("and so does one that cannot 
 
 test("where there is no build to download, an older Node.js gets one sentence", () => {
   const elsewhere = `${PRETEND}; Object.defineProperty(process, "arch", { value: "s390x" })`
-  expect(launch(process.execPath, ["--import", elsewhere]))
-    .toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(SENTENCE) })
+  expect(launch(process.execPath, ["--import", elsewhere])).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringMatching(SENTENCE),
+  })
 })
 
 test("this one starts the command line", () => {
@@ -47,8 +59,24 @@ test("this one starts the command line", () => {
 
 test("what users get wrong is a sentence, not a stack", () => {
   const file = join(import.meta.dirname, "launch.mjs")
-  expect(belvedere("start", "--empty", "--data", file)).toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(/^The data directory cannot be used: EEXIST[^\n]*\n$/) })
-  expect(belvedere("start", "--empty", "--data", `${file}/data`)).toMatchObject({ status: 1, stdout: "", stderr: expect.stringMatching(/^The data directory cannot be used: ENOTDIR[^\n]*\n$/) })
-  expect(belvedere("start", "5")).toMatchObject({ status: 1, stdout: "", stderr: expect.stringContaining("With npm, options stand behind --") })
-  expect(belvedere("sstabledump", file)).toMatchObject({ status: 2, stdout: "", stderr: expect.stringMatching(/^error: [^\n]* lies neither in a node's data directory nor in a snapshot[^\n]*\n$/) })
+  expect(belvedere("start", "--empty", "--data", file)).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringMatching(/^The data directory cannot be used: EEXIST[^\n]*\n$/),
+  })
+  expect(belvedere("start", "--empty", "--data", `${file}/data`)).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringMatching(/^The data directory cannot be used: ENOTDIR[^\n]*\n$/),
+  })
+  expect(belvedere("start", "5")).toMatchObject({
+    status: 1,
+    stdout: "",
+    stderr: expect.stringContaining("With npm, options stand behind --"),
+  })
+  expect(belvedere("sstabledump", file)).toMatchObject({
+    status: 2,
+    stdout: "",
+    stderr: expect.stringMatching(/^error: [^\n]* lies neither in a node's data directory nor in a snapshot[^\n]*\n$/),
+  })
 })

@@ -10,7 +10,16 @@ test("periods that began at different times wake a process together", async () =
     await clock.run(clock.monotonicMs() + 37)
   }
   await clock.run(1100)
-  expect(calls).toEqual(["200 at 200", "200 at 400", "400 at 400", "200 at 600", "200 at 800", "400 at 800", "200 at 1000", "1000 at 1000"])
+  expect(calls).toEqual([
+    "200 at 200",
+    "200 at 400",
+    "400 at 400",
+    "200 at 600",
+    "200 at 800",
+    "400 at 800",
+    "200 at 1000",
+    "1000 at 1000",
+  ])
   expect(clock.scheduler.eventCount).toBe(5)
 })
 
@@ -33,7 +42,10 @@ test("after a pause there is one call, which says how late it is, and none right
   await clock.run(990)
   clock.isPaused = false
   await clock.run(1300)
-  expect(calls).toEqual([[990, 790], [1200, 0]])
+  expect(calls).toEqual([
+    [990, 790],
+    [1200, 0],
+  ])
 })
 
 test("nothing is left to wait for when all are cancelled", () => {
@@ -54,10 +66,19 @@ test("a call that takes long makes those behind it late, and they are told so", 
 test("at rest short periods come once a second, and are back at once afterwards", async () => {
   const clock = new SimulatedClock()
   const calls: string[] = []
-  for (const periodMs of [200, 3000]) clock.every(periodMs, (lateMs) => calls.push(`${periodMs} at ${clock.monotonicMs()}${lateMs > 0 ? " late" : ""}`))
+  for (const periodMs of [200, 3000])
+    clock.every(periodMs, (lateMs) => calls.push(`${periodMs} at ${clock.monotonicMs()}${lateMs > 0 ? " late" : ""}`))
   clock.rest(true)
   await clock.run(3250)
   clock.rest(false)
   await clock.run(3700)
-  expect(calls).toEqual(["200 at 200", "200 at 1000", "200 at 2000", "200 at 3000", "3000 at 3000", "200 at 3400", "200 at 3600"])
+  expect(calls).toEqual([
+    "200 at 200",
+    "200 at 1000",
+    "200 at 2000",
+    "200 at 3000",
+    "3000 at 3000",
+    "200 at 3400",
+    "200 at 3600",
+  ])
 })

@@ -26,7 +26,12 @@ export class Beats {
   }
 
   every(periodMs: number, fn: (lateMs: number) => void): Timer {
-    const repetition: Repetition = { brand: "timer", periodMs, fn, dueMs: this.#beatAfter(this.#clock.monotonicMs(), periodMs) }
+    const repetition: Repetition = {
+      brand: "timer",
+      periodMs,
+      fn,
+      dueMs: this.#beatAfter(this.#clock.monotonicMs(), periodMs),
+    }
     this.#repetitions.add(repetition)
     this.#wakeAt(repetition.dueMs)
     return repetition
@@ -37,7 +42,10 @@ export class Beats {
     if (isResting) return
     const nowMs = this.#clock.monotonicMs()
     for (const repetition of this.#repetitions) {
-      repetition.dueMs = Math.min(repetition.dueMs, this.#beatAfter(nowMs + repetition.periodMs / 2, repetition.periodMs))
+      repetition.dueMs = Math.min(
+        repetition.dueMs,
+        this.#beatAfter(nowMs + repetition.periodMs / 2, repetition.periodMs),
+      )
       this.#wakeAt(repetition.dueMs)
     }
   }

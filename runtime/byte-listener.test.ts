@@ -63,8 +63,12 @@ function real(): Subject {
       const socket = net.connect(port, "127.0.0.1")
       stops.push(() => socket.destroy())
       side.connection = {
-        remote: "", write: (bytes) => socket.write(bytes), pause: () => socket.pause(), resume: () => socket.resume(),
-        end: () => socket.end(), destroy: () => socket.destroy(),
+        remote: "",
+        write: (bytes) => socket.write(bytes),
+        pause: () => socket.pause(),
+        resume: () => socket.resume(),
+        end: () => socket.end(),
+        destroy: () => socket.destroy(),
       }
       socket.on("data", (bytes) => side.data(bytes))
       socket.on("error", () => {})
@@ -93,7 +97,9 @@ function simulated(): Subject & { readonly hub: SimulatedByteHub } {
   }
 }
 
-async function connected(create: () => Subject): Promise<Subject & { readonly server: Side; readonly client: Side; readonly port: number }> {
+async function connected(
+  create: () => Subject,
+): Promise<Subject & { readonly server: Side; readonly client: Side; readonly port: number }> {
   const subject = create()
   const sides: Side[] = []
   const { port } = await subject.listener.listen("127.0.0.1", 0, (connection) => {
@@ -107,7 +113,10 @@ async function connected(create: () => Subject): Promise<Subject & { readonly se
   return { ...subject, server: sides[0]!, client, port }
 }
 
-describe.each([["real", real], ["simulated", simulated]] as const)("%s byte listener", (_name, create) => {
+describe.each([
+  ["real", real],
+  ["simulated", simulated],
+] as const)("%s byte listener", (_name, create) => {
   it("carries bytes both ways, in order", async () => {
     const { server, client, until } = await connected(create)
     expect(server.connection!.remote).toMatch(/^[0-9.]+:\d+$/)

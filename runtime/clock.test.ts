@@ -26,7 +26,11 @@ function simulated(): Subject {
   return { clock, until: (condition) => clock.run(condition) }
 }
 
-describe.each([["real", () => real()], ["movable", () => real(new MovableClock())], ["simulated", simulated]] as const)("%s clock", (_name, create) => {
+describe.each([
+  ["real", () => real()],
+  ["movable", () => real(new MovableClock())],
+  ["simulated", simulated],
+] as const)("%s clock", (_name, create) => {
   it("tells exact integer microseconds of wall time", () => {
     const { clock } = create()
     const now = clock.nowMicros()
@@ -54,9 +58,12 @@ describe.each([["real", () => real()], ["movable", () => real(new MovableClock()
     const start = clock.monotonicMs()
     const calledAfterMs: number[] = []
     // Some of the delay is used up before the timer is set within the turn: it counts from the call all the same.
-    while (!(clock instanceof SimulatedClock) && clock.monotonicMs() < start + 5) { /* computing */ }
+    while (!(clock instanceof SimulatedClock) && clock.monotonicMs() < start + 5) {
+      /* computing */
+    }
     const set = clock.monotonicMs()
-    for (const delayMs of [0, 1, 7.5, 20]) clock.after(delayMs, () => calledAfterMs.push(clock.monotonicMs() - set - delayMs))
+    for (const delayMs of [0, 1, 7.5, 20])
+      clock.after(delayMs, () => calledAfterMs.push(clock.monotonicMs() - set - delayMs))
     await until(() => calledAfterMs.length === 4)
     for (const lateMs of calledAfterMs) expect(lateMs).toBeGreaterThanOrEqual(0)
   })
@@ -87,7 +94,9 @@ describe.each([["real", () => real()], ["movable", () => real(new MovableClock()
     clock.after(0, () => order.push("timer"))
     clock.atTurnEnd(() => order.push("turn end 1"))
     clock.atTurnEnd(() => order.push("turn end 2"))
-    void Promise.resolve().then(() => order.push("job")).then(() => order.push("job of a job"))
+    void Promise.resolve()
+      .then(() => order.push("job"))
+      .then(() => order.push("job of a job"))
     order.push("now")
     await until(() => order.length === 6)
     // A real timer may be due before the check phase; everything else is in order.

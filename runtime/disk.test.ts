@@ -16,7 +16,9 @@ interface Subject {
   /** An empty directory. */
   readonly at: string
   /** Waits for the call of `done`. */
-  finish<T>(start: (done: (error: DiskError | null, value?: T) => void) => void): Promise<{ error: DiskError | null; value: T | undefined }>
+  finish<T>(
+    start: (done: (error: DiskError | null, value?: T) => void) => void,
+  ): Promise<{ error: DiskError | null; value: T | undefined }>
 }
 
 const made: string[] = []
@@ -49,7 +51,8 @@ function simulated(): Subject {
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("/data")
   return {
-    disk, at: "/data",
+    disk,
+    at: "/data",
     async finish(start) {
       let result: { error: DiskError | null; value: undefined } | null = null
       start((error, value) => {
@@ -86,7 +89,11 @@ function codeOf(fn: () => unknown): string {
   return "none"
 }
 
-describe.each([["real", real], ["faulty", faulty], ["simulated", simulated]] as const)("%s disk", (_name, create) => {
+describe.each([
+  ["real", real],
+  ["faulty", faulty],
+  ["simulated", simulated],
+] as const)("%s disk", (_name, create) => {
   it("appends, and takes the bytes before it returns", () => {
     const { disk, at } = create()
     const file = disk.appendFile(`${at}/log`)
@@ -143,7 +150,14 @@ describe.each([["real", real], ["faulty", faulty], ["simulated", simulated]] as 
     const { disk, at, finish } = create()
     write(disk, `${at}/file`, "0123456789")
     const file = disk.readFile(`${at}/file`)
-    for (const [from, size, expected] of [[0, 4, "0123"], [6, 4, "6789"], [8, 4, "89"], [10, 4, ""], [99, 4, ""], [3, 0, ""]] as const) {
+    for (const [from, size, expected] of [
+      [0, 4, "0123"],
+      [6, 4, "6789"],
+      [8, 4, "89"],
+      [10, 4, ""],
+      [99, 4, ""],
+      [3, 0, ""],
+    ] as const) {
       const now = Buffer.alloc(size, "?")
       const count = file.readNow(now, from)
       expect(now.toString("latin1", 0, count)).toBe(expected)
@@ -195,7 +209,10 @@ describe.each([["real", real], ["faulty", faulty], ["simulated", simulated]] as 
     file.write(Buffer.alloc(10_000))
     expect((await finish((done) => file.sync(done))).error).toBeNull()
     expect((await finish((done) => disk.syncDirectory(at, done))).error).toBeNull()
-    expect((await finish((done) => disk.syncDirectory(`${at}/none`, done))).error).toMatchObject({ name: "DiskError", code: "ENOENT" })
+    expect((await finish((done) => disk.syncDirectory(`${at}/none`, done))).error).toMatchObject({
+      name: "DiskError",
+      code: "ENOENT",
+    })
   })
 
   it("lists names in order", () => {
@@ -303,7 +320,9 @@ describe("real disk", () => {
     const disk = new RealDisk()
     const script = `import { RealDisk } from ${JSON.stringify(new URL("./real/real-disk.ts", import.meta.url).href)}
       new RealDisk().lock(${JSON.stringify(`${at}/lock`)}); process.stdout.write("locked"); setInterval(() => {}, 1000)`
-    const child = spawn(process.execPath, ["--input-type=module", "-e", script], { stdio: ["ignore", "pipe", "inherit"] })
+    const child = spawn(process.execPath, ["--input-type=module", "-e", script], {
+      stdio: ["ignore", "pipe", "inherit"],
+    })
     await new Promise((resolve) => child.stdout.once("data", resolve))
     expect(() => disk.lock(`${at}/lock`)).toThrow(`held by process ${child.pid}`)
     const exited = new Promise((resolve) => child.once("exit", resolve))
@@ -313,16 +332,24 @@ describe("real disk", () => {
     expect(disk.list(at)).toEqual([])
   })
 
-  it.runIf(process.platform === "linux")("takes over the lock of an earlier process that had the id of a live one", () => {
-    const at = temporaryDirectory()
-    // This process lives, but has not started at that time; nor has anything in the machine's last life.
-    for (const text of [`${process.pid} 1 x\n`, `${process.pid} 12345 ${fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1")}`, "garbage", ""]) {
-      fs.writeFileSync(`${at}/lock`, text)
-      new RealDisk().lock(`${at}/lock`).release()
-    }
-    fs.writeFileSync(`${at}/lock`, `${process.pid} ? -\n`)
-    expect(codeOf(() => new RealDisk().lock(`${at}/lock`))).toBe("EBUSY")
-  })
+  it.runIf(process.platform === "linux")(
+    "takes over the lock of an earlier process that had the id of a live one",
+    () => {
+      const at = temporaryDirectory()
+      // This process lives, but has not started at that time; nor has anything in the machine's last life.
+      for (const text of [
+        `${process.pid} 1 x\n`,
+        `${process.pid} 12345 ${fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1")}`,
+        "garbage",
+        "",
+      ]) {
+        fs.writeFileSync(`${at}/lock`, text)
+        new RealDisk().lock(`${at}/lock`).release()
+      }
+      fs.writeFileSync(`${at}/lock`, `${process.pid} ? -\n`)
+      expect(codeOf(() => new RealDisk().lock(`${at}/lock`))).toBe("EBUSY")
+    },
+  )
 
   it("takes over from a process of the same id that died before it had removed its draft", () => {
     const at = temporaryDirectory()
@@ -344,8 +371,15 @@ describe("real disk", () => {
 it("a faulty disk refuses what it is told to, until it is mended", async () => {
   const { at, finish } = real()
   const disk = new FaultyDisk(new RealDisk())
-  for (const [name, open] of [["appended", () => disk.appendFile(`${at}/appended`)], ["written", () => disk.writeFile(`${at}/written`)]] as const) {
-    const refused = [["write", "ENOSPC"], ["sync", "EIO"], ["read", "EACCES"]] as const
+  for (const [name, open] of [
+    ["appended", () => disk.appendFile(`${at}/appended`)],
+    ["written", () => disk.writeFile(`${at}/written`)],
+  ] as const) {
+    const refused = [
+      ["write", "ENOSPC"],
+      ["sync", "EIO"],
+      ["read", "EACCES"],
+    ] as const
     disk.set(refused.map(([kind, code]) => ({ kind, code, delayMs: 0, path: name })))
     const file = open()
     expect(codeOf(() => file.write(Buffer.from("x"), 0))).toBe("ENOSPC")
@@ -372,7 +406,10 @@ it("a faulty disk refuses what it is told to, until it is mended", async () => {
 it("a slow disk answers late, and right", async () => {
   const { at, finish } = real()
   const disk = new FaultyDisk(new RealDisk())
-  disk.set([{ kind: "sync", code: null, delayMs: 30, path: "slow" }, { kind: "read", code: null, delayMs: 40, path: "slow" }])
+  disk.set([
+    { kind: "sync", code: null, delayMs: 30, path: "slow" },
+    { kind: "read", code: null, delayMs: 40, path: "slow" },
+  ])
   const file = disk.writeFile(`${at}/slow`)
   file.write(Buffer.from("x"), 0)
   const startMs = performance.now()

@@ -22,7 +22,7 @@ afterEach(async () => {
 })
 
 async function until(what: string, condition: () => boolean): Promise<void> {
-  for (const deadlineMs = performance.now() + 15_000; !condition(); ) {
+  for (const deadlineMs = performance.now() + 15_000; !condition();) {
     if (performance.now() > deadlineMs) throw new Error(`not ${what}`)
     await new Promise((resolve) => setTimeout(resolve, 5))
   }
@@ -30,10 +30,17 @@ async function until(what: string, condition: () => boolean): Promise<void> {
 
 describe("clients", () => {
   /** A server that says everything again. */
-  async function serve(options: Partial<TlsOptions> = {}, log: string[] = [], keystore = certificates.server): Promise<{ port: number; connections: ByteConnection[] }> {
+  async function serve(
+    options: Partial<TlsOptions> = {},
+    log: string[] = [],
+    keystore = certificates.server,
+  ): Promise<{ port: number; connections: ByteConnection[] }> {
     const files = new TlsFiles({ keystore, truststore: certificates.authority }, (line) => log.push(line), 20)
     const listener = new RealByteListener({ files, isOptional: false, clientCertificates: "none", ...options })
-    stops.push(() => listener.stop(), () => files.stop())
+    stops.push(
+      () => listener.stop(),
+      () => files.stop(),
+    )
     const connections: ByteConnection[] = []
     const { port } = await listener.listen("127.0.0.1", 0, (connection) => {
       connections.push(connection)
@@ -44,7 +51,10 @@ describe("clients", () => {
   /** What comes back, or the error. */
   function say(port: number, options: ConnectionOptions | null, text = "\x04hello"): Promise<string> {
     return new Promise((resolve) => {
-      const socket = options === null ? createConnection(port, "127.0.0.1") : connect({ port, host: "127.0.0.1", ca: readFileSync(certificates.authority), ...options })
+      const socket =
+        options === null
+          ? createConnection(port, "127.0.0.1")
+          : connect({ port, host: "127.0.0.1", ca: readFileSync(certificates.authority), ...options })
       socket.on("data", (bytes) => {
         resolve(bytes.toString())
         socket.destroy()
@@ -59,7 +69,10 @@ describe("clients", () => {
   test("are served encrypted, and not otherwise", async () => {
     const { port, connections } = await serve()
     expect(await say(port, {})).toBe("\x04hello")
-    expect(connections[0]!.encryption).toMatchObject({ protocol: "TLSv1.3", cipherSuite: expect.stringContaining("TLS_") })
+    expect(connections[0]!.encryption).toMatchObject({
+      protocol: "TLSv1.3",
+      cipherSuite: expect.stringContaining("TLS_"),
+    })
     expect(connections[0]!.hasSentAll).toBe(false)
     expect(await say(port, null)).not.toContain("hello")
     expect(connections).toHaveLength(1)
@@ -87,13 +100,14 @@ describe("clients", () => {
     writeFileSync(keystore, readFileSync(certificates.server))
     const log: string[] = []
     const { port } = await serve({}, log, keystore)
-    const nameOf = (): Promise<string> => new Promise((resolve, reject) => {
-      const socket: TLSSocket = connect({ port, host: "127.0.0.1", ca: readFileSync(certificates.authority) }, () => {
-        resolve(String(socket.getPeerCertificate().subject.CN))
-        socket.destroy()
+    const nameOf = (): Promise<string> =>
+      new Promise((resolve, reject) => {
+        const socket: TLSSocket = connect({ port, host: "127.0.0.1", ca: readFileSync(certificates.authority) }, () => {
+          resolve(String(socket.getPeerCertificate().subject.CN))
+          socket.destroy()
+        })
+        socket.on("error", reject)
       })
-      socket.on("error", reject)
-    })
     expect(await nameOf()).toBe("server")
     certificates.renew(keystore, "renewed")
     await until("read anew", () => log.some((line) => line.endsWith("are read anew")))
@@ -111,19 +125,38 @@ describe("nodes", () => {
     return { tls: files, verifiesEndpoint: true, needsCertificates: true }
   }
   /** Two nodes that dial each other; resolves with what is up after one has been, or after both have been refused. */
-  async function link(one: Partial<LinkSecurity>, other: Partial<LinkSecurity>): Promise<{ received: string[]; log: string }> {
+  async function link(
+    one: Partial<LinkSecurity>,
+    other: Partial<LinkSecurity>,
+  ): Promise<{ received: string[]; log: string }> {
     const log: string[] = []
     const received: string[] = []
     const networks = [one, other].map((security, index) => {
       const network = new WsNetwork({
-        self: index + 1, hostId: `host-${index + 1}`, clusterName: "test", clusterId: "one", incarnation: 1, listenAddress: "127.0.0.1", broadcastAddress: "127.0.0.1", listenPort: 0,
-        maxQueueBytes: 100_000, clock: new RealClock(), log: (line) => log.push(line), isTesting: false, security: { ...OPEN_LINKS, ...security },
+        self: index + 1,
+        hostId: `host-${index + 1}`,
+        clusterName: "test",
+        clusterId: "one",
+        incarnation: 1,
+        listenAddress: "127.0.0.1",
+        broadcastAddress: "127.0.0.1",
+        listenPort: 0,
+        maxQueueBytes: 100_000,
+        clock: new RealClock(),
+        log: (line) => log.push(line),
+        isTesting: false,
+        security: { ...OPEN_LINKS, ...security },
       })
       stops.push(() => network.stop())
       return network
     })
     const ports = await Promise.all(networks.map((network) => network.listen()))
-    const peers = ports.map(({ port }, index) => ({ node: index + 1, hostId: `host-${index + 1}`, address: "127.0.0.1", port }))
+    const peers = ports.map(({ port }, index) => ({
+      node: index + 1,
+      hostId: `host-${index + 1}`,
+      address: "127.0.0.1",
+      port,
+    }))
     networks.forEach((network, index) => {
       network.setPeers(peers)
       network.start({
@@ -141,16 +174,23 @@ describe("nodes", () => {
   test("with one secret are a cluster", async () => {
     expect((await link({ secret }, { secret })).received).toEqual(both)
   })
-  test.each([[{ secret }, { secret: "another" }], [{ secret }, {}], [{}, { secret }]])("without it are not, whoever dials: %j %j", async (one, other) => {
+  test.each([
+    [{ secret }, { secret: "another" }],
+    [{ secret }, {}],
+    [{}, { secret }],
+  ])("without it are not, whoever dials: %j %j", async (one, other) => {
     const { received, log } = await link(one, other)
     expect(received).toEqual([])
     expect(log).toMatch(/does not know this cluster's secret/)
   })
   test("with certificates of one authority are a cluster, also with a secret", async () => {
     expect((await link(tls(certificates.server), tls(certificates.client))).received).toEqual(both)
-    expect((await link({ ...tls(certificates.server), secret }, { ...tls(certificates.client), secret })).received).toEqual(both)
+    expect(
+      (await link({ ...tls(certificates.server), secret }, { ...tls(certificates.client), secret })).received,
+    ).toEqual(both)
   })
   test("with another certificate, or none, are refused", async () => {
-    for (const other of [tls(certificates.stranger), {}]) expect((await link(tls(certificates.server), other)).received).toEqual([])
+    for (const other of [tls(certificates.stranger), {}])
+      expect((await link(tls(certificates.server), other)).received).toEqual([])
   })
 })

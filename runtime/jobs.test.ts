@@ -33,7 +33,10 @@ afterEach(async () => {
 function real(workerCount = 2): Subject {
   const directory = fs.mkdtempSync(path.join(os.tmpdir(), "belvedere-jobs-"))
   const jobs = new RealJobs({ modules: { testJob: moduleUrl("./testdata/test-job.ts", import.meta.url) }, workerCount })
-  cleanUp.push(() => jobs.stop(), () => fs.rmSync(directory, { recursive: true }))
+  cleanUp.push(
+    () => jobs.stop(),
+    () => fs.rmSync(directory, { recursive: true }),
+  )
   return { jobs: jobs as unknown as TestJobs, directory, settle: (promise) => promise }
 }
 
@@ -62,7 +65,10 @@ function start(jobs: TestJobs, spec: TestJobSpec, signal = never): Promise<TestJ
   return jobs.run("testJob", spec, signal)
 }
 
-describe.each([["worker thread", real], ["simulated", simulated]] as const)("%s jobs", (_name, create) => {
+describe.each([
+  ["worker thread", real],
+  ["simulated", simulated],
+] as const)("%s jobs", (_name, create) => {
   it("give their result", async () => {
     const { jobs, settle } = create()
     const results = await settle(Promise.all([1, 2, 3, 4, 5].map((i) => start(jobs, { text: `job ${i}` }))))
@@ -93,7 +99,10 @@ describe.each([["worker thread", real], ["simulated", simulated]] as const)("%s 
     expect(disk).toBeInstanceOf(DiskError)
     expect(disk).toMatchObject({ code: "EIO", path: "/some/path", message: "read /some/path: EIO" })
     await expect(settle(start(jobs, { fail: "assert" }))).rejects.toThrow(AssertionError)
-    await expect(settle(start(jobs, { fail: "custom" }))).rejects.toMatchObject({ name: "CustomError", message: "of the job's own" })
+    await expect(settle(start(jobs, { fail: "custom" }))).rejects.toMatchObject({
+      name: "CustomError",
+      message: "of the job's own",
+    })
   })
 
   it("can be aborted before and while they run", async () => {
@@ -109,10 +118,15 @@ describe.each([["worker thread", real], ["simulated", simulated]] as const)("%s 
 
   it("stop: what runs is aborted, what comes is refused", async () => {
     const { jobs, settle } = create()
-    const running = [start(jobs, { untilAborted: true }), start(jobs, { untilAborted: true }), start(jobs, { untilAborted: true })]
+    const running = [
+      start(jobs, { untilAborted: true }),
+      start(jobs, { untilAborted: true }),
+      start(jobs, { untilAborted: true }),
+    ]
     const outcomes = Promise.allSettled(running)
     await settle(jobs.stop())
-    for (const outcome of await settle(outcomes)) expect(outcome).toMatchObject({ status: "rejected", reason: { name: "AbortError" } })
+    for (const outcome of await settle(outcomes))
+      expect(outcome).toMatchObject({ status: "rejected", reason: { name: "AbortError" } })
     await expect(settle(start(jobs, { text: "late" }))).rejects.toThrow("jobs have been stopped")
     await settle(jobs.stop())
   })

@@ -9,7 +9,12 @@ export interface JobResults {}
 export type JobKind = keyof JobSpecs & keyof JobResults
 
 /** The body of a job: runs in a worker thread, or in line in the simulator. The spec is cloneable data. */
-export type JobBody<K extends JobKind> = (spec: JobSpecs[K], disk: Disk, signal: AbortSignal, clock: Clock) => Promise<JobResults[K]>
+export type JobBody<K extends JobKind> = (
+  spec: JobSpecs[K],
+  disk: Disk,
+  signal: AbortSignal,
+  clock: Clock,
+) => Promise<JobResults[K]>
 
 /** Work that may not run on the request thread: flush, compaction, hashing. */
 export interface Jobs {

@@ -9,9 +9,42 @@
 // target are theirs. Lengths and offsets are checked against the true ends before anything is copied: whatever the
 // source says, nothing outside [target, targetEnd + SLACK) is written, and the result says that the block is damaged.
 import {
-  type Code, type Label, type Locals, type WasmFunction, above, add, and, atLeast, below, block, branch, branchIf, constant, copy16, copy8,
-  different, equal, equalBytes8, fill, hashBytes, isZero, load16, load32, load8, loop, or, returned, shiftLeft, shiftRight, store16, store32, store8,
-  subtract, wasmFunction, wasmModule, when,
+  type Code,
+  type Label,
+  type Locals,
+  type WasmFunction,
+  above,
+  add,
+  and,
+  atLeast,
+  below,
+  block,
+  branch,
+  branchIf,
+  constant,
+  copy16,
+  copy8,
+  different,
+  equal,
+  equalBytes8,
+  fill,
+  hashBytes,
+  isZero,
+  load16,
+  load32,
+  load8,
+  loop,
+  or,
+  returned,
+  shiftLeft,
+  shiftRight,
+  store16,
+  store32,
+  store8,
+  subtract,
+  wasmFunction,
+  wasmModule,
+  when,
 } from "./wasm-assembler.ts"
 
 /** Bytes behind source and target that are read and written. */
@@ -51,7 +84,11 @@ interface Bound<Name extends string> {
   increase(name: Name, by: Code): Code
 }
 function bound<Name extends string>(locals: Locals<Name>): Bound<Name> {
-  return { get: (name) => locals.get(name), set: (name, value) => locals.set(name, value), increase: (name, by) => locals.increase(name, by) }
+  return {
+    get: (name) => locals.get(name),
+    set: (name, value) => locals.set(name, value),
+    increase: (name, by) => locals.increase(name, by),
+  }
 }
 
 /** Copies 16 bytes at a time from the local `from` to the local `to` until `to` is at or behind `end`; moves both. */
@@ -66,7 +103,9 @@ function copyUntil<Name extends string>({ get, increase }: Bound<Name>, to: Name
 
 /** decompress(source, sourceEnd, dictionary, target, targetEnd): bytes written, or DAMAGED. The dictionary ends where the target begins. */
 const decompress: WasmFunction = wasmFunction(
-  "decompress", ["at", "sourceEnd", "dictionary", "target", "targetEnd"], ["to", "token", "length", "byte", "from", "end", "offset"],
+  "decompress",
+  ["at", "sourceEnd", "dictionary", "target", "targetEnd"],
+  ["to", "token", "length", "byte", "from", "end", "offset"],
   (locals) => {
     const local = bound(locals)
     const { get, set, increase } = local
@@ -114,15 +153,40 @@ const decompress: WasmFunction = wasmFunction(
 function copyMatch(local: Bound<"to" | "from" | "end" | "offset">): Code {
   const { get, increase } = local
   const bytes = (size: number, copy: Code): Code =>
-    loop((again) => [copy, increase("to", constant(size)), increase("from", constant(size)), branchIf(again, below(get("to"), get("end")))])
+    loop((again) => [
+      copy,
+      increase("to", constant(size)),
+      increase("from", constant(size)),
+      branchIf(again, below(get("to"), get("end"))),
+    ])
   return when(
     atLeast(get("offset"), constant(16)),
     copyUntil(local, "to", "from", "end"),
-    when(atLeast(get("offset"), constant(8)), bytes(8, copy8(get("to"), get("from"))), bytes(1, store8(get("to"), load8(get("from"))))),
+    when(
+      atLeast(get("offset"), constant(8)),
+      bytes(8, copy8(get("to"), get("from"))),
+      bytes(1, store8(get("to"), load8(get("from")))),
+    ),
   )
 }
 
-type Compressing = Bound<"source" | "start" | "sourceEnd" | "target" | "last" | "at" | "to" | "anchor" | "match" | "slot" | "length" | "token" | "from" | "end" | "tries">
+type Compressing = Bound<
+  | "source"
+  | "start"
+  | "sourceEnd"
+  | "target"
+  | "last"
+  | "at"
+  | "to"
+  | "anchor"
+  | "match"
+  | "slot"
+  | "length"
+  | "token"
+  | "from"
+  | "end"
+  | "tries"
+>
 
 /** Where in the table, which begins the memory, the place is remembered. */
 const slotOf = (place: Code): Code => shiftLeft(hashBytes(place, HASHED_BYTES, TABLE_BITS), 2)
@@ -143,7 +207,10 @@ function findMatch({ get, set, increase }: Compressing, none: Label): Code {
         when(
           equal(load32(get("match")), load32(get("at"))),
           // An empty slot says 0, which lies before the source.
-          when(atLeast(get("match"), get("source")), branchIf(found, below(subtract(get("at"), get("match")), constant(MAX_OFFSET + 1)))),
+          when(
+            atLeast(get("match"), get("source")),
+            branchIf(found, below(subtract(get("at"), get("match")), constant(MAX_OFFSET + 1))),
+          ),
         ),
         increase("at", shiftRight(get("tries"), SKIP_BITS)),
         increase("tries", constant(1)),
@@ -176,11 +243,11 @@ function writeLiterals(local: Compressing): Code {
     set("token", get("to")),
     increase("to", constant(1)),
     set("length", subtract(get("at"), get("anchor"))),
-    when(
-      below(get("length"), constant(15)),
-      store8(get("token"), shiftLeft(get("length"), 4)),
-      [store8(get("token"), constant(0xf0)), set("length", subtract(get("length"), constant(15))), writeLength(local)],
-    ),
+    when(below(get("length"), constant(15)), store8(get("token"), shiftLeft(get("length"), 4)), [
+      store8(get("token"), constant(0xf0)),
+      set("length", subtract(get("length"), constant(15))),
+      writeLength(local),
+    ]),
     set("from", get("anchor")),
     set("end", add(get("to"), subtract(get("at"), get("anchor")))),
     when(below(get("to"), get("end")), copyUntil(local, "to", "from", "end")),
@@ -209,11 +276,11 @@ function writeMatch(local: Compressing): Code {
     ),
     when(above(get("from"), get("end")), set("from", get("end"))),
     set("length", subtract(subtract(get("from"), get("at")), constant(MIN_MATCH))),
-    when(
-      below(get("length"), constant(15)),
-      store8(get("token"), or(load8(get("token")), get("length"))),
-      [store8(get("token"), or(load8(get("token")), constant(15))), set("length", subtract(get("length"), constant(15))), writeLength(local)],
-    ),
+    when(below(get("length"), constant(15)), store8(get("token"), or(load8(get("token")), get("length"))), [
+      store8(get("token"), or(load8(get("token")), constant(15))),
+      set("length", subtract(get("length"), constant(15))),
+      writeLength(local),
+    ]),
     set("at", get("from")),
     set("anchor", get("from")),
   ]
@@ -242,7 +309,9 @@ const prime: WasmFunction = wasmFunction("prime", ["source", "end"], ["from"], (
  * the code below `source` is where it begins. REQUIRES: a table as `prime` makes it; room for the worst case at the target.
  */
 const compress: WasmFunction = wasmFunction(
-  "compress", ["source", "start", "sourceEnd", "target"], ["last", "at", "to", "anchor", "match", "slot", "length", "token", "from", "end", "tries"],
+  "compress",
+  ["source", "start", "sourceEnd", "target"],
+  ["last", "at", "to", "anchor", "match", "slot", "length", "token", "from", "end", "tries"],
   (locals) => {
     const local: Compressing = bound(locals)
     const { get, set } = local
@@ -258,7 +327,10 @@ const compress: WasmFunction = wasmFunction(
           block((done) =>
             loop((back) => [
               branchIf(done, or(equal(get("at"), get("anchor")), equal(get("match"), get("source")))),
-              branchIf(done, different(load8(subtract(get("at"), constant(1))), load8(subtract(get("match"), constant(1))))),
+              branchIf(
+                done,
+                different(load8(subtract(get("at"), constant(1))), load8(subtract(get("match"), constant(1)))),
+              ),
               set("at", subtract(get("at"), constant(1))),
               set("match", subtract(get("match"), constant(1))),
               branch(back),

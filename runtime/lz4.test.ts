@@ -5,7 +5,10 @@ import { expect, test } from "vitest"
 import { Lz4, MAX_BYTES } from "./lz4.ts"
 import { lz4Compress, lz4DecompressInto } from "./pure.ts"
 
-const other = createRequire(import.meta.url)("lz4-napi") as { compressSync(data: Buffer): Buffer; uncompressSync(data: Buffer): Buffer }
+const other = createRequire(import.meta.url)("lz4-napi") as {
+  compressSync(data: Buffer): Buffer
+  uncompressSync(data: Buffer): Buffer
+}
 const lz4 = new Lz4()
 
 function decompressed(block: Uint8Array, size: number): Buffer | number {
@@ -16,11 +19,22 @@ function decompressed(block: Uint8Array, size: number): Buffer | number {
 
 /** Bytes as data has them: runs, repeats of what came before at any distance, and noise. */
 const plain = fc
-  .array(fc.oneof(
-    fc.record({ kind: fc.constant("noise" as const), bytes: fc.uint8Array({ maxLength: 40 }) }),
-    fc.record({ kind: fc.constant("run" as const), byte: fc.integer({ min: 0, max: 255 }), count: fc.integer({ min: 1, max: 600 }) }),
-    fc.record({ kind: fc.constant("repeat" as const), back: fc.integer({ min: 1, max: 70_000 }), count: fc.integer({ min: 4, max: 3000 }) }),
-  ), { maxLength: 60 })
+  .array(
+    fc.oneof(
+      fc.record({ kind: fc.constant("noise" as const), bytes: fc.uint8Array({ maxLength: 40 }) }),
+      fc.record({
+        kind: fc.constant("run" as const),
+        byte: fc.integer({ min: 0, max: 255 }),
+        count: fc.integer({ min: 1, max: 600 }),
+      }),
+      fc.record({
+        kind: fc.constant("repeat" as const),
+        back: fc.integer({ min: 1, max: 70_000 }),
+        count: fc.integer({ min: 4, max: 3000 }),
+      }),
+    ),
+    { maxLength: 60 },
+  )
   .map((parts) => {
     let bytes = Buffer.alloc(0)
     for (const part of parts) {
@@ -35,17 +49,20 @@ const plain = fc
   })
 
 test("what one implementation compresses, the other decompresses", () => {
-  fc.assert(fc.property(plain, (bytes) => {
-    const ours = Buffer.from(lz4.compress(bytes))
-    expect(decompressed(ours, bytes.length)).toEqual(bytes)
-    const size = Buffer.alloc(4)
-    size.writeUInt32LE(bytes.length)
-    expect(other.uncompressSync(Buffer.concat([size, ours])).equals(bytes)).toBe(true)
-    const theirs = other.compressSync(bytes).subarray(4)
-    expect(decompressed(theirs, bytes.length)).toEqual(bytes)
-    // No worse than theirs by more than a little.
-    expect(ours.length).toBeLessThanOrEqual(theirs.length * 1.1 + 32)
-  }), { numRuns: 300 })
+  fc.assert(
+    fc.property(plain, (bytes) => {
+      const ours = Buffer.from(lz4.compress(bytes))
+      expect(decompressed(ours, bytes.length)).toEqual(bytes)
+      const size = Buffer.alloc(4)
+      size.writeUInt32LE(bytes.length)
+      expect(other.uncompressSync(Buffer.concat([size, ours])).equals(bytes)).toBe(true)
+      const theirs = other.compressSync(bytes).subarray(4)
+      expect(decompressed(theirs, bytes.length)).toEqual(bytes)
+      // No worse than theirs by more than a little.
+      expect(ours.length).toBeLessThanOrEqual(theirs.length * 1.1 + 32)
+    }),
+    { numRuns: 300 },
+  )
 })
 
 test("lengths around every limit of the format", () => {
@@ -59,42 +76,56 @@ test("lengths around every limit of the format", () => {
   }
 })
 
-test.each([65_535, 65_536])("a match is never further back than the format can say, nor before the first byte: %i", (distance) => {
-  const bytes = Buffer.alloc(distance + 100)
-  // Four zeros are also what an empty slot of the table points at.
-  bytes[4] = 1
-  for (const at of [20, 20 + distance]) bytes.write("the same words twice", at)
-  expect(decompressed(Buffer.from(lz4.compress(bytes)), bytes.length)).toEqual(bytes)
-})
+test.each([65_535, 65_536])(
+  "a match is never further back than the format can say, nor before the first byte: %i",
+  (distance) => {
+    const bytes = Buffer.alloc(distance + 100)
+    // Four zeros are also what an empty slot of the table points at.
+    bytes[4] = 1
+    for (const at of [20, 20 + distance]) bytes.write("the same words twice", at)
+    expect(decompressed(Buffer.from(lz4.compress(bytes)), bytes.length)).toEqual(bytes)
+  },
+)
 
 test("a damaged block is refused or gives other bytes, and writes nothing outside its target", () => {
-  fc.assert(fc.property(plain, fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }), fc.nat(), (bytes, changes, cut) => {
-    const block = Buffer.from(lz4.compress(bytes))
-    for (const [at, byte] of changes) block[at % block.length] = byte
-    const damaged = block.subarray(0, block.length - (cut % block.length))
-    const target = Buffer.alloc(bytes.length + 64, 0xee)
-    const count = lz4.decompress(damaged, 0, damaged.length, target, 32, bytes.length)
-    expect(count).toBeLessThanOrEqual(bytes.length)
-    expect(target.subarray(0, 32).every((byte) => byte === 0xee)).toBe(true)
-    expect(target.subarray(32 + bytes.length).every((byte) => byte === 0xee)).toBe(true)
-    if (count !== bytes.length) expect(target.every((byte) => byte === 0xee)).toBe(true)
-  }), { numRuns: 500 })
+  fc.assert(
+    fc.property(
+      plain,
+      fc.array(fc.tuple(fc.nat(), fc.integer({ min: 0, max: 255 })), { minLength: 1, maxLength: 4 }),
+      fc.nat(),
+      (bytes, changes, cut) => {
+        const block = Buffer.from(lz4.compress(bytes))
+        for (const [at, byte] of changes) block[at % block.length] = byte
+        const damaged = block.subarray(0, block.length - (cut % block.length))
+        const target = Buffer.alloc(bytes.length + 64, 0xee)
+        const count = lz4.decompress(damaged, 0, damaged.length, target, 32, bytes.length)
+        expect(count).toBeLessThanOrEqual(bytes.length)
+        expect(target.subarray(0, 32).every((byte) => byte === 0xee)).toBe(true)
+        expect(target.subarray(32 + bytes.length).every((byte) => byte === 0xee)).toBe(true)
+        if (count !== bytes.length) expect(target.every((byte) => byte === 0xee)).toBe(true)
+      },
+    ),
+    { numRuns: 500 },
+  )
 })
 
 test("noise is no block that reads or writes out of bounds", () => {
-  fc.assert(fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 0, max: 5000 }), (noise, size) => {
-    const result = decompressed(noise, size)
-    // The same verdict as the other implementation, which is stricter only about the end of a block.
-    const header = Buffer.alloc(4)
-    header.writeUInt32LE(size)
-    let theirs: Buffer | null = null
-    try {
-      theirs = other.uncompressSync(Buffer.concat([header, noise]))
-    } catch {
-      theirs = null
-    }
-    if (theirs !== null && theirs.length === size && typeof result !== "number") expect(result).toEqual(theirs)
-  }), { numRuns: 2000 })
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 0, max: 5000 }), (noise, size) => {
+      const result = decompressed(noise, size)
+      // The same verdict as the other implementation, which is stricter only about the end of a block.
+      const header = Buffer.alloc(4)
+      header.writeUInt32LE(size)
+      let theirs: Buffer | null = null
+      try {
+        theirs = other.uncompressSync(Buffer.concat([header, noise]))
+      } catch {
+        theirs = null
+      }
+      if (theirs !== null && theirs.length === size && typeof result !== "number") expect(result).toEqual(theirs)
+    }),
+    { numRuns: 2000 },
+  )
 })
 
 test("distances of 1 to 20 repeat what was just written", () => {
@@ -102,9 +133,19 @@ test("distances of 1 to 20 repeat what was just written", () => {
     for (const length of [4, 7, 8, 15, 16, 17, 100]) {
       const literals = Buffer.from(Array.from({ length: offset }, (_, index) => index + 1))
       const token = [(Math.min(offset, 15) << 4) | Math.min(length - 4, 15), ...(offset >= 15 ? [offset - 15] : [])]
-      const block = Buffer.from([...token, ...literals, offset, 0, ...(length - 4 >= 15 ? [length - 19] : []), 0x10, 0xff])
+      const block = Buffer.from([
+        ...token,
+        ...literals,
+        offset,
+        0,
+        ...(length - 4 >= 15 ? [length - 19] : []),
+        0x10,
+        0xff,
+      ])
       const expected = Buffer.from(Array.from({ length: offset + length }, (_, index) => (index % offset) + 1))
-      expect(decompressed(block, offset + length + 1), `offset ${offset}, length ${length}`).toEqual(Buffer.concat([expected, Buffer.from([0xff])]))
+      expect(decompressed(block, offset + length + 1), `offset ${offset}, length ${length}`).toEqual(
+        Buffer.concat([expected, Buffer.from([0xff])]),
+      )
     }
   }
 })
@@ -134,21 +175,33 @@ test.each([
 })
 
 test("a block is the same whatever was compressed before it", () => {
-  fc.assert(fc.property(plain, plain, plain, (dictionary, earlier, bytes) => {
-    // Begins as the dictionary ends, so that its last positions count.
-    const source = Buffer.concat([dictionary.subarray(-5), bytes.subarray(0, 3), dictionary.subarray(-5), dictionary.subarray(-5), bytes])
-    lz4.compress(earlier, dictionary)
-    expect(Buffer.from(lz4.compress(source, dictionary))).toEqual(Buffer.from(new Lz4().compress(source, dictionary)))
-  }), { numRuns: 100 })
+  fc.assert(
+    fc.property(plain, plain, plain, (dictionary, earlier, bytes) => {
+      // Begins as the dictionary ends, so that its last positions count.
+      const source = Buffer.concat([
+        dictionary.subarray(-5),
+        bytes.subarray(0, 3),
+        dictionary.subarray(-5),
+        dictionary.subarray(-5),
+        bytes,
+      ])
+      lz4.compress(earlier, dictionary)
+      expect(Buffer.from(lz4.compress(source, dictionary))).toEqual(Buffer.from(new Lz4().compress(source, dictionary)))
+    }),
+    { numRuns: 100 },
+  )
 })
 
 test("a dictionary saves what it holds, and only whoever has it can decompress", () => {
-  fc.assert(fc.property(plain, plain, (dictionary, bytes) => {
-    const block = Buffer.from(lz4.compress(bytes, dictionary))
-    const target = Buffer.alloc(bytes.length)
-    expect(lz4.decompress(block, 0, block.length, target, 0, bytes.length, dictionary)).toBe(bytes.length)
-    expect(target.equals(bytes)).toBe(true)
-  }), { numRuns: 200 })
+  fc.assert(
+    fc.property(plain, plain, (dictionary, bytes) => {
+      const block = Buffer.from(lz4.compress(bytes, dictionary))
+      const target = Buffer.alloc(bytes.length)
+      expect(lz4.decompress(block, 0, block.length, target, 0, bytes.length, dictionary)).toBe(bytes.length)
+      expect(target.equals(bytes)).toBe(true)
+    }),
+    { numRuns: 200 },
+  )
   const row = Buffer.from("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ")
   const block = Buffer.from(lz4.compress(row, row))
   expect(block.length).toBeLessThan(row.length / 3)

@@ -38,7 +38,15 @@ export class Lz4 {
    * Decompresses the block at `source[from, from + length)` to `target[at, at + size)`; returns how many bytes it holds,
    * or -1 when it is damaged or holds more. REQUIRES: length and size up to MAX_BYTES; the dictionary that it was compressed with.
    */
-  decompress(source: Uint8Array, from: number, length: number, target: Uint8Array, at: number, size: number, dictionary: Uint8Array = NO_BYTES): number {
+  decompress(
+    source: Uint8Array,
+    from: number,
+    length: number,
+    target: Uint8Array,
+    at: number,
+    size: number,
+    dictionary: Uint8Array = NO_BYTES,
+  ): number {
     const dictionaryAt = SOURCE_AT + length + SLACK
     const to = dictionaryAt + dictionary.length
     this.#grow(to + size)

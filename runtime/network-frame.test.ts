@@ -30,21 +30,38 @@ function build(lane: Lane, messages: readonly Uint8Array[]): Buffer {
   return Buffer.from(frame.seal(lane))
 }
 
-const HANDSHAKE = { clusterName: "test", self: 3, hostId: "5bc7e6a2-5d0b-4c54-9d3a-2f0f1b4c8e11", incarnation: 1_735_689_600_000_123, clusterId: "0f5c1c5e-7c11-4c1e-8a39-6f1f7f6f2a10", address: "10.0.0.3", port: 7000 }
+const HANDSHAKE = {
+  clusterName: "test",
+  self: 3,
+  hostId: "5bc7e6a2-5d0b-4c54-9d3a-2f0f1b4c8e11",
+  incarnation: 1_735_689_600_000_123,
+  clusterId: "0f5c1c5e-7c11-4c1e-8a39-6f1f7f6f2a10",
+  address: "10.0.0.3",
+  port: 7000,
+}
 
 describe("frame", () => {
   it("has these bytes", () => {
-    const bytes = build(LANE.data, ["first", "", "2nd"].map((text) => Buffer.from(text)))
+    const bytes = build(
+      LANE.data,
+      ["first", "", "2nd"].map((text) => Buffer.from(text)),
+    )
     expect(bytes.toString("hex")).toBe(golden("network-frame").toString("hex"))
     expect(read(golden("network-frame"))).toEqual({ lane: LANE.data, messages: ["first", "", "2nd"] })
   })
 
   it("gives back what was put in (law)", () => {
     const lane = fc.constantFrom<Lane>(0, 1, 2)
-    fc.assert(fc.property(lane, fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 50 }), (lane, messages) => {
-      const seen = read(build(lane, messages))
-      expect(seen).toEqual({ lane, messages: messages.map((message) => Buffer.from(message).toString("latin1")) })
-    }))
+    fc.assert(
+      fc.property(
+        lane,
+        fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 50 }),
+        (lane, messages) => {
+          const seen = read(build(lane, messages))
+          expect(seen).toEqual({ lane, messages: messages.map((message) => Buffer.from(message).toString("latin1")) })
+        },
+      ),
+    )
   })
 
   it("refuses itself truncated anywhere, or with any bit flipped, without delivering a message (law)", () => {
@@ -52,7 +69,8 @@ describe("frame", () => {
     const never = (): never => {
       throw new Error("delivered")
     }
-    for (let length = 0; length < whole.length; length++) expect(() => readFrame(whole.subarray(0, length), never)).toThrow(FrameError)
+    for (let length = 0; length < whole.length; length++)
+      expect(() => readFrame(whole.subarray(0, length), never)).toThrow(FrameError)
     for (let bit = 0; bit < whole.length * 8; bit++) {
       const damaged = Buffer.from(whole)
       damaged[bit >> 3]! ^= 1 << (bit & 7)
@@ -67,7 +85,11 @@ describe("frame", () => {
     ["too great a count", (bytes: Buffer) => bytes.writeUInt16BE(4, 2), "1 messages more than the frame holds"],
     ["too small a count", (bytes: Buffer) => bytes.writeUInt16BE(2, 2), "7 bytes behind the last message"],
     ["a count of none", (bytes: Buffer) => bytes.writeUInt16BE(0, 2), "20 bytes behind the last message"],
-    ["too long a message", (bytes: Buffer) => bytes.writeUInt32BE(0xffffffff, 4), "a message of 4294967295 bytes, 16 are left"],
+    [
+      "too long a message",
+      (bytes: Buffer) => bytes.writeUInt32BE(0xffffffff, 4),
+      "a message of 4294967295 bytes, 16 are left",
+    ],
   ])("refuses %s under a right CRC", (_name, change, reason) => {
     const bytes = golden("network-frame")
     change(bytes)
@@ -104,12 +126,16 @@ describe("handshake", () => {
 
   it("names what differs", () => {
     const own = { ...HANDSHAKE, self: 1 }
-    expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterName: "other" }), own)).toBe('cluster name "other", ours is "test"')
+    expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterName: "other" }), own)).toBe(
+      'cluster name "other", ours is "test"',
+    )
     expect(readHandshake(encodeHandshake(HANDSHAKE, 1), own)).toBe("transport version 1, ours is 4")
     // The next release, which still works with this one, and the one after it.
     expect(readHandshake(encodeHandshake(HANDSHAKE, 5, 4), own)).toEqual(HANDSHAKE)
     expect(readHandshake(encodeHandshake(HANDSHAKE, 6, 5), own)).toBe("transport version 6, ours is 4")
-    expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "another" }), own)).toBe(`cluster id another, ours is ${own.clusterId}`)
+    expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "another" }), own)).toBe(
+      `cluster id another, ours is ${own.clusterId}`,
+    )
     // A node that has not joined knows no id.
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "" }), own)).toMatchObject({ self: 3 })
     expect(readHandshake(encodeHandshake(HANDSHAKE), { ...own, clusterId: "" })).toMatchObject({ self: 3 })
@@ -117,9 +143,15 @@ describe("handshake", () => {
 
   it("refuses anything else", () => {
     const whole = encodeHandshake(HANDSHAKE)
-    for (let length = 0; length < whole.length; length++) expect(typeof readHandshake(whole.subarray(0, length), HANDSHAKE)).toBe("string")
+    for (let length = 0; length < whole.length; length++)
+      expect(typeof readHandshake(whole.subarray(0, length), HANDSHAKE)).toBe("string")
     const wrong = [-1, 1.5, 2 ** 60].map((self) => encodeHandshake({ ...HANDSHAKE, self }))
-    for (const bytes of [Buffer.from("GET / HTTP/1.1"), Buffer.alloc(5000), Buffer.from([0x81, 0xa1, 0x61, 1]), ...wrong]) {
+    for (const bytes of [
+      Buffer.from("GET / HTTP/1.1"),
+      Buffer.alloc(5000),
+      Buffer.from([0x81, 0xa1, 0x61, 1]),
+      ...wrong,
+    ]) {
       expect(typeof readHandshake(bytes, HANDSHAKE)).toBe("string")
     }
   })

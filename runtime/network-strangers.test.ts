@@ -8,7 +8,13 @@ import { RealClock } from "./real/real-clock.ts"
 import { WsNetwork } from "./real/ws-network.ts"
 
 const PEER: Handshake = {
-  clusterName: "test", self: 2, hostId: "host-2", incarnation: 1, clusterId: "id", address: "127.0.0.1", port: 7000,
+  clusterName: "test",
+  self: 2,
+  hostId: "host-2",
+  incarnation: 1,
+  clusterId: "id",
+  address: "127.0.0.1",
+  port: 7000,
 }
 const LONG_NAME = "Производственный кластер заказов 🏭🏭🏭🏭"
 const networks: WsNetwork[] = []
@@ -18,8 +24,17 @@ afterEach(() => Promise.all(networks.splice(0).map((network) => network.stop()))
 async function listening(clusterName = "test"): Promise<{ network: WsNetwork; port: number; log: string[] }> {
   const log: string[] = []
   const network = new WsNetwork({
-    self: 1, hostId: "host-1", clusterName, clusterId: "id", incarnation: 1, listenAddress: "127.0.0.1",
-    broadcastAddress: "127.0.0.1", listenPort: 0, maxQueueBytes: 100_000, clock: new RealClock(), isTesting: false,
+    self: 1,
+    hostId: "host-1",
+    clusterName,
+    clusterId: "id",
+    incarnation: 1,
+    listenAddress: "127.0.0.1",
+    broadcastAddress: "127.0.0.1",
+    listenPort: 0,
+    maxQueueBytes: 100_000,
+    clock: new RealClock(),
+    isTesting: false,
     log: (line) => log.push(line),
   })
   networks.push(network)
@@ -44,8 +59,11 @@ function utf8(bytes: Buffer): string {
 }
 
 test.each<ClientOptions>([
-  { origin: "http://foreign.test" }, { origin: "null" }, { origin: "http://127.0.0.1:7199" },
-  { origin: "http://foreign.test", protocolVersion: 8 }, { headers: { origin: "" } },
+  { origin: "http://foreign.test" },
+  { origin: "null" },
+  { origin: "http://127.0.0.1:7199" },
+  { origin: "http://foreign.test", protocolVersion: 8 },
+  { headers: { origin: "" } },
 ])("a browser is refused before the upgrade: %j", async (options) => {
   const { port, log } = await listening()
   expect(await respondsTo(port, encodeHandshake(PEER), options)).toBe("Unexpected server response: 403")

@@ -5,7 +5,17 @@
 //
 // Memory: the wanted vector as doubles, a double for each vector's sum, the groups of eight. Pages that were never written cost nothing.
 import {
-  type Code, type WasmFunction, add, below, branchIf, constant, doubles, instantiate, loop, wasmFunction, wasmModule,
+  type Code,
+  type WasmFunction,
+  add,
+  below,
+  branchIf,
+  constant,
+  doubles,
+  instantiate,
+  loop,
+  wasmFunction,
+  wasmModule,
 } from "./wasm-assembler.ts"
 
 const GROUP = 8
@@ -77,25 +87,37 @@ export class PackedVectors {
 }
 
 function kernel(name: "products" | "distances"): WasmFunction {
-  return wasmFunction(name, ["wantedEnd", "floats", "out", "outEnd"], ["place"], (local) => {
-    const term = (pair: Code): Code => name === "products"
-      ? doubles.multiply(pair, local.get("wanted"))
-      : [local.set("gap", doubles.subtract(pair, local.get("wanted"))), doubles.multiply(local.get("gap"), local.get("gap"))]
-    const group = loop((nextFloat) => [
-      local.set("wanted", doubles.loadTwice(local.get("place"))),
-      SUMS.map((sum, pair) => local.set(sum, doubles.add(local.get(sum), term(doubles.loadFloats(local.get("floats"), 8 * pair))))),
-      local.increase("floats", constant(4 * GROUP)),
-      local.increase("place", constant(8)),
-      branchIf(nextFloat, below(local.get("place"), local.get("wantedEnd"))),
-    ])
-    const groups = loop((nextGroup) => [
-      SUMS.map((sum) => local.set(sum, doubles.zero)),
-      local.set("place", constant(0)),
-      group,
-      SUMS.map((sum, pair) => doubles.store(add(local.get("out"), constant(16 * pair)), local.get(sum))),
-      local.increase("out", constant(8 * GROUP)),
-      branchIf(nextGroup, below(local.get("out"), local.get("outEnd"))),
-    ])
-    return [groups, constant(0)]
-  }, [...SUMS, "wanted", "gap"])
+  return wasmFunction(
+    name,
+    ["wantedEnd", "floats", "out", "outEnd"],
+    ["place"],
+    (local) => {
+      const term = (pair: Code): Code =>
+        name === "products"
+          ? doubles.multiply(pair, local.get("wanted"))
+          : [
+              local.set("gap", doubles.subtract(pair, local.get("wanted"))),
+              doubles.multiply(local.get("gap"), local.get("gap")),
+            ]
+      const group = loop((nextFloat) => [
+        local.set("wanted", doubles.loadTwice(local.get("place"))),
+        SUMS.map((sum, pair) =>
+          local.set(sum, doubles.add(local.get(sum), term(doubles.loadFloats(local.get("floats"), 8 * pair)))),
+        ),
+        local.increase("floats", constant(4 * GROUP)),
+        local.increase("place", constant(8)),
+        branchIf(nextFloat, below(local.get("place"), local.get("wantedEnd"))),
+      ])
+      const groups = loop((nextGroup) => [
+        SUMS.map((sum) => local.set(sum, doubles.zero)),
+        local.set("place", constant(0)),
+        group,
+        SUMS.map((sum, pair) => doubles.store(add(local.get("out"), constant(16 * pair)), local.get(sum))),
+        local.increase("out", constant(8 * GROUP)),
+        branchIf(nextGroup, below(local.get("out"), local.get("outEnd"))),
+      ])
+      return [groups, constant(0)]
+    },
+    [...SUMS, "wanted", "gap"],
+  )
 }

@@ -29,7 +29,8 @@ export class PeerBook {
   /** A peer has said where it is. True when that is news. */
   heard({ node, hostId, address, port }: PeerAddress): boolean {
     const known = this.#current.get(node)
-    if (known === undefined || known.hostId !== hostId || (known.address === address && known.port === port)) return false
+    if (known === undefined || known.hostId !== hostId || (known.address === address && known.port === port))
+      return false
     this.#current.set(node, { node, hostId, address, port })
     return true
   }

@@ -126,7 +126,9 @@ export function snappyDecompress(bytes: Uint8Array, maxSize: number): Buffer {
 export function lz4Compress(bytes: Uint8Array): Buffer {
   if (bytes.length <= LZ4_MAX_BYTES) return Buffer.from(lz4().compress(bytes))
   // lz4-napi puts the uncompressed length (4 bytes, little-endian) in front of the block.
-  return largeLz4().compressSync(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)).subarray(4)
+  return largeLz4()
+    .compressSync(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
+    .subarray(4)
 }
 
 /** The same with bytes that whoever decompresses it has too. Valid until LZ4 is used again. REQUIRES: at most LZ4_MAX_BYTES. */
@@ -139,13 +141,34 @@ export function lz4CompressWith(bytes: Uint8Array, dictionary: Uint8Array): Uint
  * REQUIRES: `size` is the exact uncompressed length. Throws RangeError when the block is damaged or of another size; nothing
  * of `target` has changed then.
  */
-export function lz4DecompressInto(source: Uint8Array, from: number, length: number, target: Uint8Array, at: number, size: number, dictionary?: Uint8Array): void {
-  if (size > LZ4_MAX_BYTES || length > LZ4_MAX_BYTES) return largeLz4DecompressInto(source, from, length, target, at, size)
+export function lz4DecompressInto(
+  source: Uint8Array,
+  from: number,
+  length: number,
+  target: Uint8Array,
+  at: number,
+  size: number,
+  dictionary?: Uint8Array,
+): void {
+  if (size > LZ4_MAX_BYTES || length > LZ4_MAX_BYTES)
+    return largeLz4DecompressInto(source, from, length, target, at, size)
   const count = lz4().decompress(source, from, length, target, at, size, dictionary)
-  if (count !== size) throw new RangeError(count < 0 ? `the LZ4 block is damaged or holds more than ${size} bytes` : `LZ4 block holds ${count} bytes, expected ${size}`)
+  if (count !== size)
+    throw new RangeError(
+      count < 0
+        ? `the LZ4 block is damaged or holds more than ${size} bytes`
+        : `LZ4 block holds ${count} bytes, expected ${size}`,
+    )
 }
 
-function largeLz4DecompressInto(source: Uint8Array, from: number, length: number, target: Uint8Array, at: number, size: number): void {
+function largeLz4DecompressInto(
+  source: Uint8Array,
+  from: number,
+  length: number,
+  target: Uint8Array,
+  at: number,
+  size: number,
+): void {
   const framed = Buffer.allocUnsafe(4 + length)
   framed.writeUInt32LE(size, 0)
   framed.set(source.subarray(from, from + length), 4)
@@ -170,7 +193,9 @@ export function snowballStemmer(language: string): (word: string) => string {
 
 /** Words of a language (ISO 639-1) that say nothing by themselves; none for languages without a list. Loaded at the first use. */
 export function stopWords(language: string): ReadonlySet<string> {
-  const lists = createRequire(import.meta.url)("stopwords-json/stopwords-all.json") as Readonly<Record<string, readonly string[]>>
+  const lists = createRequire(import.meta.url)("stopwords-json/stopwords-all.json") as Readonly<
+    Record<string, readonly string[]>
+  >
   return new Set(Object.hasOwn(lists, language) ? lists[language] : [])
 }
 

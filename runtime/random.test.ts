@@ -4,7 +4,10 @@ import { AssertionError } from "./pure.ts"
 import { RealRandom } from "./real/real-random.ts"
 import { SimulatedRandom } from "./simulated/simulated-random.ts"
 
-describe.each([["real", () => new RealRandom()], ["simulated", () => new SimulatedRandom(7)]] as const)("%s random", (_name, create) => {
+describe.each([
+  ["real", () => new RealRandom()],
+  ["simulated", () => new SimulatedRandom(7)],
+] as const)("%s random", (_name, create) => {
   it("gives unsigned 32-bit integers over the whole range", () => {
     const random = create()
     let or = 0
@@ -61,7 +64,8 @@ describe.each([["real", () => new RealRandom()], ["simulated", () => new Simulat
   it("gives version 4 UUIDs, each once", () => {
     const random = create()
     const uuids = Array.from({ length: 1000 }, () => random.uuid())
-    for (const uuid of uuids) expect(uuid).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
+    for (const uuid of uuids)
+      expect(uuid).toMatch(/^[0-9a-f]{8}-[0-9a-f]{4}-4[0-9a-f]{3}-[89ab][0-9a-f]{3}-[0-9a-f]{12}$/)
     expect(new Set(uuids).size).toBe(1000)
   })
 

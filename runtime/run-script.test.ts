@@ -12,13 +12,23 @@ function program() {
   onTestFinished(() => rmSync(root, { recursive: true }))
   const cache = join(root, "cache")
   mkdirSync(cache)
-  const say = (word: string): void => writeFileSync(join(root, "part.cjs"), `exports.said = () => require("node:path").basename("/${word}")`)
+  const say = (word: string): void =>
+    writeFileSync(join(root, "part.cjs"), `exports.said = () => require("node:path").basename("/${word}")`)
   say("first")
   writeFileSync(join(root, "main.cjs"), 'exports.main = () => require("./part.cjs").said()')
-  const run = (moment: string): string => execFileSync(process.execPath, ["--input-type=module", "-e", `
+  const run = (moment: string): string =>
+    execFileSync(
+      process.execPath,
+      [
+        "--input-type=module",
+        "-e",
+        `
     const scripts = new (await import(${JSON.stringify(MODULE)})).Scripts(${JSON.stringify(cache)})
     console.log(scripts.run(${JSON.stringify(join(root, "main.cjs"))}).main())
-    scripts.keep("${moment}")`], { encoding: "utf8" }).trim()
+    scripts.keep("${moment}")`,
+      ],
+      { encoding: "utf8" },
+    ).trim()
   const cached = (): string => join(cache, readdirSync(cache).find((name) => name.endsWith("part.cjs")) as string)
   return { cache, say, run, cached }
 }

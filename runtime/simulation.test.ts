@@ -30,9 +30,14 @@ function boot(process: SimulatedProcess): void {
   tick()
 }
 
-async function run(seed: number, program: (simulation: Simulation) => Promise<void>): Promise<{ hash: string; next: number; lines: readonly string[] }> {
+async function run(
+  seed: number,
+  program: (simulation: Simulation) => Promise<void>,
+): Promise<{ hash: string; next: number; lines: readonly string[] }> {
   const simulation = createSimulation(seed, {
-    conditions: { delayMinMs: 0.1, delayMaxMs: 20, dropRate: 0.05, duplicateRate: 0.05 }, maxSkewMs: 100, keepTrace: true,
+    conditions: { delayMinMs: 0.1, delayMaxMs: 20, dropRate: 0.05, duplicateRate: 0.05 },
+    maxSkewMs: 100,
+    keepTrace: true,
   })
   for (const node of NODES) boot(simulation.start(node))
   await program(simulation)
@@ -64,7 +69,8 @@ describe("simulation", () => {
     expect(other.lines).toEqual(one.lines)
     expect(other).toEqual(one)
     expect(one.lines.length).toBeGreaterThan(1000)
-    for (const what of ["message", "disk sync", "disk write", "link 1>2 down", "end 1"]) expect(one.lines.some((line) => line.includes(what))).toBe(true)
+    for (const what of ["message", "disk sync", "disk write", "link 1>2 down", "end 1"])
+      expect(one.lines.some((line) => line.includes(what))).toBe(true)
   })
 
   it("does something else for another seed, or when one thing happens otherwise", async () => {
@@ -135,15 +141,27 @@ describe("simulation", () => {
   })
 
   it("names the seed when it is stuck", async () => {
-    await expect(createSimulation(99).run(() => false)).rejects.toThrow(/nothing is left to do .*seed 99, trace [0-9a-f]{16} after 0 events/)
+    await expect(createSimulation(99).run(() => false)).rejects.toThrow(
+      /nothing is left to do .*seed 99, trace [0-9a-f]{16} after 0 events/,
+    )
   })
 })
 
 describe("ambient stubs", () => {
   const calls: (() => unknown)[] = [
-    () => Date.now(), () => new Date(), () => Date(), () => setTimeout(() => {}, 1), () => clearInterval(setInterval(() => {}, 1)), () => setImmediate(() => {}),
-    () => Math.random(), () => performance.now(), () => crypto.randomUUID(), () => crypto.getRandomValues(new Uint8Array(1)),
-    () => randomBytes(1), () => process.hrtime(), () => process.hrtime.bigint(),
+    () => Date.now(),
+    () => new Date(),
+    () => Date(),
+    () => setTimeout(() => {}, 1),
+    () => clearInterval(setInterval(() => {}, 1)),
+    () => setImmediate(() => {}),
+    () => Math.random(),
+    () => performance.now(),
+    () => crypto.randomUUID(),
+    () => crypto.getRandomValues(new Uint8Array(1)),
+    () => randomBytes(1),
+    () => process.hrtime(),
+    () => process.hrtime.bigint(),
   ]
 
   it("leave alone what the simulation did not start", async () => {
@@ -151,11 +169,12 @@ describe("ambient stubs", () => {
     expect(await withAmbientStubs(() => stranger)).toHaveLength(calls.length)
   })
 
-  it("reach into every event", () => withAmbientStubs(async () => {
-    const simulation = createSimulation(1)
-    simulation.clock.after(5, () => simulation.clock.after(5, () => Math.random()))
-    await expect(simulation.run(() => false)).rejects.toThrow("random in a simulation")
-  }))
+  it("reach into every event", () =>
+    withAmbientStubs(async () => {
+      const simulation = createSimulation(1)
+      simulation.clock.after(5, () => simulation.clock.after(5, () => Math.random()))
+      await expect(simulation.run(() => false)).rejects.toThrow("random in a simulation")
+    }))
 
   it("make real time and randomness throw, and take nothing else away", async () => {
     const before = [Date, setTimeout, Math.random, performance.now, randomBytes]

@@ -3,11 +3,15 @@ import { expect, test } from "vitest"
 import { Buffer, snappyCompress, snappyDecompress } from "./pure.ts"
 
 test("whatever is compressed comes back", () => {
-  const piece = fc.tuple(fc.uint8Array({ maxLength: 3000, size: "max" }), fc.nat(40)).map(([bytes, times]) => Buffer.concat(Array(times).fill(bytes)))
-  fc.assert(fc.property(fc.array(piece, { maxLength: 4 }), (pieces) => {
-    const plain = Buffer.concat(pieces)
-    return snappyDecompress(snappyCompress(plain), plain.length).equals(plain)
-  }))
+  const piece = fc
+    .tuple(fc.uint8Array({ maxLength: 3000, size: "max" }), fc.nat(40))
+    .map(([bytes, times]) => Buffer.concat(Array(times).fill(bytes)))
+  fc.assert(
+    fc.property(fc.array(piece, { maxLength: 4 }), (pieces) => {
+      const plain = Buffer.concat(pieces)
+      return snappyDecompress(snappyCompress(plain), plain.length).equals(plain)
+    }),
+  )
 })
 
 test("a distance may have four bytes", () => {
@@ -15,8 +19,11 @@ test("a distance may have four bytes", () => {
 })
 
 test.each([
-  ["less than it promises", "050061"], ["more than it promises", "01046162"], ["a copy that is cut off", "05006101"],
-  ["a distance with its highest bit set", "02006103ffffffff"], ["a literal that leads back to itself", "01fcfaffffff00"],
+  ["less than it promises", "050061"],
+  ["more than it promises", "01046162"],
+  ["a copy that is cut off", "05006101"],
+  ["a distance with its highest bit set", "02006103ffffffff"],
+  ["a literal that leads back to itself", "01fcfaffffff00"],
 ])("a block is refused that has %s", (_, block) => {
   expect(() => snappyDecompress(Buffer.from(block, "hex"), 100)).toThrow("Snappy")
 })

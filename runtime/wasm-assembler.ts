@@ -65,10 +65,34 @@ export const copy8 = (to: Code, from: Code): Code => [to, from, 0x29, 0, 0, 0x37
 /** Copies 16 bytes. */
 export const copy16 = (to: Code, from: Code): Code => [to, from, 0xfd, 0, 0, 0, 0xfd, 11, 0, 0]
 /** How many of the 8 bytes at `a` and `b` are equal before the first that differs; 8 when all are. */
-export const equalBytes8 = (a: Code, b: Code): Code => [a, 0x29, 0, 0, b, 0x29, 0, 0, 0x85, 0x7a, 0xa7, constant(3), 0x76]
+export const equalBytes8 = (a: Code, b: Code): Code => [
+  a,
+  0x29,
+  0,
+  0,
+  b,
+  0x29,
+  0,
+  0,
+  0x85,
+  0x7a,
+  0xa7,
+  constant(3),
+  0x76,
+]
 /** A hash of `bits` bits of the first `bytes` of the 8 at the address: the top of their product with an odd number of 64 bits. */
 export const hashBytes = (address: Code, bytes: number, bits: number): Code => [
-  address, 0x29, 0, 0, 0x42, signed(BigInt.asIntN(64, 0x9e3779b97f4a7c15n << BigInt(64 - 8 * bytes))), 0x7e, 0x42, signed(BigInt(64 - bits)), 0x88, 0xa7,
+  address,
+  0x29,
+  0,
+  0,
+  0x42,
+  signed(BigInt.asIntN(64, 0x9e3779b97f4a7c15n << BigInt(64 - 8 * bytes))),
+  0x7e,
+  0x42,
+  signed(BigInt(64 - bits)),
+  0x88,
+  0xa7,
 ]
 export const fill = (at: Code, byte: Code, count: Code): Code => [at, byte, count, 0xfc, 11, 0]
 
@@ -86,7 +110,8 @@ export const doubles = {
 }
 
 export const when = (condition: Code, then: Code, otherwise: Code | null = null): Code => [
-  condition, { opcode: 0x04, label: null, body: otherwise === null ? then : [then, ELSE, otherwise] },
+  condition,
+  { opcode: 0x04, label: null, body: otherwise === null ? then : [then, ELSE, otherwise] },
 ]
 export function block(body: (end: Label) => Code): Code {
   const label = new Label()
@@ -128,7 +153,11 @@ export interface WasmFunction {
 
 /** A function from 32-bit integers to one. `locals` are such integers, `wide` ones have 128 bits. */
 export function wasmFunction<P extends string, L extends string, W extends string = never>(
-  name: string, parameters: readonly P[], locals: readonly L[], body: (locals: Locals<NoInfer<P | L | W>>) => Code, wide: readonly W[] = [],
+  name: string,
+  parameters: readonly P[],
+  locals: readonly L[],
+  body: (locals: Locals<NoInfer<P | L | W>>) => Code,
+  wide: readonly W[] = [],
 ): WasmFunction {
   const code = body(new Locals<P | L | W>([...parameters, ...locals, ...wide]))
   return { name, parameterCount: parameters.length, localCount: locals.length, wideCount: wide.length, body: code }
@@ -141,16 +170,31 @@ export function instantiate(module: Uint8Array): unknown {
 
 /** The bytes of a module that exports the functions by name and its memory, of so many pages of 64 KiB at first, as `memory`. */
 export function wasmModule(functions: readonly WasmFunction[], pages: number): Uint8Array {
-  const types = functions.map(({ parameterCount }) => [0x60, ...vector(new Array<number[]>(parameterCount).fill([I32])), 1, I32])
+  const types = functions.map(({ parameterCount }) => [
+    0x60,
+    ...vector(new Array<number[]>(parameterCount).fill([I32])),
+    1,
+    I32,
+  ])
   const exports = functions.map(({ name }, index) => [...text(name), 0, ...unsigned(index)])
   const bodies = functions.map(({ localCount, wideCount, body }) => {
     const code = [2, ...unsigned(localCount), I32, ...unsigned(wideCount), V128, ...emit(body, []), END]
     return [...unsigned(code.length), ...code]
   })
   return Uint8Array.from([
-    0, 0x61, 0x73, 0x6d, 1, 0, 0, 0,
-    ...section(1, vector(types)), ...section(3, vector(functions.map((_, index) => unsigned(index)))), ...section(5, vector([[0, ...unsigned(pages)]])),
-    ...section(7, vector([...exports, [...text("memory"), 2, 0]])), ...section(10, vector(bodies)),
+    0,
+    0x61,
+    0x73,
+    0x6d,
+    1,
+    0,
+    0,
+    0,
+    ...section(1, vector(types)),
+    ...section(3, vector(functions.map((_, index) => unsigned(index)))),
+    ...section(5, vector([[0, ...unsigned(pages)]])),
+    ...section(7, vector([...exports, [...text("memory"), 2, 0]])),
+    ...section(10, vector(bodies)),
   ])
 }
 

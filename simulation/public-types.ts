@@ -4,7 +4,17 @@
 export type NodeName = `node${number}`
 
 export type ConsistencyName =
-  | "ANY" | "ONE" | "TWO" | "THREE" | "QUORUM" | "ALL" | "LOCAL_QUORUM" | "EACH_QUORUM" | "SERIAL" | "LOCAL_SERIAL" | "LOCAL_ONE"
+  | "ANY"
+  | "ONE"
+  | "TWO"
+  | "THREE"
+  | "QUORUM"
+  | "ALL"
+  | "LOCAL_QUORUM"
+  | "EACH_QUORUM"
+  | "SERIAL"
+  | "LOCAL_SERIAL"
+  | "LOCAL_ONE"
 
 export interface ResultSet {
   /** All rows, by column name. Values are those of cassandra-driver; bigint, counter and varint are JavaScript's bigint. */
@@ -21,7 +31,11 @@ export interface StatementFailure extends Error {
 /** Talks to one node until that ends, then to another. It never retries, and runs one statement at a time. */
 export interface Client {
   /** At QUORUM unless told. `parameters` stand for the question marks. Rejects with a StatementFailure. */
-  execute(statement: string, parameters?: readonly unknown[], options?: { readonly consistency?: ConsistencyName }): Promise<ResultSet>
+  execute(
+    statement: string,
+    parameters?: readonly unknown[],
+    options?: { readonly consistency?: ConsistencyName },
+  ): Promise<ResultSet>
 }
 
 export interface WorkloadStep {

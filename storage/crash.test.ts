@@ -27,13 +27,22 @@ function mutation(number: number): Buffer {
   writer.begin(key, 0, key.length)
   for (const table of number % 3 === 0 ? TABLES.slice(1) : TABLES) {
     writer.beginUpdate(table.id)
-    writer.row(rowOf({ clustering: number % 7, timestamp: number, marker: true, cells: [{ column: COLUMN.a, value: `value ${number}` }] }))
+    writer.row(
+      rowOf({
+        clustering: number % 7,
+        timestamp: number,
+        marker: true,
+        cells: [{ column: COLUMN.a, value: `value ${number}` }],
+      }),
+    )
     writer.endUpdate()
   }
   return Buffer.from(writer.end())
 }
 
-type Step = { readonly kind: "write"; readonly number: number } | { readonly kind: "writeOut" | "sync" | "flush" | "flush one" | "truncate" | "pause" }
+type Step =
+  | { readonly kind: "write"; readonly number: number }
+  | { readonly kind: "writeOut" | "sync" | "flush" | "flush one" | "truncate" | "pause" }
 
 /** Writes in small turns, with everything that touches files in between, several times over. */
 function script(): Step[] {
@@ -75,9 +84,15 @@ function modelAfter(count: number): string[] {
     if (step.kind === "truncate") tables[0].clear()
     if (step.kind !== "write") continue
     const { number } = step
-    for (const table of number % 3 === 0 ? [tables[1]] : tables) table.set(`key${number % 5} ${number % 7}`, `marker@${number} ${COLUMN.a}=value ${number}@${number}`)
+    for (const table of number % 3 === 0 ? [tables[1]] : tables)
+      table.set(`key${number % 5} ${number % 7}`, `marker@${number} ${COLUMN.a}=value ${number}@${number}`)
   }
-  return tables.map((table) => [...table].map(([key, row]) => `${key}: ${row}`).toSorted().join("\n"))
+  return tables.map((table) =>
+    [...table]
+      .map(([key, row]) => `${key}: ${row}`)
+      .toSorted()
+      .join("\n"),
+  )
 }
 
 const MODELS = Array.from({ length: SCRIPT.length + 1 }, (_, count) => modelAfter(count).join("\n--\n"))
@@ -117,8 +132,20 @@ async function settle<T>(simulation: Simulation, promise: Promise<T>): Promise<T
 
 function open({ disk, clock, jobs }: SimulatedProcess, commitlogSync: CommitLogSync): Promise<Store> {
   return openStore({
-    disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c",
-    options: { tables: TABLES, commitlogSegmentBytes: 1500, commitlogSync, commitlogSyncPeriodMs: 50, commitlogSyncGroupWindowMs: 5 }, events: { obligation: () => undefined },
+    disk,
+    clock,
+    jobs,
+    directory: "data",
+    hostId: "h",
+    clusterName: "c",
+    options: {
+      tables: TABLES,
+      commitlogSegmentBytes: 1500,
+      commitlogSync,
+      commitlogSyncPeriodMs: 50,
+      commitlogSyncGroupWindowMs: 5,
+    },
+    events: { obligation: () => undefined },
   })
 }
 
@@ -130,13 +157,19 @@ interface Outcome {
 }
 
 /** Runs the script until it is done or the process is dead. */
-async function play(simulation: Simulation, process: SimulatedProcess, mode: CommitLogSync, outcome: Outcome): Promise<void> {
+async function play(
+  simulation: Simulation,
+  process: SimulatedProcess,
+  mode: CommitLogSync,
+  outcome: Outcome,
+): Promise<void> {
   const store = await settle(simulation, open(process, mode))
   if (store === "dead") return
   const acknowledgements: Promise<unknown>[] = []
   for (const step of SCRIPT) {
     outcome.begun++
-    if (step.kind === "write") acknowledgements.push(Promise.resolve(store.apply(mutation(step.number), "client", null)))
+    if (step.kind === "write")
+      acknowledgements.push(Promise.resolve(store.apply(mutation(step.number), "client", null)))
     else if ((await playStep(simulation, store, step, acknowledgements)) === "dead" || !simulation.isRunning(1)) return
     if (step.kind !== "write") outcome.writtenOut = outcome.begun
     const isAcknowledged = mode !== "periodic" && step.kind === "writeOut"
@@ -144,7 +177,12 @@ async function play(simulation: Simulation, process: SimulatedProcess, mode: Com
   }
 }
 
-async function playStep(simulation: Simulation, store: Store, step: Step, acknowledgements: Promise<unknown>[]): Promise<unknown> {
+async function playStep(
+  simulation: Simulation,
+  store: Store,
+  step: Step,
+  acknowledgements: Promise<unknown>[],
+): Promise<unknown> {
   switch (step.kind) {
     case "writeOut":
       store.writeOut()
@@ -165,7 +203,12 @@ function prefixOf(found: string): number {
   return MODELS.lastIndexOf(found)
 }
 
-async function crashAt(operation: number, kind: "kill" | "powerLoss", mode: CommitLogSync, seed: number): Promise<void> {
+async function crashAt(
+  operation: number,
+  kind: "kill" | "powerLoss",
+  mode: CommitLogSync,
+  seed: number,
+): Promise<void> {
   const simulation = createSimulation(seed, { bodies: { flush, compact } })
   const outcome: Outcome = { begun: 0, writtenOut: 0, synced: 0 }
   simulation.disk(1).crashAt(operation)
@@ -179,7 +222,9 @@ async function crashAt(operation: number, kind: "kill" | "powerLoss", mode: Comm
   const found = contents(store)
   const prefix = prefixOf(found)
   expect(prefix, `${where}: a prefix of the history, found\n${found}`).toBeGreaterThanOrEqual(0)
-  expect(prefix, `${where}: what was promised`).toBeGreaterThanOrEqual(kind === "kill" ? outcome.writtenOut : outcome.synced)
+  expect(prefix, `${where}: what was promised`).toBeGreaterThanOrEqual(
+    kind === "kill" ? outcome.writtenOut : outcome.synced,
+  )
   expect(MODELS.indexOf(found), `${where}: nothing that was never asked for`).toBeLessThanOrEqual(outcome.begun)
   // And the store that came up goes on as any other: it takes writes, and a second crash loses none of them.
   const acknowledged = Promise.resolve(store.apply(mutation(1000), "client", null))
@@ -199,18 +244,22 @@ const SEEDS = Number(process.env["CRASH_SEEDS"] ?? 0)
 const FIRST_SEED = Number(process.env["CRASH_SEED"] ?? 1)
 const STRIDE = SEEDS > 0 ? 1 : 2 * MODES.length * KINDS.length
 
-test.each(MODES.flatMap((mode) => KINDS.map((kind) => [mode, kind] as const)))("%s: a crash by %s at every disk operation leaves what was promised", async (mode, kind) => {
-  const whole = createSimulation(1, { bodies: { flush, compact } })
-  const outcome: Outcome = { begun: 0, writtenOut: 0, synced: 0 }
-  await play(whole, whole.start(1), mode, outcome)
-  expect(outcome.begun).toBe(SCRIPT.length)
-  const operations = whole.disk(1).operationCount
-  expect(operations).toBeGreaterThan(150)
-  const first = SEEDS > 0 ? 1 : 1 + MODES.indexOf(mode) * KINDS.length + KINDS.indexOf(kind)
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + Math.max(SEEDS, 1); seed++) {
-    for (let operation = first; operation <= operations; operation += STRIDE) await crashAt(operation, kind, mode, seed)
-  }
-})
+test.each(MODES.flatMap((mode) => KINDS.map((kind) => [mode, kind] as const)))(
+  "%s: a crash by %s at every disk operation leaves what was promised",
+  async (mode, kind) => {
+    const whole = createSimulation(1, { bodies: { flush, compact } })
+    const outcome: Outcome = { begun: 0, writtenOut: 0, synced: 0 }
+    await play(whole, whole.start(1), mode, outcome)
+    expect(outcome.begun).toBe(SCRIPT.length)
+    const operations = whole.disk(1).operationCount
+    expect(operations).toBeGreaterThan(150)
+    const first = SEEDS > 0 ? 1 : 1 + MODES.indexOf(mode) * KINDS.length + KINDS.indexOf(kind)
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + Math.max(SEEDS, 1); seed++) {
+      for (let operation = first; operation <= operations; operation += STRIDE)
+        await crashAt(operation, kind, mode, seed)
+    }
+  },
+)
 
 /** The history played to its end and killed, and what it must hold. */
 async function ended(seed: number): Promise<Simulation> {
@@ -227,9 +276,13 @@ test("a start that cannot read its disk says so, at every read, and the next one
     let count = 0
     const simulated = simulation.disk(1)
     simulated.onOperation = ({ kind, path }) => {
-      if ((kind === "read" || kind === "readFile" || kind === "list") && ++count === reads) throw new DiskError("EIO", path, kind)
+      if ((kind === "read" || kind === "readFile" || kind === "list") && ++count === reads)
+        throw new DiskError("EIO", path, kind)
     }
-    const error: unknown = await settle(simulation, open(process, "periodic")).then(() => null, (thrown: unknown) => thrown)
+    const error: unknown = await settle(simulation, open(process, "periodic")).then(
+      () => null,
+      (thrown: unknown) => thrown,
+    )
     simulated.onOperation = null
     simulation.kill(1)
     if (count < reads) break

@@ -11,12 +11,23 @@ const START = testTable().descriptor
 const MANUAL = { compaction: { ...strategyOf("SizeTiered"), enabled: "false" } }
 
 /** The table of which `drops` columns were dropped in turn; `missing` are not added again. */
-function tableAfter(drops: readonly { readonly column: number; readonly at: number }[], missing: ReadonlySet<number>): TableDescriptor {
+function tableAfter(
+  drops: readonly { readonly column: number; readonly at: number }[],
+  missing: ReadonlySet<number>,
+): TableDescriptor {
   const find = (id: number): ColumnDescriptor => START.columns.find((column) => column.id === id) as ColumnDescriptor
   const { options } = tableWith(MANUAL).descriptor
   return {
-    ...START, options, columns: START.columns.filter(({ id }) => !missing.has(id)),
-    droppedColumns: drops.map(({ column, at }) => ({ id: column, name: find(column).name, type: find(column).type, kind: find(column).kind, droppedAtMicros: at })),
+    ...START,
+    options,
+    columns: START.columns.filter(({ id }) => !missing.has(id)),
+    droppedColumns: drops.map(({ column, at }) => ({
+      id: column,
+      name: find(column).name,
+      type: find(column).type,
+      kind: find(column).kind,
+      droppedAtMicros: at,
+    })),
   }
 }
 
@@ -24,12 +35,29 @@ const column = fc.constantFrom(COLUMN.a, COLUMN.b, COLUMN.c)
 const timestamp = fc.integer({ min: 1, max: 9 })
 const clustering = fc.nat(2)
 const item: fc.Arbitrary<Item> = fc.oneof(
-  { weight: 4, arbitrary: fc.record({ kind: fc.constant("value" as const), clustering, column, value: fc.constantFrom("x", "y") }) },
-  { weight: 1, arbitrary: fc.record({ kind: fc.constantFrom("marker" as const), clustering, column, value: fc.constant("") }) },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constantFrom("cell" as const, "row" as const, "set" as const), clustering, column, second: fc.constant(1) }) },
+  {
+    weight: 4,
+    arbitrary: fc.record({ kind: fc.constant("value" as const), clustering, column, value: fc.constantFrom("x", "y") }),
+  },
+  {
+    weight: 1,
+    arbitrary: fc.record({ kind: fc.constantFrom("marker" as const), clustering, column, value: fc.constant("") }),
+  },
+  {
+    weight: 2,
+    arbitrary: fc.record({
+      kind: fc.constantFrom("cell" as const, "row" as const, "set" as const),
+      clustering,
+      column,
+      second: fc.constant(1),
+    }),
+  },
 )
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant("write" as const), key: fc.constantFrom("a", "b"), timestamp, item }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({ kind: fc.constant("write" as const), key: fc.constantFrom("a", "b"), timestamp, item }),
+  },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("drop" as const), column, at: timestamp }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("add" as const), column }) },
   { weight: 1, arbitrary: fc.constant({ kind: "flush" as const }) },
@@ -42,7 +70,10 @@ test("readers see the same whatever was flushed, compacted or replayed", async (
     fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 30 }), async (steps) => {
       const drops: { column: number; at: number }[] = []
       const missing = new Set<number>()
-      const rigs = [await new StoreRig([tableWith(MANUAL)]).open(), await new StoreRig([tableWith(MANUAL)]).open()] as const
+      const rigs = [
+        await new StoreRig([tableWith(MANUAL)]).open(),
+        await new StoreRig([tableWith(MANUAL)]).open(),
+      ] as const
       // The other one keeps everything in memory.
       const [rig] = rigs
       for (const one of steps) {
@@ -73,7 +104,13 @@ test("readers see the same whatever was flushed, compacted or replayed", async (
 
 test("a compaction takes what was dropped from the disk, and leaves what may come back", async () => {
   const rig = await new StoreRig([tableWith(MANUAL)]).open()
-  const put = (key: string, at: number): void => rig.write(mutationOf({ key, rows: [{ clustering: 1, timestamp: at, cells: [{ column: COLUMN.a, value: "v".repeat(20_000) }] }] }))
+  const put = (key: string, at: number): void =>
+    rig.write(
+      mutationOf({
+        key,
+        rows: [{ clustering: 1, timestamp: at, cells: [{ column: COLUMN.a, value: "v".repeat(20_000) }] }],
+      }),
+    )
   put("old", 5)
   put("new", 15)
   await rig.flush()
@@ -91,7 +128,10 @@ test("a compaction takes what was dropped from the disk, and leaves what may com
 
 test("also from many small partitions", async () => {
   const rig = await new StoreRig([tableWith(MANUAL)]).open()
-  for (let key = 0; key < 30; key++) rig.write(mutationOf({ key: `${key}`, rows: [{ clustering: 1, timestamp: 5, cells: [{ column: COLUMN.a, value: "v" }] }] }))
+  for (let key = 0; key < 30; key++)
+    rig.write(
+      mutationOf({ key: `${key}`, rows: [{ clustering: 1, timestamp: 5, cells: [{ column: COLUMN.a, value: "v" }] }] }),
+    )
   await rig.flush()
   rig.store.setTables([resolveTable(tableAfter([{ column: COLUMN.a, at: 10 }], new Set([COLUMN.a])))])
   await rig.settle(rig.store.compact(1000))

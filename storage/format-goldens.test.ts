@@ -29,25 +29,52 @@ async function files(): Promise<{ log: Buffer; sstable: Buffer; manifest: Buffer
   let done = false
   const write = async (): Promise<{ log: Buffer; sstable: Buffer; manifest: Buffer }> => {
     const store = await openStore({
-      disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c",
-      options: { tables: [base, side] }, events: { obligation: () => undefined },
+      disk,
+      clock,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options: { tables: [base, side] },
+      events: { obligation: () => undefined },
     })
-    store.apply(mutationOf({ key: "b", rows: [{ clustering: 1, timestamp: 10, marker: true, cells: [{ column: COLUMN.a, value: "one" }] }] }), "client", null)
+    store.apply(
+      mutationOf({
+        key: "b",
+        rows: [{ clustering: 1, timestamp: 10, marker: true, cells: [{ column: COLUMN.a, value: "one" }] }],
+      }),
+      "client",
+      null,
+    )
     store.apply(mutationOf({ key: "a", deletion: 5 }), "client", null)
     store.writeOut()
-    const tombstone = { start: clusteringOf(2), startInclusive: true, end: clusteringOf(4), endInclusive: false, deletion: deletionAt(20) }
+    const tombstone = {
+      start: clusteringOf(2),
+      startInclusive: true,
+      end: clusteringOf(4),
+      endInclusive: false,
+      deletion: deletionAt(20),
+    }
     const rows = [
       { clustering: null, timestamp: 11, cells: [{ column: COLUMN.fixed, value: "s" }] },
       { clustering: 3, timestamp: 30, cells: [{ column: COLUMN.c, path: "p", value: "" }], setDeletion: 29 },
     ]
-    await store.apply(mutationOf({ key: "b", tombstones: [tombstone], rows }), "client", (_table, _existing, _incoming, _merged, out) => {
-      out.entry(mutationOf({ key: "e", table: side, rows: [{ clustering: 1, timestamp: 1, marker: true }] }))
-      out.obligation(Buffer.from("owed"))
-    })
+    await store.apply(
+      mutationOf({ key: "b", tombstones: [tombstone], rows }),
+      "client",
+      (_table, _existing, _incoming, _merged, out) => {
+        out.entry(mutationOf({ key: "e", table: side, rows: [{ clustering: 1, timestamp: 1, marker: true }] }))
+        out.obligation(Buffer.from("owed"))
+      },
+    )
     store.writeOut()
     const log = Buffer.from(disk.contents(`data/commitlog/${segmentName(1)}`))
     await store.flush(1000)
-    return { log, sstable: Buffer.from(disk.contents("data/tables/1000/00000001.sst")), manifest: Buffer.from(disk.contents("data/manifest")) }
+    return {
+      log,
+      sstable: Buffer.from(disk.contents("data/tables/1000/00000001.sst")),
+      manifest: Buffer.from(disk.contents("data/manifest")),
+    }
   }
   const written = write().finally(() => {
     done = true
@@ -77,7 +104,16 @@ test("commit-log.hex", () => {
     if (end === 0) break
     reader.heading("chunk")
     reader.bytes(4, "magic")
-    for (const what of ["segment", "generation", "offset", "length of the records", "synced segment", "synced offset", "crc"]) reader.uint32(what)
+    for (const what of [
+      "segment",
+      "generation",
+      "offset",
+      "length of the records",
+      "synced segment",
+      "synced offset",
+      "crc",
+    ])
+      reader.uint32(what)
     while (reader.at < end) record(reader)
   }
   // Made larger ahead of the writes.
@@ -164,7 +200,9 @@ function block(reader: AnnotatingReader, size: number): void {
   for (let left = entries; left > 0; left--) {
     const flags = sstable[reader.at + 4] as number
     if ((flags & PARTITION_FLAG) === 0) {
-      reader.heading((flags & FLAG.range) !== 0 ? "range tombstone" : (flags & FLAG.static) !== 0 ? "static row" : "row")
+      reader.heading(
+        (flags & FLAG.range) !== 0 ? "range tombstone" : (flags & FLAG.static) !== 0 ? "static row" : "row",
+      )
       const inner = new AnnotatingReader(sstable, reader.at, end, reader)
       if ((flags & FLAG.range) !== 0) decodeRangeTombstone(inner)
       else decodeRow(inner)
@@ -213,8 +251,18 @@ test("manifest.hex", () => {
   const length = reader.uint32("length of the text")
   reader.uint32("crc")
   expect(JSON.parse(reader.bytes(length, "JSON").toString())).toEqual({
-    nextNumber: 2, dropped: [], durableSegment: 1,
-    tables: [{ id: 1000, replayFrom: { segment: 1, offset: expect.any(Number) }, sstables: [{ number: 1, level: 0, arrivedBy: 1735689601, createdAt: 1735689601 }], purgedUpTo: null, late: [] }],
+    nextNumber: 2,
+    dropped: [],
+    durableSegment: 1,
+    tables: [
+      {
+        id: 1000,
+        replayFrom: { segment: 1, offset: expect.any(Number) },
+        sstables: [{ number: 1, level: 0, arrivedBy: 1735689601, createdAt: 1735689601 }],
+        purgedUpTo: null,
+        late: [],
+      },
+    ],
   })
   expect(reader.remaining).toBe(0)
   expectGolden("manifest.hex", reader.dump)

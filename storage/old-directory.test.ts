@@ -15,7 +15,9 @@ import { FULL_RANGE } from "../data/token.ts"
 import type { Store } from "./store.ts"
 import { Machine } from "./testing-machine.ts"
 
-const FILES = JSON.parse(gunzipSync(readFileSync(new URL("testdata/node-directory-1.json.gz", import.meta.url))).toString()) as Record<string, string | { sameAs: string }>
+const FILES = JSON.parse(
+  gunzipSync(readFileSync(new URL("testdata/node-directory-1.json.gz", import.meta.url))).toString(),
+) as Record<string, string | { sameAs: string }>
 const GOLDEN = new URL("testdata/node-directory-1.txt", import.meta.url)
 
 function contentOf(path: string): Buffer {
@@ -24,16 +26,26 @@ function contentOf(path: string): Buffer {
 }
 
 /** The node's metadata: JSON behind a header of 16 bytes. */
-const SCHEMA = (JSON.parse(contentOf("metadata").subarray(16).toString()) as { state: { schema: SchemaDescriptor } }).state.schema
-const TABLES = SCHEMA.keyspaces.flatMap(({ name }) => [...(resolveSchema(SCHEMA, []).keyspaces.get(name)?.tables.values() ?? [])]).flatMap((table) => [table, ...table.indexes.map((index) => index.table)])
+const SCHEMA = (JSON.parse(contentOf("metadata").subarray(16).toString()) as { state: { schema: SchemaDescriptor } })
+  .state.schema
+const TABLES = SCHEMA.keyspaces
+  .flatMap(({ name }) => [...(resolveSchema(SCHEMA, []).keyspaces.get(name)?.tables.values() ?? [])])
+  .flatMap((table) => [table, ...table.indexes.map((index) => index.table)])
 
 /** What is not nothing, bytes as latin1 with what is not printable in hexadecimal. */
 function textOf(value: unknown): string {
-  return JSON.stringify(value, (_key, each: unknown) => {
-    if (each === null || each === 0 || each === false || (Array.isArray(each) && each.length === 0)) return undefined
-    const isBuffer = typeof each === "object" && "type" in (each as object) && (each as { type: unknown }).type === "Buffer"
-    return isBuffer ? Buffer.from((each as { data?: number[] }).data ?? []).toString("latin1").replaceAll(/[^ -~]/g, (byte) => `<${byte.charCodeAt(0).toString(16)}>`) : each
-  }) ?? "-"
+  return (
+    JSON.stringify(value, (_key, each: unknown) => {
+      if (each === null || each === 0 || each === false || (Array.isArray(each) && each.length === 0)) return undefined
+      const isBuffer =
+        typeof each === "object" && "type" in (each as object) && (each as { type: unknown }).type === "Buffer"
+      return isBuffer
+        ? Buffer.from((each as { data?: number[] }).data ?? [])
+            .toString("latin1")
+            .replaceAll(/[^ -~]/g, (byte) => `<${byte.charCodeAt(0).toString(16)}>`)
+        : each
+    }) ?? "-"
+  )
 }
 
 function dump(store: Store, table: TableSchema): string {
@@ -44,7 +56,19 @@ function dump(store: Store, table: TableSchema): string {
     row: (bytes, from, to) => lines.push(`    ${textOf(decodeRow(new ByteReader(Buffer.from(bytes), from, to)))}`) > 0,
     partitionEnd: () => undefined,
   }
-  void store.read({ table, nowSeconds: 0, slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null, target: { kind: "range", range: FULL_RANGE } }, sink)
+  void store.read(
+    {
+      table,
+      nowSeconds: 0,
+      slices: null,
+      reversed: false,
+      limit: NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
+      target: { kind: "range", range: FULL_RANGE },
+    },
+    sink,
+  )
   return lines.join("\n")
 }
 
@@ -54,8 +78,15 @@ async function opened(obligations: string[] = []): Promise<{ machine: Machine; s
     if (path.includes("/")) machine.disk.makeDirectory(path.slice(0, path.lastIndexOf("/")))
     machine.write(path, contentOf(path))
   }
-  const { hostId, clusterName } = JSON.parse(contentOf("data/belvedere.json").toString()) as { hostId: string; clusterName: string }
-  const store = await machine.open({ tables: TABLES, nextTableId: SCHEMA.nextTableId }, { obligation: (bytes) => void obligations.push(textOf(Buffer.from(bytes))) }, { hostId, clusterName })
+  const { hostId, clusterName } = JSON.parse(contentOf("data/belvedere.json").toString()) as {
+    hostId: string
+    clusterName: string
+  }
+  const store = await machine.open(
+    { tables: TABLES, nextTableId: SCHEMA.nextTableId },
+    { obligation: (bytes) => void obligations.push(textOf(Buffer.from(bytes))) },
+    { hostId, clusterName },
+  )
   return { machine, store }
 }
 
@@ -79,7 +110,9 @@ test("its snapshots can be imported", async () => {
   expect(store.operations.listSnapshots().length).toBe(8)
   expect(dump(store, plain)).toContain("in the log")
   await machine.settle(store.truncate(plain.id))
-  await machine.settle(store.operations.importSnapshot("kept", plain.id, plain.id, (mutation) => store.apply(mutation, "stream", null)))
+  await machine.settle(
+    store.operations.importSnapshot("kept", plain.id, plain.id, (mutation) => store.apply(mutation, "stream", null)),
+  )
   expect(dump(store, plain)).toContain("first plain 4")
   expect(dump(store, plain)).not.toContain("in the log")
 })

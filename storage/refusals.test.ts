@@ -62,7 +62,12 @@ class History {
     let result: T | undefined
     let isDone = false
     let failure: Error | null = null
-    promise.then((value) => (result = value), (error: Error) => (failure = error)).finally(() => (isDone = true))
+    promise
+      .then(
+        (value) => (result = value),
+        (error: Error) => (failure = error),
+      )
+      .finally(() => (isDone = true))
     const endMs = this.machine.simulation.scheduler.nowMicros / 1000 + 30_000
     await this.machine.simulation.run(() => isDone || this.machine.simulation.scheduler.nowMicros / 1000 > endMs)
     checkError(failure)
@@ -74,8 +79,10 @@ class History {
     const opening = this.machine.open(
       { tables: this.tables, nextTableId: 1200, commitlogSegmentBytes: 1500, commitlogTotalBytes: 45_000 },
       {
-        obligation: (bytes, position, replayed) => void (replayed && this.#found.push({ text: Buffer.from(bytes).toString(), position })),
-        owed: () => [], logFailed: (error) => (this.logHasFailed ||= error instanceof CommitLogError),
+        obligation: (bytes, position, replayed) =>
+          void (replayed && this.#found.push({ text: Buffer.from(bytes).toString(), position })),
+        owed: () => [],
+        logFailed: (error) => (this.logHasFailed ||= error instanceof CommitLogError),
       },
     )
     const store = await opening.catch(checkError)
@@ -86,18 +93,29 @@ class History {
     }
     this.store = store
     this.logHasFailed = false
-    for (const text of this.#owed.keys()) expect(this.#found.map((each) => each.text), "owed still").toContain(text)
+    for (const text of this.#owed.keys())
+      expect(
+        this.#found.map((each) => each.text),
+        "owed still",
+      ).toContain(text)
     for (const { text, position } of this.#found) if (this.#owed.has(text)) this.#owed.set(text, store.hold(position))
     store.obligationsTaken(() => undefined)
   }
 
   write(table: TableSchema, key: string, value: string | null): void {
     const timestamp = ++this.#stamp
-    const row = value === null ? { clustering: 1, timestamp, deletion: timestamp } : { clustering: 1, timestamp, marker: true, cells: [{ column: COLUMN.a, value }] }
+    const row =
+      value === null
+        ? { clustering: 1, timestamp, deletion: timestamp }
+        : { clustering: 1, timestamp, marker: true, cells: [{ column: COLUMN.a, value }] }
     const rows = this.model.get(table.id) as Map<string, Possible>
     const text = `owed ${timestamp}`
     try {
-      const position = this.store.apply(mutationOf({ key, table, rows: [row] }), "client", (_table, _existing, _incoming, _merged, out) => out.obligation(Buffer.from(text))) as LogPosition
+      const position = this.store.apply(
+        mutationOf({ key, table, rows: [row] }),
+        "client",
+        (_table, _existing, _incoming, _merged, out) => out.obligation(Buffer.from(text)),
+      ) as LogPosition
       const hold = table === VIEWED ? this.store.hold(position) : null
       this.store.writeOut()
       rows.set(key, new Set([value]))
@@ -133,12 +151,28 @@ class History {
       expect(this.logHasFailed, "what was refused once succeeds").toBe(true)
       return false
     }
-    if (!(await attempt(() => operations.snapshot("old", [{ id: PLAIN.id, createStatement: null }], { isFlushed: false })))) return
+    if (
+      !(await attempt(() =>
+        operations.snapshot("old", [{ id: PLAIN.id, createStatement: null }], { isFlushed: false }),
+      ))
+    )
+      return
     await attempt(() => operations.clearSnapshots("old", () => true))
-    if (!(await attempt(() => operations.snapshot("s", [VIEWED, PLAIN].map(({ id }) => ({ id, createStatement: "CREATE TABLE" })), { isFlushed: true })))) return
+    if (
+      !(await attempt(() =>
+        operations.snapshot(
+          "s",
+          [VIEWED, PLAIN].map(({ id }) => ({ id, createStatement: "CREATE TABLE" })),
+          { isFlushed: true },
+        ),
+      ))
+    )
+      return
     const held = [...(this.model.get(VIEWED.id) as Map<string, Possible>)]
     const isRestored = await attempt(async () => {
-      await operations.importSnapshot("s", VIEWED.id, RESTORED.id, (mutation) => this.store.apply(mutation, "stream", null))
+      await operations.importSnapshot("s", VIEWED.id, RESTORED.id, (mutation) =>
+        this.store.apply(mutation, "stream", null),
+      )
       this.store.writeOut()
     })
     if (isRestored) this.model.set(RESTORED.id, new Map(held))
@@ -168,7 +202,8 @@ const ROUNDS = 9
 async function play(history: History): Promise<void> {
   for (let round = 0; round < ROUNDS; round++) {
     const { store } = history
-    for (let number = 0; number < 4; number++) history.write(number % 2 === 0 ? VIEWED : PLAIN, `k${number}`, `v${round}`)
+    for (let number = 0; number < 4; number++)
+      history.write(number % 2 === 0 ? VIEWED : PLAIN, `k${number}`, `v${round}`)
     history.write(round % 2 === 0 ? VIEWED : PLAIN, `only${round}`, "once")
     if (round > 1) history.write(round % 2 === 0 ? VIEWED : PLAIN, `only${round - 2}`, null)
     history.write(history.tables === BEFORE ? DROPPED : CREATED, "k", `v${round}`)
@@ -226,7 +261,10 @@ interface Refusal {
 }
 
 /** `seen` is told of each operation, by its number. */
-async function run({ operation, code, ending }: Refusal, seen: (each: DiskOperation, number: number) => void = () => undefined): Promise<{ readonly refused: DiskOperation | null; readonly count: number }> {
+async function run(
+  { operation, code, ending }: Refusal,
+  seen: (each: DiskOperation, number: number) => void = () => undefined,
+): Promise<{ readonly refused: DiskOperation | null; readonly count: number }> {
   const history = new History()
   const { disk } = history.machine
   let refused: DiskOperation | null = null
@@ -235,7 +273,9 @@ async function run({ operation, code, ending }: Refusal, seen: (each: DiskOperat
     seen(each, ++count)
     if (count !== operation) return
     refused = each
-    throw code.startsWith("short ") && each.kind === "write" ? new ShortWrite(code.slice(6), each.path, 0.5) : new DiskError(code.replace("short ", ""), each.path, each.kind)
+    throw code.startsWith("short ") && each.kind === "write"
+      ? new ShortWrite(code.slice(6), each.path, 0.5)
+      : new DiskError(code.replace("short ", ""), each.path, each.kind)
   }
   await history.open()
   await play(history)
@@ -254,7 +294,22 @@ async function run({ operation, code, ending }: Refusal, seen: (each: DiskOperat
 }
 
 const CODES = ["EIO", "ENOSPC", "EACCES", "EMFILE", "short ENOSPC", "short EIO"]
-const WANTED_KINDS = ["appendFile", "writeFile", "write", "sync", "rename", "link", "remove", "removeTree", "list", "syncDirectory", "readFile", "read", "makeDirectory", "lock"]
+const WANTED_KINDS = [
+  "appendFile",
+  "writeFile",
+  "write",
+  "sync",
+  "rename",
+  "link",
+  "remove",
+  "removeTree",
+  "list",
+  "syncDirectory",
+  "readFile",
+  "read",
+  "makeDirectory",
+  "lock",
+]
 
 // In every run each kind of operation on each kind of file, the first time and some later ones; each operation in the long one.
 const SWEEPS = Number(process.env["REFUSAL_SWEEPS"] ?? 0)
@@ -268,9 +323,15 @@ test("a refused disk operation loses nothing, brings nothing back and stops noth
     places.set(place, [...(places.get(place) ?? []), number])
   })
   expect(count).toBeGreaterThan(400)
-  expect([...new Set([...places.keys()].map((place) => place.split(" ")[0]))].toSorted()).toEqual(WANTED_KINDS.toSorted())
+  expect([...new Set([...places.keys()].map((place) => place.split(" ")[0]))].toSorted()).toEqual(
+    WANTED_KINDS.toSorted(),
+  )
   const refuse = (operation: number, code: number): Promise<unknown> =>
-    run({ operation, code: CODES[code % CODES.length] as string, ending: ENDINGS[(operation + code) % ENDINGS.length] as (typeof ENDINGS)[number] })
+    run({
+      operation,
+      code: CODES[code % CODES.length] as string,
+      ending: ENDINGS[(operation + code) % ENDINGS.length] as (typeof ENDINGS)[number],
+    })
   if (SWEEPS === 0) {
     for (const [index, numbers] of [...places.values()].entries()) {
       const step = Math.ceil(numbers.length / TIMES)
@@ -278,5 +339,6 @@ test("a refused disk operation loses nothing, brings nothing back and stops noth
     }
   }
   // A sweep: every operation with one of the errors, one of the endings.
-  for (let sweep = FIRST; sweep < FIRST + SWEEPS; sweep++) for (let operation = 1; operation <= count; operation++) await refuse(operation, sweep)
+  for (let sweep = FIRST; sweep < FIRST + SWEEPS; sweep++)
+    for (let operation = 1; operation <= count; operation++) await refuse(operation, sweep)
 }, 300_000)

@@ -25,7 +25,10 @@ test.each([0.1, 0.01, 0.001])("a Bloom filter misses nothing and errs about as o
 
 test("a Bloom filter of a narrow range of tokens errs no more often", () => {
   const filter = BloomFilter.create(5000, 0.01)
-  const tokens = Array.from({ length: 55_000 }, (_, index) => ({ high: 0x12345678, low: tokenOf(Buffer.from(`key ${index}`)).low }))
+  const tokens = Array.from({ length: 55_000 }, (_, index) => ({
+    high: 0x12345678,
+    low: tokenOf(Buffer.from(`key ${index}`)).low,
+  }))
   for (const { high, low } of tokens.slice(0, 5000)) filter.add(high, low)
   expect(tokens.slice(5000).filter(({ high, low }) => filter.mayContain(high, low)).length / 50_000).toBeLessThan(0.015)
 })
@@ -41,11 +44,21 @@ test("a Bloom filter is read where it lies among other bytes", () => {
   const tokens = Array.from({ length: 2000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
   for (const { high, low } of tokens.slice(0, 100)) filter.add(high, low)
   const encoded = filter.encode()
-  const among = new BloomFilter(Buffer.concat([Buffer.alloc(13, 0xff), encoded, Buffer.alloc(200, 0xff)]), 13, encoded.length)
-  expect(tokens.map(({ high, low }) => among.mayContain(high, low))).toEqual(tokens.map(({ high, low }) => filter.mayContain(high, low)))
+  const among = new BloomFilter(
+    Buffer.concat([Buffer.alloc(13, 0xff), encoded, Buffer.alloc(200, 0xff)]),
+    13,
+    encoded.length,
+  )
+  expect(tokens.map(({ high, low }) => among.mayContain(high, low))).toEqual(
+    tokens.map(({ high, low }) => filter.mayContain(high, low)),
+  )
 })
 
-test.each([["all of the ring", 2 ** 32], ["a corner of it", 2 ** 20], ["one upper half of tokens", 1]])("the filter block of a token is found in a file that has %s", (_, span) => {
+test.each([
+  ["all of the ring", 2 ** 32],
+  ["a corner of it", 2 ** 20],
+  ["one upper half of tokens", 1],
+])("the filter block of a token is found in a file that has %s", (_, span) => {
   const tokenAt = (name: string) => {
     const { high, low } = tokenOf(Buffer.from(name))
     return { high: ((high >>> 0) % span) | 0, low }
@@ -56,7 +69,9 @@ test.each([["all of the ring", 2 ** 32], ["a corner of it", 2 ** 20], ["one uppe
     const tokens = Array.from({ length: 8 * count }, (__, index) => tokenAt(`key ${index}`)).toSorted(order)
     const ends = tokens.filter((__, index) => index % 8 === 7)
     const entries = Buffer.alloc(count * FILTER_ENTRY_BYTES)
-    ends.forEach(({ high, low }, block) => entries.writeUInt32BE(low, entries.writeInt32BE(high, block * FILTER_ENTRY_BYTES)))
+    ends.forEach(({ high, low }, block) =>
+      entries.writeUInt32BE(low, entries.writeInt32BE(high, block * FILTER_ENTRY_BYTES)),
+    )
     const directory = new FilterDirectory(entries, 0)
     for (const token of [...tokens, MIN_TOKEN, { high: 0x7fffffff, low: 0xffffffff }, tokenOf(Buffer.from("absent"))]) {
       expect(directory.blockOf(token.high, token.low)).toBe(ends.filter((end) => order(end, token) < 0).length)
@@ -77,7 +92,10 @@ test("a directory opens only for its node, its cluster and its format, once at a
     return opening
   }
   const reasonOf = async (host: string, cluster: string): Promise<string> => {
-    const error: unknown = await open(host, cluster).then(() => null, (thrown: unknown) => thrown)
+    const error: unknown = await open(host, cluster).then(
+      () => null,
+      (thrown: unknown) => thrown,
+    )
     expect(error).toBeInstanceOf(DataDirectoryError)
     return (error as DataDirectoryError).reason
   }
@@ -87,7 +105,8 @@ test("a directory opens only for its node, its cluster and its format, once at a
   expect(await reasonOf("other", "cluster")).toBe("other_host")
   expect(await reasonOf("host", "other")).toBe("other_cluster")
   ;(await open("host", "cluster")).close()
-  const replace = (text: string): void => disk.appendFile("data/belvedere.json", { truncateTo: 0 }).write(Buffer.from(text))
+  const replace = (text: string): void =>
+    disk.appendFile("data/belvedere.json", { truncateTo: 0 }).write(Buffer.from(text))
   replace('{"format":2,"hostId":"host","clusterName":"cluster"}')
   expect(await reasonOf("host", "cluster")).toBe("newer_format")
   replace('{"format":1,"hostId":"ho')

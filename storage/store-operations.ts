@@ -102,7 +102,10 @@ export class StoreOperations implements FileDigests {
   /** Brings such rows into the table, as an SSTable. REQUIRES: nothing follows from them, neither entries of views nor of indexes. */
   async ingest(id: TableId, rows: readonly CopiedRows[]): Promise<void> {
     const table = this.#table(id)
-    assert(table.schema.views.length === 0 && table.schema.indexes.length === 0, "nothing follows from rows that are ingested")
+    assert(
+      table.schema.views.length === 0 && table.schema.indexes.length === 0,
+      "nothing follows from rows that are ingested",
+    )
     await this.#files.ingest(table, rows)
   }
 
@@ -118,15 +121,21 @@ export class StoreOperations implements FileDigests {
   /** Of the table's live SSTables. */
   sstableFigures(table: TableId): SSTableFigures[] {
     return this.#table(table).sstables.map(({ bytes, filter, statistics }) => ({
-      bytes, spanMicros: Number(BigInt(statistics.maxTimestamp) - BigInt(statistics.minTimestamp)), plainBytes: statistics.plainBytes,
-      partitions: statistics.partitions, tombstones: statistics.tombstones,
-      filterBytes: filter.storedBytes, filterResidentBytes: filter.residentBytes,
+      bytes,
+      spanMicros: Number(BigInt(statistics.maxTimestamp) - BigInt(statistics.minTimestamp)),
+      plainBytes: statistics.plainBytes,
+      partitions: statistics.partitions,
+      tombstones: statistics.tombstones,
+      filterBytes: filter.storedBytes,
+      filterResidentBytes: filter.residentBytes,
     }))
   }
 
   /** Paths of the table's files that may hold the token, newest first. */
   sstablesWith(table: TableId, { high, low }: Token): string[] {
-    return this.#table(table).sstables.filter(({ filter }) => filter.mayContain(high, low)).map(({ path }) => path)
+    return this.#table(table)
+      .sstables.filter(({ filter }) => filter.mayContain(high, low))
+      .map(({ path }) => path)
   }
 
   get compactor(): TableFiles["compactor"] {
@@ -153,18 +162,28 @@ export class StoreOperations implements FileDigests {
     for (const id of tables) {
       const table = this.#table(id)
       // A compaction that ends meanwhile would take them away, and a file that is missing is damage.
-      pushAll(files, await this.#files.withFiles(table, (paths) => this.#state.jobs.run("verify", { table: table.schema.descriptor, paths }, signal)))
+      pushAll(
+        files,
+        await this.#files.withFiles(table, (paths) =>
+          this.#state.jobs.run("verify", { table: table.schema.descriptor, paths }, signal),
+        ),
+      )
     }
     return files
   }
 
   /** Of one moment for all the tables. `isFlushed`: with what is in memory. Throws SnapshotError, DiskError. */
-  async snapshot(name: string, tables: readonly SnapshotTable[], options: { readonly isFlushed: boolean }): Promise<void> {
+  async snapshot(
+    name: string,
+    tables: readonly SnapshotTable[],
+    options: { readonly isFlushed: boolean },
+  ): Promise<void> {
     if (options.isFlushed) {
       const untilMs = this.#state.clock.monotonicMs() + SNAPSHOT_WAIT_MS
       // Another one may come while one is waited for. The flush begins in the turn in which there is none, in any of the tables:
       // otherwise the files would have what was written since a deletion, and what was deleted.
-      for (let telling = this.#withholding(tables); telling !== undefined; telling = this.#withholding(tables)) await this.#told(telling, untilMs)
+      for (let telling = this.#withholding(tables); telling !== undefined; telling = this.#withholding(tables))
+        await this.#told(telling, untilMs)
       await this.flush(tables.map(({ id }) => id))
     }
     const sources = tables.map(({ id, createStatement }): SnapshotSource => {
@@ -180,8 +199,14 @@ export class StoreOperations implements FileDigests {
   /** Resolves when what the table withholds now is told. Throws SnapshotError when that takes too long. */
   async #told({ schema, withheld }: TableStore, untilMs: number): Promise<void> {
     const { clock } = this.#state
-    const isTold = await Promise.race([withheld.settled().then(() => true), clock.sleep(Math.max(untilMs - clock.monotonicMs(), 0)).then(() => false)])
-    if (!isTold) throw new SnapshotError(`views of ${schema.keyspace}.${schema.name} are being told of a large deletion: take the snapshot later`)
+    const isTold = await Promise.race([
+      withheld.settled().then(() => true),
+      clock.sleep(Math.max(untilMs - clock.monotonicMs(), 0)).then(() => false),
+    ])
+    if (!isTold)
+      throw new SnapshotError(
+        `views of ${schema.keyspace}.${schema.name} are being told of a large deletion: take the snapshot later`,
+      )
   }
 
   snapshotFolder(name: string, table: TableId): string {
@@ -208,17 +233,31 @@ export class StoreOperations implements FileDigests {
    * to a write. The two may be one table, or one that was dropped and its successor, whose columns must be the same.
    * Throws SnapshotError, CorruptFileError.
    */
-  async importSnapshot(name: string, from: TableId, table: TableId, apply: (mutation: Buffer) => Maybe<unknown>): Promise<ImportResult> {
+  async importSnapshot(
+    name: string,
+    from: TableId,
+    table: TableId,
+    apply: (mutation: Buffer) => Maybe<unknown>,
+  ): Promise<ImportResult> {
     const { schema } = this.#table(table)
     const info = this.#snapshots.find(name, from)
     if (info === null) throw new SnapshotError(`Snapshot [${name}] does not exist`)
-    if (schema.kind === "view") throw new SnapshotError(`${schema.keyspace}.${schema.name} is a view: what its base table gets back comes to it by itself`)
+    if (schema.kind === "view")
+      throw new SnapshotError(
+        `${schema.keyspace}.${schema.name} is a view: what its base table gets back comes to it by itself`,
+      )
     checkColumns(info.table, schema.descriptor)
     let rows = 0
     const budget = new TurnBudget(this.#state.clock, ROWS_PER_TURN)
     // As large as those of clients may be.
     const limitBytes = this.#state.options.commitlogSegmentBytes / 2
-    for (const { mutation, items } of mutationsOf(this.#state.disk, this.#snapshots.folder(name, from), info, schema, limitBytes)) {
+    for (const { mutation, items } of mutationsOf(
+      this.#state.disk,
+      this.#snapshots.folder(name, from),
+      info,
+      schema,
+      limitBytes,
+    )) {
       await apply(mutation)
       rows += items
       await budget.spend(items, mutation.length)
@@ -239,7 +278,14 @@ function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
   for (const column of then.columns) {
     if (then.id === now.id && dropped.has(column.id)) continue
     const other = now.columns.find(({ id }) => id === column.id)
-    const isSame = other !== undefined && other.name === column.name && other.kind === column.kind && JSON.stringify(other.type) === JSON.stringify(column.type)
-    if (!isSame) throw new SnapshotError(`the snapshot's column ${column.name} is not that of ${now.keyspace}.${now.name}: create the table with the columns of the snapshot's schema.cql`)
+    const isSame =
+      other !== undefined &&
+      other.name === column.name &&
+      other.kind === column.kind &&
+      JSON.stringify(other.type) === JSON.stringify(column.type)
+    if (!isSame)
+      throw new SnapshotError(
+        `the snapshot's column ${column.name} is not that of ${now.keyspace}.${now.name}: create the table with the columns of the snapshot's schema.cql`,
+      )
   }
 }

@@ -12,7 +12,18 @@ import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type Maybe } from "../runtime/pure.ts"
 import { asBuffer, readUint32 } from "../data/bytes.ts"
 import type {
-  ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, NearestRows, RowCursor, RowSink, RunningCompaction, SegmentHold, TableStats,
+  ApplySource,
+  CursorPosition,
+  Derive,
+  LocalStore,
+  LogPosition,
+  MutationBytes,
+  NearestRows,
+  RowCursor,
+  RowSink,
+  RunningCompaction,
+  SegmentHold,
+  TableStats,
 } from "../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import { keepUpdates, tablesOf } from "../data/mutation-updates.ts"
@@ -120,7 +131,12 @@ export class Store implements LocalStore {
   }
 
   /** Waits until the memtables have room; not for ever (tables/waiting-writes.ts). */
-  async #applyWithRoom(bytes: Buffer, source: ApplySource, derive: Derive | null, patienceMs: number): Promise<LogPosition> {
+  async #applyWithRoom(
+    bytes: Buffer,
+    source: ApplySource,
+    derive: Derive | null,
+    patienceMs: number,
+  ): Promise<LogPosition> {
     const waiting = this.#takeAlong(bytes)
     const { copy } = waiting
     const sinceMs = this.#state.clock.monotonicMs()
@@ -132,7 +148,12 @@ export class Store implements LocalStore {
   }
 
   /** Tables and data may have changed when the wait is over: everything is done from the start, once more without waiting. */
-  async #applyLater(wait: Promise<void>, bytes: Buffer, source: ApplySource, derive: Derive | null): Promise<LogPosition> {
+  async #applyLater(
+    wait: Promise<void>,
+    bytes: Buffer,
+    source: ApplySource,
+    derive: Derive | null,
+  ): Promise<LogPosition> {
     const waiting = this.#takeAlong(bytes)
     const { copy } = waiting
     await wait
@@ -191,7 +212,9 @@ export class Store implements LocalStore {
       const own = ownReadCommand(command)
       const { high, low } = target.token
       const key = asBuffer(own.target.kind === "partition" ? own.target.key : target.key)
-      const waiting = bringInFrom(table, (sstable, into) => sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into))
+      const waiting = bringInFrom(table, (sstable, into) =>
+        sstable.missing(table.schema, high, low, key, own.slices ?? EVERY_ROW, own.reversed, into),
+      )
       if (waiting !== null) return this.#loaded(waiting).then(() => this.#run(own, sink, null))
     }
     return this.#run(command, sink, null)
@@ -210,7 +233,14 @@ export class Store implements LocalStore {
   nearest(id: TableId, nearest: Nearest): Promise<NearestRows | null> {
     const table = this.#table(id, "a search")
     const everything: ReadCommand = {
-      table: table.schema, nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+      table: table.schema,
+      nowSeconds: 0,
+      target: { kind: "range", range: FULL_RANGE },
+      slices: null,
+      reversed: false,
+      limit: NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
     }
     return this.#nearestReader.find(table, nearest, (sink) => this.#range(table, everything, sink, null))
   }
@@ -251,7 +281,8 @@ export class Store implements LocalStore {
     for (const schema of tables) {
       if (schema.kind === "virtual") continue
       const table = this.#tables.get(schema.id)
-      if (table === undefined) this.#tables.set(schema.id, new TableStore(schema, this.#space, this.#state.tombstoneSpace))
+      if (table === undefined)
+        this.#tables.set(schema.id, new TableStore(schema, this.#space, this.#state.tombstoneSpace))
       else if (table.schema !== schema) {
         this.#nearestReader.altered(table, schema)
         table.setSchema(schema)
@@ -322,10 +353,13 @@ export class Store implements LocalStore {
   /** While the disk is slow, what a page of a walk needs is brought into the page cache first. */
   #range(table: TableStore, command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {
     const { target } = command
-    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.pace.shouldWait()) return this.#run(command, sink, isEnough)
+    if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.pace.shouldWait())
+      return this.#run(command, sink, isEnough)
     const own = ownReadCommand(command)
     const from = own.after?.token ?? target.range.start
-    return warm(table.sstables, from.high, from.low, Math.min(own.limit, this.#state.options.rowsPerShare)).then(() => this.#run(own, sink, isEnough))
+    return warm(table.sstables, from.high, from.low, Math.min(own.limit, this.#state.options.rowsPerShare)).then(() =>
+      this.#run(own, sink, isEnough),
+    )
   }
 
   #run(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {

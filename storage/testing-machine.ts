@@ -42,7 +42,11 @@ export class Machine {
     this.#hanging = promise
     return { resume: resolve }
   }
-  open(options: Partial<StoreOptions> = {}, events: Partial<StoreEvents> = {}, { hostId, clusterName } = { hostId: "h", clusterName: "c" }): Promise<Store> {
+  open(
+    options: Partial<StoreOptions> = {},
+    events: Partial<StoreEvents> = {},
+    { hostId, clusterName } = { hostId: "h", clusterName: "c" },
+  ): Promise<Store> {
     const { disk, clock, jobs: simulated } = this.simulation.start(1)
     this.#hanging = Promise.resolve()
     const jobs: Jobs = {
@@ -55,7 +59,13 @@ export class Machine {
     }
     return this.settle(
       openStore({
-        disk, clock, jobs, directory: "data", hostId, clusterName, options: { tables: [TABLE], rowsPerShare: 1_000_000, ...options },
+        disk,
+        clock,
+        jobs,
+        directory: "data",
+        hostId,
+        clusterName,
+        options: { tables: [TABLE], rowsPerShare: 1_000_000, ...options },
         events: { obligation: () => undefined, failed: (error) => this.failures.push(error), ...events },
       }),
     )
@@ -93,7 +103,12 @@ export function logs(machine: Machine): string[] {
 /** Where the chunks of a segment start, and its end. */
 export function chunkStarts(bytes: Buffer, segment: number): number[] {
   const starts = [SEGMENT_HEADER_BYTES]
-  for (let end = chunkEnd(bytes, SEGMENT_HEADER_BYTES, segment, null); end !== 0; end = chunkEnd(bytes, end, segment, null)) starts.push(end)
+  for (
+    let end = chunkEnd(bytes, SEGMENT_HEADER_BYTES, segment, null);
+    end !== 0;
+    end = chunkEnd(bytes, end, segment, null)
+  )
+    starts.push(end)
   return starts
 }
 

@@ -18,12 +18,18 @@ import type { Store } from "./store.ts"
 import { COLUMN, TextSink, clusteringOf, commandOf, rowText, testTable } from "./testing.ts"
 
 /** The test table with other options. */
-export function tableWith(options: Partial<TableOptions>, { id = 1000, views = [] }: { id?: number; views?: readonly TableSchema[] } = {}): TableSchema {
+export function tableWith(
+  options: Partial<TableOptions>,
+  { id = 1000, views = [] }: { id?: number; views?: readonly TableSchema[] } = {},
+): TableSchema {
   const { descriptor } = testTable({ id, views })
   return resolveTable({ ...descriptor, options: { ...descriptor.options, ...options } }, views)
 }
 
-export function strategyOf(name: string, texts: Readonly<Record<string, string>> = {}): Readonly<Record<string, string>> {
+export function strategyOf(
+  name: string,
+  texts: Readonly<Record<string, string>> = {},
+): Readonly<Record<string, string>> {
   return { class: `org.apache.cassandra.db.compaction.${name}CompactionStrategy`, ...texts }
 }
 
@@ -36,7 +42,14 @@ export class StoreRig {
   readonly #options: Partial<StoreOptions>
   tables: readonly TableSchema[]
 
-  constructor(tables: readonly TableSchema[], { seed = 1, events = {}, options = {} }: { seed?: number; events?: Partial<StoreEvents>; options?: Partial<StoreOptions> } = {}) {
+  constructor(
+    tables: readonly TableSchema[],
+    {
+      seed = 1,
+      events = {},
+      options = {},
+    }: { seed?: number; events?: Partial<StoreEvents>; options?: Partial<StoreOptions> } = {},
+  ) {
     this.simulation = createSimulation(seed, { bodies: { flush, ingest, compact, digest } })
     this.process = this.simulation.start(1)
     this.tables = tables
@@ -54,8 +67,23 @@ export class StoreRig {
 
   async open(): Promise<this> {
     const { disk, clock, jobs } = this.process
-    const events: StoreEvents = { obligation: () => undefined, failed: (error) => this.failures.push(error), ...this.#events }
-    this.#store = await this.settle(openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { commitlogSegmentBytes: 64 << 10, ...this.#options, tables: this.tables }, events }))
+    const events: StoreEvents = {
+      obligation: () => undefined,
+      failed: (error) => this.failures.push(error),
+      ...this.#events,
+    }
+    this.#store = await this.settle(
+      openStore({
+        disk,
+        clock,
+        jobs,
+        directory: "data",
+        hostId: "h",
+        clusterName: "c",
+        options: { commitlogSegmentBytes: 64 << 10, ...this.#options, tables: this.tables },
+        events,
+      }),
+    )
     return this
   }
   async restart(): Promise<void> {
@@ -117,9 +145,14 @@ class VisibleSink extends TextSink {
   override rangeTombstone(): void {}
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const row = decodeRow(new ByteReader(Buffer.from(bytes), from, to))
-    const marker = row.marker !== null && (row.marker.expiresAt === 0 || row.marker.expiresAt > this.#nowSeconds) ? row.marker : null
-    const cells = row.cells.filter(({ kind, expiresAt }) => kind === CELL_KIND.plain || (kind === CELL_KIND.expiring && expiresAt > this.#nowSeconds))
-    if (live) this.lines.push(`${this.#key} ${rowText({ ...row, marker, cells, deletion: null, complexDeletions: [] })}`)
+    const marker =
+      row.marker !== null && (row.marker.expiresAt === 0 || row.marker.expiresAt > this.#nowSeconds) ? row.marker : null
+    const cells = row.cells.filter(
+      ({ kind, expiresAt }) =>
+        kind === CELL_KIND.plain || (kind === CELL_KIND.expiring && expiresAt > this.#nowSeconds),
+    )
+    if (live)
+      this.lines.push(`${this.#key} ${rowText({ ...row, marker, cells, deletion: null, complexDeletions: [] })}`)
     return true
   }
   override partitionEnd(): void {}
@@ -128,8 +161,19 @@ class VisibleSink extends TextSink {
 /** One thing in a write, at a timestamp and, for what dies, a second. */
 export type Item =
   | { readonly kind: "value" | "marker"; readonly clustering: number; readonly column: number; readonly value: string }
-  | { readonly kind: "expiring" | "expiring marker"; readonly clustering: number; readonly column: number; readonly value: string; readonly second: number }
-  | { readonly kind: "cell" | "row" | "set"; readonly clustering: number; readonly column: number; readonly second: number }
+  | {
+      readonly kind: "expiring" | "expiring marker"
+      readonly clustering: number
+      readonly column: number
+      readonly value: string
+      readonly second: number
+    }
+  | {
+      readonly kind: "cell" | "row" | "set"
+      readonly clustering: number
+      readonly column: number
+      readonly second: number
+    }
   | { readonly kind: "range"; readonly from: number; readonly to: number; readonly second: number }
   | { readonly kind: "partition"; readonly second: number }
 
@@ -148,20 +192,50 @@ export function itemMutation(key: string, timestamp: number, item: Item, id = 10
 }
 
 function rangeOf(from: number, to: number, timestamp: number, second: number): RangeTombstone {
-  return { start: clusteringOf(from), startInclusive: true, end: clusteringOf(to), endInclusive: true, deletion: { timestampHigh: 0, timestampLow: timestamp, localDeletionTime: second } }
+  return {
+    start: clusteringOf(from),
+    startInclusive: true,
+    end: clusteringOf(to),
+    endInclusive: true,
+    deletion: { timestampHigh: 0, timestampLow: timestamp, localDeletionTime: second },
+  }
 }
 
-function itemRow(item: Exclude<Item, { kind: "range" | "partition" }>, stamp: { timestampHigh: number; timestampLow: number }): Row {
-  const row: Row = { isStatic: false, clustering: clusteringOf(item.clustering), marker: null, deletion: null, complexDeletions: [], cells: [] }
+function itemRow(
+  item: Exclude<Item, { kind: "range" | "partition" }>,
+  stamp: { timestampHigh: number; timestampLow: number },
+): Row {
+  const row: Row = {
+    isStatic: false,
+    clustering: clusteringOf(item.clustering),
+    marker: null,
+    deletion: null,
+    complexDeletions: [],
+    cells: [],
+  }
   const path = item.column === COLUMN.c ? Buffer.from("p") : null
-  const cell = (more: Partial<Cell>): Cell => ({ column: item.column, path, kind: CELL_KIND.plain, ...stamp, ttlSeconds: 0, expiresAt: 0, value: null, ...more })
+  const cell = (more: Partial<Cell>): Cell => ({
+    column: item.column,
+    path,
+    kind: CELL_KIND.plain,
+    ...stamp,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value: null,
+    ...more,
+  })
   switch (item.kind) {
     case "value":
       return { ...row, cells: [cell({ value: Buffer.from(item.value) })] }
     case "marker":
       return { ...row, marker: { ...stamp, ttlSeconds: 0, expiresAt: 0 } }
     case "expiring":
-      return { ...row, cells: [cell({ kind: CELL_KIND.expiring, ttlSeconds: 10, expiresAt: item.second, value: Buffer.from(item.value) })] }
+      return {
+        ...row,
+        cells: [
+          cell({ kind: CELL_KIND.expiring, ttlSeconds: 10, expiresAt: item.second, value: Buffer.from(item.value) }),
+        ],
+      }
     case "expiring marker":
       return { ...row, marker: { ...stamp, ttlSeconds: 10, expiresAt: item.second } }
     case "cell":
@@ -169,6 +243,9 @@ function itemRow(item: Exclude<Item, { kind: "range" | "partition" }>, stamp: { 
     case "row":
       return { ...row, deletion: { ...stamp, localDeletionTime: item.second } }
     case "set":
-      return { ...row, complexDeletions: [{ column: COLUMN.c, deletion: { ...stamp, localDeletionTime: item.second } }] }
+      return {
+        ...row,
+        complexDeletions: [{ column: COLUMN.c, deletion: { ...stamp, localDeletionTime: item.second } }],
+      }
   }
 }

@@ -16,7 +16,14 @@ import type { Token, TokenRange } from "../data/topology.ts"
 /** Columns of the test table. */
 export const COLUMN = { key: 0, clustering: 1, fixed: 2, a: 3, b: 4, c: 5 } as const
 
-function column(id: number, name: string, type: NativeTypeName, kind: ColumnKind, position = -1, reversed = false): ColumnDescriptor {
+function column(
+  id: number,
+  name: string,
+  type: NativeTypeName,
+  kind: ColumnKind,
+  position = -1,
+  reversed = false,
+): ColumnDescriptor {
   return { id, name, type: { kind: "native", name: type }, kind, position, reversed, hidden: null }
 }
 
@@ -24,17 +31,37 @@ function column(id: number, name: string, type: NativeTypeName, kind: ColumnKind
 const NEVER_PURGED_SECONDS = 2 ** 31 - 1
 
 /** CREATE TABLE t (key text, clustering int, fixed text STATIC, a text, b text, c set<text>, PRIMARY KEY (key, clustering)). */
-export function testTable({ id = 1000, reversed = false, views = [], compressed = true }: { id?: number; reversed?: boolean; views?: readonly TableSchema[]; compressed?: boolean } = {}): TableSchema {
+export function testTable({
+  id = 1000,
+  reversed = false,
+  views = [],
+  compressed = true,
+}: { id?: number; reversed?: boolean; views?: readonly TableSchema[]; compressed?: boolean } = {}): TableSchema {
   const set: CqlType = { kind: "set", element: { kind: "native", name: "text" }, frozen: false }
   const columns = [
-    column(COLUMN.key, "key", "text", "partition_key", 0), column(COLUMN.clustering, "clustering", "int", "clustering", 0, reversed),
-    column(COLUMN.fixed, "fixed", "text", "static"), column(COLUMN.a, "a", "text", "regular"), column(COLUMN.b, "b", "text", "regular"),
+    column(COLUMN.key, "key", "text", "partition_key", 0),
+    column(COLUMN.clustering, "clustering", "int", "clustering", 0, reversed),
+    column(COLUMN.fixed, "fixed", "text", "static"),
+    column(COLUMN.a, "a", "text", "regular"),
+    column(COLUMN.b, "b", "text", "regular"),
     { ...column(COLUMN.c, "c", "text", "regular"), type: set },
   ]
   const kept = { ...DEFAULT_TABLE_OPTIONS, gcGraceSeconds: NEVER_PURGED_SECONDS }
   const options = compressed ? kept : { ...kept, compression: { enabled: "false" } }
   return resolveTable(
-    { id, uuid: "00000000-0000-0000-0000-000000000000", keyspace: "ks", name: `t${id}`, columns, nextColumnId: 6, droppedColumns: [], options, view: null, epoch: 1, truncationEpoch: 0 },
+    {
+      id,
+      uuid: "00000000-0000-0000-0000-000000000000",
+      keyspace: "ks",
+      name: `t${id}`,
+      columns,
+      nextColumnId: 6,
+      droppedColumns: [],
+      options,
+      view: null,
+      epoch: 1,
+      truncationEpoch: 0,
+    },
     views,
   )
 }
@@ -47,7 +74,12 @@ export function clusteringOf(value: number | null): Buffer {
   return encodeClustering([bytes])
 }
 
-export function slice(start: number | null, end: number | null, startInclusive = true, endInclusive = true): ClusteringSlice {
+export function slice(
+  start: number | null,
+  end: number | null,
+  startInclusive = true,
+  endInclusive = true,
+): ClusteringSlice {
   return { start: clusteringOf(start), startInclusive, end: clusteringOf(end), endInclusive }
 }
 
@@ -78,10 +110,17 @@ export interface RowSpec {
 
 export function rowOf({ clustering, timestamp, marker = false, deletion, setDeletion, cells = [] }: RowSpec): Row {
   const made = cells.map((cell): Cell => {
-    const kind = cell.value === undefined ? CELL_KIND.tombstone : cell.ttl === undefined ? CELL_KIND.plain : CELL_KIND.expiring
+    const kind =
+      cell.value === undefined ? CELL_KIND.tombstone : cell.ttl === undefined ? CELL_KIND.plain : CELL_KIND.expiring
     return {
-      column: cell.column, path: cell.path === undefined ? null : Buffer.from(cell.path), kind, timestampHigh: 0, timestampLow: timestamp,
-      ttlSeconds: cell.ttl ?? 0, expiresAt: cell.expiresAt ?? (kind === CELL_KIND.tombstone ? timestamp : 0), value: cell.value === undefined ? null : Buffer.from(cell.value),
+      column: cell.column,
+      path: cell.path === undefined ? null : Buffer.from(cell.path),
+      kind,
+      timestampHigh: 0,
+      timestampLow: timestamp,
+      ttlSeconds: cell.ttl ?? 0,
+      expiresAt: cell.expiresAt ?? (kind === CELL_KIND.tombstone ? timestamp : 0),
+      value: cell.value === undefined ? null : Buffer.from(cell.value),
     }
   })
   return {
@@ -90,7 +129,9 @@ export function rowOf({ clustering, timestamp, marker = false, deletion, setDele
     marker: marker ? { timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0 } : null,
     deletion: deletion === undefined ? null : deletionAt(deletion),
     complexDeletions: setDeletion === undefined ? [] : [{ column: COLUMN.c, deletion: deletionAt(setDeletion) }],
-    cells: made.toSorted((x, y) => x.column - y.column || Buffer.compare(x.path ?? Buffer.alloc(0), y.path ?? Buffer.alloc(0))),
+    cells: made.toSorted(
+      (x, y) => x.column - y.column || Buffer.compare(x.path ?? Buffer.alloc(0), y.path ?? Buffer.alloc(0)),
+    ),
   }
 }
 
@@ -133,10 +174,26 @@ export interface ReadSpec {
   readonly after?: ReadCommand["after"]
 }
 
-export function commandOf({ table, key = null, range = FULL_RANGE, slices = null, reversed = false, limit = NO_LIMIT, perPartitionLimit = NO_LIMIT, nowSeconds = 0, after = null }: ReadSpec): ReadCommand {
+export function commandOf({
+  table,
+  key = null,
+  range = FULL_RANGE,
+  slices = null,
+  reversed = false,
+  limit = NO_LIMIT,
+  perPartitionLimit = NO_LIMIT,
+  nowSeconds = 0,
+  after = null,
+}: ReadSpec): ReadCommand {
   const bytes = Buffer.from(key ?? "")
   return {
-    table, nowSeconds, slices, reversed, limit, perPartitionLimit, after,
+    table,
+    nowSeconds,
+    slices,
+    reversed,
+    limit,
+    perPartitionLimit,
+    after,
     target: key === null ? { kind: "range", range } : { kind: "partition", token: tokenOf(bytes), key: bytes },
   }
 }
@@ -155,7 +212,9 @@ export class TextSink implements RowSink {
     this.lines.push(`${this.#key.toString()}${deletion === null ? "" : ` deleted@${deletion.timestampLow}`}`)
   }
   rangeTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): void {
-    this.lines.push(`  ${startInclusive ? "[" : "("}${clusteringText(start)}, ${clusteringText(end)}${endInclusive ? "]" : ")"} deleted@${deletion.timestampLow}`)
+    this.lines.push(
+      `  ${startInclusive ? "[" : "("}${clusteringText(start)}, ${clusteringText(end)}${endInclusive ? "]" : ")"} deleted@${deletion.timestampLow}`,
+    )
   }
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const reader = new ByteReader(bytes, from, to)
@@ -171,12 +230,15 @@ export class TextSink implements RowSink {
 }
 
 function clusteringText(clustering: Uint8Array): string {
-  return decodeClustering(clustering).map((value) => String(value.readInt32BE())).join(",")
+  return decodeClustering(clustering)
+    .map((value) => String(value.readInt32BE()))
+    .join(",")
 }
 
 export function rowText({ isStatic, clustering, marker, deletion, complexDeletions, cells }: Row): string {
   const parts = [isStatic ? "static" : clusteringText(clustering)]
-  if (marker !== null) parts.push(`marker@${marker.timestampLow}${marker.expiresAt === 0 ? "" : `x${marker.expiresAt}`}`)
+  if (marker !== null)
+    parts.push(`marker@${marker.timestampLow}${marker.expiresAt === 0 ? "" : `x${marker.expiresAt}`}`)
   if (deletion !== null) parts.push(`deleted@${deletion.timestampLow}`)
   for (const complex of complexDeletions) parts.push(`${complex.column}:deleted@${complex.deletion.timestampLow}`)
   for (const { column: id, path, kind, timestampLow, expiresAt, value } of cells) {

@@ -24,35 +24,44 @@ Exit codes:
 
 export async function runBackupCommand(words: readonly string[]): Promise<void> {
   await commandOf("backup", "copy a whole cluster, as it is at one moment, into a new directory")
-    .option("--hosts <list>", "address:port of the admin ports of all nodes, where they are not the nodes' addresses with one port")
+    .option(
+      "--hosts <list>",
+      "address:port of the admin ports of all nodes, where they are not the nodes' addresses with one port",
+    )
     .addHelpText("after", EXIT_CODES_HELP)
-    .action((directory: string, options: Target & { hosts?: string }) => run(async () => {
-      const { bytes, heldMs, nodes, gaps } = await takeBackup(await targetsOf(options), directory)
-      const count = gaps === null ? `of ${nodes}` : `from ${nodes} of ${nodes + gaps.missingNodes.length}`
-      const pause = `clients waited for at most ${heldMs} ms`
-      console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${directory}; ${pause}`)
-      if (gaps === null) return
-      process.stderr.write(gapsWarning(gaps))
-      process.exitCode = PARTIAL_EXIT_CODE[gaps.incompleteRanges.length === 0 ? "nodesMissing" : "rangesIncomplete"]
-    }))
+    .action((directory: string, options: Target & { hosts?: string }) =>
+      run(async () => {
+        const { bytes, heldMs, nodes, gaps } = await takeBackup(await targetsOf(options), directory)
+        const count = gaps === null ? `of ${nodes}` : `from ${nodes} of ${nodes + gaps.missingNodes.length}`
+        const pause = `clients waited for at most ${heldMs} ms`
+        console.log(`Backed up ${sizeText(bytes)} ${count} nodes to ${directory}; ${pause}`)
+        if (gaps === null) return
+        process.stderr.write(gapsWarning(gaps))
+        process.exitCode = PARTIAL_EXIT_CODE[gaps.incompleteRanges.length === 0 ? "nodesMissing" : "rangesIncomplete"]
+      }),
+    )
     .parseAsync(words, { from: "user" })
 }
 
 export async function runRestoreCommand(words: readonly string[]): Promise<void> {
   await commandOf("restore", "bring a backup into a new cluster of any size")
     .option("--replication-factor <count>", "of every keyspace, in each data centre; as in the backup unless given")
-    .action((directory: string, options: Target & { replicationFactor?: string }) => run(async () => {
-      const { gaps } = readManifest(directory)
-      if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
-      const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
-      console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, each replica's copy counted`)
-      for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
-    }))
+    .action((directory: string, options: Target & { replicationFactor?: string }) =>
+      run(async () => {
+        const { gaps } = readManifest(directory)
+        if (gaps !== undefined) process.stderr.write(gapsWarning(gaps))
+        const { rows, manifest } = await restoreBackup(options, directory, options.replicationFactor ?? null)
+        console.log(`Restored the backup of ${manifest.takenAt}: ${rows} rows, each replica's copy counted`)
+        for await (const view of verifyViews(options, manifest)) console.log(`Built and verified ${view}`)
+      }),
+    )
     .parseAsync(words, { from: "user" })
 }
 
 function commandOf(name: string, description: string): Command {
-  return new Command(name).description(description).helpOption("--help")
+  return new Command(name)
+    .description(description)
+    .helpOption("--help")
     .argument("<directory>", "of the backup, on this machine", directoryPath)
     .option("-h, --host <host>", "admin address of a node", "127.0.0.1")
     .option("-p, --port <port>", "its admin port", String(DEFAULTS.adminPort))
@@ -61,7 +70,10 @@ function commandOf(name: string, description: string): Command {
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
   if (hosts !== undefined) {
     if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
-    return hosts.split(",").map((text) => parseEndpoint(text, Number(port))).map((each) => ({ host: each.address, port: String(each.port) }))
+    return hosts
+      .split(",")
+      .map((text) => parseEndpoint(text, Number(port)))
+      .map((each) => ({ host: each.address, port: String(each.port) }))
   }
   const { members, self } = await statusOf({ host, port }).catch((error: unknown) => {
     throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error

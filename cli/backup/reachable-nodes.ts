@@ -28,16 +28,21 @@ export async function statusOf(target: Target): Promise<NodeStatus> {
  */
 export async function reachableNodes(targets: readonly Target[]): Promise<ReachableNodes> {
   const failures: string[] = []
-  const answers = await Promise.all(targets.map((target) => statusOf(target).catch((error: unknown) => {
-    if (!(error instanceof UnreachableError)) throw error
-    failures.push(error.message)
-    return null
-  })))
+  const answers = await Promise.all(
+    targets.map((target) =>
+      statusOf(target).catch((error: unknown) => {
+        if (!(error instanceof UnreachableError)) throw error
+        failures.push(error.message)
+        return null
+      }),
+    ),
+  )
   const reached = targets.filter((_, index) => answers[index] !== null)
   if (reached.length === 0) throw new Error(failures.join("; "))
   // Waiting for a silent node has given the others time to mark it as down.
   const statuses = failures.length > 0 ? await Promise.all(reached.map(statusOf)) : (answers as NodeStatus[])
-  const absent = statuses.flatMap(({ members }) => members)
+  const absent = statuses
+    .flatMap(({ members }) => members)
     .filter(({ hostId }) => !statuses.some(({ self }) => self === hostId))
   const up = absent.find(({ isUp }) => isUp)
   if (up !== undefined) {

@@ -31,7 +31,11 @@ export interface RestoreResult {
 }
 
 /** `replicationFactor`: of every keyspace; null: as it was. Throws an Error for the user. */
-export async function restoreBackup(target: Target, directory: string, replicationFactor: string | null): Promise<RestoreResult> {
+export async function restoreBackup(
+  target: Target,
+  directory: string,
+  replicationFactor: string | null,
+): Promise<RestoreResult> {
   const manifest = readManifest(directory)
   let rows = 0
   for (const { items } of mutationsIn(directory, manifest)) rows += items
@@ -58,9 +62,19 @@ async function checkUpgraded(target: Target, view: string): Promise<void> {
 
 /** Waits for the build of each view that follows its writes, and yields its name when it is verified. Throws when one differs. */
 export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
-  const views = schema.keyspaces.flatMap(({ tables }) => tables).filter((table) => table.view !== null && !isHiddenView(table) && isImmediate(table))
+  const views = schema.keyspaces
+    .flatMap(({ tables }) => tables)
+    .filter((table) => table.view !== null && !isHiddenView(table) && isImmediate(table))
   for (const { keyspace, name } of views) {
-    while ((await askNode(target, "viewbuildstatus", [["keyspace", keyspace], ["view", name]]))["isBuilt"] !== true) await setTimeout(POLL_MS)
+    while (
+      (
+        await askNode(target, "viewbuildstatus", [
+          ["keyspace", keyspace],
+          ["view", name],
+        ])
+      )["isBuilt"] !== true
+    )
+      await setTimeout(POLL_MS)
     const view = `${keyspace}.${name}`
     const id = String((await askNode(target, "viewverify", [["view", view]]))["job"])
     let job: JobStatus
@@ -77,7 +91,8 @@ function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<R
   const disk = new RealDisk()
   for (const node of nodes) {
     for (const { folder, info } of partsOf(directory, [node])) {
-      const ranges = node.ownedRanges?.filter(({ keyspace }) => keyspace === info.table.keyspace)
+      const ranges = node.ownedRanges
+        ?.filter(({ keyspace }) => keyspace === info.table.keyspace)
         .map(({ start, end }) => ({ start: manifestToken(start), end: manifestToken(end) }))
       yield* mutationsOf(disk, folder, info, resolveTable(info.table), MUTATION_BYTES, ranges)
     }

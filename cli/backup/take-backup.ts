@@ -16,7 +16,12 @@ import { sstablePath } from "../../storage/directory/data-directory.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupGaps, gapsOf, joined } from "../../node/admin/backup-gaps.ts"
 import {
-  type BackupManifest, type NodeBackup, type NodeFiles, formatOf, manifestPath, partsOf,
+  type BackupManifest,
+  type NodeBackup,
+  type NodeFiles,
+  formatOf,
+  manifestPath,
+  partsOf,
 } from "../../node/admin/backup-manifest.ts"
 import type { BackupRing, RingMember } from "../../node/admin/backup-ring.ts"
 import { reachableNodes } from "./reachable-nodes.ts"
@@ -52,7 +57,13 @@ export async function takeBackup(given: readonly Target[], directory: string): P
     const sizes = await allEnded(parts.map((part, index) => fetchPart(targets[index] as Target, tag, part, directory)))
     const [{ schema, roles }] = parts
     const nodes = parts.map((part) => filesOf(part, ring))
-    const gaps = ring === null ? null : gapsOf(ring, parts.map(({ hostId }) => hostId))
+    const gaps =
+      ring === null
+        ? null
+        : gapsOf(
+            ring,
+            parts.map(({ hostId }) => hostId),
+          )
     const format = formatOf(schema, gaps !== null)
     const manifest = { format, takenAt: new Date(heldAtMs).toISOString(), schema, roles, nodes }
     writeManifest(directory, gaps === null ? manifest : { ...manifest, gaps })
@@ -70,10 +81,14 @@ async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
 
 function checkOneCluster(parts: readonly NodeBackup[], isPartial: boolean): void {
   const asked = parts.map(({ hostId }) => hostId)
-  const other = parts.find(({ members }) =>
-    !asked.every((hostId) => members.includes(hostId)) || (!isPartial && members.length !== asked.length))
-  if (other !== undefined) throw new Error(`--hosts must name each of the ${other.members.length} nodes of one cluster once`)
-  if (new Set(parts.map(({ schema }) => canonicalJson(schema))).size > 1) throw new Error("The schema was being changed: try again")
+  const other = parts.find(
+    ({ members }) =>
+      !asked.every((hostId) => members.includes(hostId)) || (!isPartial && members.length !== asked.length),
+  )
+  if (other !== undefined)
+    throw new Error(`--hosts must name each of the ${other.members.length} nodes of one cluster once`)
+  if (new Set(parts.map(({ schema }) => canonicalJson(schema))).size > 1)
+    throw new Error("The schema was being changed: try again")
 }
 
 function agreedRing(parts: readonly NodeBackup[]): BackupRing {
@@ -89,7 +104,8 @@ function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeF
   if (ring?.isMoving !== true) return { hostId, tables }
   const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember
   const ownedRanges = ring.keyspaces.flatMap(({ name, ranges }) =>
-    joined(ranges.filter(({ write }) => write.includes(node))).map((range) => ({ keyspace: name, ...range })))
+    joined(ranges.filter(({ write }) => write.includes(node))).map((range) => ({ keyspace: name, ...range })),
+  )
   return { hostId, tables, ownedRanges }
 }
 
@@ -99,7 +115,12 @@ async function fetchPart(target: Target, tag: Parameters, part: NodeBackup, dire
   for (const { folder, info } of partsOf(directory, [part])) {
     mkdirSync(folder, { recursive: true })
     for (const { number, bytes } of info.sstables) {
-      await fetchFile(target, [...tag, ["table", String(info.table.id)], ["number", String(number)]], bytes, sstablePath(folder, number))
+      await fetchFile(
+        target,
+        [...tag, ["table", String(info.table.id)], ["number", String(number)]],
+        bytes,
+        sstablePath(folder, number),
+      )
       total += bytes
     }
     for (const path of [folder, dirname(folder)]) syncNames(path)
@@ -110,8 +131,11 @@ async function fetchPart(target: Target, tag: Parameters, part: NodeBackup, dire
 async function fetchFile(target: Target, name: Parameters, bytes: number, path: string): Promise<void> {
   const file = await open(path, "wx")
   try {
-    for (let at = 0; at < bytes; ) {
-      const piece = Buffer.from((await askNode(target, "backupread", [...name, ["at", String(at)]]))["base64"] as string, "base64")
+    for (let at = 0; at < bytes;) {
+      const piece = Buffer.from(
+        (await askNode(target, "backupread", [...name, ["at", String(at)]]))["base64"] as string,
+        "base64",
+      )
       if (piece.length === 0) throw new Error(`${path}: the node's file ends after ${at} of ${bytes} bytes`)
       await file.appendFile(piece)
       at += piece.length

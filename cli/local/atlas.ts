@@ -42,16 +42,26 @@ const VIEWS: readonly { readonly name: string; readonly text: string }[] = [
 ]
 
 export async function createAtlas(client: Client, replicationFactor: number): Promise<void> {
-  await client.execute(`CREATE KEYSPACE IF NOT EXISTS ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`)
+  await client.execute(
+    `CREATE KEYSPACE IF NOT EXISTS ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`,
+  )
   await client.execute(TABLE)
-  await client.execute(`CREATE TABLE IF NOT EXISTS ${KEYSPACE}.loads (name text PRIMARY KEY, cities int, finished timestamp)`)
+  await client.execute(
+    `CREATE TABLE IF NOT EXISTS ${KEYSPACE}.loads (name text PRIMARY KEY, cities int, finished timestamp)`,
+  )
 }
 
 /** True when a load was finished before. */
 export async function isLoaded(client: Client): Promise<boolean> {
-  const known = await client.execute("SELECT table_name FROM system_schema.tables WHERE keyspace_name = ? AND table_name = 'loads'", [KEYSPACE], { prepare: true })
+  const known = await client.execute(
+    "SELECT table_name FROM system_schema.tables WHERE keyspace_name = ? AND table_name = 'loads'",
+    [KEYSPACE],
+    { prepare: true },
+  )
   if (known.rowLength === 0) return false
-  const result = await client.execute(`SELECT cities FROM ${KEYSPACE}.loads WHERE name = 'cities'`, [], { prepare: true })
+  const result = await client.execute(`SELECT cities FROM ${KEYSPACE}.loads WHERE name = 'cities'`, [], {
+    prepare: true,
+  })
   return result.rowLength > 0
 }
 
@@ -61,7 +71,13 @@ const INSERT = `INSERT INTO ${KEYSPACE}.cities (id, name, country, admin, featur
 const BATCH_ROWS = 10
 
 /** Writes the cities, `concurrency` batches at a time; a write that times out or finds a replica missing is tried again. */
-export async function loadCities(client: Client, cities: readonly City[], consistency: number, concurrency: number, progress: (done: number) => void): Promise<void> {
+export async function loadCities(
+  client: Client,
+  cities: readonly City[],
+  consistency: number,
+  concurrency: number,
+  progress: (done: number) => void,
+): Promise<void> {
   let next = 0
   let done = 0
   async function worker(): Promise<void> {
@@ -72,14 +88,29 @@ export async function loadCities(client: Client, cities: readonly City[], consis
     }
   }
   await Promise.all(Array.from({ length: concurrency }, worker))
-  await client.execute(`INSERT INTO ${KEYSPACE}.loads (name, cities, finished) VALUES ('cities', ?, toTimestamp(now()))`, [cities.length], { prepare: true, consistency })
+  await client.execute(
+    `INSERT INTO ${KEYSPACE}.loads (name, cities, finished) VALUES ('cities', ?, toTimestamp(now()))`,
+    [cities.length],
+    { prepare: true, consistency },
+  )
 }
 
 const ATTEMPTS = 20
 
 async function insertWithRetry(client: Client, cities: readonly City[], consistency: number): Promise<void> {
-  const statements = cities.map(({ cityId, name, country, adminCode, featureCode, population, loc: { coordinates: [longitude, latitude] } }) =>
-    ({ query: INSERT, params: [cityId, name, country, adminCode, featureCode, population, latitude, longitude] }))
+  const statements = cities.map(
+    ({
+      cityId,
+      name,
+      country,
+      adminCode,
+      featureCode,
+      population,
+      loc: {
+        coordinates: [longitude, latitude],
+      },
+    }) => ({ query: INSERT, params: [cityId, name, country, adminCode, featureCode, population, latitude, longitude] }),
+  )
   for (let attempt = 1; ; attempt++) {
     try {
       await client.batch(statements, { logged: false, prepare: true, consistency, isIdempotent: true })
@@ -92,12 +123,20 @@ async function insertWithRetry(client: Client, cities: readonly City[], consiste
 }
 
 /** Creates the views and resolves when so many nodes as `nodes` says have built them. `progress` gets the names still being built. */
-export async function createViews(client: Client, nodes: () => number, progress: (building: readonly string[]) => void): Promise<void> {
+export async function createViews(
+  client: Client,
+  nodes: () => number,
+  progress: (building: readonly string[]) => void,
+): Promise<void> {
   for (const view of VIEWS) await client.execute(view.text)
   for (;;) {
     const building: string[] = []
     for (const view of VIEWS) {
-      const status = await client.execute("SELECT status FROM system_distributed.view_build_status WHERE keyspace_name = ? AND view_name = ?", [KEYSPACE, view.name], { prepare: true })
+      const status = await client.execute(
+        "SELECT status FROM system_distributed.view_build_status WHERE keyspace_name = ? AND view_name = ?",
+        [KEYSPACE, view.name],
+        { prepare: true },
+      )
       if (status.rows.filter((row) => row["status"] === "SUCCESS").length < nodes()) building.push(view.name)
     }
     if (building.length === 0) return

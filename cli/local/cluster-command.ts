@@ -27,7 +27,9 @@ const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
 export async function runClusterCommand(words: readonly string[]): Promise<void> {
   const tool = new Command("belvedere cluster").description("command a local cluster that runs in another terminal")
   const add = (usage: string, description: string): Command =>
-    tool.command(usage).description(description)
+    tool
+      .command(usage)
+      .description(description)
       .option("--data <directory>", "where the cluster keeps its data", directoryPath, DEFAULT_DATA)
   add("status", "show the nodes").action(({ data }: { data: string }) => run(() => showStatus(data)))
   for (const [verb, description] of Object.entries(VERBS)) {
@@ -42,15 +44,24 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
       await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
     })
   }
-  add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) => run(() => tell(data, "/nodes")))
-  add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(({ data }: { data: string }) => run(() => tell(data, "/reset")))
-  add("snapshot <name>", "copy the data of all nodes as they are now").action((name: string, { data }: { data: string }) => run(() => snapshot(name, data)))
+  add("add", "add a node, and wait until it has its part of the data").action(({ data }: { data: string }) =>
+    run(() => tell(data, "/nodes")),
+  )
+  add("reset", "end all faults, throw all data away, and begin anew with as many nodes").action(
+    ({ data }: { data: string }) => run(() => tell(data, "/reset")),
+  )
+  add("snapshot <name>", "copy the data of all nodes as they are now").action(
+    (name: string, { data }: { data: string }) => run(() => snapshot(name, data)),
+  )
   add("fork <name>", "start a second cluster on a snapshot, beside the first and in the foreground")
     .option("--into <directory>", "where the second cluster keeps its data; DATA-NAME unless given", directoryPath)
     .option("--first-address <address>", "loopback address of its first node; a free one unless given", ipv4)
     .action((name: string, options: ForkOptions) => run(() => fork(name, options)))
-  add("logs [nodes...]", "show what the nodes have printed").option("-f, --follow", "and go on with what they print", false)
-    .action((names: string[], { data, follow }: { data: string; follow: boolean }) => run(() => showLogs(data, names, follow)))
+  add("logs [nodes...]", "show what the nodes have printed")
+    .option("-f, --follow", "and go on with what they print", false)
+    .action((names: string[], { data, follow }: { data: string; follow: boolean }) =>
+      run(() => showLogs(data, names, follow)),
+    )
   await tool.parseAsync([...words], { from: "user" })
 }
 
@@ -78,7 +89,18 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
   const numbers = await copySnapshot(resolve(data), name, target)
   const place = await freePlace(maxOf(numbers))
   const { start } = await import("./start.ts")
-  process.exit(await start({ ...place, ...(firstAddress === undefined ? {} : { firstAddress }), nodes: numbers.length, data: target, empty: true, json: false, verbose: false, nodeArguments: [] }))
+  process.exit(
+    await start({
+      ...place,
+      ...(firstAddress === undefined ? {} : { firstAddress }),
+      nodes: numbers.length,
+      data: target,
+      empty: true,
+      json: false,
+      verbose: false,
+      nodeArguments: [],
+    }),
+  )
 }
 
 async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
@@ -89,9 +111,11 @@ async function showLogs(data: string, names: readonly string[], isFollowing: boo
   do {
     const { lines } = (await ask(data, "GET", `/logs?after=${last}`)) as unknown as { lines: readonly JournalLine[] }
     // One that was removed may have left lines.
-    const unknown = last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
+    const unknown =
+      last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
     if (unknown !== undefined) throw new UsageError(`there is no ${unknown}; the nodes are ${known.join(", ")}`)
-    for (const { node, text } of lines) if (names.length === 0 || names.includes(node as string)) process.stdout.write(`${node} ${text}\n`)
+    for (const { node, text } of lines)
+      if (names.length === 0 || names.includes(node as string)) process.stdout.write(`${node} ${text}\n`)
     last = lines.at(-1)?.number ?? last
   } while (isFollowing)
 }
@@ -102,7 +126,9 @@ async function showStatus(data: string): Promise<void> {
   const nameWidth = maxOf(nodes.map(({ name }) => name.length))
   const placeWidth = maxOf(places.map((place) => place.length))
   nodes.forEach((node, index) => {
-    process.stdout.write(`${node.name.padEnd(nameWidth)}  ${(places[index] as string).padEnd(placeWidth)}  ${stateText(node)}\n`)
+    process.stdout.write(
+      `${node.name.padEnd(nameWidth)}  ${(places[index] as string).padEnd(placeWidth)}  ${stateText(node)}\n`,
+    )
   })
 }
 
@@ -128,12 +154,25 @@ export function dataOf(given: readonly string[]): { readonly data: string; reado
 }
 
 /** Throws with a sentence for the user when it cannot be done. */
-export async function ask(data: string, method: string, path: string, body?: unknown): Promise<Record<string, unknown>> {
+export async function ask(
+  data: string,
+  method: string,
+  path: string,
+  body?: unknown,
+): Promise<Record<string, unknown>> {
   const directory = resolve(data)
   const place = readControlPlace(directory)
-  if (place === null) throw new Error(`no cluster runs in ${directory}: \`npm start\` or \`belvedere start\` starts one, and --data says where its data is`)
+  if (place === null)
+    throw new Error(
+      `no cluster runs in ${directory}: \`npm start\` or \`belvedere start\` starts one, and --data says where its data is`,
+    )
   const headers = { authorization: `Bearer ${place.token}` }
-  const request = { method, headers, ...(body === undefined ? {} : { body: JSON.stringify(body) }), signal: AbortSignal.timeout(method === "GET" ? STATUS_TIMEOUT_MS : COMMAND_TIMEOUT_MS) }
+  const request = {
+    method,
+    headers,
+    ...(body === undefined ? {} : { body: JSON.stringify(body) }),
+    signal: AbortSignal.timeout(method === "GET" ? STATUS_TIMEOUT_MS : COMMAND_TIMEOUT_MS),
+  }
   const response = await fetch(place.url + path, request).catch(() => null)
   // Another program may have the port by now.
   if (response === null || response.status === 403) throw new Error(lostText(directory, place))

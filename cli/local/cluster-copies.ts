@@ -7,7 +7,17 @@
 //
 // A fork is a cluster of its own: its members have another cluster id. With the old one they would take the nodes of the first
 // cluster, whose addresses they know, for each other.
-import { constants, cpSync, existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, statSync } from "node:fs"
+import {
+  constants,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  readdirSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from "node:fs"
 import { basename } from "node:path"
 import { randomUUID } from "node:crypto"
 import { setTimeout as sleep } from "node:timers/promises"
@@ -42,7 +52,8 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
   try {
     await Promise.all(running.map((node) => standsStill(node.process?.pid as number)))
     // At once, so that no other command comes in between.
-    for (const { dataDirectory } of nodes) if (existsSync(dataDirectory)) copy(dataDirectory, `${unfinished}/${basename(dataDirectory)}`)
+    for (const { dataDirectory } of nodes)
+      if (existsSync(dataDirectory)) copy(dataDirectory, `${unfinished}/${basename(dataDirectory)}`)
   } catch (error) {
     rmSync(unfinished, { recursive: true, force: true })
     throw error
@@ -84,9 +95,14 @@ export async function copySnapshot(directory: string, name: string, target: stri
   const source = snapshotPath(directory, name)
   const all = snapshotsOf(directory)
   if (!all.includes(name)) {
-    throw new Error(`there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; there are ${all.join(", ")}`}`)
+    throw new Error(
+      `there is no snapshot ${name} of ${directory}${all.length === 0 ? "" : `; there are ${all.join(", ")}`}`,
+    )
   }
-  if (existsSync(target)) throw new Error(`${target} exists already: \`belvedere start --data\` starts what is in it, and --into makes the fork elsewhere`)
+  if (existsSync(target))
+    throw new Error(
+      `${target} exists already: \`belvedere start --data\` starts what is in it, and --into makes the fork elsewhere`,
+    )
   const unfinished = target + UNFINISHED
   rmSync(unfinished, { recursive: true, force: true })
   copy(source, unfinished)
@@ -98,7 +114,11 @@ export async function copySnapshot(directory: string, name: string, target: stri
     // One that had not joined yet joins whatever it finds.
     if (membership === null) continue
     const { state, unfinished: next } = membership
-    await writeMembership(disk, `${unfinished}/${node}`, { ...membership, state: { ...state, clusterId }, ...(next === undefined ? {} : { unfinished: { ...next, clusterId } }) })
+    await writeMembership(disk, `${unfinished}/${node}`, {
+      ...membership,
+      state: { ...state, clusterId },
+      ...(next === undefined ? {} : { unfinished: { ...next, clusterId } }),
+    })
   }
   renameSync(unfinished, target)
   return nodesIn(target)
@@ -124,9 +144,18 @@ export async function freePlace(nodes: number): Promise<ClusterPlace> {
   for (let step = 1; step < 20; step++) {
     const shift = hasOwnAddresses ? 0 : 100 * step
     const firstAddress = hasOwnAddresses ? addressAfter("127.0.0.1", 10 * step) : "127.0.0.1"
-    const place = { firstAddress, nativePort: nativePort + shift, listenPort: listenPort + shift, adminPort: adminPort + shift }
+    const place = {
+      firstAddress,
+      nativePort: nativePort + shift,
+      listenPort: listenPort + shift,
+      adminPort: adminPort + shift,
+    }
     const ports = [place.nativePort, place.listenPort, place.adminPort]
-    const wanted = Array.from({ length: nodes }, (_, node) => ports.map((port) => (hasOwnAddresses ? [addressAfter(firstAddress, node), port] as const : [firstAddress, port + node] as const))).flat()
+    const wanted = Array.from({ length: nodes }, (_, node) =>
+      ports.map((port) =>
+        hasOwnAddresses ? ([addressAfter(firstAddress, node), port] as const) : ([firstAddress, port + node] as const),
+      ),
+    ).flat()
     if ((await Promise.all(wanted.map(([address, port]) => canBind(address, port)))).every(Boolean)) return place
   }
   throw new Error("no room beside the clusters that run: --first-address says where")

@@ -16,10 +16,12 @@ export interface WatchedNode {
   readonly admin: string
   readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed"
   /** Null when it does not answer. */
-  readonly figures: (Omit<NodeWatch, "ring"> & {
-    /** What it can serve for every key, with three copies, or as many as there are nodes. */
-    readonly levels: readonly string[]
-  }) | null
+  readonly figures:
+    | (Omit<NodeWatch, "ring"> & {
+        /** What it can serve for every key, with three copies, or as many as there are nodes. */
+        readonly levels: readonly string[]
+      })
+    | null
 }
 
 export interface WatchedLink {
@@ -58,7 +60,13 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
   const nodes = cluster.nodes.map((node, index): WatchedNode => {
     const { name, address, nativePort, adminPort, state, isPaused } = node
     const given = answers[index] ?? null
-    const shown = { name, address, nativePort, admin: `http://${address}:${adminPort}`, state: isPaused ? "paused" as const : state }
+    const shown = {
+      name,
+      address,
+      nativePort,
+      admin: `http://${address}:${adminPort}`,
+      state: isPaused ? ("paused" as const) : state,
+    }
     if (given === null) return { ...shown, figures: null }
     if (given.stoppedBy !== null) return { ...shown, state: "failed", figures: null }
     const { ring: _, ...figures } = given
@@ -67,7 +75,12 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
     return { ...shown, figures: { ...figures, up, sent, levels: levelsOf(cluster.nodes.length, up.length) } }
   })
   const ring = answers.find((answer) => answer !== null)?.ring ?? []
-  return { atMs: Date.now(), nodes, links: linksOf(cluster), ring: ring.map(([place, owner]) => [place, nameOf(owner)]) }
+  return {
+    atMs: Date.now(),
+    nodes,
+    links: linksOf(cluster),
+    ring: ring.map(([place, owner]) => [place, nameOf(owner)]),
+  }
 }
 
 /** With the worst keys in mind: those whose copies are just where nobody answers. */
@@ -80,8 +93,17 @@ export function levelsOf(nodes: number, up: number): readonly string[] {
 
 function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
   const nameOf = names(nodes)
-  return nodes.flatMap((node) => Object.entries(faults.of(node)?.links ?? {}).filter(([, { losesSent, delayMs, jitterMs, dropShare }]) => losesSent || delayMs + jitterMs + dropShare > 0)
-    .map(([peer, { losesSent, delayMs, dropShare }]) => ({ from: node.name, to: nameOf(peer), isCut: losesSent, delayMs, dropShare })))
+  return nodes.flatMap((node) =>
+    Object.entries(faults.of(node)?.links ?? {})
+      .filter(([, { losesSent, delayMs, jitterMs, dropShare }]) => losesSent || delayMs + jitterMs + dropShare > 0)
+      .map(([peer, { losesSent, delayMs, dropShare }]) => ({
+        from: node.name,
+        to: nameOf(peer),
+        isCut: losesSent,
+        delayMs,
+        dropShare,
+      })),
+  )
 }
 
 function names(nodes: readonly LocalNode[]): (place: string) => string {
@@ -102,7 +124,9 @@ async function askNode(node: LocalNode): Promise<NodeWatch | null> {
 
 /** Throws an Error with what the node says is wrong. */
 async function get({ address, adminPort }: LocalNode, path: string): Promise<unknown> {
-  const response = await fetch(`http://${address}:${adminPort}${path}`, { signal: AbortSignal.timeout(NODE_TIMEOUT_MS) })
+  const response = await fetch(`http://${address}:${adminPort}${path}`, {
+    signal: AbortSignal.timeout(NODE_TIMEOUT_MS),
+  })
   const answer = (await response.json()) as { error?: string }
   if (!response.ok) throw new Error(answer.error)
   return answer
@@ -120,20 +144,42 @@ export async function findCopies(cluster: LocalCluster, table: string, key: stri
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
   if (node === undefined) throw new Error("no node runs")
   const nameOf = names(cluster.nodes)
-  const find = async (of: string, given: readonly string[] | string): Promise<KeyPlace & { readonly found: FoundKey }> => {
-    const asked = typeof given === "string" ? [["text", given] as [string, string]] : given.map((column): [string, string] => ["key", column])
+  const find = async (
+    of: string,
+    given: readonly string[] | string,
+  ): Promise<KeyPlace & { readonly found: FoundKey }> => {
+    const asked =
+      typeof given === "string"
+        ? [["text", given] as [string, string]]
+        : given.map((column): [string, string] => ["key", column])
     const place = (await get(node, `/replicas?${new URLSearchParams([["table", of], ...asked])}`)) as KeyPlace
-    return { ...place, found: { table: of, key: place.key.map((column) => column.replace(/^"(.*)"$/, "$1")).join(":"), place: place.place, replicas: place.replicas.map(nameOf) } }
+    return {
+      ...place,
+      found: {
+        table: of,
+        key: place.key.map((column) => column.replace(/^"(.*)"$/, "$1")).join(":"),
+        place: place.place,
+        replicas: place.replicas.map(nameOf),
+      },
+    }
   }
   const base = await find(table, key)
   if (base.views.length === 0) return [base.found]
   const { Client, types } = await import("cassandra-driver")
-  const client = new Client({ contactPoints: [`${node.address}:${node.nativePort}`], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.one } })
+  const client = new Client({
+    contactPoints: [`${node.address}:${node.nativePort}`],
+    localDataCenter: "datacenter1",
+    queryOptions: { consistency: types.consistencies.one },
+  })
   try {
     const found = [base.found]
-    const where = base.keyColumns.map((column, index) => `${quoted(column)} = fromJson('${(base.key[index] as string).replaceAll("'", "''")}')`).join(" AND ")
+    const where = base.keyColumns
+      .map((column, index) => `${quoted(column)} = fromJson('${(base.key[index] as string).replaceAll("'", "''")}')`)
+      .join(" AND ")
     for (const { name, keySelectors } of base.views) {
-      const { rows } = await client.execute(`SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`)
+      const { rows } = await client.execute(
+        `SELECT ${keySelectors.map((each) => `toJson(${each})`).join(", ")} FROM ${table.split(".").map(quoted).join(".")} WHERE ${where} LIMIT 100`,
+      )
       const keys = new Set(rows.map((row) => JSON.stringify(row.values())))
       for (const viewKey of [...keys].slice(0, MOST_VIEW_KEYS)) {
         const values = JSON.parse(viewKey) as string[]

@@ -10,6 +10,9 @@ export function commandText(command: "cluster" | "cqlsh"): string {
 
 /** What a user types for `words` in another terminal, to reach the cluster in `directory`. */
 export function clusterCommandText(words: string, directory: string): string {
-  const data = directory === resolve(DEFAULT_DATA) ? "" : ` --data ${/^[\w./-]+$/.test(directory) ? directory : JSON.stringify(directory)}`
+  const data =
+    directory === resolve(DEFAULT_DATA)
+      ? ""
+      : ` --data ${/^[\w./-]+$/.test(directory) ? directory : JSON.stringify(directory)}`
   return `${commandText("cluster")} ${words}${data}`
 }

@@ -17,7 +17,8 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
   await run(async () => {
     const { data, words } = dataOf(given)
     const [verb, ...rest] = words
-    if (verb === undefined || words.includes("--help") || words.includes("-h")) return void process.stdout.write(usage())
+    if (verb === undefined || words.includes("--help") || words.includes("-h"))
+      return void process.stdout.write(usage())
     if (verb === "list" && rest.length > 0) throw new UsageError(`not understood: ${rest.join(" ")}`)
     if (verb === "list") return showFaults(data)
     if (verb === "pause" || verb === "resume" || verb === "kill") {
@@ -40,7 +41,11 @@ function usage(): string {
   const lines = [...FAULT_USAGE, ...OTHERS]
   const width = maxOf(lines.map(([words]) => words.length))
   return [
-    "Usage: belvedere fault <words...> [--data <directory>]", "", "Breaks a local cluster that runs in another terminal. node1 is the first address.", "",
-    ...lines.map(([words, what]) => `  ${words.padEnd(width)}  ${what}`), "",
+    "Usage: belvedere fault <words...> [--data <directory>]",
+    "",
+    "Breaks a local cluster that runs in another terminal. node1 is the first address.",
+    "",
+    ...lines.map(([words, what]) => `  ${words.padEnd(width)}  ${what}`),
+    "",
   ].join("\n")
 }

@@ -7,7 +7,12 @@ test("gives what came after a line, as long as it is kept", () => {
   const journal = new Journal(3)
   expect(journal.after(0)).toEqual([])
   for (const text of "abcde") journal.add(null, text)
-  expect([texts(journal.after(0)), texts(journal.after(3)), texts(journal.after(5)), texts(journal.after(9))]).toEqual(["abcde", "de", "", ""])
+  expect([texts(journal.after(0)), texts(journal.after(3)), texts(journal.after(5)), texts(journal.after(9))]).toEqual([
+    "abcde",
+    "de",
+    "",
+    "",
+  ])
   journal.add("node1", "f")
   expect(texts(journal.after(0))).toBe("def")
   expect(journal.after(5)).toMatchObject([{ number: 6, node: "node1", text: "f" }])

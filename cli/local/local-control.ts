@@ -49,7 +49,12 @@ export interface NodeReport {
   /** The failure of its disk since which it serves nobody. */
   readonly stoppedBy: string | null
   /** Of the process before this one. */
-  readonly lastEnd: { readonly code: number | null; readonly signal: string | null; readonly atMs: number; readonly wasAsked: boolean } | null
+  readonly lastEnd: {
+    readonly code: number | null
+    readonly signal: string | null
+    readonly atMs: number
+    readonly wasAsked: boolean
+  } | null
 }
 
 export const NODE_VERBS = ["start", "stop", "kill", "restart", "replace", "pause", "resume", "remove"] as const
@@ -89,9 +94,13 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     if (others.length === 0) throw new Error(`nobody is there to copy the data of ${node.name} from`)
     const voters = await askVoters(others)
     // Nothing is awaited between this count and the replacement: several may be asked for at once.
-    const left = cluster.nodes.filter((each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`))
+    const left = cluster.nodes.filter(
+      (each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`),
+    )
     if (left.length * 2 <= voters.length) {
-      throw new Error(`${node.name} is left as it is: without it no majority of the nodes that order topology changes would have their data. Replace one at a time, among three or more`)
+      throw new Error(
+        `${node.name} is left as it is: without it no majority of the nodes that order topology changes would have their data. Replace one at a time, among three or more`,
+      )
     }
     await cluster.replace(node)
     return `${node.name} has lost its data and got it again from the others (process ${node.process?.pid})`
@@ -126,7 +135,9 @@ function targetOf({ address, adminPort }: LocalNode): Target {
 
 /** Of whichever answers first: another command may be ending some of them. */
 async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
-  const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(({ errors }: AggregateError) => Promise.reject(errors[0] as Error))
+  const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(
+    ({ errors }: AggregateError) => Promise.reject(errors[0] as Error),
+  )
   return voters as readonly (string | null)[]
 }
 
@@ -134,7 +145,9 @@ async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string 
 async function leave(node: LocalNode, other: LocalNode): Promise<void> {
   const [own, others] = [targetOf(node), targetOf(other)]
   const isMember = async (): Promise<boolean> => {
-    const { members } = (await askNode(others, "status", [])) as { members: readonly { readonly address: string; readonly port: number }[] }
+    const { members } = (await askNode(others, "status", [])) as {
+      members: readonly { readonly address: string; readonly port: number }[]
+    }
     return members.some(({ address, port }) => address === node.address && port === node.listenPort)
   }
   if (!(await isMember())) return
@@ -150,19 +163,27 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
   const server = createServer((request, response) => {
     if (!bears(request, token)) return send(response, 403, { error: `the token in ${CONTROL_FILE} is missing` })
     const page = request.headers["x-page"]
-    if (page !== undefined && !parts.cluster.nodes.some(({ address, adminPort }) => page === `http://${address}:${adminPort}`)) {
+    if (
+      page !== undefined &&
+      !parts.cluster.nodes.some(({ address, adminPort }) => page === `http://${address}:${adminPort}`)
+    ) {
       return send(response, 403, { error: "only the pages of this cluster's nodes command it" })
     }
     answer(parts, request).then(
       ({ status, body }) => send(response, status, body),
-      (error: unknown) => send(response, error instanceof FaultWordsError ? 400 : 409, { error: (error as Error).message }),
+      (error: unknown) =>
+        send(response, error instanceof FaultWordsError ? 400 : 409, { error: (error as Error).message }),
     )
   })
   await new Promise<void>((resolve, reject) => {
     server.once("error", reject)
     server.listen(0, "127.0.0.1", resolve)
   })
-  const place: ControlPlace = { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`, token, pid: process.pid }
+  const place: ControlPlace = {
+    url: `http://127.0.0.1:${(server.address() as AddressInfo).port}`,
+    token,
+    pid: process.pid,
+  }
   const path = `${directory}/${CONTROL_FILE}`
   // A file that a killed cluster left may have other rights.
   rmSync(path, { force: true })
@@ -219,11 +240,28 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
     case "GET logs":
       return { status: 200, body: { lines: await logs.next(Number(url.searchParams.get("after") ?? 0), LOG_WAIT_MS) } }
     case "GET watch":
-      return { status: 200, body: { ...(await watchCluster(cluster)), faults: faultsOf(cluster), events: parts.events.after(Number(url.searchParams.get("after") ?? 0)) } }
+      return {
+        status: 200,
+        body: {
+          ...(await watchCluster(cluster)),
+          faults: faultsOf(cluster),
+          events: parts.events.after(Number(url.searchParams.get("after") ?? 0)),
+        },
+      }
     case "GET copies":
-      return { status: 200, body: { copies: await findCopies(cluster, url.searchParams.get("table") ?? "", url.searchParams.get("key") ?? "") } }
+      return {
+        status: 200,
+        body: {
+          copies: await findCopies(cluster, url.searchParams.get("table") ?? "", url.searchParams.get("key") ?? ""),
+        },
+      }
     default:
-      return { status: 404, body: { error: "known paths: /nodes, /nodes/NODE/VERB, /faults, /reset, /snapshots/NAME, /logs, /watch, /copies" } }
+      return {
+        status: 404,
+        body: {
+          error: "known paths: /nodes, /nodes/NODE/VERB, /faults, /reset, /snapshots/NAME, /logs, /watch, /copies",
+        },
+      }
   }
 }
 
@@ -236,7 +274,11 @@ function done({ say, events }: ControlParts, text: string): Answer {
 async function commandNode(parts: ControlParts, name: string, verb: string, query: URLSearchParams): Promise<Answer> {
   const { cluster } = parts
   const node = cluster.nodes.find((each) => each.name === name)
-  if (node === undefined) return { status: 404, body: { error: `there is no ${name}; the nodes are ${cluster.nodes.map((each) => each.name).join(", ")}` } }
+  if (node === undefined)
+    return {
+      status: 404,
+      body: { error: `there is no ${name}; the nodes are ${cluster.nodes.map((each) => each.name).join(", ")}` },
+    }
   const known = NODE_VERBS.find((each) => each === verb)
   if (known === undefined) return { status: 404, body: { error: `known verbs, by POST: ${NODE_VERBS.join(", ")}` } }
   const action = query.get("on-stale-data")
@@ -253,7 +295,8 @@ async function addNode(cluster: LocalCluster): Promise<string> {
 }
 
 async function changeFaults(cluster: LocalCluster, words: unknown): Promise<string> {
-  if (!Array.isArray(words) || !words.every((word) => typeof word === "string")) throw new FaultWordsError("a list of words is expected")
+  if (!Array.isArray(words) || !words.every((word) => typeof word === "string"))
+    throw new FaultWordsError("a list of words is expected")
   if (words[0] === "heal") return heal(cluster, words.slice(1))
   const { number, words: text } = await cluster.faults.add(words)
   return `fault ${number}: ${text}`
@@ -262,10 +305,14 @@ async function changeFaults(cluster: LocalCluster, words: unknown): Promise<stri
 async function heal({ faults, nodes }: LocalCluster, words: readonly string[]): Promise<string> {
   const numbers = words.map(Number)
   const missing = numbers.find((number) => !faults.list.some((each) => each.number === number))
-  if (missing !== undefined) throw new FaultWordsError(`there is no fault ${words[numbers.indexOf(missing)]}; \`fault list\` shows them`)
+  if (missing !== undefined)
+    throw new FaultWordsError(`there is no fault ${words[numbers.indexOf(missing)]}; \`fault list\` shows them`)
   const count = await faults.heal(numbers)
-  const failed = (await Promise.all(nodes.map(report))).filter(({ stoppedBy }) => stoppedBy !== null).map(({ name }) => name)
-  if (failed.length > 0) return `healed, but a node whose disk has failed serves again only after \`cluster restart ${failed.join(" ")}\``
+  const failed = (await Promise.all(nodes.map(report)))
+    .filter(({ stoppedBy }) => stoppedBy !== null)
+    .map(({ name }) => name)
+  if (failed.length > 0)
+    return `healed, but a node whose disk has failed serves again only after \`cluster restart ${failed.join(" ")}\``
   if (count === 0) return "nothing was broken"
   return numbers.length === 0 ? "all is healed" : `fault ${numbers.join(", ")} is healed`
 }
@@ -278,7 +325,10 @@ function faultsOf({ faults, nodes }: LocalCluster): readonly FaultReport[] {
 async function report(node: LocalNode): Promise<NodeReport> {
   const stoppedBy = await failureOf(node)
   const { name, address, nativePort, state, isPaused, lastEnd } = node
-  const end = lastEnd === null ? null : { code: lastEnd.code, signal: lastEnd.signal, atMs: lastEnd.atMs, wasAsked: lastEnd.wasAsked }
+  const end =
+    lastEnd === null
+      ? null
+      : { code: lastEnd.code, signal: lastEnd.signal, atMs: lastEnd.atMs, wasAsked: lastEnd.wasAsked }
   return { name, address, nativePort, state, isPaused, stoppedBy, pid: node.process?.pid ?? null, lastEnd: end }
 }
 

@@ -31,8 +31,12 @@ export async function runMainJob(cluster: LocalCluster, say: (line: string) => v
     await createViewsWithFigures(client, cluster, say)
     await showQueries(client, say)
     const node = cluster.nodes.find(isRunning) ?? (cluster.nodes[0] as LocalNode)
-    say(`Connect with cqlsh:   ${commandText("cqlsh")} ${node.address} ${node.nativePort}      (or -e "SELECT * FROM ${KEYSPACE}.cities_by_country WHERE country = 'IS' LIMIT 5")`)
-    say(`Connect with a driver: contact points ${cluster.nodes.map((each) => `${each.address}:${each.nativePort}`).join(", ")}, data centre datacenter1`)
+    say(
+      `Connect with cqlsh:   ${commandText("cqlsh")} ${node.address} ${node.nativePort}      (or -e "SELECT * FROM ${KEYSPACE}.cities_by_country WHERE country = 'IS' LIMIT 5")`,
+    )
+    say(
+      `Connect with a driver: contact points ${cluster.nodes.map((each) => `${each.address}:${each.nativePort}`).join(", ")}, data centre datacenter1`,
+    )
   } finally {
     await client.shutdown()
   }
@@ -42,20 +46,31 @@ async function load(client: Client, nodes: number, say: (line: string) => void):
   await createAtlas(client, Math.min(3, nodes))
   const cities = readCities()
   const startedMs = performance.now()
-  const bar = process.stdout.isTTY ? new SingleBar({ format: "Loading cities |{bar}| {value}/{total} {eta_formatted}", hideCursor: true }, Presets.shades_classic) : null
+  const bar = process.stdout.isTTY
+    ? new SingleBar(
+        { format: "Loading cities |{bar}| {value}/{total} {eta_formatted}", hideCursor: true },
+        Presets.shades_classic,
+      )
+    : null
   if (bar === null) say(`Loading ${cities.length} cities`)
   bar?.start(cities.length, 0)
   await loadCities(client, cities, types.consistencies.quorum, CONCURRENCY, (done) => bar?.update(done))
   bar?.stop()
   const seconds = (performance.now() - startedMs) / 1000
-  say(`Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} rows/s`)
+  say(
+    `Loaded ${cities.length} cities at QUORUM in ${seconds.toFixed(1)} s: ${Math.round(cities.length / seconds)} rows/s`,
+  )
 }
 
 function isRunning({ state }: LocalNode): boolean {
   return state === "running"
 }
 
-async function createViewsWithFigures(client: Client, cluster: LocalCluster, say: (line: string) => void): Promise<void> {
+async function createViewsWithFigures(
+  client: Client,
+  cluster: LocalCluster,
+  say: (line: string) => void,
+): Promise<void> {
   // A node that could not start, or ended meanwhile, builds its share when it is back.
   const running = (): number => cluster.nodes.filter(isRunning).length
   const startedMs = performance.now()
@@ -65,7 +80,10 @@ async function createViewsWithFigures(client: Client, cluster: LocalCluster, say
     waited = true
   })
   const nodes = running()
-  if (waited) say(`Views built on ${nodes} node${nodes === 1 ? "" : "s"} in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`)
+  if (waited)
+    say(
+      `Views built on ${nodes} node${nodes === 1 ? "" : "s"} in ${((performance.now() - startedMs) / 1000).toFixed(1)} s`,
+    )
 }
 
 async function showQueries(client: Client, say: (line: string) => void): Promise<void> {

@@ -74,7 +74,8 @@ export async function start(options: StartOptions): Promise<number> {
       logs.add(`node${node}`, line)
       const event = eventOf(line, cluster)
       if (event !== null) events.add(`node${node}`, event)
-      if (options.verbose || (line.startsWith("ERROR") && cluster.node(node).state === "running")) complain(`node${node} ${line}`)
+      if (options.verbose || (line.startsWith("ERROR") && cluster.node(node).state === "running"))
+        complain(`node${node} ${line}`)
     },
     onEnd: (node, end) => {
       events.add(node.name, `ended by itself (${end.signal ?? `code ${end.code}`})`)
@@ -90,7 +91,10 @@ export async function start(options: StartOptions): Promise<number> {
     setExitCode(exitCode)
   }
   const run: Run = { cluster, directory, options, say, complain, areTried: false, fail: () => stop(1) }
-  onStopSignal(() => stop(0), () => void Promise.all(cluster.nodes.map((node) => node.kill())))
+  onStopSignal(
+    () => stop(0),
+    () => void Promise.all(cluster.nodes.map((node) => node.kill())),
+  )
   const control = await serveControl({ cluster, directory, logs, events, say })
   try {
     say(`Starting ${options.nodes} node${options.nodes === 1 ? "" : "s"}; data in ${directory}`)
@@ -110,7 +114,8 @@ export async function start(options: StartOptions): Promise<number> {
 function eventOf(line: string, { nodes }: LocalCluster): string | null {
   const [, level, text = ""] = /^(\w+) +\[.*?\] \S+ \S+ - (.*)$/.exec(line) ?? []
   const [, place, seen = ""] = /^(\S+) is now (UP|DOWN)$/.exec(text) ?? []
-  if (place !== undefined) return `takes ${nodes.find(({ address, listenPort }) => place === `${address}:${listenPort}`)?.name ?? place} for ${seen.toLowerCase()}`
+  if (place !== undefined)
+    return `takes ${nodes.find(({ address, listenPort }) => place === `${address}:${listenPort}`)?.name ?? place} for ${seen.toLowerCase()}`
   return level === "ERROR" ? text.slice(0, 200) : null
 }
 
@@ -138,13 +143,16 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   if (stopping.aborted) return "up"
   const stopped = cluster.nodes.filter(({ state }) => state === "stopped")
   if (stopped.length === cluster.nodes.length) {
-    complain(`No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster begins at node1." : ""}`)
+    complain(
+      `No node could be started.${needFirst && cluster.nodes.length > 1 ? " A new cluster begins at node1." : ""}`,
+    )
     return "nothing started"
   }
   run.areTried = true
   if (stopped.length > 0) complain(againText(run, stopped))
   const members = membersIn(directory).length
-  if (members > options.nodes) complain(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
+  if (members > options.nodes)
+    complain(`${directory} has the data of ${members} nodes: --nodes ${members} starts them all.`)
   const seconds = ((performance.now() - startedMs) / 1000).toFixed(1)
   if (!options.empty) {
     await (await import("./main-job.ts")).runMainJob(cluster, say).catch((error: unknown) => {
@@ -179,7 +187,9 @@ function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   const { cluster, complain } = run
   complain(`${node.name} ended by itself${endText(end)}`)
   if (end.lastLines.some((line) => line.includes("EADDRINUSE"))) {
-    complain("Another program has its port, perhaps another cluster. --first-address 127.0.0.11 puts this one beside it; `start --help` lists the ports.")
+    complain(
+      "Another program has its port, perhaps another cluster. --first-address 127.0.0.11 puts this one beside it; `start --help` lists the ports.",
+    )
   }
   if (run.options.exitOnNodeFailure === true) {
     complain("Stopping the other nodes (--exit-on-node-failure)")
@@ -188,7 +198,8 @@ function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
   // Before that it may be that there is no cluster to start it in.
   if (!run.areTried) return
   complain(againText(run, [node]))
-  if (cluster.nodes.every(({ state }) => state === "stopped")) complain("No node is running now. Ctrl-C ends the cluster.")
+  if (cluster.nodes.every(({ state }) => state === "stopped"))
+    complain("No node is running now. Ctrl-C ends the cluster.")
 }
 
 function againText({ directory }: Run, nodes: readonly LocalNode[]): string {

@@ -5,8 +5,21 @@ import { watchText } from "./watch-command.ts"
 
 function node(name: string, up: readonly string[], requests: number): WatchedNode {
   return {
-    name, address: "127.0.0.1", nativePort: 9042, admin: "", state: "running",
-    figures: { stoppedBy: null, requests, clients: 1, viewUpdates: 7, hintBytes: 25_000, up, sent: {}, levels: levelsOf(3, up.length) },
+    name,
+    address: "127.0.0.1",
+    nativePort: 9042,
+    admin: "",
+    state: "running",
+    figures: {
+      stoppedBy: null,
+      requests,
+      clients: 1,
+      viewUpdates: 7,
+      hintBytes: 25_000,
+      up,
+      sent: {},
+      levels: levelsOf(3, up.length),
+    },
   }
 }
 
@@ -17,13 +30,34 @@ test("levels count the worst keys: those whose copies are where nobody answers",
 })
 
 test("the picture in the terminal", () => {
-  const before: ClusterWatch = { atMs: 0, nodes: [node("node1", ["node1"], 100), node("node2", ["node2"], 0)], links: [], ring: [], faults: [], events: [] }
-  const watch: ClusterWatch = {
-    ...before, atMs: 2000, nodes: [node("node1", ["node1", "node2"], 300), node("node2", ["node2", "node3"], 0), { ...node("node3", [], 0), state: "paused", figures: null }],
-    links: [{ from: "node1", to: "node3", isCut: true, delayMs: 0, dropShare: 0 }, { from: "node2", to: "node3", isCut: false, delayMs: 50, dropShare: 0.05 }],
-    faults: [{ number: 1, words: "partition node1 node3" }, { number: null, words: "pause node3" }],
+  const before: ClusterWatch = {
+    atMs: 0,
+    nodes: [node("node1", ["node1"], 100), node("node2", ["node2"], 0)],
+    links: [],
+    ring: [],
+    faults: [],
+    events: [],
   }
-  const text = stripVTControlCharacters(watchText(watch, before, [{ number: 1, atMs: 0, node: "node1", text: "takes node3 for down" }])).replace(/\d\d:\d\d:\d\d/, "TIME")
+  const watch: ClusterWatch = {
+    ...before,
+    atMs: 2000,
+    nodes: [
+      node("node1", ["node1", "node2"], 300),
+      node("node2", ["node2", "node3"], 0),
+      { ...node("node3", [], 0), state: "paused", figures: null },
+    ],
+    links: [
+      { from: "node1", to: "node3", isCut: true, delayMs: 0, dropShare: 0 },
+      { from: "node2", to: "node3", isCut: false, delayMs: 50, dropShare: 0.05 },
+    ],
+    faults: [
+      { number: 1, words: "partition node1 node3" },
+      { number: null, words: "pause node3" },
+    ],
+  }
+  const text = stripVTControlCharacters(
+    watchText(watch, before, [{ number: 1, atMs: 0, node: "node1", text: "takes node3 for down" }]),
+  ).replace(/\d\d:\d\d:\d\d/, "TIME")
   expect(text.split("\n")).toEqual([
     "                serves          requests/s  hints  view updates  reaches",
     "node1  running  ONE QUORUM ---  100         25 kB  7             node2 ✕node3",

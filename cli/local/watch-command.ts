@@ -33,31 +33,77 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
 export function watchText(watch: ClusterWatch, before: ClusterWatch | null, events: readonly JournalLine[]): string {
   const header = ["", "", "serves", "requests/s", "hints", "view updates", "reaches"]
   const rows = watch.nodes.map((node) => rowOf(node, watch, before))
-  const widths = header.map((title, column) => maxOf(rows.map((row) => stripVTControlCharacters(row[column] as string).length), title.length))
-  const line = (cells: readonly string[]): string => cells.map((cell, column) => cell + " ".repeat((widths[column] as number) - stripVTControlCharacters(cell).length)).join("  ").trimEnd()
+  const widths = header.map((title, column) =>
+    maxOf(
+      rows.map((row) => stripVTControlCharacters(row[column] as string).length),
+      title.length,
+    ),
+  )
+  const line = (cells: readonly string[]): string =>
+    cells
+      .map((cell, column) => cell + " ".repeat((widths[column] as number) - stripVTControlCharacters(cell).length))
+      .join("  ")
+      .trimEnd()
   const broken = watch.faults.map(({ number, words }) => styleText("red", `${number ?? "-"}  ${words}`))
-  const history = events.map(({ atMs, node, text }) => `${styleText("dim", new Date(atMs).toLocaleTimeString("en-GB"))}  ${node === null ? "" : `${node} `}${text}`)
-  return [styleText("dim", line(header)), ...rows.map(line), "", ...(broken.length === 0 ? ["nothing is broken"] : broken), "", ...history, ""].join("\n")
+  const history = events.map(
+    ({ atMs, node, text }) =>
+      `${styleText("dim", new Date(atMs).toLocaleTimeString("en-GB"))}  ${node === null ? "" : `${node} `}${text}`,
+  )
+  return [
+    styleText("dim", line(header)),
+    ...rows.map(line),
+    "",
+    ...(broken.length === 0 ? ["nothing is broken"] : broken),
+    "",
+    ...history,
+    "",
+  ].join("\n")
 }
 
 function rowOf({ name, state, figures }: WatchedNode, watch: ClusterWatch, before: ClusterWatch | null): string[] {
-  if (figures === null) return [styleText("bold", name), styleText("yellow", state === "running" ? "no answer" : state), "", "", "", "", ""]
+  if (figures === null)
+    return [styleText("bold", name), styleText("yellow", state === "running" ? "no answer" : state), "", "", "", "", ""]
   const earlier = before?.nodes.find((node) => node.name === name)?.figures ?? null
   // A node that was started again counts from the beginning.
-  const perSecond = before === null || earlier === null ? null : Math.max(0, Math.round(((figures.requests - earlier.requests) * 1000) / (watch.atMs - before.atMs)))
-  const levels = WATCHED_LEVELS.toReversed().map((level) => (figures.levels.includes(level) ? styleText("green", level) : styleText("dim", "-".repeat(level.length)))).join(" ")
-  const peers = watch.nodes.filter((node) => node.name !== name).map((node) => peerText(name, node.name, figures.up, watch)).join(" ")
-  return [styleText("bold", name), state, levels, perSecond === null ? "" : String(perSecond), bytesText(figures.hintBytes), String(figures.viewUpdates), peers]
+  const perSecond =
+    before === null || earlier === null
+      ? null
+      : Math.max(0, Math.round(((figures.requests - earlier.requests) * 1000) / (watch.atMs - before.atMs)))
+  const levels = WATCHED_LEVELS.toReversed()
+    .map((level) =>
+      figures.levels.includes(level) ? styleText("green", level) : styleText("dim", "-".repeat(level.length)),
+    )
+    .join(" ")
+  const peers = watch.nodes
+    .filter((node) => node.name !== name)
+    .map((node) => peerText(name, node.name, figures.up, watch))
+    .join(" ")
+  return [
+    styleText("bold", name),
+    state,
+    levels,
+    perSecond === null ? "" : String(perSecond),
+    bytesText(figures.hintBytes),
+    String(figures.viewUpdates),
+    peers,
+  ]
 }
 
 function peerText(from: string, to: string, up: readonly string[], { links }: ClusterWatch): string {
   const link = links.find((each) => each.from === from && each.to === to)
   if (link?.isCut === true) return styleText("red", `✕${to}`)
-  const faults = [link !== undefined && link.delayMs > 0 ? `${link.delayMs}ms` : "", link !== undefined && link.dropShare > 0 ? `-${Math.round(link.dropShare * 100)}%` : ""].join("")
+  const faults = [
+    link !== undefined && link.delayMs > 0 ? `${link.delayMs}ms` : "",
+    link !== undefined && link.dropShare > 0 ? `-${Math.round(link.dropShare * 100)}%` : "",
+  ].join("")
   const text = faults === "" ? to : `${to}(${faults})`
   return up.includes(to) ? text : styleText("yellow", `?${text}`)
 }
 
 function bytesText(bytes: number): string {
-  return bytes < 10_000 ? `${bytes} B` : bytes < 10_000_000 ? `${Math.round(bytes / 1000)} kB` : `${Math.round(bytes / 1e6)} MB`
+  return bytes < 10_000
+    ? `${bytes} B`
+    : bytes < 10_000_000
+      ? `${Math.round(bytes / 1000)} kB`
+      : `${Math.round(bytes / 1e6)} MB`
 }

@@ -6,7 +6,10 @@ import { type ReportCommand, addReport } from "./report.ts"
 type Options = Readonly<Partial<Record<"node" | "ip", string>>>
 
 const OF_NODE: Pick<ReportCommand<Options>, "options" | "parameters"> = {
-  options: [["--node <id>", "the node's host id"], ["--ip <address>", "the node's address"]],
+  options: [
+    ["--node <id>", "the node's host id"],
+    ["--ip <address>", "the node's address"],
+  ],
   parameters: (_words, options) =>
     (["node", "ip"] as const).flatMap((name) => (options[name] === undefined ? [] : [[name, options[name]] as const])),
 }

@@ -43,39 +43,96 @@ interface Gossip {
 }
 
 export function addClusterVerbs(tool: Command, ask: Ask): void {
-  addReport<{ members: readonly ListedMember[]; tokens: readonly { hostId: string; token: string }[] }>(tool, ask, {
-    name: "ring [keyspace]", description: "list every token of the ring", parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
-  }, ({ members, tokens }) => ringText(members, tokens))
-  addReport<{ schemaVersion: string; ranges: readonly { startToken: string; endToken: string; endpoints: readonly Endpoint[] }[] }>(tool, ask, {
-    name: "describering <keyspace>", description: "list the ranges of a keyspace with their replicas", parameters: ([keyspace = ""]) => [["keyspace", keyspace]],
-  }, ({ schemaVersion, ranges }) => `Schema Version:${schemaVersion}\nTokenRange: \n${ranges.map(rangeText).join("")}`)
-  addReport<Cluster>(tool, ask, { name: "describecluster", description: "print the name, the versions and the keyspaces of the cluster" }, clusterText)
-  for (const [verb, description] of [["getendpoints", "list the replicas of a partition key"], ["getsstables", "list this node's files that may hold a partition key"]] as const) {
-    addReport<{ endpoints?: readonly string[]; sstables?: readonly string[] }>(tool, ask, {
-      name: `${verb} [words...]`, description: `${description}: keyspace, table, key`,
-      parameters: (words) => {
-        const [keyspace, table, key] = words
-        if (keyspace === undefined || table === undefined || key === undefined || words.length > 3) throw new UsageError(`${verb} requires keyspace, table and partition key arguments`)
-        return [["keyspace", keyspace], ["table", table], ["key", key]]
+  addReport<{ members: readonly ListedMember[]; tokens: readonly { hostId: string; token: string }[] }>(
+    tool,
+    ask,
+    {
+      name: "ring [keyspace]",
+      description: "list every token of the ring",
+      parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
+    },
+    ({ members, tokens }) => ringText(members, tokens),
+  )
+  addReport<{
+    schemaVersion: string
+    ranges: readonly { startToken: string; endToken: string; endpoints: readonly Endpoint[] }[]
+  }>(
+    tool,
+    ask,
+    {
+      name: "describering <keyspace>",
+      description: "list the ranges of a keyspace with their replicas",
+      parameters: ([keyspace = ""]) => [["keyspace", keyspace]],
+    },
+    ({ schemaVersion, ranges }) => `Schema Version:${schemaVersion}\nTokenRange: \n${ranges.map(rangeText).join("")}`,
+  )
+  addReport<Cluster>(
+    tool,
+    ask,
+    { name: "describecluster", description: "print the name, the versions and the keyspaces of the cluster" },
+    clusterText,
+  )
+  for (const [verb, description] of [
+    ["getendpoints", "list the replicas of a partition key"],
+    ["getsstables", "list this node's files that may hold a partition key"],
+  ] as const) {
+    addReport<{ endpoints?: readonly string[]; sstables?: readonly string[] }>(
+      tool,
+      ask,
+      {
+        name: `${verb} [words...]`,
+        description: `${description}: keyspace, table, key`,
+        parameters: (words) => {
+          const [keyspace, table, key] = words
+          if (keyspace === undefined || table === undefined || key === undefined || words.length > 3)
+            throw new UsageError(`${verb} requires keyspace, table and partition key arguments`)
+          return [
+            ["keyspace", keyspace],
+            ["table", table],
+            ["key", key],
+          ]
+        },
       },
-    }, ({ endpoints, sstables }) => (endpoints ?? sstables ?? []).map((line) => `${line}\n`).join(""))
+      ({ endpoints, sstables }) => (endpoints ?? sstables ?? []).map((line) => `${line}\n`).join(""),
+    )
   }
-  addReport<{ nodes: readonly Gossip[] }>(tool, ask, { name: "gossipinfo", description: "print what this node knows of each node" }, ({ nodes }) => `${nodes.map(gossipText).join("")}\n`)
-  addReport<{ nodes: readonly { address: string; port: number; phi: number | null }[] }>(tool, ask, { name: "failuredetector", description: "print how much each node is suspected to be down" },
-    ({ nodes }) => `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${address}:${port}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`)
+  addReport<{ nodes: readonly Gossip[] }>(
+    tool,
+    ask,
+    { name: "gossipinfo", description: "print what this node knows of each node" },
+    ({ nodes }) => `${nodes.map(gossipText).join("")}\n`,
+  )
+  addReport<{ nodes: readonly { address: string; port: number; phi: number | null }[] }>(
+    tool,
+    ask,
+    { name: "failuredetector", description: "print how much each node is suspected to be down" },
+    ({ nodes }) =>
+      `  Endpoint,             Phi\n${nodes.map(({ address, port, phi }) => `${`/${address}:${port}`.padStart(20)},${String(phi ?? "Infinity").padStart(16)}\n`).join("")}`,
+  )
 }
 
 const RING_WIDTHS = [16, 12, 7, 8, 16, 20, 44] as const
 
 function ringText(members: readonly ListedMember[], tokens: readonly { hostId: string; token: string }[]): string {
-  const line = (cells: readonly string[]): string => `${cells.map((cell, index) => cell.padEnd(RING_WIDTHS[index] ?? 0)).join("")}\n`
+  const line = (cells: readonly string[]): string =>
+    `${cells.map((cell, index) => cell.padEnd(RING_WIDTHS[index] ?? 0)).join("")}\n`
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
   const texts = centers.map((center) => {
-    const byId = new Map(members.filter(({ dataCenter }) => dataCenter === center).map((member) => [member.hostId, member]))
+    const byId = new Map(
+      members.filter(({ dataCenter }) => dataCenter === center).map((member) => [member.hostId, member]),
+    )
     const own = tokens.filter(({ hostId }) => byId.has(hostId))
     const rows = own.map(({ hostId, token }) => {
       const member = byId.get(hostId) as ListedMember
-      return line([member.address, member.rack, member.isUp ? "Up" : "Down", `${member.state.slice(0, 1).toUpperCase()}${member.state.slice(1)}`, loadText(member), ownsText(member, 2), token])
+      return line([
+        member.address,
+        member.rack,
+        member.isUp ? "Up" : "Down",
+        `${member.state.slice(0, 1).toUpperCase()}${member.state.slice(1)}`,
+        loadText(member),
+        ownsText(member, 2),
+        token,
+      ])
     })
     // The ring is closed: the range of the first token begins at the last.
     const first = line(["", "", "", "", "", "", own.at(-1)?.token ?? ""])
@@ -84,11 +141,23 @@ function ringText(members: readonly ListedMember[], tokens: readonly { hostId: s
   return `${texts.join("")}\n  Warning: "nodetool ring" is used to output all the tokens of a node.\n  To view status related info of a node use "nodetool status" instead.\n\n\n  `
 }
 
-function rangeText({ startToken, endToken, endpoints }: { readonly startToken: string; readonly endToken: string; readonly endpoints: readonly Endpoint[] }): string {
+function rangeText({
+  startToken,
+  endToken,
+  endpoints,
+}: {
+  readonly startToken: string
+  readonly endToken: string
+  readonly endpoints: readonly Endpoint[]
+}): string {
   const list = (values: readonly string[]): string => `[${values.join(", ")}]`
-  const details = endpoints.map(({ address, dataCenter, rack }) => `EndpointDetails(host:${address}, datacenter:${dataCenter}, rack:${rack})`)
-  return `\tTokenRange(start_token:${startToken}, end_token:${endToken}, endpoints:${list(endpoints.map(({ address }) => address))}, `
-    + `rpc_endpoints:${list(endpoints.map(({ nativeAddress }) => nativeAddress))}, endpoint_details:${list(details)})\n`
+  const details = endpoints.map(
+    ({ address, dataCenter, rack }) => `EndpointDetails(host:${address}, datacenter:${dataCenter}, rack:${rack})`,
+  )
+  return (
+    `\tTokenRange(start_token:${startToken}, end_token:${endToken}, endpoints:${list(endpoints.map(({ address }) => address))}, ` +
+    `rpc_endpoints:${list(endpoints.map(({ nativeAddress }) => nativeAddress))}, endpoint_details:${list(details)})\n`
+  )
 }
 
 function clusterText(cluster: Cluster): string {
@@ -112,8 +181,15 @@ function replicationText({ class: strategy = "", ...options }: Readonly<Record<s
 /** Cassandra has a version number between name and value, which says how new the value is; all that is told here is the newest. */
 function gossipText(node: Gossip): string {
   const states = {
-    STATUS: node.status, SCHEMA: node.schema, DC: node.dataCenter, RACK: node.rack, RELEASE_VERSION: node.releaseVersion, RPC_ADDRESS: node.nativeAddress,
-    HOST_ID: node.hostId, NATIVE_ADDRESS_AND_PORT: `${node.nativeAddress}:${node.nativePort}`, TOKENS: "<hidden>",
+    STATUS: node.status,
+    SCHEMA: node.schema,
+    DC: node.dataCenter,
+    RACK: node.rack,
+    RELEASE_VERSION: node.releaseVersion,
+    RPC_ADDRESS: node.nativeAddress,
+    HOST_ID: node.hostId,
+    NATIVE_ADDRESS_AND_PORT: `${node.nativeAddress}:${node.nativePort}`,
+    TOKENS: "<hidden>",
   }
   const lines = Object.entries(states).map(([name, value]) => `  ${name}:0:${value}\n`)
   return `/${node.address}\n  generation:${node.generation ?? 0}\n  heartbeat:0\n${lines.join("")}`

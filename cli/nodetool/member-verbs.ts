@@ -36,11 +36,19 @@ interface MoveProgress {
 const POLL_MS = 500
 
 export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
-  const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> => ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
-  addReport<{ members: readonly ListedMember[] }>(tool, ask, {
-    name: "status [keyspace]", description: "list the nodes of the cluster: up or down, and their state", options: [["-r, --resolve-ip", "accepted; addresses are printed"]],
-    parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
-  }, ({ members }) => statusText(members))
+  const membersOf = async (parameters: Parameters): Promise<readonly ListedMember[]> =>
+    ((await ask("status", parameters)) as unknown as { members: readonly ListedMember[] }).members
+  addReport<{ members: readonly ListedMember[] }>(
+    tool,
+    ask,
+    {
+      name: "status [keyspace]",
+      description: "list the nodes of the cluster: up or down, and their state",
+      options: [["-r, --resolve-ip", "accepted; addresses are printed"]],
+      parameters: ([keyspace]) => (keyspace === undefined ? [] : [["keyspace", keyspace]]),
+    },
+    ({ members }) => statusText(members),
+  )
   tool
     .command("decommission")
     .description("hand over what this node has to the others, and leave the cluster")
@@ -53,8 +61,10 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
     )
   tool
     .command("removenode <host> [host-of-abort]")
-    .description("remove a dead node by its host id; others copy what it had. "
-      + "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it")
+    .description(
+      "remove a dead node by its host id; others copy what it had. " +
+        "`removenode status` prints whose removal goes on, `removenode abort [host]` aborts it",
+    )
     .action((host: string, aborted: string | undefined) =>
       run(async () => {
         if (host === "abort") {
@@ -63,10 +73,13 @@ export function addMemberVerbs(tool: Command, ask: PrintingAsk): void {
         if (aborted !== undefined) {
           throw new UsageError("too many arguments for 'removenode'. Expected 1 argument but got 2.")
         }
-        if (host === "force") throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
+        if (host === "force")
+          throw new UsageError("a removal cannot be forced: assassinate forgets a node without copying anything")
         if (host === "status") {
           const removed = (await membersOf([])).find(({ state, isUp }) => state === "leaving" && !isUp)
-          return ask.print(`RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`)
+          return ask.print(
+            `RemovalStatus: ${removed === undefined ? "No token removals in process." : `Removing node ${removed.hostId}.`}\n`,
+          )
         }
         await ask("removenode", [["host", host]])
         await follow(ask, (progress) => isRemoved(progress, host))
@@ -139,12 +152,26 @@ function skewWarning({ address, clockSkewMs, isClockSkewed }: ListedMember): str
 
 export function statusText(members: readonly ListedMember[]): string {
   const centers = [...new Set(members.map(({ dataCenter }) => dataCenter))].sort()
-  return centers.map((center) => {
-    const title = `Datacenter: ${center}`
-    const rows = members.filter(({ dataCenter }) => dataCenter === center).map((member) => [
-      `${member.isUp ? "U" : "D"}${member.state.slice(0, 1).toUpperCase()}`, member.address, loadText(member), String(member.tokens), ownsText(member, 1), member.hostId, member.rack,
-    ])
-    const header = ["--", "Address", "Load", "Tokens", "Owns (effective)", "Host ID", "Rack"]
-    return `${title}\n${"=".repeat(title.length)}\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n${columns([header, ...rows], "  ")}\n`
-  }).join("\n") + "\n" + members.map(skewWarning).join("")
+  return (
+    centers
+      .map((center) => {
+        const title = `Datacenter: ${center}`
+        const rows = members
+          .filter(({ dataCenter }) => dataCenter === center)
+          .map((member) => [
+            `${member.isUp ? "U" : "D"}${member.state.slice(0, 1).toUpperCase()}`,
+            member.address,
+            loadText(member),
+            String(member.tokens),
+            ownsText(member, 1),
+            member.hostId,
+            member.rack,
+          ])
+        const header = ["--", "Address", "Load", "Tokens", "Owns (effective)", "Host ID", "Rack"]
+        return `${title}\n${"=".repeat(title.length)}\nStatus=Up/Down\n|/ State=Normal/Leaving/Joining/Moving\n${columns([header, ...rows], "  ")}\n`
+      })
+      .join("\n") +
+    "\n" +
+    members.map(skewWarning).join("")
+  )
 }

@@ -5,42 +5,126 @@ import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
 export function addNodeVerbs(tool: Command, ask: Ask): void {
-  addReport<Info, { tokens?: boolean }>(tool, ask, { name: "info", description: "print what this node is and how it does", options: [["-T, --tokens", "display all tokens"]] }, infoText)
-  addReport<{ releaseVersion: string; belvedereVersion: string }, { verbose?: boolean }>(tool, ask, {
-    name: "version", description: "print the release of Cassandra that clients are told", options: [["-v, --verbose", "with the version of Belvedere"]],
-  }, ({ releaseVersion, belvedereVersion }, { verbose }) => `ReleaseVersion: ${releaseVersion}\n${verbose === true ? `Belvedere: ${belvedereVersion}\n` : ""}`)
-  addReport<PoolStats>(tool, ask, { name: "tpstats", description: "print what waits for threads, and what was dropped", form: poolForm }, poolText)
-  addReport<{ clients: readonly ListedClient[] }, ClientOptions>(tool, ask, {
-    name: "clientstats", description: "print the connected clients", options: [["--all", "list all connections"], ["--by-protocol", "list them by protocol version"]],
-  }, ({ clients }, options) => clientText(clients, options))
-  addReport<{ keyspace: string; view: string; isBuilt: boolean; hosts: readonly { address: string; status: string }[] }>(tool, ask, {
-    name: "viewbuildstatus <keyspace> [view]", description: "print how far a materialized view is built: keyspace and view, or keyspace.view",
-    parameters: ([first = "", second]) => {
-      const [keyspace = "", view = ""] = second === undefined ? first.split(".") : [first, second]
-      return [["keyspace", keyspace], ["view", view]]
+  addReport<Info, { tokens?: boolean }>(
+    tool,
+    ask,
+    {
+      name: "info",
+      description: "print what this node is and how it does",
+      options: [["-T, --tokens", "display all tokens"]],
     },
-  }, ({ keyspace, view, isBuilt, hosts }) => {
-    if (isBuilt) return `${keyspace}.${view} has finished building\n`
-    process.exitCode = 1
-    return `${keyspace}.${view} has not finished building; node status is below.\n\n${columns([["Host", "Info"], ...hosts.map(({ address, status }) => [`/${address}`, status])])}\n`
-  })
+    infoText,
+  )
+  addReport<{ releaseVersion: string; belvedereVersion: string }, { verbose?: boolean }>(
+    tool,
+    ask,
+    {
+      name: "version",
+      description: "print the release of Cassandra that clients are told",
+      options: [["-v, --verbose", "with the version of Belvedere"]],
+    },
+    ({ releaseVersion, belvedereVersion }, { verbose }) =>
+      `ReleaseVersion: ${releaseVersion}\n${verbose === true ? `Belvedere: ${belvedereVersion}\n` : ""}`,
+  )
+  addReport<PoolStats>(
+    tool,
+    ask,
+    { name: "tpstats", description: "print what waits for threads, and what was dropped", form: poolForm },
+    poolText,
+  )
+  addReport<{ clients: readonly ListedClient[] }, ClientOptions>(
+    tool,
+    ask,
+    {
+      name: "clientstats",
+      description: "print the connected clients",
+      options: [
+        ["--all", "list all connections"],
+        ["--by-protocol", "list them by protocol version"],
+      ],
+    },
+    ({ clients }, options) => clientText(clients, options),
+  )
+  addReport<{
+    keyspace: string
+    view: string
+    isBuilt: boolean
+    hosts: readonly { address: string; status: string }[]
+  }>(
+    tool,
+    ask,
+    {
+      name: "viewbuildstatus <keyspace> [view]",
+      description: "print how far a materialized view is built: keyspace and view, or keyspace.view",
+      parameters: ([first = "", second]) => {
+        const [keyspace = "", view = ""] = second === undefined ? first.split(".") : [first, second]
+        return [
+          ["keyspace", keyspace],
+          ["view", view],
+        ]
+      },
+    },
+    ({ keyspace, view, isBuilt, hosts }) => {
+      if (isBuilt) return `${keyspace}.${view} has finished building\n`
+      process.exitCode = 1
+      return `${keyspace}.${view} has not finished building; node status is below.\n\n${columns([["Host", "Info"], ...hosts.map(({ address, status }) => [`/${address}`, status])])}\n`
+    },
+  )
   addControls(tool, ask)
 }
 
 function addControls(tool: Command, ask: Ask): void {
-  addReport<{ isRunning: boolean }>(tool, ask, { name: "statusbinary", description: "print whether clients are served" }, ({ isRunning }) => (isRunning ? "running\n" : "not running\n"))
-  for (const [verb, description] of [["disablebinary", "close the clients' port"], ["enablebinary", "open the clients' port again"]] as const) {
-    tool.command(verb).description(description).action(() => run(() => ask(verb, [])))
+  addReport<{ isRunning: boolean }>(
+    tool,
+    ask,
+    { name: "statusbinary", description: "print whether clients are served" },
+    ({ isRunning }) => (isRunning ? "running\n" : "not running\n"),
+  )
+  for (const [verb, description] of [
+    ["disablebinary", "close the clients' port"],
+    ["enablebinary", "open the clients' port again"],
+  ] as const) {
+    tool
+      .command(verb)
+      .description(description)
+      .action(() => run(() => ask(verb, [])))
   }
-  addReport<{ probability: number }>(tool, ask, { name: "gettraceprobability", description: "print which part of all requests is traced" },
-    ({ probability }) => `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`)
-  tool.command("setactivitylog <count>").description("keep so many of the last statements in system_views.activity; 0: none")
+  addReport<{ probability: number }>(
+    tool,
+    ask,
+    { name: "gettraceprobability", description: "print which part of all requests is traced" },
+    ({ probability }) =>
+      `Current trace probability: ${Number.isInteger(probability) ? probability.toFixed(1) : probability}\n`,
+  )
+  tool
+    .command("setactivitylog <count>")
+    .description("keep so many of the last statements in system_views.activity; 0: none")
     .action((count: string) => run(() => ask("setactivitylog", [["count", count]])))
-  tool.command("settraceprobability <probability>").description("trace a part of all requests, from 0 to 1").action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
-  addReport<{ type: string; timeoutMs: number }>(tool, ask, { name: "gettimeout <type>", description: "print a timeout: read, range, write, counterwrite, cascontention or truncate", parameters: ([type = ""]) => [["type", type]] },
-    ({ type, timeoutMs }) => `Current timeout for type ${type}: ${timeoutMs} ms\n`)
-  tool.command("settimeout <type> <milliseconds>").description("change a timeout until the node is started again")
-    .action((type: string, timeout: string) => run(() => ask("settimeout", [["type", type], ["timeout", timeout]])))
+  tool
+    .command("settraceprobability <probability>")
+    .description("trace a part of all requests, from 0 to 1")
+    .action((probability: string) => run(() => ask("settraceprobability", [["probability", probability]])))
+  addReport<{ type: string; timeoutMs: number }>(
+    tool,
+    ask,
+    {
+      name: "gettimeout <type>",
+      description: "print a timeout: read, range, write, counterwrite, cascontention or truncate",
+      parameters: ([type = ""]) => [["type", type]],
+    },
+    ({ type, timeoutMs }) => `Current timeout for type ${type}: ${timeoutMs} ms\n`,
+  )
+  tool
+    .command("settimeout <type> <milliseconds>")
+    .description("change a timeout until the node is started again")
+    .action((type: string, timeout: string) =>
+      run(() =>
+        ask("settimeout", [
+          ["type", type],
+          ["timeout", timeout],
+        ]),
+      ),
+    )
 }
 
 interface Info {
@@ -57,7 +141,14 @@ interface Info {
   readonly dataCenter: string
   readonly rack: string
   readonly unexpectedExceptions: number
-  readonly caches: readonly { readonly name: string; readonly entry_count: number; readonly size_bytes: number; readonly capacity_bytes: number; readonly hit_count: number; readonly request_count: number }[]
+  readonly caches: readonly {
+    readonly name: string
+    readonly entry_count: number
+    readonly size_bytes: number
+    readonly capacity_bytes: number
+    readonly hit_count: number
+    readonly request_count: number
+  }[]
   readonly tokens: readonly string[]
   readonly state: string
 }
@@ -67,35 +158,72 @@ function infoText(info: Info, { tokens }: { readonly tokens?: boolean }): string
     cache.name === "chunks" ? "Chunk Cache" : "Index Cache",
     `entries ${cache.entry_count}, size ${sizeText(cache.size_bytes)}, capacity ${sizeText(cache.capacity_bytes)}, ${cache.request_count - cache.hit_count} misses, ${cache.request_count} requests`,
   ])
-  const shown: readonly (readonly [string, string])[] = tokens === true ? info.tokens.map((token) => ["Token", token] as const) : [["Token", `(invoke with -T/--tokens to see all ${info.tokens.length} tokens)`]]
+  const shown: readonly (readonly [string, string])[] =
+    tokens === true
+      ? info.tokens.map((token) => ["Token", token] as const)
+      : [["Token", `(invoke with -T/--tokens to see all ${info.tokens.length} tokens)`]]
   const lines: readonly (readonly [string, string])[] = [
-    ["ID", info.hostId], ["Gossip active", String(info.isGossipActive)], ["Native Transport active", String(info.isNativeActive)], ["Load", sizeText(info.loadBytes)],
-    ["Uncompressed load", sizeText(info.plainBytes)], ["Generation No", String(info.generation)], ["Uptime (seconds)", String(info.uptimeSeconds)],
-    ["Heap Memory (MB)", `${info.heapMebibytes.toFixed(2)} / ${info.heapLimitMebibytes.toFixed(2)}`], ["Off Heap Memory (MB)", info.offHeapMebibytes.toFixed(2)],
-    ["Data Center", info.dataCenter], ["Rack", info.rack], ["Exceptions", String(info.unexpectedExceptions)], ...caches, ...shown,
-    ["Bootstrap state", info.state === "joining" ? "IN_PROGRESS" : "COMPLETED"], ["Decommissioning", String(info.state === "leaving")],
+    ["ID", info.hostId],
+    ["Gossip active", String(info.isGossipActive)],
+    ["Native Transport active", String(info.isNativeActive)],
+    ["Load", sizeText(info.loadBytes)],
+    ["Uncompressed load", sizeText(info.plainBytes)],
+    ["Generation No", String(info.generation)],
+    ["Uptime (seconds)", String(info.uptimeSeconds)],
+    ["Heap Memory (MB)", `${info.heapMebibytes.toFixed(2)} / ${info.heapLimitMebibytes.toFixed(2)}`],
+    ["Off Heap Memory (MB)", info.offHeapMebibytes.toFixed(2)],
+    ["Data Center", info.dataCenter],
+    ["Rack", info.rack],
+    ["Exceptions", String(info.unexpectedExceptions)],
+    ...caches,
+    ...shown,
+    ["Bootstrap state", info.state === "joining" ? "IN_PROGRESS" : "COMPLETED"],
+    ["Decommissioning", String(info.state === "leaving")],
   ]
   return lines.map(([name, value]) => `${name.padEnd(23)}: ${value}\n`).join("")
 }
 
 interface PoolStats {
-  readonly pools: readonly { readonly name: string; readonly active_tasks: number; readonly pending_tasks: number; readonly completed_tasks: number }[]
+  readonly pools: readonly {
+    readonly name: string
+    readonly active_tasks: number
+    readonly pending_tasks: number
+    readonly completed_tasks: number
+  }[]
   readonly dropped: readonly { readonly message_type: string; readonly expired: number; readonly refused: number }[]
 }
 
 /** Requests have no threads here, and so no pools: what is listed are the jobs of the worker threads. */
 function poolText({ pools, dropped }: PoolStats): string {
-  const rows = pools.map((pool) => [pool.name, String(pool.active_tasks), String(pool.pending_tasks), String(pool.completed_tasks), "0", "0"])
+  const rows = pools.map((pool) => [
+    pool.name,
+    String(pool.active_tasks),
+    String(pool.pending_tasks),
+    String(pool.completed_tasks),
+    "0",
+    "0",
+  ])
   const messages = dropped.map(({ message_type: type, expired, refused }) => [type, String(expired + refused)])
   return `${columns([["Pool Name", "Active", "Pending", "Completed", "Blocked", "All time blocked"], ...rows])}\n\n${columns([["Message type", "Dropped"], ...messages])}\n`
 }
 
 function poolForm({ pools, dropped }: PoolStats): unknown {
   return {
-    ThreadPools: Object.fromEntries(pools.map((pool) => [pool.name, {
-      ActiveTasks: pool.active_tasks, PendingTasks: pool.pending_tasks, CompletedTasks: pool.completed_tasks, CurrentlyBlockedTasks: 0, TotalBlockedTasks: 0,
-    }])),
-    DroppedMessage: Object.fromEntries(dropped.map(({ message_type: type, expired, refused }) => [type, expired + refused])),
+    ThreadPools: Object.fromEntries(
+      pools.map((pool) => [
+        pool.name,
+        {
+          ActiveTasks: pool.active_tasks,
+          PendingTasks: pool.pending_tasks,
+          CompletedTasks: pool.completed_tasks,
+          CurrentlyBlockedTasks: 0,
+          TotalBlockedTasks: 0,
+        },
+      ]),
+    ),
+    DroppedMessage: Object.fromEntries(
+      dropped.map(({ message_type: type, expired, refused }) => [type, expired + refused]),
+    ),
   }
 }
 
@@ -115,14 +243,28 @@ interface ClientOptions {
 
 function clientText(clients: readonly ListedClient[], { all, byProtocol }: ClientOptions): string {
   if (byProtocol === true) {
-    const rows = clients.map(({ address, protocolVersion }) => [`${protocolVersion}/v${protocolVersion}`, `/${address.slice(0, address.lastIndexOf(":"))}`])
+    const rows = clients.map(({ address, protocolVersion }) => [
+      `${protocolVersion}/v${protocolVersion}`,
+      `/${address.slice(0, address.lastIndexOf(":"))}`,
+    ])
     const distinct = [...new Map(rows.map((row) => [row.join(" "), row])).values()].sort()
     return `Clients by protocol version\n\n${distinct.length === 0 ? "" : `${columns([["Protocol-Version", "IP-Address"], ...distinct])}\n`}`
   }
-  const rows = all !== true ? [] : clients.map((client) => [
-    `/${client.address}`, String(client.protocolVersion), client.driverName ?? "undefined", client.driverVersion ?? "undefined", client.keyspace ?? "", String(client.requests ?? 0),
-  ])
-  const list = rows.length === 0 ? "" : `${columns([["Address", "Version", "Driver-Name", "Driver-Version", "Keyspace", "Requests"], ...rows])}\n\n`
+  const rows =
+    all !== true
+      ? []
+      : clients.map((client) => [
+          `/${client.address}`,
+          String(client.protocolVersion),
+          client.driverName ?? "undefined",
+          client.driverVersion ?? "undefined",
+          client.keyspace ?? "",
+          String(client.requests ?? 0),
+        ])
+  const list =
+    rows.length === 0
+      ? ""
+      : `${columns([["Address", "Version", "Driver-Name", "Driver-Version", "Keyspace", "Requests"], ...rows])}\n\n`
   const users = [...Map.groupBy(clients, ({ user }) => user)].map(([user, { length }]) => `${user} ${length}\n`)
   return `${list}Total connected clients: ${clients.length}\n\nUser Connections\n${users.join("")}`
 }

@@ -17,14 +17,28 @@ import { addTableVerbs } from "./table-verbs.ts"
 
 /** Short options of several letters, which only nodetool has. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
-  "-kt": "--kt-list", "-ks": "--keyspace", "-sf": "--skip-flush", "-pw": "--password", "-pwf": "--password-file", "-pp": "--print-port",
-  "-id": "--compaction-id", "-hosts": "--in-hosts", "-dc": "--in-dc", "-seq": "--sequential",
-  "-full": "--full", "-pr": "--partitioner-range", "-st": "--start-token", "-et": "--end-token",
+  "-kt": "--kt-list",
+  "-ks": "--keyspace",
+  "-sf": "--skip-flush",
+  "-pw": "--password",
+  "-pwf": "--password-file",
+  "-pp": "--print-port",
+  "-id": "--compaction-id",
+  "-hosts": "--in-hosts",
+  "-dc": "--in-dc",
+  "-seq": "--sequential",
+  "-full": "--full",
+  "-pr": "--partitioner-range",
+  "-st": "--start-token",
+  "-et": "--end-token",
 }
 
 /** Runs the words behind `nodetool`; sets the exit code. */
 export async function runNodetool(words: readonly string[]): Promise<void> {
-  await nodetoolCommand().parseAsync(words.map((word) => LONG_NAMES[word] ?? word), { from: "user" })
+  await nodetoolCommand().parseAsync(
+    words.map((word) => LONG_NAMES[word] ?? word),
+    { from: "user" },
+  )
 }
 
 /** The admin port knows no users. Scripts written for Cassandra's nodetool give them all the same. */
@@ -42,7 +56,10 @@ function nodetoolCommand(): Command {
     .addOption(ignored("--password-file <path>"))
     .addOption(ignored("--print-port"))
     .helpOption("--help")
-    .configureOutput({ writeErr: (text) => process.stdout.write(text), outputError: (text, write) => write(usageText(text.trim().replace(/^error: /, ""))) })
+    .configureOutput({
+      writeErr: (text) => process.stdout.write(text),
+      outputError: (text, write) => write(usageText(text.trim().replace(/^error: /, ""))),
+    })
     .enablePositionalOptions()
   let format: Format | undefined
   let last: Record<string, unknown> | null = null
@@ -66,7 +83,10 @@ function nodetoolCommand(): Command {
     command
       .addOption(new Option("-F, --format <format>", "output format").choices(["json", "yaml"]))
       .hook("preAction", () => void (format = command.opts<{ format?: Format }>().format))
-      .hook("postAction", async () => void (format !== undefined && last !== null && process.stdout.write(await formatted(last, format))))
+      .hook(
+        "postAction",
+        async () => void (format !== undefined && last !== null && process.stdout.write(await formatted(last, format))),
+      )
   }
   return tool
 }

@@ -18,7 +18,12 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
     .description("copy what this node owns from the others again")
     .option("--keyspace <keyspace>", "this one alone")
     .action((dataCenter: string | undefined, { keyspace }: { keyspace?: string }) =>
-      run(() => ask("rebuild", [...(dataCenter === undefined ? [] : [["datacenter", dataCenter] as const]), ...(keyspace === undefined ? [] : [["keyspace", keyspace] as const])])),
+      run(() =>
+        ask("rebuild", [
+          ...(dataCenter === undefined ? [] : [["datacenter", dataCenter] as const]),
+          ...(keyspace === undefined ? [] : [["keyspace", keyspace] as const]),
+        ]),
+      ),
     )
   tool
     .command("cleanup [keyspace] [tables...]")
@@ -28,7 +33,9 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
     .command("netstats")
     .description("show what this node copies from others")
     .option("-H, --human-readable", "sizes in KiB, MiB, GiB, TiB", false)
-    .action(({ humanReadable }: { humanReadable: boolean }) => run(async () => ask.print(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))))
+    .action(({ humanReadable }: { humanReadable: boolean }) =>
+      run(async () => ask.print(streamsText((await ask("netstats", [])) as unknown as ListedStreams, humanReadable))),
+    )
 }
 
 interface ListedStreams {
@@ -41,9 +48,16 @@ interface ListedStreams {
 
 /** Tables that are copied already are not shown. How many bytes there will be nobody knows: ranges tell how far it is. */
 function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isForPeople: boolean): string {
-  const lines = copies.filter(({ ranges, rangesDone }) => rangesDone < ranges).map(({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
-    `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`)
+  const lines = copies
+    .filter(({ ranges, rangesDone }) => rangesDone < ranges)
+    .map(
+      ({ keyspace, table, ranges, rangesDone, rows, bytes }) =>
+        `        Receiving ${ranges} ranges of ${keyspace}.${table}. Already received ${rangesDone} ranges (${((100 * rangesDone) / ranges).toFixed(2)}%), ${rows} rows, ${isForPeople ? sizeText(bytes) : `${bytes} bytes`} total\n`,
+    )
   const streams = lines.length === 0 ? "Not sending any streams.\n" : lines.join("")
-  const waits = blockers.length === 0 ? [] : [`Waiting for nodes that are down: ${blockers.join(", ")}. Start, remove or replace them.`]
+  const waits =
+    blockers.length === 0
+      ? []
+      : [`Waiting for nodes that are down: ${blockers.join(", ")}. Start, remove or replace them.`]
   return `Mode: ${mode}\n${streams}${[...waits, ...failures].map((line) => `${line}\n`).join("")}`
 }

@@ -6,14 +6,20 @@ import type { Ask } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 
 export function addRecoveryVerb(tool: Command, ask: Ask): void {
-  addReport<RecoveryReport, { readonly dryRun?: boolean }>(tool, ask, {
-    name: "forcerecovery <lost...>",
-    description: "go on without a majority of the voters, which is lost for good; takes their addresses or host ids",
-    options: [["--dry-run", "print what may be lost, and change nothing"]],
-    parameters: (words, { dryRun }) => [
-      ...words.map((word) => ["lost", word] as const), ...(dryRun === true ? [["dry-run", ""] as const] : []),
-    ],
-  }, reportText)
+  addReport<RecoveryReport, { readonly dryRun?: boolean }>(
+    tool,
+    ask,
+    {
+      name: "forcerecovery <lost...>",
+      description: "go on without a majority of the voters, which is lost for good; takes their addresses or host ids",
+      options: [["--dry-run", "print what may be lost, and change nothing"]],
+      parameters: (words, { dryRun }) => [
+        ...words.map((word) => ["lost", word] as const),
+        ...(dryRun === true ? [["dry-run", ""] as const] : []),
+      ],
+    },
+    reportText,
+  )
 }
 
 function reportText({ isDryRun, epoch, lost, survivors, down, keyspaces }: RecoveryReport): string {
@@ -33,8 +39,11 @@ function reportText({ isDryRun, epoch, lost, survivors, down, keyspaces }: Recov
 
 function lossLines({ keyspace, allData, quorumWrites, weakerWrites }: KeyspaceLoss): string[] {
   const shares: readonly (readonly [number, string])[] = [
-    [allData, "all data"], [quorumWrites, "writes acknowledged at QUORUM"], [weakerWrites, "writes acknowledged below QUORUM"],
+    [allData, "all data"],
+    [quorumWrites, "writes acknowledged at QUORUM"],
+    [weakerWrites, "writes acknowledged below QUORUM"],
   ]
-  return shares.filter(([share]) => share > 0)
+  return shares
+    .filter(([share]) => share > 0)
     .map(([share, what]) => `  ${keyspace}: ${what}, in ${Math.max(0.1, 100 * share).toFixed(1)}% of the ring`)
 }

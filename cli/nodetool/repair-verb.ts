@@ -29,18 +29,30 @@ export function addRepairVerb(tool: Command, ask: PrintingAsk): void {
     .option("--in-hosts <addresses>", "only between these nodes (-hosts)", joined)
     .option("--in-dc <names>", "only between the nodes of these data centres (-dc)", joined)
     .option("--sequential", "one range after the other (-seq), as every repair goes")
-    .action((keyspace: string | undefined, tables: string[], options: RepairOptions) => run(() => repair(ask, keyspace, tables, options)))
+    .action((keyspace: string | undefined, tables: string[], options: RepairOptions) =>
+      run(() => repair(ask, keyspace, tables, options)),
+    )
 }
 
 function joined(more: string, before?: string): string {
   return before === undefined ? more : `${before},${more}`
 }
 
-async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: readonly string[], options: RepairOptions): Promise<void> {
-  const keyspaces = keyspace === undefined ? ((await ask("repair", [])) as unknown as { keyspaces: readonly string[] }).keyspaces : [keyspace]
+async function repair(
+  ask: PrintingAsk,
+  keyspace: string | undefined,
+  tables: readonly string[],
+  options: RepairOptions,
+): Promise<void> {
+  const keyspaces =
+    keyspace === undefined
+      ? ((await ask("repair", [])) as unknown as { keyspaces: readonly string[] }).keyspaces
+      : [keyspace]
   const common: Parameters = [
-    ...(options.full ? [["full", "true"] as const] : []), ...(options.partitionerRange ? [["primary-range", "true"] as const] : []),
-    ...(options.startToken === undefined ? [] : [["start-token", options.startToken] as const]), ...(options.endToken === undefined ? [] : [["end-token", options.endToken] as const]),
+    ...(options.full ? [["full", "true"] as const] : []),
+    ...(options.partitionerRange ? [["primary-range", "true"] as const] : []),
+    ...(options.startToken === undefined ? [] : [["start-token", options.startToken] as const]),
+    ...(options.endToken === undefined ? [] : [["end-token", options.endToken] as const]),
     ...(options.inHosts === undefined ? [] : [["hosts", options.inHosts] as const]),
     ...(options.inDc === undefined ? [] : [["data-centers", options.inDc] as const]),
     ...tables.map((table) => ["table", table] as const),
@@ -54,13 +66,19 @@ async function repair(ask: PrintingAsk, keyspace: string | undefined, tables: re
 
 /** Throws when the repair has failed. */
 async function follow(ask: PrintingAsk, command: number): Promise<void> {
-  for (let from = 0; ; ) {
-    const { state, lines } = (await ask("repairprogress", [["command", String(command)], ["from", String(from)]])) as unknown as Progress
+  for (let from = 0; ;) {
+    const { state, lines } = (await ask("repairprogress", [
+      ["command", String(command)],
+      ["from", String(from)],
+    ])) as unknown as Progress
     for (const { atMs, text } of lines) print(ask, atMs, text)
     from += lines.length
     if (state === "failed") {
-      const reason = lines.findLast(({ text }) => text.includes("failed with error"))?.text ?? `Repair command #${command} failed`
-      throw new Error(`Repair job has failed with the error message: ${reason}. Check the logs on the repair participants for further details`)
+      const reason =
+        lines.findLast(({ text }) => text.includes("failed with error"))?.text ?? `Repair command #${command} failed`
+      throw new Error(
+        `Repair job has failed with the error message: ${reason}. Check the logs on the repair participants for further details`,
+      )
     }
     if (state === "completed") return
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))

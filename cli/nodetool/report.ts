@@ -20,18 +20,31 @@ export interface ReportCommand<Options, Answer = never> {
 export type Format = "json" | "yaml"
 
 /** `text`: what is printed without --format. */
-export function addReport<Answer, Options = unknown>(tool: Command, ask: Ask, command: ReportCommand<Options, Answer>, text: (answer: Answer, options: Options, words: readonly string[]) => string): void {
+export function addReport<Answer, Options = unknown>(
+  tool: Command,
+  ask: Ask,
+  command: ReportCommand<Options, Answer>,
+  text: (answer: Answer, options: Options, words: readonly string[]) => string,
+): void {
   const added = tool.command(command.name).description(command.description)
   if (command.alias !== undefined) added.alias(command.alias)
   for (const [flags, description] of command.options ?? []) added.option(flags, description)
   added.option("-F, --format <format>", "output format (json, yaml)").action((...given: unknown[]) =>
     run(async () => {
       const options = added.opts<Options & { format?: string }>()
-      const words = given.slice(0, -2).flat().filter((word) => word !== undefined) as string[]
+      const words = given
+        .slice(0, -2)
+        .flat()
+        .filter((word) => word !== undefined) as string[]
       const { format } = options
-      if (format !== undefined && format !== "json" && format !== "yaml") throw new UsageError("arguments for -F are json,yaml only.")
+      if (format !== undefined && format !== "json" && format !== "yaml")
+        throw new UsageError("arguments for -F are json,yaml only.")
       const answer = await ask(command.verb ?? added.name(), command.parameters?.(words, options) ?? [])
-      process.stdout.write(format === undefined ? text(answer as Answer, options, words) : await formatted(command.form === undefined ? answer : command.form(answer as Answer), format))
+      process.stdout.write(
+        format === undefined
+          ? text(answer as Answer, options, words)
+          : await formatted(command.form === undefined ? answer : command.form(answer as Answer), format),
+      )
     }),
   )
 }

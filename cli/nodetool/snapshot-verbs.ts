@@ -16,7 +16,14 @@ interface ListedSnapshot {
 function snapshotTable({ snapshots }: { snapshots: readonly ListedSnapshot[] }): string {
   if (snapshots.length === 0) return "Snapshot Details: \nThere are no snapshots\n"
   const header = ["Snapshot name", "Keyspace name", "Column family name", "True size", "Size on disk", "Creation time"]
-  const rows = snapshots.map(({ name, keyspace, table, trueSize, sizeOnDisk, createdAt }) => [name, keyspace, table, sizeText(trueSize), sizeText(sizeOnDisk), createdAt])
+  const rows = snapshots.map(({ name, keyspace, table, trueSize, sizeOnDisk, createdAt }) => [
+    name,
+    keyspace,
+    table,
+    sizeText(trueSize),
+    sizeText(sizeOnDisk),
+    createdAt,
+  ])
   const total = snapshots.reduce((sum, { trueSize }) => sum + trueSize, 0)
   return `Snapshot Details: \n${columns([header, ...rows])}\n\nTotal TrueDiskSpaceUsed: ${sizeText(total)}\n\n`
 }
@@ -28,8 +35,15 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
     .option("-t, --tag <tag>", "the snapshot's name; the time unless given")
     .option("--kt-list <tables>", "tables as keyspace.table, comma separated")
     .option("--skip-flush", "without what is only in memory", false)
-    .action((keyspaces: string[], options: { tag?: string; ktList?: string; skipFlush: boolean }) => run(() => takeSnapshots(ask, keyspaces, options)))
-  addReport<{ snapshots: readonly ListedSnapshot[] }>(tool, ask, { name: "listsnapshots", description: "list the snapshots of this node" }, snapshotTable)
+    .action((keyspaces: string[], options: { tag?: string; ktList?: string; skipFlush: boolean }) =>
+      run(() => takeSnapshots(ask, keyspaces, options)),
+    )
+  addReport<{ snapshots: readonly ListedSnapshot[] }>(
+    tool,
+    ask,
+    { name: "listsnapshots", description: "list the snapshots of this node" },
+    snapshotTable,
+  )
   tool
     .command("clearsnapshot [keyspaces...]")
     .description("remove snapshots")
@@ -38,31 +52,50 @@ export function addSnapshotVerbs(tool: Command, ask: PrintingAsk): void {
     .action((keyspaces: string[], options: { t?: string; all: boolean }) =>
       run(async () => {
         const tag: Parameters = options.t === undefined ? [] : [["tag", options.t]]
-        await ask("clearsnapshot", [...tag, ...(options.all ? [["all", ""] as const] : []), ...keyspaces.map((name) => ["keyspace", name] as const)])
+        await ask("clearsnapshot", [
+          ...tag,
+          ...(options.all ? [["all", ""] as const] : []),
+          ...keyspaces.map((name) => ["keyspace", name] as const),
+        ])
         const where = keyspaces.length === 0 ? "[all keyspaces]" : `[${keyspaces.join(", ")}]`
-        ask.print(`Requested clearing snapshot(s) for ${where} with ${options.t === undefined ? "[all snapshots]" : `snapshot name [${options.t}]`}\n`)
+        ask.print(
+          `Requested clearing snapshot(s) for ${where} with ${options.t === undefined ? "[all snapshots]" : `snapshot name [${options.t}]`}\n`,
+        )
       }),
     )
   tool
     .command("import <keyspace> <table> <snapshot>")
-    .description("write the rows of one of this node's snapshots into the table again, beside what is there: truncate first to get the snapshot alone")
+    .description(
+      "write the rows of one of this node's snapshots into the table again, beside what is there: truncate first to get the snapshot alone",
+    )
     .action((keyspace: string, table: string, snapshot: string) =>
       run(async () => {
-        const { rows } = await ask("import", [["keyspace", keyspace], ["table", table], ["snapshot", snapshot]])
+        const { rows } = await ask("import", [
+          ["keyspace", keyspace],
+          ["table", table],
+          ["snapshot", snapshot],
+        ])
         ask.print(`Imported ${String(rows)} rows of snapshot ${snapshot} into ${keyspace}.${table}\n`)
       }),
     )
 }
 
-async function takeSnapshots(ask: PrintingAsk, keyspaces: readonly string[], options: { tag?: string; ktList?: string; skipFlush: boolean }): Promise<void> {
+async function takeSnapshots(
+  ask: PrintingAsk,
+  keyspaces: readonly string[],
+  options: { tag?: string; ktList?: string; skipFlush: boolean },
+): Promise<void> {
   const tag = options.tag ?? String(Date.now())
   const common: Parameters = [["tag", tag], ...(options.skipFlush ? [["skip-flush", ""] as const] : [])]
   const chosen = options.ktList === undefined ? [...keyspaces] : options.ktList.split(",")
-  ask.print(`Requested creating snapshot(s) for [${chosen.length === 0 ? "all keyspaces" : chosen.join(", ")}] with snapshot name [${tag}] and options {skipFlush=${String(options.skipFlush)}}\n`)
+  ask.print(
+    `Requested creating snapshot(s) for [${chosen.length === 0 ? "all keyspaces" : chosen.join(", ")}] with snapshot name [${tag}] and options {skipFlush=${String(options.skipFlush)}}\n`,
+  )
   if (options.ktList !== undefined) {
     for (const name of chosen) {
       const [keyspace, table, ...rest] = name.split(".")
-      if (keyspace === undefined || table === undefined || rest.length > 0) throw new UsageError("Keyspace and table must be specified as keyspace.table")
+      if (keyspace === undefined || table === undefined || rest.length > 0)
+        throw new UsageError("Keyspace and table must be specified as keyspace.table")
       await ask("snapshot", [...common, ["keyspace", keyspace], ["table", table]])
     }
   } else if (keyspaces.length === 0) await ask("snapshot", common)

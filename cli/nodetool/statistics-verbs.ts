@@ -46,19 +46,48 @@ interface StatsOptions {
 }
 
 export function addStatisticsVerbs(tool: Command, ask: Ask): void {
-  addReport<AllStats, StatsOptions>(tool, ask, {
-    name: "tablestats [names...]", alias: "cfstats", description: "print statistics on tables, named as keyspace or keyspace.table", form: statsForm,
-    options: [["-H, --human-readable", "display bytes in human readable form"], ["-i", "ignore the tables named and display the others"]],
-    parameters: (names, { i }): Parameters => [...names.map((name) => ["name", name] as const), ...(i === true ? [["ignore", ""] as const] : [])],
-  }, ({ tables, keyspaces }, options) => `Total number of tables: ${tables}\n----------------\n${keyspaces.map((keyspace) => keyspaceText(keyspace, options)).join("")}`)
-  addReport<{ tables: readonly TableHistograms[] }>(tool, ask, {
-    name: "tablehistograms [names...]", alias: "cfhistograms", description: "print how long a table's reads and writes take: keyspace and table, or keyspace.table; all tables unless named",
-    parameters: (names) => {
-      if (names.length > 2 || (names.length === 1 && !(names[0] as string).includes("."))) throw new UsageError("tablehistograms requires <keyspace> <table> or <keyspace.table> format argument.")
-      return names.length === 0 ? [] : [["name", names.join(".")]]
+  addReport<AllStats, StatsOptions>(
+    tool,
+    ask,
+    {
+      name: "tablestats [names...]",
+      alias: "cfstats",
+      description: "print statistics on tables, named as keyspace or keyspace.table",
+      form: statsForm,
+      options: [
+        ["-H, --human-readable", "display bytes in human readable form"],
+        ["-i", "ignore the tables named and display the others"],
+      ],
+      parameters: (names, { i }): Parameters => [
+        ...names.map((name) => ["name", name] as const),
+        ...(i === true ? [["ignore", ""] as const] : []),
+      ],
     },
-  }, ({ tables }) => tables.map(histogramsText).join(""))
-  addReport<ProxyHistograms>(tool, ask, { name: "proxyhistograms", description: "print how long clients' requests take that this node coordinates" }, proxyText)
+    ({ tables, keyspaces }, options) =>
+      `Total number of tables: ${tables}\n----------------\n${keyspaces.map((keyspace) => keyspaceText(keyspace, options)).join("")}`,
+  )
+  addReport<{ tables: readonly TableHistograms[] }>(
+    tool,
+    ask,
+    {
+      name: "tablehistograms [names...]",
+      alias: "cfhistograms",
+      description:
+        "print how long a table's reads and writes take: keyspace and table, or keyspace.table; all tables unless named",
+      parameters: (names) => {
+        if (names.length > 2 || (names.length === 1 && !(names[0] as string).includes(".")))
+          throw new UsageError("tablehistograms requires <keyspace> <table> or <keyspace.table> format argument.")
+        return names.length === 0 ? [] : [["name", names.join(".")]]
+      },
+    },
+    ({ tables }) => tables.map(histogramsText).join(""),
+  )
+  addReport<ProxyHistograms>(
+    tool,
+    ask,
+    { name: "proxyhistograms", description: "print how long clients' requests take that this node coordinates" },
+    proxyText,
+  )
 }
 
 type Line = readonly [label: string, key: string, value: number | string, isBytes?: "bytes"]
@@ -72,7 +101,12 @@ function linesOf(table: TableStats): Line[] {
     ["Space used (live)", "space_used_live", table.liveBytes, "bytes"],
     ["Space used (total)", "space_used_total", table.liveBytes, "bytes"],
     ["Space used by snapshots (total)", "space_used_by_snapshots_total", table.snapshotBytes, "bytes"],
-    ["Off heap memory used (total)", "off_heap_memory_used_total", table.memtableBytes + table.filterResidentBytes, "bytes"],
+    [
+      "Off heap memory used (total)",
+      "off_heap_memory_used_total",
+      table.memtableBytes + table.filterResidentBytes,
+      "bytes",
+    ],
     ["SSTable Compression Ratio", "sstable_compression_ratio", (table.compressionRatio ?? -1).toFixed(5)],
     ["Number of partitions (estimate)", "number_of_partitions_estimate", table.partitions],
     ["Memtable cell count", "memtable_cell_count", table.memtableRows],
@@ -82,14 +116,34 @@ function linesOf(table: TableStats): Line[] {
     ["Local read latency", "local_read_latency_ms", millisText(table.reads, table.readMeanMicros)],
     ["Local write count", "local_write_count", table.writes],
     ["Local write latency", "local_write_latency_ms", millisText(table.writes, table.writeMeanMicros)],
-    ["Local read/write ratio", "local_read_write_ratio", (table.writes === 0 ? 0 : table.reads / table.writes).toFixed(5)],
+    [
+      "Local read/write ratio",
+      "local_read_write_ratio",
+      (table.writes === 0 ? 0 : table.reads / table.writes).toFixed(5),
+    ],
     ["Pending flushes", "pending_flushes", table.pendingFlushes],
     ["Bloom filter space used", "bloom_filter_space_used", table.filterBytes, "bytes"],
     ["Bloom filter off heap memory used", "bloom_filter_off_heap_memory_used", table.filterResidentBytes, "bytes"],
-    ["Average live cells per slice (last five minutes)", "average_live_cells_per_slice_last_five_minutes", rowsPerRead.mean],
-    ["Maximum live cells per slice (last five minutes)", "maximum_live_cells_per_slice_last_five_minutes", rowsPerRead.max],
-    ["Average tombstones per slice (last five minutes)", "average_tombstones_per_slice_last_five_minutes", tombstonesPerRead.mean],
-    ["Maximum tombstones per slice (last five minutes)", "maximum_tombstones_per_slice_last_five_minutes", tombstonesPerRead.max],
+    [
+      "Average live cells per slice (last five minutes)",
+      "average_live_cells_per_slice_last_five_minutes",
+      rowsPerRead.mean,
+    ],
+    [
+      "Maximum live cells per slice (last five minutes)",
+      "maximum_live_cells_per_slice_last_five_minutes",
+      rowsPerRead.max,
+    ],
+    [
+      "Average tombstones per slice (last five minutes)",
+      "average_tombstones_per_slice_last_five_minutes",
+      tombstonesPerRead.mean,
+    ],
+    [
+      "Maximum tombstones per slice (last five minutes)",
+      "maximum_tombstones_per_slice_last_five_minutes",
+      tombstonesPerRead.max,
+    ],
   ]
 }
 
@@ -97,10 +151,14 @@ function millisText(count: number, micros: number): string {
   return count === 0 ? "NaN" : (micros / 1000).toFixed(3)
 }
 
-function keyspaceText({ name, reads, readMeanMicros, writes, writeMeanMicros, tables }: KeyspaceStats, { humanReadable }: StatsOptions): string {
+function keyspaceText(
+  { name, reads, readMeanMicros, writes, writeMeanMicros, tables }: KeyspaceStats,
+  { humanReadable }: StatsOptions,
+): string {
   const mean = (count: number, micros: number): string => (count === 0 ? "NaN" : String(micros / 1000))
-  const head = `Keyspace: ${name}\n\tRead Count: ${reads}\n\tRead Latency: ${mean(reads, readMeanMicros)} ms\n\tWrite Count: ${writes}\n\tWrite Latency: ${mean(writes, writeMeanMicros)} ms\n`
-    + `\tPending Flushes: ${pendingOf(tables)}\n`
+  const head =
+    `Keyspace: ${name}\n\tRead Count: ${reads}\n\tRead Latency: ${mean(reads, readMeanMicros)} ms\n\tWrite Count: ${writes}\n\tWrite Latency: ${mean(writes, writeMeanMicros)} ms\n` +
+    `\tPending Flushes: ${pendingOf(tables)}\n`
   const texts = tables.map((table) => {
     const lines = linesOf(table).map(([label, key, value, unit]) => {
       const shown = unit === "bytes" && humanReadable === true ? sizeText(Number(value)) : String(value)
@@ -116,10 +174,19 @@ function pendingOf(tables: readonly TableStats[]): number {
 }
 
 function statsForm({ tables: count, keyspaces }: AllStats): unknown {
-  const entries = keyspaces.map(({ name, reads, readMeanMicros, writes, writeMeanMicros, tables }) => [name, {
-    read_count: reads, read_latency_ms: readMeanMicros / 1000, write_count: writes, write_latency_ms: writeMeanMicros / 1000, pending_flushes: pendingOf(tables),
-    tables: Object.fromEntries(tables.map((table) => [table.name, Object.fromEntries(linesOf(table).map(([, key, value]) => [key, value]))])),
-  }])
+  const entries = keyspaces.map(({ name, reads, readMeanMicros, writes, writeMeanMicros, tables }) => [
+    name,
+    {
+      read_count: reads,
+      read_latency_ms: readMeanMicros / 1000,
+      write_count: writes,
+      write_latency_ms: writeMeanMicros / 1000,
+      pending_flushes: pendingOf(tables),
+      tables: Object.fromEntries(
+        tables.map((table) => [table.name, Object.fromEntries(linesOf(table).map(([, key, value]) => [key, value]))]),
+      ),
+    },
+  ])
   return { total_number_of_tables: count, ...Object.fromEntries(entries) }
 }
 
@@ -131,14 +198,27 @@ interface TableHistograms {
   readonly sstablesPerRead: Spread
 }
 
-const ROWS = [["50%", "p50"], ["75%", "p75"], ["95%", "p95"], ["98%", "p98"], ["99%", "p99"], ["Min", "min"], ["Max", "max"]] as const
+const ROWS = [
+  ["50%", "p50"],
+  ["75%", "p75"],
+  ["95%", "p95"],
+  ["98%", "p98"],
+  ["99%", "p99"],
+  ["Min", "min"],
+  ["Max", "max"],
+] as const
 
 /** Sizes of partitions are not kept: Cassandra, too, prints NaN for what it does not know. */
 function histogramsText({ keyspace, table, readMicros, writeMicros, sstablesPerRead }: TableHistograms): string {
-  const line = (title: string, cells: readonly string[]): string => `${title.padEnd(10)}${cells.map((cell) => cell.padStart(18)).join("")}\n`
-  const rows = ROWS.map(([title, of]) => line(title, [readMicros[of].toFixed(2), writeMicros[of].toFixed(2), sstablesPerRead[of].toFixed(2), "NaN", "NaN"]))
-  return `${keyspace}/${table} histograms\n${line("Percentile", ["Read Latency", "Write Latency", "SSTables", "Partition Size", "Cell Count"])}`
-    + `${line("", ["(micros)", "(micros)", "", "(bytes)", ""])}${rows.join("")}\n`
+  const line = (title: string, cells: readonly string[]): string =>
+    `${title.padEnd(10)}${cells.map((cell) => cell.padStart(18)).join("")}\n`
+  const rows = ROWS.map(([title, of]) =>
+    line(title, [readMicros[of].toFixed(2), writeMicros[of].toFixed(2), sstablesPerRead[of].toFixed(2), "NaN", "NaN"]),
+  )
+  return (
+    `${keyspace}/${table} histograms\n${line("Percentile", ["Read Latency", "Write Latency", "SSTables", "Partition Size", "Cell Count"])}` +
+    `${line("", ["(micros)", "(micros)", "", "(bytes)", ""])}${rows.join("")}\n`
+  )
 }
 
 interface ProxyHistograms {
@@ -150,8 +230,26 @@ interface ProxyHistograms {
 
 /** Conditional updates read and write in one: they are counted as writes. Views are not waited for. */
 function proxyText({ readMicros, writeMicros, rangeMicros, casWriteMicros }: ProxyHistograms): string {
-  const line = (title: string, cells: readonly string[]): string => `${title.padEnd(10)}${cells.map((cell) => cell.padStart(19)).join("")}\n`
-  const titles = ["Read Latency", "Write Latency", "Range Latency", "CAS Read Latency", "CAS Write Latency", "View Write Latency"]
-  const rows = ROWS.map(([title, of]) => line(title, [...[readMicros, writeMicros, rangeMicros].map((spread) => spread[of].toFixed(2)), "0.00", casWriteMicros[of].toFixed(2), "0.00"]))
-  return `proxy histograms\n${line("Percentile", titles)}${line("", titles.map(() => "(micros)"))}${rows.join("")}\n`
+  const line = (title: string, cells: readonly string[]): string =>
+    `${title.padEnd(10)}${cells.map((cell) => cell.padStart(19)).join("")}\n`
+  const titles = [
+    "Read Latency",
+    "Write Latency",
+    "Range Latency",
+    "CAS Read Latency",
+    "CAS Write Latency",
+    "View Write Latency",
+  ]
+  const rows = ROWS.map(([title, of]) =>
+    line(title, [
+      ...[readMicros, writeMicros, rangeMicros].map((spread) => spread[of].toFixed(2)),
+      "0.00",
+      casWriteMicros[of].toFixed(2),
+      "0.00",
+    ]),
+  )
+  return `proxy histograms\n${line("Percentile", titles)}${line(
+    "",
+    titles.map(() => "(micros)"),
+  )}${rows.join("")}\n`
 }

@@ -14,30 +14,52 @@ interface ListedCompaction {
 }
 
 export function addTableVerbs(tool: Command, ask: PrintingAsk): void {
-  for (const [verb, description] of [["flush", "write memtables to SSTables"], ["compact", "merge each table's SSTables"]] as const) {
+  for (const [verb, description] of [
+    ["flush", "write memtables to SSTables"],
+    ["compact", "merge each table's SSTables"],
+  ] as const) {
     tool
       .command(`${verb} [keyspace] [tables...]`)
       .description(description)
       .action((keyspace, tables) => run(async () => void (await ask(verb, tableParameters(keyspace, tables)))))
   }
-  addReport<{ compactions: readonly ListedCompaction[] }, { humanReadable?: boolean }>(tool, ask, { name: "compactionstats", description: "list the compactions that run", options: [["-H, --human-readable", "display bytes in human readable form"]] },
+  addReport<{ compactions: readonly ListedCompaction[] }, { humanReadable?: boolean }>(
+    tool,
+    ask,
+    {
+      name: "compactionstats",
+      description: "list the compactions that run",
+      options: [["-H, --human-readable", "display bytes in human readable form"]],
+    },
     ({ compactions }, { humanReadable }) => {
       const header = ["id", "compaction type", "keyspace", "table", "completed", "total", "unit", "progress"]
       const size = (bytes: number): string => (humanReadable === true ? sizeText(bytes) : String(bytes))
       const rows = compactions.map(({ id, reason, keyspace, table, doneBytes, totalBytes }) => [
-        id, reason, keyspace ?? "", table ?? "", size(doneBytes), size(totalBytes), "bytes", `${((100 * doneBytes) / Math.max(totalBytes, 1)).toFixed(2)}%`,
+        id,
+        reason,
+        keyspace ?? "",
+        table ?? "",
+        size(doneBytes),
+        size(totalBytes),
+        "bytes",
+        `${((100 * doneBytes) / Math.max(totalBytes, 1)).toFixed(2)}%`,
       ])
       return `pending tasks: ${compactions.length}\n${rows.length === 0 ? "" : `${columns([header, ...rows])}\n`}`
-    })
+    },
+  )
   tool
     .command("verify [keyspace] [tables...]")
     .description("read every byte of the tables' SSTables and check it")
     .action((keyspace, tables) =>
       run(async () => {
-        const { files } = (await ask("verify", tableParameters(keyspace, tables))) as { files: { path: string; bytes: number; problem: string | null }[] }
+        const { files } = (await ask("verify", tableParameters(keyspace, tables))) as {
+          files: { path: string; bytes: number; problem: string | null }[]
+        }
         const damaged = files.filter(({ problem }) => problem !== null)
         for (const { problem } of damaged) process.stderr.write(`${problem}\n`)
-        ask.print(`Verified ${files.length} SSTables, ${files.reduce((sum, { bytes }) => sum + bytes, 0)} bytes; ${damaged.length} damaged\n`)
+        ask.print(
+          `Verified ${files.length} SSTables, ${files.reduce((sum, { bytes }) => sum + bytes, 0)} bytes; ${damaged.length} damaged\n`,
+        )
         if (damaged.length > 0) process.exitCode = 2
       }),
     )

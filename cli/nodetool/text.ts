@@ -3,7 +3,14 @@ import { maxOf } from "../../data/arrays.ts"
 
 export function columns(rows: readonly (readonly string[])[], between = " "): string {
   const widths = (rows[0] ?? []).map((_, column) => maxOf(rows.map((row) => (row[column] as string).length)))
-  return rows.map((row) => row.map((cell, column) => cell.padEnd(widths[column] as number)).join(between).trimEnd()).join("\n")
+  return rows
+    .map((row) =>
+      row
+        .map((cell, column) => cell.padEnd(widths[column] as number))
+        .join(between)
+        .trimEnd(),
+    )
+    .join("\n")
 }
 
 export function sizeText(bytes: number): string {

@@ -2,7 +2,18 @@
 // REQUIRES: `npm run build` has run.
 import { execFileSync } from "node:child_process"
 import { hash } from "node:crypto"
-import { chmodSync, copyFileSync, existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync } from "node:fs"
+import {
+  chmodSync,
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  readdirSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs"
 import { createRequire } from "node:module"
 import { tmpdir } from "node:os"
 import { dirname, join, relative, resolve } from "node:path"
@@ -12,12 +23,16 @@ const ROOT = resolve(import.meta.dirname, "../..")
 /** What Node.js looks for in its own file. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2"
 
-const output = resolve(process.argv[2] ?? join(ROOT, "build", process.platform === "win32" ? "belvedere.exe" : "belvedere"))
+const output = resolve(
+  process.argv[2] ?? join(ROOT, "build", process.platform === "win32" ? "belvedere.exe" : "belvedere"),
+)
 mkdirSync(dirname(output), { recursive: true })
 copyFileSync(process.execPath, output)
 chmodSync(output, 0o755)
 if (process.platform === "darwin") execFileSync("codesign", ["--remove-signature", output])
-const { inject } = createRequire(import.meta.url)("postject") as { inject(file: string, name: string, bytes: Buffer, options: object): Promise<void> }
+const { inject } = createRequire(import.meta.url)("postject") as {
+  inject(file: string, name: string, bytes: Buffer, options: object): Promise<void>
+}
 await inject(output, "NODE_SEA_BLOB", blobOf(programFiles()), { sentinelFuse: FUSE, machoSegmentName: "NODE_SEA" })
 if (process.platform === "darwin") execFileSync("codesign", ["--sign", "-", output])
 console.log(`${output}: ${(statSync(output).size / 1e6).toFixed(1)} MB`)
@@ -28,8 +43,14 @@ function programFiles(): string[] {
   const { files } = json("package.json") as { files: string[] }
   const { packages } = json("package-lock.json") as { packages: Record<string, { dev?: boolean }> }
   const needed = Object.keys(packages).filter((path) => path !== "" && packages[path]?.dev !== true)
-  const all = ["package.json", ...files.filter((name) => name !== "docs"), ...needed].map((name) => join(ROOT, name)).filter(existsSync).flatMap(filesOf)
-  return [...new Set(all)].map((path) => relative(ROOT, path)).filter((path) => !/\.(map|d\.[cm]?ts)$/.test(path)).sort()
+  const all = ["package.json", ...files.filter((name) => name !== "docs"), ...needed]
+    .map((name) => join(ROOT, name))
+    .filter(existsSync)
+    .flatMap(filesOf)
+  return [...new Set(all)]
+    .map((path) => relative(ROOT, path))
+    .filter((path) => !/\.(map|d\.[cm]?ts)$/.test(path))
+    .sort()
 }
 
 function filesOf(path: string): string[] {
@@ -42,11 +63,17 @@ function blobOf(names: readonly string[]): Buffer {
   const content = zstdCompressSync(Buffer.concat(contents))
   const files = JSON.stringify(names.map((name, index) => [name, contents[index]?.length]))
   const assets = { content, files, build: hash("sha256", files + hash("sha256", content)).slice(0, 16) }
-  const config = { main: "unpack.cjs", output: "blob", disableExperimentalSEAWarning: true, assets: { content: "content", files: "files", build: "build" } }
+  const config = {
+    main: "unpack.cjs",
+    output: "blob",
+    disableExperimentalSEAWarning: true,
+    assets: { content: "content", files: "files", build: "build" },
+  }
   const stage = mkdtempSync(join(tmpdir(), "belvedere-standalone-"))
   try {
     copyFileSync(join(import.meta.dirname, config.main), join(stage, config.main))
-    for (const [name, bytes] of Object.entries({ ...assets, config: JSON.stringify(config) })) writeFileSync(join(stage, name), bytes)
+    for (const [name, bytes] of Object.entries({ ...assets, config: JSON.stringify(config) }))
+      writeFileSync(join(stage, name), bytes)
     execFileSync(process.execPath, ["--experimental-sea-config", "config"], { cwd: stage, stdio: "pipe" })
     return readFileSync(join(stage, config.output))
   } finally {

@@ -15,7 +15,8 @@ function program(): { entry: string; part: string; cache: string } {
   return paths
 }
 
-const run = (bundle: string | null, script = "main.cjs"): string => execFileSync(process.execPath, [join(bundle as string, script)], { encoding: "utf8" }).trim()
+const run = (bundle: string | null, script = "main.cjs"): string =>
+  execFileSync(process.execPath, [join(bundle as string, script)], { encoding: "utf8" }).trim()
 
 test("a bundle is used again until a source changes, and its modules know where they came from", async () => {
   const { entry, part, cache } = program()
@@ -44,7 +45,10 @@ test("the sources run where there can be no bundle", async () => {
 })
 
 test("the packages in a bundle load without a warning, wherever it lies, and their licences are beside it", async () => {
-  const bundle = (await cachedBundle([join(import.meta.dirname, "../../node/metadata/control-message.ts")], program().cache)) as string
+  const bundle = (await cachedBundle(
+    [join(import.meta.dirname, "../../node/metadata/control-message.ts")],
+    program().cache,
+  )) as string
   execFileSync(process.execPath, ["--throw-deprecation", join(bundle, "main.cjs")], { stdio: "pipe" })
   expect(readFileSync(join(bundle, "LICENSES"), "utf8")).toMatch(/^msgpack-lite\n\n.*MIT/m)
 })

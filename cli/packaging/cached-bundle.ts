@@ -6,7 +6,8 @@ import { basename, join } from "node:path"
 import { type SourceStamp, isUnchanged } from "./source-stamps.ts"
 
 // Not imported: an import reads every export, and so loads all that lies behind them.
-const { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } = process.getBuiltinModule("node:fs")
+const { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } =
+  process.getBuiltinModule("node:fs")
 
 /** ENTRY and MODULE of write-bundle.ts. */
 type Program = readonly [entry: string, module?: string]
@@ -33,7 +34,9 @@ function freshBundle(entry: string, cache: string): string | null {
   try {
     const index = JSON.parse(readFileSync(join(cache, INDEX), "utf8")) as Index
     const directory = join(cache, index.name)
-    return index.entry === entry && existsSync(join(directory, "main.cjs")) && index.sources.every(isUnchanged) ? directory : null
+    return index.entry === entry && existsSync(join(directory, "main.cjs")) && index.sources.every(isUnchanged)
+      ? directory
+      : null
   } catch {
     // No index yet.
     return null
@@ -45,11 +48,22 @@ async function newBundle([entry, module]: Program, cache: string): Promise<strin
   import.meta.resolve("rolldown")
   const { execFileSync } = await import("node:child_process")
   mkdirSync(cache, { recursive: true })
-  const old = readdirSync(cache).filter((name) => name !== INDEX).toSorted().slice(0, -KEPT_BUNDLES)
+  const old = readdirSync(cache)
+    .filter((name) => name !== INDEX)
+    .toSorted()
+    .slice(0, -KEPT_BUNDLES)
   for (const name of old) rmSync(join(cache, name), { recursive: true, force: true })
   const directory = mkdtempSync(join(cache, `${Date.now()}-`))
-  const words = [join(import.meta.dirname, "write-bundle.ts"), entry, directory, ...(module === undefined ? [] : [module]), "--stamps"]
-  const sources = JSON.parse(execFileSync(process.execPath, words, { encoding: "utf8", stdio: "pipe" })) as SourceStamp[]
+  const words = [
+    join(import.meta.dirname, "write-bundle.ts"),
+    entry,
+    directory,
+    ...(module === undefined ? [] : [module]),
+    "--stamps",
+  ]
+  const sources = JSON.parse(
+    execFileSync(process.execPath, words, { encoding: "utf8", stdio: "pipe" }),
+  ) as SourceStamp[]
   writeFileSync(join(directory, INDEX), JSON.stringify({ entry, name: basename(directory), sources } satisfies Index))
   renameSync(join(directory, INDEX), join(cache, INDEX))
   return directory

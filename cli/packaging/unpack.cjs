@@ -32,7 +32,9 @@ const start = resolve(cache, getAsset("build", "utf8"), "start.cjs")
 try {
   if (!existsSync(start)) unpack(dirname(start))
 } catch (error) {
-  console.error(`Belvedere cannot unpack itself (${error.message}): set BELVEDERE_CACHE to a directory that may be written.`)
+  console.error(
+    `Belvedere cannot unpack itself (${error.message}): set BELVEDERE_CACHE to a directory that may be written.`,
+  )
   process.exit(1)
 }
 // A cluster starts its nodes as "Node.js, launcher, words", and this file is their Node.js.

@@ -20,7 +20,10 @@ const { values, positionals } = parseArgs({ options: { stamps: { type: "boolean"
 const [entry, directory, module] = positionals.map((path) => resolve(path)) as [string, string, string?]
 const stamps = new Map<string, SourceStamp>()
 const exported = `export * from ${JSON.stringify(entry)}`
-await Promise.all([write("main", exported, module), module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`)])
+await Promise.all([
+  write("main", exported, module),
+  module === undefined ? null : write("whole", `${exported}\nimport ${JSON.stringify(module)}`),
+])
 writeFileSync(join(directory, "LICENSES"), licenses())
 if (values.stamps === true) console.log(JSON.stringify([...stamps.values()]))
 
@@ -29,15 +32,25 @@ async function write(name: string, root: string, without?: string): Promise<void
     input: { [name]: ROOT },
     platform: "node",
     // The simulator's commands never run from the command line's bundle, and would cut it into more files.
-    external: (id, from) => (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) || id.startsWith("./simulate/")
-      || (from !== undefined && resolve(dirname(from), id) === without),
-    plugins: [{ name: "sources", resolveId: (id) => (id === ROOT ? id : null), load: (id) => (id === ROOT ? root : load(id)) }],
+    external: (id, from) =>
+      (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) ||
+      id.startsWith("./simulate/") ||
+      (from !== undefined && resolve(dirname(from), id) === without),
+    plugins: [
+      { name: "sources", resolveId: (id) => (id === ROOT ? id : null), load: (id) => (id === ROOT ? root : load(id)) },
+    ],
     logLevel: "silent",
     output: {
-      dir: directory, format: "cjs", strict: true, dynamicImportInCjs: false, comments: false,
+      dir: directory,
+      format: "cjs",
+      strict: true,
+      dynamicImportInCjs: false,
+      comments: false,
       // Scripts that have a whole node go without white space, for the size of the package. Names stay.
       minify: without === undefined && { compress: false, mangle: false, codegen: { removeWhitespace: true } },
-      entryFileNames: "[name].cjs", chunkFileNames: `${name}-[name].cjs`, codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
+      entryFileNames: "[name].cjs",
+      chunkFileNames: `${name}-[name].cjs`,
+      codeSplitting: { groups: [{ name: "first", tags: ["$initial"] }] },
     },
   })
 }
@@ -54,14 +67,20 @@ function load(path: string): string | null {
 /** Modules find workers and files beside themselves, so `import.meta` goes on saying where they were: at `path` from the bundle. */
 function withOwnPlace(source: string, path: string): string {
   return source.replaceAll(/\bimport\.meta\.(?:url|dirname)\b/g, (property) =>
-    property.endsWith("url") ? `new URL(${JSON.stringify(path)}, ${property}).href` : `${property}.concat(${JSON.stringify(`/${dirname(path)}`)})`)
+    property.endsWith("url")
+      ? `new URL(${JSON.stringify(path)}, ${property}).href`
+      : `${property}.concat(${JSON.stringify(`/${dirname(path)}`)})`,
+  )
 }
 
 /** Of the packages whose code is in the scripts. */
 function licenses(): string {
   const packages = new Set([...stamps.keys()].flatMap((path) => /^.*[\\/]node_modules[\\/][^\\/]+/.exec(path) ?? []))
-  return [...packages].toSorted().map((folder) => {
-    const text = readFileSync(join(folder, existsSync(join(folder, "LICENSE")) ? "LICENSE" : "README.md"), "utf8")
-    return `${basename(folder)}\n\n${text}`
-  }).join("\n\n")
+  return [...packages]
+    .toSorted()
+    .map((folder) => {
+      const text = readFileSync(join(folder, existsSync(join(folder, "LICENSE")) ? "LICENSE" : "README.md"), "utf8")
+      return `${basename(folder)}\n\n${text}`
+    })
+    .join("\n\n")
 }

@@ -21,7 +21,10 @@ test("Ctrl-C belongs to the session", async () => {
   writeFileSync(join(folder, "cqlsh"), SESSION, { mode: 0o755 })
   // A process group of its own, as a terminal's foreground job: Ctrl-C is a signal to all of it.
   const child = spawn(process.execPath, [join(import.meta.dirname, "../../node/launch.mjs"), "cqlsh", "127.0.0.1"], {
-    cwd: folder, env: { ...process.env, PATH: folder + delimiter + process.env["PATH"] }, detached: true, stdio: ["pipe", "pipe", "inherit"],
+    cwd: folder,
+    env: { ...process.env, PATH: folder + delimiter + process.env["PATH"] },
+    detached: true,
+    stdio: ["pipe", "pipe", "inherit"],
   })
   const exit = new Promise((resolve) => child.once("exit", (code, signal) => resolve(signal ?? code)))
   let out = ""

@@ -9,17 +9,33 @@ interface ColumnType {
 
 const { dataTypes } = types
 
-export function resultText({ columns, rows }: { readonly columns: readonly { readonly name: string; readonly type: ColumnType }[]; readonly rows: readonly types.Row[] }): string {
+export function resultText({
+  columns,
+  rows,
+}: {
+  readonly columns: readonly { readonly name: string; readonly type: ColumnType }[]
+  readonly rows: readonly types.Row[]
+}): string {
   const cells = rows.map((row) => columns.map(({ name, type }) => valueText(row[name], type, false)))
-  const widths = columns.map(({ name }, index) => maxOf(cells.map((row) => (row[index] as string).length), name.length))
-  const line = (texts: readonly string[], pad: (text: string, width: number) => string): string => ` ${texts.map((text, index) => pad(text, widths[index] as number)).join(" | ")}`.trimEnd()
+  const widths = columns.map(({ name }, index) =>
+    maxOf(
+      cells.map((row) => (row[index] as string).length),
+      name.length,
+    ),
+  )
+  const line = (texts: readonly string[], pad: (text: string, width: number) => string): string =>
+    ` ${texts.map((text, index) => pad(text, widths[index] as number)).join(" | ")}`.trimEnd()
   const lines = cells.map((row) => `${line(row, (text, width) => text.padStart(width))}\n`)
-  return `\n${line(columns.map(({ name }) => name), (text, width) => text.padEnd(width))}\n${widths.map((width) => "-".repeat(width + 2)).join("+")}\n${lines.join("")}\n(${rows.length} rows)\n`
+  return `\n${line(
+    columns.map(({ name }) => name),
+    (text, width) => text.padEnd(width),
+  )}\n${widths.map((width) => "-".repeat(width + 2)).join("+")}\n${lines.join("")}\n(${rows.length} rows)\n`
 }
 
 function valueText(value: unknown, type: ColumnType, isQuoted: boolean): string {
   if (value === null || value === undefined) return "null"
-  const list = (items: Iterable<unknown>, element: ColumnType): string => [...items].map((item) => valueText(item, element, true)).join(", ")
+  const list = (items: Iterable<unknown>, element: ColumnType): string =>
+    [...items].map((item) => valueText(item, element, true)).join(", ")
   switch (type.code) {
     case dataTypes.boolean:
       return value === true ? "True" : "False"
@@ -29,7 +45,9 @@ function valueText(value: unknown, type: ColumnType, isQuoted: boolean): string 
       return `{${list(value as unknown[], type.info as ColumnType)}}`
     case dataTypes.map: {
       const [key, item] = type.info as [ColumnType, ColumnType]
-      return `{${Object.entries(value as object).map(([name, part]) => `${valueText(name, key, true)}: ${valueText(part, item, true)}`).join(", ")}}`
+      return `{${Object.entries(value as object)
+        .map(([name, part]) => `${valueText(name, key, true)}: ${valueText(part, item, true)}`)
+        .join(", ")}}`
     }
     case dataTypes.udt: {
       const { fields } = type.info as { fields: { name: string; type: ColumnType }[] }

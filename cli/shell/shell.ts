@@ -37,13 +37,28 @@ const MAX_SOURCE_DEPTH = 100
 
 /** Resolves with the exit code. */
 export async function runShell(words: readonly string[]): Promise<number> {
-  const command = new Command("cqlsh").description("run CQL statements").version(`cqlsh ${VERSION}`)
-    .argument("[host]", "address of a node", process.env["CQLSH_HOST"] ?? "127.0.0.1").argument("[port]", "its client port", process.env["CQLSH_PORT"] ?? String(DEFAULTS.nativePort))
-    .option("-e, --execute <statements>", "run these and end").option("-f, --file <path>", "run those of a file, which may be gzipped, and end")
-    .option("-u, --username <name>", "to log in as", process.env["CQLSH_USERNAME"]).option("-p, --password <password>", "its password", process.env["CQLSH_PASSWORD"]).option("-k, --keyspace <name>", "use this keyspace")
-    .option("--connect-timeout <seconds>", "to wait for a connection", "5").option("--request-timeout <seconds>", "to wait for an answer", "10")
+  const command = new Command("cqlsh")
+    .description("run CQL statements")
+    .version(`cqlsh ${VERSION}`)
+    .argument("[host]", "address of a node", process.env["CQLSH_HOST"] ?? "127.0.0.1")
+    .argument("[port]", "its client port", process.env["CQLSH_PORT"] ?? String(DEFAULTS.nativePort))
+    .option("-e, --execute <statements>", "run these and end")
+    .option("-f, --file <path>", "run those of a file, which may be gzipped, and end")
+    .option("-u, --username <name>", "to log in as", process.env["CQLSH_USERNAME"])
+    .option("-p, --password <password>", "its password", process.env["CQLSH_PASSWORD"])
+    .option("-k, --keyspace <name>", "use this keyspace")
+    .option("--connect-timeout <seconds>", "to wait for a connection", "5")
+    .option("--request-timeout <seconds>", "to wait for an answer", "10")
     // Scripts give these to the real one.
-    .option("-C, --color").option("--no-color").option("--debug").option("--cqlversion <version>").option("--protocol-version <version>").option("--encoding <name>").option("-t, --tty").option("--no-file-io").option("--disable-history")
+    .option("-C, --color")
+    .option("--no-color")
+    .option("--debug")
+    .option("--cqlversion <version>")
+    .option("--protocol-version <version>")
+    .option("--encoding <name>")
+    .option("-t, --tty")
+    .option("--no-file-io")
+    .option("--disable-history")
     .parse([...words], { from: "user" })
   const options = command.opts<Options>()
   const [host, port] = command.processedArgs as [string, string]
@@ -62,12 +77,23 @@ export async function runShell(words: readonly string[]): Promise<number> {
   return session.hasFailed ? 2 : 0
 }
 
-async function connect(host: string, port: number, { username, password, keyspace, connectTimeout, requestTimeout }: Options): Promise<Session | null> {
+async function connect(
+  host: string,
+  port: number,
+  { username, password, keyspace, connectTimeout, requestTimeout }: Options,
+): Promise<Session | null> {
   const client = new Client({
-    contactPoints: [`${host}:${port}`], ...(keyspace === undefined ? {} : { keyspace }),
+    contactPoints: [`${host}:${port}`],
+    ...(keyspace === undefined ? {} : { keyspace }),
     // One node, whatever its data centre: that is who was asked for.
-    policies: { loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [`${host}:${port}`]), retry: new policies.retry.FallthroughRetryPolicy() },
-    pooling: { coreConnectionsPerHost: { [types.distance.local]: 1, [types.distance.remote]: 1 } }, isMetadataSyncEnabled: false,
+    policies: {
+      loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [
+        `${host}:${port}`,
+      ]),
+      retry: new policies.retry.FallthroughRetryPolicy(),
+    },
+    pooling: { coreConnectionsPerHost: { [types.distance.local]: 1, [types.distance.remote]: 1 } },
+    isMetadataSyncEnabled: false,
     socketOptions: { connectTimeout: Number(connectTimeout) * 1000, readTimeout: Number(requestTimeout) * 1000 },
     ...(username === undefined ? {} : { authProvider: new auth.PlainTextAuthProvider(username, password ?? "") }),
   })
@@ -76,7 +102,9 @@ async function connect(host: string, port: number, { username, password, keyspac
     return { client, host, port, consistency: types.consistencies.one, hasFailed: false, sourceDepth: 0 }
   } catch (error) {
     const inner = Object.values((error as { innerErrors?: Record<string, Error> }).innerErrors ?? {})[0]
-    process.stderr.write(`Connection error: ('Unable to connect to any servers', {'${host}:${port}': ${(inner ?? (error as Error)).message}})\n`)
+    process.stderr.write(
+      `Connection error: ('Unable to connect to any servers', {'${host}:${port}': ${(inner ?? (error as Error)).message}})\n`,
+    )
     await client.shutdown()
     return null
   }
@@ -89,7 +117,8 @@ function readScript(path: string): string {
 
 async function runScript(session: Session, script: string): Promise<void> {
   const { statements, rest } = splitStatements(script)
-  for (const statement of rest === "" ? statements : [...statements, rest]) if (!(await runStatement(session, statement))) return
+  for (const statement of rest === "" ? statements : [...statements, rest])
+    if (!(await runStatement(session, statement))) return
 }
 
 async function runSource(session: Session, path: string): Promise<void> {
@@ -105,10 +134,21 @@ async function runSource(session: Session, path: string): Promise<void> {
 }
 
 async function runInput(session: Session): Promise<void> {
-  const { rows: [local] } = await session.client.execute("SELECT cluster_name, release_version, cql_version, native_protocol_version FROM system.local")
+  const {
+    rows: [local],
+  } = await session.client.execute(
+    "SELECT cluster_name, release_version, cql_version, native_protocol_version FROM system.local",
+  )
   process.stdout.write(`Connected to ${String(local?.["cluster_name"])} at ${session.host}:${session.port}\n`)
-  process.stdout.write(`[cqlsh ${VERSION} | Cassandra ${String(local?.["release_version"])} | CQL spec ${String(local?.["cql_version"])} | Native protocol v${String(local?.["native_protocol_version"])}]\n`)
-  const lines = createInterface({ input: process.stdin, output: process.stdout, terminal: process.stdin.isTTY, prompt: "cqlsh> " })
+  process.stdout.write(
+    `[cqlsh ${VERSION} | Cassandra ${String(local?.["release_version"])} | CQL spec ${String(local?.["cql_version"])} | Native protocol v${String(local?.["native_protocol_version"])}]\n`,
+  )
+  const lines = createInterface({
+    input: process.stdin,
+    output: process.stdout,
+    terminal: process.stdin.isTTY,
+    prompt: "cqlsh> ",
+  })
   if (process.stdin.isTTY) lines.prompt()
   let text = ""
   for await (const line of lines) {
@@ -136,19 +176,30 @@ async function runOne(session: Session, statement: string): Promise<void> {
   const say = (line: string): void => void process.stdout.write(`${line}\n`)
   const [first = "", second = ""] = statement.toLowerCase().split(/\s+/)
   if (first === "consistency") {
-    const level = (types.consistencies as unknown as Record<string, number>)[second.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())]
-    if (level === undefined) throw new Error(second === "" ? "CONSISTENCY needs a level" : `unknown consistency level ${second.toUpperCase()}`)
+    const level = (types.consistencies as unknown as Record<string, number>)[
+      second.replace(/_(.)/g, (_, letter: string) => letter.toUpperCase())
+    ]
+    if (level === undefined)
+      throw new Error(second === "" ? "CONSISTENCY needs a level" : `unknown consistency level ${second.toUpperCase()}`)
     session.consistency = level
     return say(`Consistency level set to ${second.toUpperCase()}.`)
   }
-  if (first === "source") return runSource(session, statement.slice(first.length).trim().replace(/^'(.*)'$/, "$1"))
+  if (first === "source")
+    return runSource(
+      session,
+      statement
+        .slice(first.length)
+        .trim()
+        .replace(/^'(.*)'$/, "$1"),
+    )
   if (first === "show" && second === "host") return say(`Connected at ${session.host}:${session.port}.`)
   const result = await session.client.execute(statement, [], { consistency: session.consistency, fetchSize: 0 })
   for (const warning of result.info.warnings ?? []) process.stderr.write(`\nWarnings :\n${warning}\n\n`)
   const { columns, rows } = result as unknown as Parameters<typeof resultText>[0]
   if (columns === null || columns === undefined) return
   if (first !== "describe" && first !== "desc") return void process.stdout.write(resultText({ columns, rows }))
-  if (columns.some(({ name }) => name === "create_statement")) say(`\n${rows.map((row) => String(row["create_statement"])).join("\n\n")}\n`)
+  if (columns.some(({ name }) => name === "create_statement"))
+    say(`\n${rows.map((row) => String(row["create_statement"])).join("\n\n")}\n`)
   else if (columns.some(({ name }) => name === "name")) say(`\n${rows.map((row) => String(row["name"])).join("  ")}\n`)
   else say(rows.flatMap((row) => columns.map(({ name }) => `${name}: ${String(row[name])}`)).join("\n"))
 }

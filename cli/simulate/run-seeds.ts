@@ -26,7 +26,8 @@ export interface Subject {
 }
 
 export function seedCommand(name: string, description: string): Command {
-  return new Command(`belvedere ${name}`).description(description)
+  return new Command(`belvedere ${name}`)
+    .description(description)
     .option("--seed <number>", "the first seed", integer(0, 2 ** 48), 1)
     .option("--seeds <count>", "how many seeds to run; the first that fails is the last", integer(1, 2 ** 32), 1)
     .option("--minimise <file>", "cut a failure down, and write it as a scenario file")
@@ -37,7 +38,9 @@ export function seedCommand(name: string, description: string): Command {
 
 /** What the action throws is the user's to mend. */
 export async function runCommand(command: Command, words: readonly string[]): Promise<void> {
-  await command.parseAsync(words, { from: "user" }).catch((error: unknown) => command.error(`error: ${(error as Error).message}`))
+  await command
+    .parseAsync(words, { from: "user" })
+    .catch((error: unknown) => command.error(`error: ${(error as Error).message}`))
 }
 
 /** False: one has failed, and the exit code is set. */
@@ -57,7 +60,9 @@ export async function runSeeds(subject: Subject, options: SeedOptions): Promise<
     if (options.minimise !== undefined && "trace" in result) {
       const least = await minimise({ text, seed, result })
       writeFileSync(options.minimise, least.text)
-      say(`\nminimised:\n${least.text}\n${failureText(least.result)}\nreplay: ${commandLine(["scenario", options.minimise], least.seed)}`)
+      say(
+        `\nminimised:\n${least.text}\n${failureText(least.result)}\nreplay: ${commandLine(["scenario", options.minimise], least.seed)}`,
+      )
       render(`${options.minimise}, seed ${least.seed}`, least.text, least.result, options)
     } else render(title, text, result, options)
     return false

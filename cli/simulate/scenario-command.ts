@@ -16,16 +16,20 @@ interface ScenarioOptions extends SeedOptions {
 
 /** Sets the exit code. */
 export function runScenarioCommand(words: readonly string[]): Promise<void> {
-  return runCommand(seedCommand("scenario", "run scenario files, each on a cluster of its own, until one fails")
-    .argument("<files...>")
-    .addOption(new Option("--on <testbed>", "what the nodes are").choices(TESTBEDS).default("simulator"))
-    .option("--image <name>", "of containers; the engine is docker, or what CONTAINER_CLI says", "belvedere")
-    .action(runFiles), words)
+  return runCommand(
+    seedCommand("scenario", "run scenario files, each on a cluster of its own, until one fails")
+      .argument("<files...>")
+      .addOption(new Option("--on <testbed>", "what the nodes are").choices(TESTBEDS).default("simulator"))
+      .option("--image <name>", "of containers; the engine is docker, or what CONTAINER_CLI says", "belvedere")
+      .action(runFiles),
+    words,
+  )
 }
 
 async function runFiles(files: readonly string[], options: ScenarioOptions): Promise<void> {
   const { on, image } = options
-  if (options.minimise !== undefined && on !== "simulator") throw new Error("only runs of the simulator can be minimised")
+  if (options.minimise !== undefined && on !== "simulator")
+    throw new Error("only runs of the simulator can be minimised")
   // A mistake in the last file is told before the first one runs.
   const texts = new Map(files.map((file) => [file, readScenario(file)]))
   const where = on === "simulator" ? [] : ["--on", on, ...(on === "containers" ? ["--image", image] : [])]
@@ -33,10 +37,16 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
   let isInterrupted = false
   if (on !== "simulator") {
     const interrupted = new Promise<void>((resolve) => onStopSignal(resolve)).then(() => (isInterrupted = true))
-    run = (text, seed) => runForReal(parseScenario(text), seed, { interrupted, ...(on === "containers" ? { image } : {}) })
+    run = (text, seed) =>
+      runForReal(parseScenario(text), seed, { interrupted, ...(on === "containers" ? { image } : {}) })
   }
   for (const [file, text] of texts) {
-    const subject: Subject = { title: (seed) => `${file}, seed ${seed}`, text: () => text, run, words: ["scenario", file, ...where] }
+    const subject: Subject = {
+      title: (seed) => `${file}, seed ${seed}`,
+      text: () => text,
+      run,
+      words: ["scenario", file, ...where],
+    }
     if (!(await runSeeds(subject, options))) break
   }
   // The step that was interrupted may still be waiting.

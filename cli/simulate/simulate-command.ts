@@ -24,21 +24,33 @@ interface SimulateOptions extends SeedOptions {
 
 /** Sets the exit code. */
 export function runSimulateCommand(words: readonly string[]): Promise<void> {
-  return runCommand(seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")
-    .option("--nodes <range>", "how many nodes: 5, or 3..7 (the default)")
-    .option("--workload <names>", `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each in turn); or ${OPERATOR}, alone`)
-    .option("--faults <count>", `faults in a run (default: 4); for ${OPERATOR}, operations (default: 4 to 7)`, integer(0, 10_000))
-    .option("--knobs <list>", 'in place of those drawn, as in "copies=3 sync=batch"')
-    .option("--print", "print the seed's scenario, and run nothing")
-    .action(run), words)
+  return runCommand(
+    seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")
+      .option("--nodes <range>", "how many nodes: 5, or 3..7 (the default)")
+      .option(
+        "--workload <names>",
+        `comma separated: ${[...WORKLOADS.keys()].join(", ")}, or the path of a module (default: each in turn); or ${OPERATOR}, alone`,
+      )
+      .option(
+        "--faults <count>",
+        `faults in a run (default: 4); for ${OPERATOR}, operations (default: 4 to 7)`,
+        integer(0, 10_000),
+      )
+      .option("--knobs <list>", 'in place of those drawn, as in "copies=3 sync=batch"')
+      .option("--print", "print the seed's scenario, and run nothing")
+      .action(run),
+    words,
+  )
 }
 
 async function run(options: SimulateOptions): Promise<void> {
   const { nodes, workload, faults, knobs = "" } = options
   if (workload?.split(",").includes(OPERATOR) === true) return runOperatorSeeds(options)
   const drawing: DrawOptions = {
-    knobs: knobsOf(knobs), ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
-    ...(workload === undefined ? {} : { workloads: workload.split(",") }), ...(faults === undefined ? {} : { faults }),
+    knobs: knobsOf(knobs),
+    ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
+    ...(workload === undefined ? {} : { workloads: workload.split(",") }),
+    ...(faults === undefined ? {} : { faults }),
   }
   const text = (seed: number): string => drawScenario(seed, drawing)
   if (options.print === true) return void process.stdout.write(text(options.seed))
@@ -46,7 +58,10 @@ async function run(options: SimulateOptions): Promise<void> {
     const scenario = parseScenario(text(seed))
     return `seed ${seed}, ${scenario.steps[0]?.text.slice("load ".length)} on ${scenario.knobs.nodes} nodes`
   }
-  await runSeeds({ title, text, run: (drawn, seed) => simulate(parseScenario(drawn), seed), words: wordsOf(options) }, options)
+  await runSeeds(
+    { title, text, run: (drawn, seed) => simulate(parseScenario(drawn), seed), words: wordsOf(options) },
+    options,
+  )
 }
 
 async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
@@ -55,22 +70,29 @@ async function runOperatorSeeds(options: SimulateOptions): Promise<void> {
   for (const name of ["knobs", "minimise"] as const) {
     if (options[name] !== undefined) throw new Error(`--${name} does not apply to the workload ${OPERATOR}`)
   }
-  const planOf = (seed: number): Plan => drawPlan(seed, {
-    ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }), ...(faults === undefined ? {} : { operations: faults }),
-  })
+  const planOf = (seed: number): Plan =>
+    drawPlan(seed, {
+      ...(nodes === undefined ? {} : { nodes: rangeOf(nodes) }),
+      ...(faults === undefined ? {} : { operations: faults }),
+    })
   const text = (seed: number): string => planText(planOf(seed))
   if (options.print === true) return void process.stdout.write(text(options.seed))
-  const title = (seed: number): string => `seed ${seed}, ${OPERATOR} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
+  const title = (seed: number): string =>
+    `seed ${seed}, ${OPERATOR} on ${planOf(seed).nodes} nodes (${planOf(seed).kinds.join(", ")})`
   await runSeeds({ title, text, run: (_, seed) => runOperator(planOf(seed)), words: wordsOf(options) }, options)
 }
 
 function wordsOf(options: SimulateOptions): string[] {
-  return ["simulate", ...DRAWING.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])]))]
+  return [
+    "simulate",
+    ...DRAWING.flatMap((name) => (options[name] === undefined ? [] : [`--${name}`, String(options[name])])),
+  ]
 }
 
 function rangeOf(text: string): readonly [number, number] {
   const [, from, to = from] = /^(\d+)(?:\.\.(\d+))?$/.exec(text) ?? []
   const [least, most] = [Number(from), Number(to)]
-  if (!(least >= 1 && least <= most && most <= 50)) throw new Error(`--nodes: expected a number or a range within 1..50, not "${text}"`)
+  if (!(least >= 1 && least <= most && most <= 50))
+    throw new Error(`--nodes: expected a number or a range within 1..50, not "${text}"`)
   return [least, most]
 }

@@ -62,10 +62,12 @@ ours("describes and reads views of every kind", async () => {
   await client.execute("CREATE KEYSPACE kinds WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   for (const statement of everyView("kinds")) await client.execute(statement)
   const reads = Object.keys(ROW_OF_VIEW).map((name) => `SELECT * FROM kinds.${name};\n`)
-  for (const read of reads) await expect.poll(async () => (await client.execute(read)).rowLength, { timeout: 30_000 }).toBe(1)
+  for (const read of reads)
+    await expect.poll(async () => (await client.execute(read)).rowLength, { timeout: 30_000 }).toBe(1)
   const { stdout } = await shell(`DESCRIBE kinds;\nCONSISTENCY ALL\n${reads.join("")}DROP KEYSPACE kinds;\n`)
   expect(stdout).toContain("FROM kinds.customers AS c JOIN kinds.orders AS o ON c.id = o.customer")
-  for (const row of Object.values(ROW_OF_VIEW)) expect(stdout.replaceAll(" ", "")).toContain(`\n${Object.values(row).join("|")}\n`)
+  for (const row of Object.values(ROW_OF_VIEW))
+    expect(stdout.replaceAll(" ", "")).toContain(`\n${Object.values(row).join("|")}\n`)
 })
 
 ours("DESCRIBE CLUSTER says who owns what", async () => {
@@ -82,23 +84,41 @@ ours("DESCRIBE CLUSTER says who owns what", async () => {
 
 ours("DESCRIBE SCHEMA leaves the system out, FULL does not, and every system keyspace describes itself", async () => {
   const { stdout } = await shell("DESCRIBE SCHEMA\n")
-  for (const text of ["CREATE KEYSPACE ks WITH", "CREATE TABLE ks.t (", "CREATE MATERIALIZED VIEW ks.by_v AS"]) expect(stdout).toContain(text)
+  for (const text of ["CREATE KEYSPACE ks WITH", "CREATE TABLE ks.t (", "CREATE MATERIALIZED VIEW ks.by_v AS"])
+    expect(stdout).toContain(text)
   expect(stdout).not.toContain("system")
-  const system = ["system", "system_schema", "system_auth", "system_distributed", "system_traces", "system_views", "system_virtual_schema"]
-  const full = await shell(["DESCRIBE FULL SCHEMA", ...system.map((keyspace) => `DESCRIBE KEYSPACE ${keyspace}`)].join("\n") + "\n")
-  for (const keyspace of system) expect(full.stdout.split(new RegExp(`^(?:CREATE|VIRTUAL) KEYSPACE ${keyspace}\\b`, "m"))).toHaveLength(3)
+  const system = [
+    "system",
+    "system_schema",
+    "system_auth",
+    "system_distributed",
+    "system_traces",
+    "system_views",
+    "system_virtual_schema",
+  ]
+  const full = await shell(
+    ["DESCRIBE FULL SCHEMA", ...system.map((keyspace) => `DESCRIBE KEYSPACE ${keyspace}`)].join("\n") + "\n",
+  )
+  for (const keyspace of system)
+    expect(full.stdout.split(new RegExp(`^(?:CREATE|VIRTUAL) KEYSPACE ${keyspace}\\b`, "m"))).toHaveLength(3)
 })
 
 ours("TRACING ON shows what nodes did when", async () => {
-  const input = "CONSISTENCY ALL\nTRACING ON\nINSERT INTO ks.t (id, c, v) VALUES (1, 1, 'traced');\nSELECT * FROM ks.t WHERE id = 1;\nSELECT * FROM ks.by_v;\n"
+  const input =
+    "CONSISTENCY ALL\nTRACING ON\nINSERT INTO ks.t (id, c, v) VALUES (1, 1, 'traced');\nSELECT * FROM ks.t WHERE id = 1;\nSELECT * FROM ks.by_v;\n"
   const { stdout } = await shell(input)
   const traces = stdout.split(/^Tracing session: [0-9a-f-]{36}$/m).slice(1)
   expect(traces).toHaveLength(3)
   for (const trace of traces) {
-    const rows = trace.split("\n").map((line) => line.split(" | ").map((cell) => cell.trim())).filter((cells) => cells.length === 5)
+    const rows = trace
+      .split("\n")
+      .map((line) => line.split(" | ").map((cell) => cell.trim()))
+      .filter((cells) => cells.length === 5)
     const [header, ...events] = rows as [string[], ...string[][]]
     expect(header).toEqual(["activity", "timestamp", "source", "source_elapsed", "client"])
-    expect(events.map(([activity]) => activity)).toEqual(expect.arrayContaining(["Execute CQL3 query", expect.stringContaining("Parsing "), "Request complete"]))
+    expect(events.map(([activity]) => activity)).toEqual(
+      expect.arrayContaining(["Execute CQL3 query", expect.stringContaining("Parsing "), "Request complete"]),
+    )
     expect(trace).toMatch(/Sending \w+ message to \/127\.\d+\.\d+\.[23]/)
     const times = events.slice(0, -1).map(([, timestamp]) => Number((timestamp as string).slice(17, 26)) * 1e6)
     // What happened is listed in its order, whichever node it was on.
@@ -110,14 +130,22 @@ ours("TRACING ON shows what nodes did when", async () => {
   const [insert, select, view] = traces as [string, string, string]
   expect(insert).toMatch(/Adding to t memtable .*\.2 /)
   expect(insert).toMatch(/Adding to by_v memtable .*\.3 /)
-  for (const read of [select, view]) for (const node of [2, 3]) expect(read).toMatch(new RegExp(`Read 1 live rows and 0 tombstone cells .*\\.${node} `))
+  for (const read of [select, view])
+    for (const node of [2, 3]) expect(read).toMatch(new RegExp(`Read 1 live rows and 0 tombstone cells .*\\.${node} `))
 })
 
 ours("pages are put together, whatever their size", async () => {
   const client = await (cluster as TestCluster).client(1)
   await client.execute("CREATE TABLE ks.paged (id int, c int, PRIMARY KEY (id, c))")
-  await Promise.all(Array.from({ length: 250 }, (_, index) => client.execute("INSERT INTO ks.paged (id, c) VALUES (?, ?)", [index % 7, index], { prepare: true })))
-  const { stdout } = await shell("CONSISTENCY QUORUM\n" + ["PAGING 17", "PAGING OFF", "PAGING ON"].map((words) => `${words}\nSELECT c FROM ks.paged;\n`).join(""))
+  await Promise.all(
+    Array.from({ length: 250 }, (_, index) =>
+      client.execute("INSERT INTO ks.paged (id, c) VALUES (?, ?)", [index % 7, index], { prepare: true }),
+    ),
+  )
+  const { stdout } = await shell(
+    "CONSISTENCY QUORUM\n" +
+      ["PAGING 17", "PAGING OFF", "PAGING ON"].map((words) => `${words}\nSELECT c FROM ks.paged;\n`).join(""),
+  )
   const answers = stdout.split("(250 rows)").slice(0, -1)
   expect(answers).toHaveLength(3)
   for (const answer of answers) {
@@ -128,7 +156,10 @@ ours("pages are put together, whatever their size", async () => {
 
 ours("SOURCE and -f run a file", async () => {
   const file = join(directory, "statements.cql")
-  writeFileSync(file, "-- a comment\nCREATE TABLE ks.sourced (id int PRIMARY KEY); INSERT INTO ks.sourced (id) VALUES (42);\n/* another */\nSELECT * FROM ks.sourced;\n")
+  writeFileSync(
+    file,
+    "-- a comment\nCREATE TABLE ks.sourced (id int PRIMARY KEY); INSERT INTO ks.sourced (id) VALUES (42);\n/* another */\nSELECT * FROM ks.sourced;\n",
+  )
   expect((await shell(`CONSISTENCY ALL\nSOURCE '${file}'\n`)).stdout).toContain("\n id\n----\n 42\n\n(1 rows)\n")
   writeFileSync(file, "SELECT * FROM ks.sourced;\n")
   expect((await shell("", ["-f", file])).stdout).toBe("\n id\n----\n 42\n\n(1 rows)\n")
@@ -137,24 +168,44 @@ ours("SOURCE and -f run a file", async () => {
 ours("-e ends with 0 when all went well, with 2 when not", async () => {
   expect(await cqlsh(address, port, "", ["-k", "system", "-e", "SELECT key FROM local"])).toEqual(LOCAL)
   const failed = await cqlsh(address, port, "", ["-e", "SELECT * FROM ks.nope"])
-  expect(failed).toEqual({ code: 2, stdout: "", stderr: '<stdin>:1:InvalidRequest: Error from server: code=2200 [Invalid query] message="table nope does not exist"\n' })
+  expect(failed).toEqual({
+    code: 2,
+    stdout: "",
+    stderr:
+      '<stdin>:1:InvalidRequest: Error from server: code=2200 [Invalid query] message="table nope does not exist"\n',
+  })
 })
 
 ours("COPY TO and COPY FROM carry every value both ways", async () => {
   const columns = "id, t, d, ts, s, l, m, b, bo, ut, tu, u"
-  const types = "id int PRIMARY KEY, t text, d double, ts timestamp, s set<text>, l list<text>, m map<text, int>, b blob, bo boolean, ut frozen<ks.pair>, tu tuple<int, text>, u uuid"
+  const types =
+    "id int PRIMARY KEY, t text, d double, ts timestamp, s set<text>, l list<text>, m map<text, int>, b blob, bo boolean, ut frozen<ks.pair>, tu tuple<int, text>, u uuid"
   const lines = Array.from({ length: 2000 }, (_, id) =>
     [
-      id, id % 7 === 0 ? "" : `"text ${id}, ü"`, id + 0.5, `2024-01-${String((id % 28) + 1).padStart(2, "0")} 10:00:00.123+0000`, `"{'a', 'b${id}'}"`, id % 3 === 0 ? "" : `"['x', 'y, z']"`,
-      `{'k': ${id}}`, `0x${id.toString(16).padStart(4, "0")}`, id % 2 === 0 ? "True" : "False", `"{x: ${id}, y: 'text'}"`, `"(${id}, 'p')"`, `00000000-0000-0000-0000-${String(id).padStart(12, "0")}`,
+      id,
+      id % 7 === 0 ? "" : `"text ${id}, ü"`,
+      id + 0.5,
+      `2024-01-${String((id % 28) + 1).padStart(2, "0")} 10:00:00.123+0000`,
+      `"{'a', 'b${id}'}"`,
+      id % 3 === 0 ? "" : `"['x', 'y, z']"`,
+      `{'k': ${id}}`,
+      `0x${id.toString(16).padStart(4, "0")}`,
+      id % 2 === 0 ? "True" : "False",
+      `"{x: ${id}, y: 'text'}"`,
+      `"(${id}, 'p')"`,
+      `00000000-0000-0000-0000-${String(id).padStart(12, "0")}`,
     ].join(","),
   )
   const [given, exported] = ["given.csv", "exported.csv"].map((name) => join(directory, name)) as [string, string]
   writeFileSync(given, lines.join("\r\n") + "\r\n")
   const { stdout } = await shell(
     [
-      "CREATE TYPE ks.pair (x int, y text);", `CREATE TABLE ks.copied (${types});`, "CONSISTENCY QUORUM",
-      `COPY ks.copied (${columns}) FROM '${given}';`, `COPY ks.copied (${columns}) TO '${exported}';`, "",
+      "CREATE TYPE ks.pair (x int, y text);",
+      `CREATE TABLE ks.copied (${types});`,
+      "CONSISTENCY QUORUM",
+      `COPY ks.copied (${columns}) FROM '${given}';`,
+      `COPY ks.copied (${columns}) TO '${exported}';`,
+      "",
     ].join("\n"),
   )
   expect(stdout.match(/2000 rows (imported|exported)/g)).toEqual(["2000 rows imported", "2000 rows exported"])
@@ -174,7 +225,11 @@ ours("COPY FROM and COPY TO of 100,000 rows", async () => {
 })
 
 ours("npm run cqlsh runs it", async () => {
-  const output = await run("npm", ["run", "--silent", "cqlsh", "--", "-e", "SELECT key FROM system.local", address], ROOT)
+  const output = await run(
+    "npm",
+    ["run", "--silent", "cqlsh", "--", "-e", "SELECT key FROM system.local", address],
+    ROOT,
+  )
   expect(output).toEqual(LOCAL)
   expect((await run(process.execPath, [LAUNCHER, "cqlsh", "-e", "SELECT * FROM ks.nope", address], ROOT)).code).toBe(2)
 })
@@ -186,7 +241,12 @@ ours("npm run cqlsh without cqlsh says in one line how to install it, and answer
   expect(stderr).toMatch(/^cqlsh is not installed: .*pip install cqlsh.*\n$/)
 })
 
-function run(command: string, words: readonly string[], cwd: string, variables: Record<string, string> = {}): Promise<Output> {
+function run(
+  command: string,
+  words: readonly string[],
+  cwd: string,
+  variables: Record<string, string> = {},
+): Promise<Output> {
   return new Promise((resolve) => {
     execFile(command, words, { cwd, env: { ...process.env, ...variables } }, (error, stdout, stderr) => {
       resolve({ code: error === null ? 0 : Number(error.code), stdout, stderr })

@@ -64,18 +64,38 @@ beforeAll(async () => {
 afterAll(() => cluster?.stop())
 
 /** `lacks` are the beginnings of lines about what the driver does not have. */
-function driver(name: string, tools: readonly string[], build: () => Promise<Command>, lacks: readonly string[] = []): void {
+function driver(
+  name: string,
+  tools: readonly string[],
+  build: () => Promise<Command>,
+  lacks: readonly string[] = [],
+): void {
   test(name, async (context) => {
     const reason = missing(...tools)
     if (reason !== null) context.skip(reason)
-    const client = await play(cluster, SCHEMA, await build(), LINES.filter((line) => !lacks.some((what) => line.startsWith(what))))
+    const client = await play(
+      cluster,
+      SCHEMA,
+      await build(),
+      LINES.filter((line) => !lacks.some((what) => line.startsWith(what))),
+    )
     // What the driver wrote means on the server what the literals mean.
-    const [given, written] = await Promise.all([1, 2].map(async (id) => (await client.execute(`SELECT JSON * FROM shop.kinds WHERE id = ${id}`)).first()))
+    const [given, written] = await Promise.all(
+      [1, 2].map(async (id) => (await client.execute(`SELECT JSON * FROM shop.kinds WHERE id = ${id}`)).first()),
+    )
     expect(String(written?.["[json]"]).replace('"id": 2', '"id": 1')).toBe(given?.["[json]"])
   })
 }
 
-driver("gocql 1", ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), ["people_by_name", "view ", "vector", "lz4"])
-driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), ["people_by_name", "view "])
+driver("gocql 1", ["go"], () => buildGo("github.com/gocql/gocql@v1.7.0", "version1"), [
+  "people_by_name",
+  "view ",
+  "vector",
+  "lz4",
+])
+driver("gocql 2", ["go"], () => buildGo("github.com/apache/cassandra-gocql-driver/v2@v2.1.2", "version2"), [
+  "people_by_name",
+  "view ",
+])
 driver("Java driver", ["java", "mvn"], async () => [...(await buildJava()), "Driver"])
 driver("Rust driver", ["cargo"], buildRust, ["people_by_name", "view "])

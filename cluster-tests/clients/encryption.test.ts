@@ -14,9 +14,17 @@ beforeAll(async () => {
   const secret = certificates.path("secret")
   writeFileSync(secret, "a secret of this cluster\n")
   const stores = `keystore: ${certificates.server}, truststore: ${certificates.authority}`
-  const starting = startCluster({ nodes: 2, nodeArguments: [
-    "--client-encryption-options", `{enabled: true, ${stores}, require_client_auth: true}`, "--server-encryption-options", `{internode_encryption: all, ${stores}}`, "--cluster-secret-file", secret,
-  ] })
+  const starting = startCluster({
+    nodes: 2,
+    nodeArguments: [
+      "--client-encryption-options",
+      `{enabled: true, ${stores}, require_client_auth: true}`,
+      "--server-encryption-options",
+      `{internode_encryption: all, ${stores}}`,
+      "--cluster-secret-file",
+      secret,
+    ],
+  })
   await installPython()
   cluster = await starting
 }, 300_000)
@@ -27,9 +35,17 @@ afterAll(async () => {
 
 test("the Node.js driver, with a certificate; without one it is refused", async () => {
   const own = readFileSync(certificates.client)
-  const connect = (certificate: object): Client => new Client({
-    contactPoints: [FIRST_ADDRESS], localDataCenter: "datacenter1", sslOptions: { ca: [readFileSync(certificates.authority)], rejectUnauthorized: true, checkServerIdentity: () => undefined, ...certificate },
-  })
+  const connect = (certificate: object): Client =>
+    new Client({
+      contactPoints: [FIRST_ADDRESS],
+      localDataCenter: "datacenter1",
+      sslOptions: {
+        ca: [readFileSync(certificates.authority)],
+        rejectUnauthorized: true,
+        checkServerIdentity: () => undefined,
+        ...certificate,
+      },
+    })
   const client = connect({ cert: own, key: own })
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   const { rows } = await client.execute("SELECT ssl_enabled, ssl_protocol FROM system_views.clients")
@@ -42,7 +58,8 @@ test("the Node.js driver, with a certificate; without one it is refused", async 
 
 test("the Python driver and cqlsh", async () => {
   const { authority, client } = certificates
-  expect(await pythonText(`
+  expect(
+    await pythonText(`
 import ssl
 from cassandra.cluster import Cluster
 context = ssl.create_default_context(cafile="${authority}")
@@ -50,9 +67,15 @@ context.check_hostname = False
 context.load_cert_chain("${client}")
 cluster = Cluster(["${FIRST_ADDRESS}"], ssl_context=context)
 print(cluster.connect().execute("SELECT key FROM system.local").one().key)
-cluster.shutdown()`)).toMatchObject({ code: 0, stdout: "local\n" })
+cluster.shutdown()`),
+  ).toMatchObject({ code: 0, stdout: "local\n" })
   const settings = certificates.path("cqlshrc")
-  writeFileSync(settings, `[ssl]\ncertfile = ${authority}\nvalidate = true\nuserkey = ${client}\nusercert = ${client}\n`)
-  expect((await cqlsh(FIRST_ADDRESS, 9042, "SELECT key FROM system.local;\n", ["--ssl", "--cqlshrc", settings])).stdout).toContain("local")
+  writeFileSync(
+    settings,
+    `[ssl]\ncertfile = ${authority}\nvalidate = true\nuserkey = ${client}\nusercert = ${client}\n`,
+  )
+  expect(
+    (await cqlsh(FIRST_ADDRESS, 9042, "SELECT key FROM system.local;\n", ["--ssl", "--cqlshrc", settings])).stdout,
+  ).toContain("local")
   expect((await cqlsh(FIRST_ADDRESS, 9042, "SELECT key FROM system.local;\n")).code).toBe(1)
 })

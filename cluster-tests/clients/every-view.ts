@@ -3,7 +3,10 @@ import { readFileSync } from "node:fs"
 
 export function everyView(keyspace: string): string[] {
   const text = readFileSync(new URL("testdata/every-view.cql", import.meta.url), "utf8")
-  return text.replaceAll(/(TABLE|VIEW|INTO) /g, `$1 ${keyspace}.`).trim().split("\n")
+  return text
+    .replaceAll(/(TABLE|VIEW|INTO) /g, `$1 ${keyspace}.`)
+    .trim()
+    .split("\n")
 }
 
 /** The one row of each, its columns in the order of SELECT *. */

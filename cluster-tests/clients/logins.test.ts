@@ -7,7 +7,10 @@ import { cqlsh, installPython, pythonText } from "./python.ts"
 let cluster: TestCluster | null = null
 
 beforeAll(async () => {
-  const starting = startCluster({ nodes: 2, nodeArguments: ["--authenticator", "PasswordAuthenticator", "--default-superuser"] })
+  const starting = startCluster({
+    nodes: 2,
+    nodeArguments: ["--authenticator", "PasswordAuthenticator", "--default-superuser"],
+  })
   await installPython()
   cluster = await starting
   const client = driver("cassandra", "cassandra")
@@ -17,16 +20,26 @@ beforeAll(async () => {
 afterAll(async () => cluster?.stop())
 
 function driver(username: string, password: string): Client {
-  return new Client({ contactPoints: [FIRST_ADDRESS], localDataCenter: "datacenter1", authProvider: new auth.PlainTextAuthProvider(username, password) })
+  return new Client({
+    contactPoints: [FIRST_ADDRESS],
+    localDataCenter: "datacenter1",
+    authProvider: new auth.PlainTextAuthProvider(username, password),
+  })
 }
 
 test("the Node.js driver", async () => {
   const client = driver("app", "p?ss wörd")
-  expect((await client.execute("SELECT username FROM system_views.clients")).rows.map((row) => String(row["username"]))).toContain("app")
+  expect(
+    (await client.execute("SELECT username FROM system_views.clients")).rows.map((row) => String(row["username"])),
+  ).toContain("app")
   await client.shutdown()
   const refused = driver("app", "password")
   const error = await refused.connect().catch((caught: unknown) => caught as errors.NoHostAvailableError)
-  expect(Object.values((error as errors.NoHostAvailableError).innerErrors).map(String).join()).toContain("Provided username app and/or password are incorrect")
+  expect(
+    Object.values((error as errors.NoHostAvailableError).innerErrors)
+      .map(String)
+      .join(),
+  ).toContain("Provided username app and/or password are incorrect")
   await refused.shutdown()
 })
 
@@ -49,6 +62,11 @@ test("cqlsh: -u and -p, LOGIN, and none", async () => {
   const without = await cqlsh(FIRST_ADDRESS, 9042, "LIST USERS;\n")
   expect(without.code).toBe(1)
   expect(without.stderr).toContain("requires authentication")
-  const login = await cqlsh(FIRST_ADDRESS, 9042, "LOGIN app 'p?ss wörd';\nDROP ROLE cassandra;\n", ["-u", "cassandra", "-p", "cassandra"])
+  const login = await cqlsh(FIRST_ADDRESS, 9042, "LOGIN app 'p?ss wörd';\nDROP ROLE cassandra;\n", [
+    "-u",
+    "cassandra",
+    "-p",
+    "cassandra",
+  ])
   expect(login.stderr).toContain("Only superusers can drop a role with superuser status")
 })

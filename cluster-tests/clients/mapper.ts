@@ -15,7 +15,10 @@ async function ask(what: string): Promise<void> {
 }
 
 function editions(books: mapping.Result<Book>): string {
-  return books.toArray().map(({ title, edition }) => `${title} (${edition?.year}, ${edition?.publisher})`).join(", ")
+  return books
+    .toArray()
+    .map(({ title, edition }) => `${title} (${edition?.year}, ${edition?.publisher})`)
+    .join(", ")
 }
 
 const client = new Client({
@@ -24,13 +27,26 @@ const client = new Client({
   keyspace: "library",
   queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true },
 })
-const tables = [{ name: "books", isView: false }, { name: "books_by_title", isView: true }]
+const tables = [
+  { name: "books", isView: false },
+  { name: "books_by_title", isView: true },
+]
 const mapper = new mapping.Mapper(client, { models: { Book: { tables } } })
 const books = mapper.forModel<Book>("Book")
 
 await mapper.batch([
-  books.batching.insert({ author: "Le Guin", title: "The Dispossessed", edition: { year: 1974, publisher: "Harper & Row" }, tags: ["novel"] }),
-  books.batching.insert({ author: "Le Guin", title: "Lavinia", edition: { year: 2008, publisher: "Harcourt" }, tags: ["novel"] }),
+  books.batching.insert({
+    author: "Le Guin",
+    title: "The Dispossessed",
+    edition: { year: 1974, publisher: "Harper & Row" },
+    tags: ["novel"],
+  }),
+  books.batching.insert({
+    author: "Le Guin",
+    title: "Lavinia",
+    edition: { year: 2008, publisher: "Harcourt" },
+    tags: ["novel"],
+  }),
 ])
 console.log("by author:", editions(await books.find({ author: "Le Guin" })))
 // Without an author the mapper asks the view.

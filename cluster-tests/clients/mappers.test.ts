@@ -30,7 +30,12 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-function mapper(name: string, tools: readonly string[], build: () => Promise<Command>, more: readonly string[] = []): void {
+function mapper(
+  name: string,
+  tools: readonly string[],
+  build: () => Promise<Command>,
+  more: readonly string[] = [],
+): void {
   test(name, async (context) => {
     const reason = missing(...tools)
     if (reason !== null) context.skip(reason)
@@ -39,8 +44,13 @@ function mapper(name: string, tools: readonly string[], build: () => Promise<Com
 }
 
 mapper("Node.js: mapping.Mapper", [], async () => [process.execPath, resolve(import.meta.dirname, "mapper.ts")])
-mapper("Python: cqlengine", ["python3"], async () => {
-  await installPython()
-  return [PYTHON, resolve(import.meta.dirname, "mapper.py")]
-}, ["lent: Lavinia for 14 days, renewed: True"])
+mapper(
+  "Python: cqlengine",
+  ["python3"],
+  async () => {
+    await installPython()
+    return [PYTHON, resolve(import.meta.dirname, "mapper.py")]
+  },
+  ["lent: Lavinia for 14 days, renewed: True"],
+)
 mapper("Java: java-driver-mapper", ["java", "mvn"], async () => [...(await buildJava()), "Mapper"])

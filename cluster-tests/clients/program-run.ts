@@ -15,7 +15,12 @@ const CONTACT = 2
 const TIMEOUT_MS = 300_000
 
 /** Runs the program, its first argument the address of a node, and expects it to print `lines`. Resolves with a session to look at what it wrote. */
-export async function play(cluster: TestCluster, schema: readonly string[], [program, ...words]: Command, lines: readonly string[]): Promise<Client> {
+export async function play(
+  cluster: TestCluster,
+  schema: readonly string[],
+  [program, ...words]: Command,
+  lines: readonly string[],
+): Promise<Client> {
   const client = await cluster.client(1)
   for (const statement of schema) await client.execute(statement)
   const child = spawn(program, [...words, cluster.local.node(CONTACT).address])
@@ -32,12 +37,20 @@ export async function play(cluster: TestCluster, schema: readonly string[], [pro
   const code = await ended
   clearTimeout(timer)
   // All at once, so that a failure shows how far the program came, and why it ended.
-  expect({ printed, code, errors: code === 0 ? "" : errors.slice(-4000) }).toEqual({ printed: lines, code: 0, errors: "" })
+  expect({ printed, code, errors: code === 0 ? "" : errors.slice(-4000) }).toEqual({
+    printed: lines,
+    code: 0,
+    errors: "",
+  })
   return client
 }
 
 /** The lines that the program printed, when it has ended; what it asks for is done. */
-async function answered(child: ChildProcessWithoutNullStreams, cluster: TestCluster, client: Client): Promise<readonly string[]> {
+async function answered(
+  child: ChildProcessWithoutNullStreams,
+  cluster: TestCluster,
+  client: Client,
+): Promise<readonly string[]> {
   const printed: string[] = []
   const actions: Readonly<Record<string, () => Promise<unknown>>> = {
     "> make a table": () => client.execute("CREATE TABLE shop.announced (id int PRIMARY KEY)"),

@@ -18,7 +18,11 @@ beforeAll(async () => {
   cluster = await starting
   const { address, nativePort, adminPort } = cluster.local.node(1)
   const third = cluster.local.node(3)
-  const { stdout, stderr } = await python(PROGRAM, [address, ...[nativePort, adminPort, cluster.number(3)].map(String), `${third.address}:${third.listenPort}`])
+  const { stdout, stderr } = await python(PROGRAM, [
+    address,
+    ...[nativePort, adminPort, cluster.number(3)].map(String),
+    `${third.address}:${third.listenPort}`,
+  ])
   if (!stdout.startsWith("{")) throw new Error(`the program ended early: ${stderr}`)
   outcomes = JSON.parse(stdout) as Record<string, string>
 }, 300_000)

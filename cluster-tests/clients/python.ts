@@ -41,7 +41,10 @@ export async function installPython(): Promise<void> {
 
 async function install(): Promise<void> {
   rmSync(ENVIRONMENT, { recursive: true, force: true })
-  const commands = [["python3", "-m", "venv", ENVIRONMENT], [join(ENVIRONMENT, "bin/pip"), "install", "-q", ...PACKAGES]]
+  const commands = [
+    ["python3", "-m", "venv", ENVIRONMENT],
+    [join(ENVIRONMENT, "bin/pip"), "install", "-q", ...PACKAGES],
+  ]
   for (const [command, ...words] of commands as [string, ...string[]][]) {
     const output = await run(command, words, INSTALL_TIMEOUT_MS)
     if (output.code !== 0) throw new Error(`cannot install cqlsh: ${command} ${words.join(" ")}: ${output.stderr}`)
@@ -77,7 +80,12 @@ export function cqlsh(address: string, port: number, input: string, words: reado
 
 /** As in a terminal: `stdout` has the prompts, and errors where they came up. */
 export function interactiveCqlsh(address: string, port: number, input: string): Promise<Output> {
-  return run("sh", ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_WORDS, "--no-color", "--tty", address, String(port)], 60_000, input)
+  return run(
+    "sh",
+    ["-c", 'exec "$0" "$@" 2>&1', CQLSH, ...CQLSH_WORDS, "--no-color", "--tty", address, String(port)],
+    60_000,
+    input,
+  )
 }
 
 /** A file with a Python program that uses the driver; `words` are its arguments. */
@@ -92,9 +100,14 @@ export function pythonText(program: string): Promise<Output> {
 
 function run(command: string, words: readonly string[], timeoutMs: number, input = ""): Promise<Output> {
   return new Promise((resolve) => {
-    const child = execFile(command, words, { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024, env: { ...process.env, ...VARIABLES } }, (error, stdout, stderr) => {
-      resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : 1, stdout, stderr })
-    })
+    const child = execFile(
+      command,
+      words,
+      { timeout: timeoutMs, maxBuffer: 64 * 1024 * 1024, env: { ...process.env, ...VARIABLES } },
+      (error, stdout, stderr) => {
+        resolve({ code: error === null ? 0 : typeof error.code === "number" ? error.code : 1, stdout, stderr })
+      },
+    )
     child.stdin?.end(input)
   })
 }

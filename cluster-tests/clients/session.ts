@@ -24,10 +24,18 @@ export async function playSession(name: string, address: string, port: number): 
   const file = resolve(import.meta.dirname, `testdata/${name}.session`)
   const golden = readFileSync(file, "utf8")
   const lines = golden.split("\n")
-  const comment = lines.slice(0, lines.findIndex((line) => PROMPT.test(line)))
+  const comment = lines.slice(
+    0,
+    lines.findIndex((line) => PROMPT.test(line)),
+  )
   const typed = inputs(lines)
-  const peer = (text: string): string => (PEER === null ? text : text.replaceAll("'replication_factor': 3", "'replication_factor': 1"))
-  const output = await interactiveCqlsh(PEER ?? address, port, peer(typed.map((unit) => unit.join("\n") + "\n").join("")))
+  const peer = (text: string): string =>
+    PEER === null ? text : text.replaceAll("'replication_factor': 3", "'replication_factor': 1")
+  const output = await interactiveCqlsh(
+    PEER ?? address,
+    port,
+    peer(typed.map((unit) => unit.join("\n") + "\n").join("")),
+  )
   const text = [...comment, ...transcript(typed, output.stdout)].join("\n") + "\n"
   if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(file, text)
   else expect(text).toBe(peer(golden))
@@ -49,7 +57,11 @@ function transcript(typed: readonly (readonly string[])[], output: string): stri
   const lines: string[] = []
   typed.forEach(([first = "", ...rest], index) => {
     const answer = (parts[2 * index + 1] ?? "(no answer)").trimEnd()
-    lines.push((parts[2 * index] ?? "") + first, ...rest.map((line) => FURTHER + line), ...(answer === "" ? [] : answer.split("\n").map((line) => line.trimEnd())))
+    lines.push(
+      (parts[2 * index] ?? "") + first,
+      ...rest.map((line) => FURTHER + line),
+      ...(answer === "" ? [] : answer.split("\n").map((line) => line.trimEnd())),
+    )
   })
   return lines
 }

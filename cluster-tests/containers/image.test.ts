@@ -37,9 +37,19 @@ async function run(container: StartedTestContainer, ...words: string[]): Promise
 
 /** What a StatefulSet runs in its container to ask after it. */
 function probesOf(text: string): string[][] {
-  interface Probed { readonly spec?: { readonly template?: { readonly spec: { readonly containers: Record<string, { exec?: { command: string[] } }>[] } } } }
-  const containers = parseAllDocuments(text).flatMap((document) => (document.toJS() as Probed).spec?.template?.spec.containers ?? [])
-  return containers.flatMap((container) => ["startupProbe", "readinessProbe", "livenessProbe"].flatMap((name) => (container[name]?.exec === undefined ? [] : [container[name].exec.command])))
+  interface Probed {
+    readonly spec?: {
+      readonly template?: { readonly spec: { readonly containers: Record<string, { exec?: { command: string[] } }>[] } }
+    }
+  }
+  const containers = parseAllDocuments(text).flatMap(
+    (document) => (document.toJS() as Probed).spec?.template?.spec.containers ?? [],
+  )
+  return containers.flatMap((container) =>
+    ["startupProbe", "readinessProbe", "livenessProbe"].flatMap((name) =>
+      container[name]?.exec === undefined ? [] : [container[name].exec.command],
+    ),
+  )
 }
 
 /** Podman leaves health checks to systemd; where there is none they are run from here. Returns what ends that. */
@@ -48,7 +58,10 @@ function runHealthChecks(): () => void {
   let isEnded = false
   const run = async (): Promise<void> => {
     const { stdout } = await promisify(execFile)("podman", ["ps", "--format", "{{.ID}} {{.Image}}"])
-    const ids = stdout.split("\n").filter((line) => line.includes(IMAGE)).map((line) => line.split(" ")[0] as string)
+    const ids = stdout
+      .split("\n")
+      .filter((line) => line.includes(IMAGE))
+      .map((line) => line.split(" ")[0] as string)
     await Promise.all(ids.map((id) => promisify(execFile)("podman", ["healthcheck", "run", id]).catch(() => undefined)))
     if (!isEnded) setTimeout(() => void run(), 250)
   }
@@ -60,14 +73,23 @@ function runHealthChecks(): () => void {
 
 test("testcontainers' module for Cassandra takes it, and finds what it has set", async () => {
   onTestFinished(runHealthChecks())
-  const container = await new CassandraContainer(IMAGE).withExposedPorts(...OTHER_PORTS).withDatacenter("dc2").withRack("r7").start()
+  const container = await new CassandraContainer(IMAGE)
+    .withExposedPorts(...OTHER_PORTS)
+    .withDatacenter("dc2")
+    .withRack("r7")
+    .start()
   started.push(container)
   const client = await connect(container.getContactPoint(), container.getDatacenter())
-  expect((await client.execute("SELECT data_center, rack FROM system.local")).rows[0]).toMatchObject({ data_center: "dc2", rack: "r7" })
+  expect((await client.execute("SELECT data_center, rack FROM system.local")).rows[0]).toMatchObject({
+    data_center: "dc2",
+    rack: "r7",
+  })
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'NetworkTopologyStrategy', 'dc2': 1}")
   await container.restart()
   const again = await connect(container.getContactPoint(), "dc2")
-  expect((await again.execute("SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = 'ks'")).rows).toHaveLength(1)
+  expect(
+    (await again.execute("SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = 'ks'")).rows,
+  ).toHaveLength(1)
 })
 
 test("scripts run once, in order, before clients are served; cqlsh and nodetool are there; a stop drains", async () => {
@@ -75,9 +97,16 @@ test("scripts run once, in order, before clients are served; cqlsh and nodetool 
   const container = await new GenericContainer(IMAGE)
     .withExposedPorts(9042, ...OTHER_PORTS)
     .withCopyContentToContainer([
-      { target: `${SCRIPTS}/1.cql`, content: "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};\nCREATE TABLE ks.t (k int PRIMARY KEY, v text);\n" },
+      {
+        target: `${SCRIPTS}/1.cql`,
+        content:
+          "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};\nCREATE TABLE ks.t (k int PRIMARY KEY, v text);\n",
+      },
       { target: `${SCRIPTS}/2.cql.gz`, content: gzipSync("INSERT INTO ks.t (k, v) VALUES (1, 'gzipped; and whole');") },
-      { target: `${SCRIPTS}/3.sh`, content: "nodetool status | grep -q ^UN && cqlsh -e \"INSERT INTO ks.t (k, v) VALUES (2, 'by a script')\"\n" },
+      {
+        target: `${SCRIPTS}/3.sh`,
+        content: "nodetool status | grep -q ^UN && cqlsh -e \"INSERT INTO ks.t (k, v) VALUES (2, 'by a script')\"\n",
+      },
     ])
     .withLogConsumer((stream) => stream.on("data", (piece) => (log += String(piece))))
     .withWaitStrategy(Wait.forLogMessage("Starting listening for CQL clients on /0.0.0.0:9042"))
@@ -86,16 +115,24 @@ test("scripts run once, in order, before clients are served; cqlsh and nodetool 
   const isServed = "Starting listening for CQL clients on /0.0.0.0:9042"
   // The container is started when its line is there, which may come here a little later.
   await expect.poll(() => log).toContain(isServed)
-  const places = ["running /docker-entrypoint-initdb.d/1.cql", "2.cql.gz", "3.sh", "DRAINED", isServed].map((text) => log.indexOf(text))
+  const places = ["running /docker-entrypoint-initdb.d/1.cql", "2.cql.gz", "3.sh", "DRAINED", isServed].map((text) =>
+    log.indexOf(text),
+  )
   expect(places).toEqual(places.toSorted((one, other) => one - other))
   expect(places[0]).toBeGreaterThan(-1)
-  expect(await run(container, "cqlsh", "-e", "SELECT v FROM ks.t WHERE k = 1")).toEqual({ exitCode: 0, output: "\n v\n--------------------\n gzipped; and whole\n\n(1 rows)\n" })
-  expect((await run(container, "cqlsh", "-u", "cassandra", "-p", "cassandra", "-e", "describe keyspaces")).output).toContain("ks")
+  expect(await run(container, "cqlsh", "-e", "SELECT v FROM ks.t WHERE k = 1")).toEqual({
+    exitCode: 0,
+    output: "\n v\n--------------------\n gzipped; and whole\n\n(1 rows)\n",
+  })
+  expect(
+    (await run(container, "cqlsh", "-u", "cassandra", "-p", "cassandra", "-e", "describe keyspaces")).output,
+  ).toContain("ks")
   expect((await run(container, "cqlsh", "-e", "SELECT nothing")).exitCode).toBe(2)
   expect((await run(container, "nodetool", "status")).output).toMatch(/^UN /m)
   const probes = probesOf(readFileSync(resolve(import.meta.dirname, "../../docker/kubernetes.yaml"), "utf8"))
   expect(probes).toHaveLength(3)
-  for (const command of probes) expect({ command, ...(await run(container, ...command)) }).toMatchObject({ exitCode: 0 })
+  for (const command of probes)
+    expect({ command, ...(await run(container, ...command)) }).toMatchObject({ exitCode: 0 })
   expect((await run(container, "id", "-u")).output.trim()).toBe("999")
   // Without a time to stop in, it would be killed.
   await container.restart({ timeout: 30_000 })
@@ -113,7 +150,9 @@ test("a script that fails is told, and clients are not served", async () => {
   const lines: string[] = []
   const starting = new GenericContainer(IMAGE)
     .withExposedPorts(9042, ...OTHER_PORTS)
-    .withCopyContentToContainer([{ target: `${SCRIPTS}/1.cql`, content: "CREATE TABLE nowhere.t (k int PRIMARY KEY);" }])
+    .withCopyContentToContainer([
+      { target: `${SCRIPTS}/1.cql`, content: "CREATE TABLE nowhere.t (k int PRIMARY KEY);" },
+    ])
     .withLogConsumer((stream) => stream.on("data", (piece) => lines.push(...String(piece).split("\n"))))
     .withWaitStrategy(Wait.forLogMessage(/1\.cql failed with code 2/))
     .start()
@@ -122,9 +161,13 @@ test("a script that fails is told, and clients are not served", async () => {
 })
 
 test("a node that waits for its seeds can be stopped", async () => {
-  const container = await new GenericContainer(IMAGE).withExposedPorts(9042, ...OTHER_PORTS).withEnvironment({ CASSANDRA_SEEDS: "127.0.0.9" })
-    .withWaitStrategy(Wait.forLogMessage("JOINING: waiting for")).start()
-  const engine = (...words: string[]) => promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", [...words, container.getId()])
+  const container = await new GenericContainer(IMAGE)
+    .withExposedPorts(9042, ...OTHER_PORTS)
+    .withEnvironment({ CASSANDRA_SEEDS: "127.0.0.9" })
+    .withWaitStrategy(Wait.forLogMessage("JOINING: waiting for"))
+    .start()
+  const engine = (...words: string[]) =>
+    promisify(execFile)(process.env["CONTAINER_CLI"] ?? "docker", [...words, container.getId()])
   onTestFinished(async () => void (await engine("rm", "--force", "--volumes")))
   await engine("stop", "-t", "30")
   expect((await engine("inspect", "--format", "{{.State.ExitCode}}")).stdout).toBe("143\n")
@@ -132,8 +175,11 @@ test("a node that waits for its seeds can be stopped", async () => {
 
 test("several nodes in one container", async () => {
   const container = await new GenericContainer(IMAGE)
-    .withEnvironment({ BELVEDERE_NODES: "2", CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1" }).withCommand(["--broadcast-native-port", "19042"])
-    .withExposedPorts(9042, 9043, ...OTHER_PORTS).withWaitStrategy(READY).start()
+    .withEnvironment({ BELVEDERE_NODES: "2", CASSANDRA_BROADCAST_RPC_ADDRESS: "127.0.0.1" })
+    .withCommand(["--broadcast-native-port", "19042"])
+    .withExposedPorts(9042, 9043, ...OTHER_PORTS)
+    .withWaitStrategy(READY)
+    .start()
   started.push(container)
   const client = await connect(`${container.getHost()}:${container.getMappedPort(9043)}`, "datacenter1")
   const { rows } = await client.execute("SELECT native_address, native_port FROM system.peers_v2")
@@ -142,7 +188,11 @@ test("several nodes in one container", async () => {
 })
 
 test("256 MB are enough for one node", async () => {
-  const container = await new GenericContainer(IMAGE).withExposedPorts(9042, ...OTHER_PORTS).withResourcesQuota({ memory: 0.25 }).withWaitStrategy(READY).start()
+  const container = await new GenericContainer(IMAGE)
+    .withExposedPorts(9042, ...OTHER_PORTS)
+    .withResourcesQuota({ memory: 0.25 })
+    .withWaitStrategy(READY)
+    .start()
   started.push(container)
   const client = await connect(`${container.getHost()}:${container.getMappedPort(9042)}`, "datacenter1")
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -150,7 +200,11 @@ test("256 MB are enough for one node", async () => {
   const text = "x".repeat(4000)
   // Many times what the node may keep in memory.
   for (let from = 0; from < 30_000; from += 500) {
-    await Promise.all([...Array(500).keys()].map((k) => client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [from + k, text], { prepare: true })))
+    await Promise.all(
+      [...Array(500).keys()].map((k) =>
+        client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [from + k, text], { prepare: true }),
+      ),
+    )
   }
   expect((await client.execute("SELECT v FROM ks.t WHERE k = 29999")).rows[0]?.["v"]).toBe(text)
 })

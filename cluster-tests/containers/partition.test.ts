@@ -4,7 +4,14 @@
 import { readFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { Client, policies, types } from "cassandra-driver"
-import { GenericContainer, Network, type StartedNetwork, type StartedTestContainer, Wait, getContainerRuntimeClient } from "testcontainers"
+import {
+  GenericContainer,
+  Network,
+  type StartedNetwork,
+  type StartedTestContainer,
+  Wait,
+  getContainerRuntimeClient,
+} from "testcontainers"
 import { afterAll, afterEach, beforeAll, expect, test, vi } from "vitest"
 import { parse } from "yaml"
 import { IMAGE } from "./image.ts"
@@ -38,7 +45,9 @@ beforeAll(async () => {
         // All that the image exposes: podman lists each of them as one to bind.
         .withExposedPorts(7000, 9042)
         .withAddedCapabilities("NET_ADMIN")
-        .withLogConsumer((stream) => stream.on("data", (piece) => logs.set(name, (logs.get(name) ?? "") + String(piece))))
+        .withLogConsumer((stream) =>
+          stream.on("data", (piece) => logs.set(name, (logs.get(name) ?? "") + String(piece))),
+        )
         .withWaitStrategy(Wait.forSuccessfulCommand("node /opt/belvedere/docker/ready.mjs"))
         // The name service of a new network may not answer for half a minute.
         .withStartupTimeout(180_000)
@@ -70,7 +79,12 @@ async function connect(node: number): Promise<Client> {
   const client = new Client({
     contactPoints: [contactPoint],
     localDataCenter: "datacenter1",
-    policies: { loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [contactPoint]), retry: new policies.retry.FallthroughRetryPolicy() },
+    policies: {
+      loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [
+        contactPoint,
+      ]),
+      retry: new policies.retry.FallthroughRetryPolicy(),
+    },
     queryOptions: { consistency: quorum, prepare: true },
   })
   clients.push(client)
@@ -98,7 +112,10 @@ function addressOf(node: number): string {
 async function neighbour(node: number, verb: "replace" | "del", peer: number): Promise<void> {
   const device = `$(ip -o -4 addr show to ${addressOf(node)} | awk '{ print $2 }')`
   const entry = verb === "replace" ? `lladdr ${NOBODY} nud permanent` : ""
-  const { exitCode, output } = await started(node).exec(["sh", "-c", `ip neigh ${verb} ${addressOf(peer)} ${entry} dev ${device}`], { user: "root" })
+  const { exitCode, output } = await started(node).exec(
+    ["sh", "-c", `ip neigh ${verb} ${addressOf(peer)} ${entry} dev ${device}`],
+    { user: "root" },
+  )
   if (exitCode !== 0) throw new Error(`ip neigh on node ${node}: ${output}`)
 }
 
@@ -133,8 +150,12 @@ async function agreed(): Promise<Rows> {
 }
 
 test("the image has the binary package that compresses", async () => {
-  const program = 'import { lz4Compress } from "/opt/belvedere/dist/runtime/pure.js"; process.stdout.write(lz4Compress(Buffer.alloc(1000)).length < 100 ? "smaller" : "larger")'
-  expect(await started(0).exec(["node", "--input-type=module", "--eval", program])).toMatchObject({ exitCode: 0, output: "smaller" })
+  const program =
+    'import { lz4Compress } from "/opt/belvedere/dist/runtime/pure.js"; process.stdout.write(lz4Compress(Buffer.alloc(1000)).length < 100 ? "smaller" : "larger")'
+  expect(await started(0).exec(["node", "--input-type=module", "--eval", program])).toMatchObject({
+    exitCode: 0,
+    output: "smaller",
+  })
 })
 
 test("a node that is cut off refuses QUORUM, the others go on, and after healing ALL agrees and the view is right", async () => {
@@ -142,30 +163,52 @@ test("a node that is cut off refuses QUORUM, the others go on, and after healing
   const minority = await connect(2)
   await majority.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await majority.execute("CREATE TABLE ks.t (id int PRIMARY KEY, a int, b text)")
-  await majority.execute("CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND id IS NOT NULL PRIMARY KEY (a, id)")
-  for (let id = 0; id < 100; id++) await majority.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, ?)", [id, id % 5, `v${id}`], { consistency: all })
+  await majority.execute(
+    "CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND id IS NOT NULL PRIMARY KEY (a, id)",
+  )
+  for (let id = 0; id < 100; id++)
+    await majority.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, ?)", [id, id % 5, `v${id}`], { consistency: all })
 
   await links(2, "replace")
   // Not one of these fails: two of three replicas are a quorum from the first moment on.
-  for (let id = 10; id < 60; id++) await majority.execute("UPDATE ks.t SET a = ?, b = 'moved' WHERE id = ?", [id % 7, id])
+  for (let id = 10; id < 60; id++)
+    await majority.execute("UPDATE ks.t SET a = ?, b = 'moved' WHERE id = ?", [id % 7, id])
   for (let id = 50; id < 60; id++) await majority.execute("DELETE FROM ks.t WHERE id = ?", [id])
   const refused = "INSERT INTO ks.t (id, a) VALUES (1000, 1)"
   await vi.waitFor(() => expect(minority.execute(refused)).rejects.toMatchObject(refusal(2, 1)), PATIENCE)
   await expect(minority.execute("SELECT a FROM ks.t WHERE id = 1")).rejects.toMatchObject(refusal(2, 1))
-  await vi.waitFor(() => expect(majority.execute("SELECT a FROM ks.t WHERE id = 1", [], { consistency: all })).rejects.toMatchObject(refusal(3, 2)), PATIENCE)
+  await vi.waitFor(
+    () =>
+      expect(majority.execute("SELECT a FROM ks.t WHERE id = 1", [], { consistency: all })).rejects.toMatchObject(
+        refusal(3, 2),
+      ),
+    PATIENCE,
+  )
   // Both sides have moved the same view keys.
-  for (let id = 0; id < 25; id++) await minority.execute("UPDATE ks.t SET a = 100 WHERE id = ?", [id], { consistency: one })
+  for (let id = 0; id < 25; id++)
+    await minority.execute("UPDATE ks.t SET a = 100 WHERE id = ?", [id], { consistency: one })
 
   await links(2, "del")
   const rows = await agreed()
-  expect(rows.get(JSON.stringify(["20"]))).toBe(JSON.stringify([["a", "100"], ["b", "moved"]]))
-  expect(rows.get(JSON.stringify(["30"]))).toBe(JSON.stringify([["a", "2"], ["b", "moved"]]))
+  expect(rows.get(JSON.stringify(["20"]))).toBe(
+    JSON.stringify([
+      ["a", "100"],
+      ["b", "moved"],
+    ]),
+  )
+  expect(rows.get(JSON.stringify(["30"]))).toBe(
+    JSON.stringify([
+      ["a", "2"],
+      ["b", "moved"],
+    ]),
+  )
   expect(rows.has(JSON.stringify(["55"]))).toBe(false)
 })
 
 test("containers killed and restarted, the seed alone and then all at once, keep their data at whatever address they get", async () => {
   const client = await connect(1)
-  for (let id = 2000; id < 2100; id++) await client.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, 'kept')", [id, id % 11])
+  for (let id = 2000; id < 2100; id++)
+    await client.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, 'kept')", [id, id % 11])
   const before = await agreed()
   await closeClients()
   // Without a grace period this is kill -9.

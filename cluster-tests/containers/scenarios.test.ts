@@ -5,7 +5,10 @@ import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"
 import { runForReal } from "../../simulation/scenario/run-for-real.ts"
 import { IMAGE } from "./image.ts"
 
-test.each(["disconnect", "blackhole", "kill-under-writes", "pause", "replace", "rolling-restart"])("%s", async (name) => {
-  const scenario = parseScenario(readFileSync(new URL(`../../scenarios/${name}.txt`, import.meta.url), "utf8"))
-  expect((await runForReal(scenario, 1, { image: IMAGE })).failure).toBeNull()
-})
+test.each(["disconnect", "blackhole", "kill-under-writes", "pause", "replace", "rolling-restart"])(
+  "%s",
+  async (name) => {
+    const scenario = parseScenario(readFileSync(new URL(`../../scenarios/${name}.txt`, import.meta.url), "utf8"))
+    expect((await runForReal(scenario, 1, { image: IMAGE })).failure).toBeNull()
+  },
+)

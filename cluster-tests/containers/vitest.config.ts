@@ -2,5 +2,12 @@ import { defineConfig } from "vitest/config"
 
 // `npm run test:containers`: needs a container engine (see .ci/containers).
 export default defineConfig({
-  test: { include: ["cluster-tests/containers/**/*.test.ts"], globalSetup: ["cluster-tests/containers/image.ts"], pool: "forks", maxWorkers: 1, testTimeout: 180_000, hookTimeout: 300_000 },
+  test: {
+    include: ["cluster-tests/containers/**/*.test.ts"],
+    globalSetup: ["cluster-tests/containers/image.ts"],
+    pool: "forks",
+    maxWorkers: 1,
+    testTimeout: 180_000,
+    hookTimeout: 300_000,
+  },
 })

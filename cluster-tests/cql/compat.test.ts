@@ -10,12 +10,22 @@ const [features = "", differences = ""] = readFileSync(join(ROOT, "COMPAT.md"), 
 const EVERYWHERE = ["no-use-warning", "no-view-warning"]
 
 function rows(table: string): string[][] {
-  return table.split("\n").filter((line) => line.startsWith("| ")).slice(1).map((line) => line.split(" | ").map((cell) => cell.replaceAll(/^\| | \|$/g, "")))
+  return table
+    .split("\n")
+    .filter((line) => line.startsWith("| "))
+    .slice(1)
+    .map((line) => line.split(" | ").map((cell) => cell.replaceAll(/^\| | \|$/g, "")))
 }
 const quoted = (text: string): string[] => [...text.matchAll(/`([^`]+)`/g)].map((match) => match[1] as string)
 
 const listed = rows(differences).map(([name = ""]) => quoted(name)[0] as string)
-const used = new Set(goldenFiles().flatMap(({ cases }) => cases.flatMap((one) => [one.arguments.get("differs"), one.arguments.get("apart")]).filter((name) => name !== undefined)))
+const used = new Set(
+  goldenFiles().flatMap(({ cases }) =>
+    cases
+      .flatMap((one) => [one.arguments.get("differs"), one.arguments.get("apart")])
+      .filter((name) => name !== undefined),
+  ),
+)
 
 test("every difference in a golden is listed, and every one that is listed is in a golden", () => {
   expect([...used, ...EVERYWHERE].toSorted()).toEqual(listed.toSorted())
@@ -23,17 +33,28 @@ test("every difference in a golden is listed, and every one that is listed is in
 
 test("every difference belongs to a feature", () => {
   const known = quoted(features)
-  expect(listed.filter((name) => !known.includes(name) && name !== "syntax-wording" && name !== "equal-clusterings" && name !== "drop-base-message")).toEqual([])
+  expect(
+    listed.filter(
+      (name) =>
+        !known.includes(name) &&
+        name !== "syntax-wording" &&
+        name !== "equal-clusterings" &&
+        name !== "drop-base-message",
+    ),
+  ).toEqual([])
 })
 
 test("the tests that features name exist", () => {
   const paths = rows(features).flatMap((cells) => quoted(cells.at(-1) ?? ""))
   expect(paths.length).toBeGreaterThan(50)
-  const exists = (path: string): boolean => [`cluster-tests/cql/${path}`, `cluster-tests/${path}`, path].some((candidate) => existsSync(join(ROOT, candidate)))
+  const exists = (path: string): boolean =>
+    [`cluster-tests/cql/${path}`, `cluster-tests/${path}`, path].some((candidate) => existsSync(join(ROOT, candidate)))
   expect(paths.filter((path) => !exists(path))).toEqual([])
 })
 
 test("a feature is there, partly there, or not", () => {
-  const answers = rows(features).filter(([name = ""]) => !name.startsWith("**")).map((cells) => cells[1])
+  const answers = rows(features)
+    .filter(([name = ""]) => !name.startsWith("**"))
+    .map((cells) => cells[1])
   expect(answers.filter((answer) => !["yes", "partly", "no"].includes(answer ?? ""))).toEqual([])
 })

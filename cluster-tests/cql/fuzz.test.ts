@@ -45,11 +45,19 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
   for (let round = 0; seen.answered + seen.refused < STATEMENTS; round++) {
     const file = files[(SEED + round) % files.length] as (typeof files)[number]
     const random = new SimulatedRandom(SEED * 1000 + round)
-    const backEnd = await SimulatedBackEnd.start({ seed: SEED + round, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
+    const backEnd = await SimulatedBackEnd.start({
+      seed: SEED + round,
+      nodes: 1,
+      replicationFactor: 1,
+      flushAfterWrites: false,
+    })
     const client = await backEnd.client(1)
     const ask = async (text: string): Promise<void> => {
       const isRefused = await answerOf(backEnd, client, random, text).catch((error: unknown) => {
-        throw new Error(`${String(error)}\nfor ${excerpt(text)}\nin ${file.name}, CQL_FUZZ_SEED=${SEED} round ${round}`, { cause: error })
+        throw new Error(
+          `${String(error)}\nfor ${excerpt(text)}\nin ${file.name}, CQL_FUZZ_SEED=${SEED} round ${round}`,
+          { cause: error },
+        )
       })
       seen[isRefused ? "refused" : "answered"]++
     }
@@ -57,10 +65,16 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
     await ask("USE ks")
     for (const one of file.cases) {
       if (one.command !== "cql" && one.command !== "prepare") continue
-      for (const statement of statementsOf(one.input.split("\n").filter((line) => !line.startsWith("with ")).join("\n"))) {
+      for (const statement of statementsOf(
+        one.input
+          .split("\n")
+          .filter((line) => !line.startsWith("with "))
+          .join("\n"),
+      )) {
         if (/\bDROP\s+KEYSPACE\b/i.test(statement)) continue
         await ask(statement)
-        for (let count = 0; count < DAMAGED_EACH; count++) await ask(FUZZER.next(random, random.below(4) === 0 ? null : statement))
+        for (let count = 0; count < DAMAGED_EACH; count++)
+          await ask(FUZZER.next(random, random.below(4) === 0 ? null : statement))
       }
       if (seen.answered + seen.refused >= STATEMENTS) break
     }
@@ -71,13 +85,21 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
 
 /** Asks, prepared and with values of any size every third time; resolves with whether it was refused. */
 async function answerOf(backEnd: SimulatedBackEnd, client: CqlClient, random: Random, text: string): Promise<boolean> {
-  if (random.below(3) > 0) return check(await backEnd.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize: 10 })))
+  if (random.below(3) > 0)
+    return check(await backEnd.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize: 10 })))
   const answer = await backEnd.wait(client.prepare(text))
   if (check(answer)) return true
   const { prepared } = answerText(answer)
   if (prepared === null) throw new Error("PREPARE gave no statement")
-  const values = Array.from({ length: random.below(6) }, () => [null, undefined, random.bytes(random.below(20)), random.bytes(4), random.bytes(8)][random.below(5)])
-  return check(await backEnd.wait(client.execute(prepared.id, prepared.resultMetadataId, { consistency: CONSISTENCY.one, pageSize: 10, values })))
+  const values = Array.from(
+    { length: random.below(6) },
+    () => [null, undefined, random.bytes(random.below(20)), random.bytes(4), random.bytes(8)][random.below(5)],
+  )
+  return check(
+    await backEnd.wait(
+      client.execute(prepared.id, prepared.resultMetadataId, { consistency: CONSISTENCY.one, pageSize: 10, values }),
+    ),
+  )
 }
 
 /** Whether it is an error; throws when that means a bug. */
@@ -85,7 +107,8 @@ function check(answer: Answer): boolean {
   if (answer.opcode !== OPCODE.error) return false
   const { code, message } = errorOf(answer)
   // Where Cassandra lets an exception of Java out, so do we.
-  if ((code === ERROR_CODE.server && !message.startsWith("java.lang.")) || code === ERROR_CODE.protocol) throw new Error(`error ${code}: ${message}`)
+  if ((code === ERROR_CODE.server && !message.startsWith("java.lang.")) || code === ERROR_CODE.protocol)
+    throw new Error(`error ${code}: ${message}`)
   return true
 }
 

@@ -42,7 +42,10 @@ export interface GoldenFile {
 const FOLDER = new URL("./", import.meta.url)
 
 export function goldenFiles(): GoldenFile[] {
-  return readdirSync(FOLDER).filter((name) => name.endsWith(".txt")).toSorted().map((name) => readGoldenFile(name))
+  return readdirSync(FOLDER)
+    .filter((name) => name.endsWith(".txt"))
+    .toSorted()
+    .map((name) => readGoldenFile(name))
 }
 
 function readGoldenFile(name: string): GoldenFile {
@@ -54,22 +57,35 @@ function readGoldenFile(name: string): GoldenFile {
     line += block.split("\n").length + 1
   }
   const first = cases[0]
-  const cluster = first?.command === "cluster" ? { nodes: numberOf(first, "nodes", 1), replicationFactor: numberOf(first, "rf", 1), logins: first.arguments.has("logins") } : null
+  const cluster =
+    first?.command === "cluster"
+      ? {
+          nodes: numberOf(first, "nodes", 1),
+          replicationFactor: numberOf(first, "rf", 1),
+          logins: first.arguments.has("logins"),
+        }
+      : null
   return { name, url, cases, cluster, hasViewExtensions: first?.head.split(" ").includes("extensions") === true }
 }
 
 function parseCase(block: string, file: string, firstLine: number): GoldenCase {
   const lines = block.split("\n")
   const commentCount = lines.findIndex((text) => !text.startsWith("#"))
-  if (commentCount < 0) return { comment: block, command: "", arguments: new Map(), head: "", input: "", expected: "", line: firstLine }
+  if (commentCount < 0)
+    return { comment: block, command: "", arguments: new Map(), head: "", input: "", expected: "", line: firstLine }
   const head = lines[commentCount] as string
   const divider = lines.indexOf("----")
   if (divider < 0) throw new Error(`${file}:${firstLine}: a case without ----`)
   const [command, ...words] = head.split(/ +/) as [string, ...string[]]
   return {
-    comment: lines.slice(0, commentCount).map((text) => text + "\n").join(""),
+    comment: lines
+      .slice(0, commentCount)
+      .map((text) => text + "\n")
+      .join(""),
     command,
-    arguments: new Map(words.map((word) => (word.includes("=") ? (word.split(/=(.*)/s).slice(0, 2) as [string, string]) : [word, ""]))),
+    arguments: new Map(
+      words.map((word) => (word.includes("=") ? (word.split(/=(.*)/s).slice(0, 2) as [string, string]) : [word, ""])),
+    ),
     head,
     input: lines.slice(commentCount + 1, divider).join("\n"),
     expected: lines.slice(divider + 1).join("\n"),
@@ -84,7 +100,12 @@ export function numberOf({ arguments: given }: GoldenCase, name: string, usual: 
 export function writeGoldenFile(file: GoldenFile, outputs: readonly string[]): void {
   const blocks = file.cases.map((one, index) => {
     if (one.command === "") return one.comment
-    return [one.comment + one.head, ...(one.input === "" ? [] : [one.input]), "----", ...(outputs[index] === "" ? [] : [outputs[index]])].join("\n")
+    return [
+      one.comment + one.head,
+      ...(one.input === "" ? [] : [one.input]),
+      "----",
+      ...(outputs[index] === "" ? [] : [outputs[index]]),
+    ].join("\n")
   })
   writeFileSync(file.url, blocks.join("\n\n") + "\n")
 }

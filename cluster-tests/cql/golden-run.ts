@@ -56,7 +56,10 @@ export type GoldenRun = readonly (readonly StatementRun[])[]
 
 /** What belongs under the case's ----. */
 export function outputOf(runs: readonly StatementRun[]): string {
-  return runs.flatMap(({ lines }) => lines).join("\n").replaceAll(/x{10000,}/g, (run) => `$(x*${run.length})`)
+  return runs
+    .flatMap(({ lines }) => lines)
+    .join("\n")
+    .replaceAll(/x{10000,}/g, (run) => `$(x*${run.length})`)
 }
 
 /** REQUIRES: the back end holds no keyspace but the system's. */
@@ -66,7 +69,14 @@ export async function runGoldenFile(file: GoldenFile, backEnd: BackEnd): Promise
   const runs: (readonly StatementRun[])[] = []
   for (const one of file.cases) {
     try {
-      runs.push(await run.one({ ...one, input: one.input.replaceAll(/\$\((\w+)\*(\d+)\)/g, (_, part: string, times: string) => part.repeat(Number(times))) }))
+      runs.push(
+        await run.one({
+          ...one,
+          input: one.input.replaceAll(/\$\((\w+)\*(\d+)\)/g, (_, part: string, times: string) =>
+            part.repeat(Number(times)),
+          ),
+        }),
+      )
     } catch (error) {
       if (error instanceof Error) error.message += `\nat ${file.name}:${one.line}`
       throw error
@@ -85,7 +95,12 @@ class Run {
 
   async begin(): Promise<void> {
     const { nodes, replicationFactor } = this.#backEnd
-    await this.#ask(1, (client) => client.query(`CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`, {}))
+    await this.#ask(1, (client) =>
+      client.query(
+        `CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`,
+        {},
+      ),
+    )
     for (let node = 1; node <= nodes; node++) await this.#use(node)
   }
 
@@ -133,26 +148,44 @@ class Run {
   async #cql(one: GoldenCase): Promise<StatementRun[]> {
     const runs: StatementRun[] = []
     for (const statement of statementsOf(one.input)) {
-      runs.push({ statement, lines: await this.#pages(one, (client, parameters) => client.query(statement, parameters), this.#parameters(one)) })
+      runs.push({
+        statement,
+        lines: await this.#pages(
+          one,
+          (client, parameters) => client.query(statement, parameters),
+          this.#parameters(one),
+        ),
+      })
     }
     return runs
   }
 
   async #prepare(one: GoldenCase): Promise<StatementRun[]> {
-    const statement = one.input.split("\n").filter((line) => !line.startsWith("with ")).join("\n")
+    const statement = one.input
+      .split("\n")
+      .filter((line) => !line.startsWith("with "))
+      .join("\n")
     const { lines, prepared } = await this.#ask(one, (client) => client.prepare(statement))
     const runs: StatementRun[] = [{ statement, lines }]
     for (const line of one.input.split("\n")) {
       if (prepared === null || !line.startsWith("with ")) continue
       const values = boundValues(line.slice(5))
-      const execute = (client: CqlClient, parameters: QueryParameters): Promise<Answer> => client.execute(prepared.id, prepared.resultMetadataId, parameters)
-      runs.push({ statement: `${statement}\n${line}`, lines: await this.#pages(one, execute, { ...this.#parameters(one), values }) })
+      const execute = (client: CqlClient, parameters: QueryParameters): Promise<Answer> =>
+        client.execute(prepared.id, prepared.resultMetadataId, parameters)
+      runs.push({
+        statement: `${statement}\n${line}`,
+        lines: await this.#pages(one, execute, { ...this.#parameters(one), values }),
+      })
     }
     return runs
   }
 
   /** Every page, the later ones after a line that says so. */
-  async #pages(one: GoldenCase, start: (client: CqlClient, parameters: QueryParameters) => Promise<Answer>, parameters: QueryParameters): Promise<string[]> {
+  async #pages(
+    one: GoldenCase,
+    start: (client: CqlClient, parameters: QueryParameters) => Promise<Answer>,
+    parameters: QueryParameters,
+  ): Promise<string[]> {
     const lines: string[] = []
     let answer = await this.#ask(one, (client) => start(client, parameters))
     lines.push(...answer.lines)
@@ -166,7 +199,10 @@ class Run {
 
   #parameters(one: GoldenCase): QueryParameters {
     const level = one.arguments.get("cl") ?? "QUORUM"
-    const consistency = CONSISTENCY[level.toLowerCase().replace(/_(.)/, (_, letter: string) => letter.toUpperCase()) as keyof typeof CONSISTENCY]
+    const consistency =
+      CONSISTENCY[
+        level.toLowerCase().replace(/_(.)/, (_, letter: string) => letter.toUpperCase()) as keyof typeof CONSISTENCY
+      ]
     if (consistency === undefined) throw new Error(`consistency level ${level}`)
     const timestamp = numberOf(one, "timestamp", -1)
     return {
@@ -231,14 +267,16 @@ class Run {
 }
 
 function boundValues(text: string): (Buffer | null | undefined)[] {
-  return [...text.matchAll(/'((?:[^']|'')*)'|int (-?\d+)|bigint (-?\d+)|0x([0-9a-fA-F]*)|(null)|(unset)/g)].map(([, quoted, int, bigint, hex, isNull]) => {
-    if (quoted !== undefined) return Buffer.from(quoted.replaceAll("''", "'"))
-    if (hex !== undefined) return Buffer.from(hex, "hex")
-    if (isNull !== undefined) return null
-    const bytes = Buffer.alloc(int === undefined ? 8 : 4)
-    if (int !== undefined) bytes.writeInt32BE(Number(int))
-    else if (bigint !== undefined) bytes.writeBigInt64BE(BigInt(bigint))
-    else return undefined
-    return bytes
-  })
+  return [...text.matchAll(/'((?:[^']|'')*)'|int (-?\d+)|bigint (-?\d+)|0x([0-9a-fA-F]*)|(null)|(unset)/g)].map(
+    ([, quoted, int, bigint, hex, isNull]) => {
+      if (quoted !== undefined) return Buffer.from(quoted.replaceAll("''", "'"))
+      if (hex !== undefined) return Buffer.from(hex, "hex")
+      if (isNull !== undefined) return null
+      const bytes = Buffer.alloc(int === undefined ? 8 : 4)
+      if (int !== undefined) bytes.writeInt32BE(Number(int))
+      else if (bigint !== undefined) bytes.writeBigInt64BE(BigInt(bigint))
+      else return undefined
+      return bytes
+    },
+  )
 }

@@ -18,8 +18,13 @@ export function testGoldens(nodes: number): void {
       test(`${file.name}${variant}`, async () => {
         const { cluster, hasViewExtensions } = file
         const backEnd = await SimulatedBackEnd.start({
-          seed: 1, nodes, replicationFactor: cluster?.replicationFactor ?? nodes, flushAfterWrites, hasViewExtensions,
-          logins: cluster?.logins === true, slowDisk: flushAfterWrites && nodes > 1,
+          seed: 1,
+          nodes,
+          replicationFactor: cluster?.replicationFactor ?? nodes,
+          flushAfterWrites,
+          hasViewExtensions,
+          logins: cluster?.logins === true,
+          slowDisk: flushAfterWrites && nodes > 1,
           sizes: drawSizes(`${file.name} ${nodes} ${SIZES_SEED}`, flushAfterWrites ? "small" : "production"),
         })
         const outputs = (await runGoldenFile(file, backEnd)).map(outputOf)
@@ -27,7 +32,10 @@ export function testGoldens(nodes: number): void {
           writeGoldenFile(file, outputs)
           return
         }
-        const text = (output: (index: number) => string): string => file.cases.map((one, index) => `${one.head} # line ${one.line}\n${one.input}\n----\n${output(index)}`).join("\n\n")
+        const text = (output: (index: number) => string): string =>
+          file.cases
+            .map((one, index) => `${one.head} # line ${one.line}\n${one.input}\n----\n${output(index)}`)
+            .join("\n\n")
         expect(text((index) => outputs[index] ?? "")).toBe(text((index) => file.cases[index]?.expected ?? ""))
       })
     }

@@ -67,8 +67,12 @@ export class SimulatedBackEnd implements BackEnd {
     const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "cassandra", hashRounds: 4 }
     const configure = (): Partial<NodeConfig> => ({ hasViewExtensions, sizes, ...(logins ? { security } : {}) })
     const cluster = await SimulatedCluster.start({
-      seed, nodes, simulation: { bodies: { flush, ingest, compact, password } }, configure,
-      storeOptions: options.slowDisk === true ? SLOW_DISK : {}, ...(onError === undefined ? {} : { onError }),
+      seed,
+      nodes,
+      simulation: { bodies: { flush, ingest, compact, password } },
+      configure,
+      storeOptions: options.slowDisk === true ? SLOW_DISK : {},
+      ...(onError === undefined ? {} : { onError }),
     })
     return new SimulatedBackEnd(cluster, options)
   }
@@ -117,9 +121,18 @@ export class SimulatedBackEnd implements BackEnd {
     const { running, state } = this.cluster
     if (running.length < this.nodes) return true
     const { schema, viewBuilds, epoch } = state
-    const views = schema.keyspaces.flatMap(({ tables }) => tables.flatMap(({ view, id, indexes = [] }) => [...(view === null ? [] : [id]), ...indexes.map((index) => index.id)]))
-    const isBuilt = (view: number, node: number): boolean => viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS")
-    return running.every(({ node, views: { pending }, metadata }) => pending === 0 && metadata.current().epoch === epoch && views.every((view) => isBuilt(view, node)))
+    const views = schema.keyspaces.flatMap(({ tables }) =>
+      tables.flatMap(({ view, id, indexes = [] }) => [
+        ...(view === null ? [] : [id]),
+        ...indexes.map((index) => index.id),
+      ]),
+    )
+    const isBuilt = (view: number, node: number): boolean =>
+      viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS")
+    return running.every(
+      ({ node, views: { pending }, metadata }) =>
+        pending === 0 && metadata.current().epoch === epoch && views.every((view) => isBuilt(view, node)),
+    )
   }
 
   async #flush(): Promise<void> {

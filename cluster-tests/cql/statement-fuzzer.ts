@@ -9,11 +9,102 @@ const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\$[^$]*\$\$|0x[0-9a-fA-F]+|[A-Za-
 
 /** What stands in for any other token: literals of other types, words that open something, and the ends of ranges. */
 const STRANGERS = [
-  "NULL", "''", "'x'", "0x", "0x00ff", "1", "-1", "0", "1.5", "-0.0", "NaN", "Infinity", "9223372036854775807", "-9223372036854775809", "1e400", "99999999999999999999999999",
-  "true", "1h30m", "P1Y", "c0ffee00-0000-1000-8000-000000000000", "'2020-01-01'", "'10.0.0.1'", "(", ")", "[", "]", "{", "}", "<", ">", ",", ":", ";", ".", "=", "!=", "*", "?", ":m", "+", "-", "/", "%",
-  "[1, 2]", "{1: 2}", "{a: 1}", "(1, 'a')", "now()", "token(k)", "count(*)", "cast(k AS text)", "writetime(v)", "(int)", "k", "v", "\"K\"", "ks", "system", "SELECT", "FROM", "WHERE", "IN", "AND",
-  "CONTAINS", "KEY", "LIKE", "IS NOT NULL", "ORDER BY", "LIMIT", "ALLOW FILTERING", "GROUP BY", "PER PARTITION LIMIT", "DISTINCT", "JSON", "IF", "EXISTS", "NOT", "USING TTL", "TIMESTAMP", "BATCH",
-  "static", "frozen<", "list<int>", "map<text, frozen<set<int>>>", "vector<float, 3>", "counter", "duration", "PRIMARY KEY", "WITH", "--", "/*", "'", "\"", "$$", "\u0000", "\u{1f600}",
+  "NULL",
+  "''",
+  "'x'",
+  "0x",
+  "0x00ff",
+  "1",
+  "-1",
+  "0",
+  "1.5",
+  "-0.0",
+  "NaN",
+  "Infinity",
+  "9223372036854775807",
+  "-9223372036854775809",
+  "1e400",
+  "99999999999999999999999999",
+  "true",
+  "1h30m",
+  "P1Y",
+  "c0ffee00-0000-1000-8000-000000000000",
+  "'2020-01-01'",
+  "'10.0.0.1'",
+  "(",
+  ")",
+  "[",
+  "]",
+  "{",
+  "}",
+  "<",
+  ">",
+  ",",
+  ":",
+  ";",
+  ".",
+  "=",
+  "!=",
+  "*",
+  "?",
+  ":m",
+  "+",
+  "-",
+  "/",
+  "%",
+  "[1, 2]",
+  "{1: 2}",
+  "{a: 1}",
+  "(1, 'a')",
+  "now()",
+  "token(k)",
+  "count(*)",
+  "cast(k AS text)",
+  "writetime(v)",
+  "(int)",
+  "k",
+  "v",
+  '"K"',
+  "ks",
+  "system",
+  "SELECT",
+  "FROM",
+  "WHERE",
+  "IN",
+  "AND",
+  "CONTAINS",
+  "KEY",
+  "LIKE",
+  "IS NOT NULL",
+  "ORDER BY",
+  "LIMIT",
+  "ALLOW FILTERING",
+  "GROUP BY",
+  "PER PARTITION LIMIT",
+  "DISTINCT",
+  "JSON",
+  "IF",
+  "EXISTS",
+  "NOT",
+  "USING TTL",
+  "TIMESTAMP",
+  "BATCH",
+  "static",
+  "frozen<",
+  "list<int>",
+  "map<text, frozen<set<int>>>",
+  "vector<float, 3>",
+  "counter",
+  "duration",
+  "PRIMARY KEY",
+  "WITH",
+  "--",
+  "/*",
+  "'",
+  '"',
+  "$$",
+  "\u0000",
+  "\u{1f600}",
 ]
 
 export class StatementFuzzer {
@@ -23,7 +114,14 @@ export class StatementFuzzer {
     this.#corpus = files
       .flatMap(({ cases }) => cases)
       .filter(({ command }) => command === "cql" || command === "prepare")
-      .flatMap(({ input }) => statementsOf(input.split("\n").filter((line) => !line.startsWith("with ")).join("\n")))
+      .flatMap(({ input }) =>
+        statementsOf(
+          input
+            .split("\n")
+            .filter((line) => !line.startsWith("with "))
+            .join("\n"),
+        ),
+      )
       // Those that are long say the same thing often.
       .filter((text) => text.length < 2000 && !LAST_WORD.test(text))
       .map(tokens)
@@ -62,14 +160,37 @@ export class StatementFuzzer {
       case 7: {
         const word = words[at] ?? ""
         const cut = random.below(word.length + 1)
-        return [...words.slice(0, at), word.slice(0, cut) + String.fromCharCode(random.below(random.below(4) === 0 ? 0x10000 : 128)) + word.slice(cut + 1), ...words.slice(at + 1)]
+        return [
+          ...words.slice(0, at),
+          word.slice(0, cut) +
+            String.fromCharCode(random.below(random.below(4) === 0 ? 0x10000 : 128)) +
+            word.slice(cut + 1),
+          ...words.slice(at + 1),
+        ]
       }
       case 8:
         return [...words.slice(0, at), rest[1] ?? "", rest[0] ?? "", ...rest.slice(2)]
       default: {
         // Deep and long: one in thousands, since each costs as much as hundreds of others.
         if (random.below(100) > 0) return words
-        const open = pick(random, ["(", "[", "{", "frozen<", "- ", "((int)", "abs(", "a.", "[0]", ".f", "a,", "1+", "+1", "*k", " AND k = 1", " IN"])
+        const open = pick(random, [
+          "(",
+          "[",
+          "{",
+          "frozen<",
+          "- ",
+          "((int)",
+          "abs(",
+          "a.",
+          "[0]",
+          ".f",
+          "a,",
+          "1+",
+          "+1",
+          "*k",
+          " AND k = 1",
+          " IN",
+        ])
         return [...words.slice(0, at), open.repeat(1 + random.below(20_000)), ...rest]
       }
     }

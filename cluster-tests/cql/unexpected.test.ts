@@ -28,10 +28,17 @@ class Setting {
   static async start(nodes: number): Promise<Setting> {
     const setting = new Setting()
     const onError = (line: string): void => {
-      const [, doing = line, error = ""] = /^Unexpected exception during request; (.*): (\w+Error: .*)\n +at /.exec(line) ?? []
+      const [, doing = line, error = ""] =
+        /^Unexpected exception during request; (.*): (\w+Error: .*)\n +at /.exec(line) ?? []
       setting.reported.push({ error, doing })
     }
-    setting.backEnd = await SimulatedBackEnd.start({ seed: 1, nodes, replicationFactor: nodes, flushAfterWrites: false, onError })
+    setting.backEnd = await SimulatedBackEnd.start({
+      seed: 1,
+      nodes,
+      replicationFactor: nodes,
+      flushAfterWrites: false,
+      onError,
+    })
     const keyspace = `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`
     for (const statement of [keyspace, ...SCHEMA]) expect(await setting.ask(statement)).not.toMatch(/^error/)
     return setting
@@ -69,37 +76,74 @@ const breakDecoding = (): unknown => vi.spyOn(DURATION, "decode").mockImplementa
 
 /** Where something breaks, by what, and a statement that meets it. */
 const LAYERS: readonly (readonly [string, () => unknown, string])[] = [
-  ["decoding the request", () => vi.spyOn(BodyReader.prototype, "longString").mockImplementation(broken), "SELECT * FROM ks.t"],
+  [
+    "decoding the request",
+    () => vi.spyOn(BodyReader.prototype, "longString").mockImplementation(broken),
+    "SELECT * FROM ks.t",
+  ],
   ["compiling", breakEncoding, "INSERT INTO ks.t (k, c, d) VALUES (1, 2, 1h)"],
   ["binding a write", breakEncoding, "INSERT INTO ks.t (k, c, d) VALUES (1, 2, fromJson('\"1h\"'))"],
-  ["binding a write that reads first", breakEncoding, "UPDATE ks.t SET l[0] = fromJson('\"1h\"') WHERE k = 1 AND c = 1"],
-  ["binding a batch", breakEncoding, "BEGIN BATCH INSERT INTO ks.t (k, c) VALUES (3, 3); INSERT INTO ks.t (k, c, d) VALUES (1, 2, fromJson('\"1h\"')); APPLY BATCH"],
-  ["binding a conditional update", breakEncoding, "UPDATE ks.t SET d = fromJson('\"1h\"') WHERE k = 1 AND c = 1 IF v = 1"],
-  ["the condition of an update", () => vi.spyOn(DURATION, "compare").mockImplementation(broken), "UPDATE ks.t SET v = 2 WHERE k = 1 AND c = 1 IF d = 1h"],
+  [
+    "binding a write that reads first",
+    breakEncoding,
+    "UPDATE ks.t SET l[0] = fromJson('\"1h\"') WHERE k = 1 AND c = 1",
+  ],
+  [
+    "binding a batch",
+    breakEncoding,
+    "BEGIN BATCH INSERT INTO ks.t (k, c) VALUES (3, 3); INSERT INTO ks.t (k, c, d) VALUES (1, 2, fromJson('\"1h\"')); APPLY BATCH",
+  ],
+  [
+    "binding a conditional update",
+    breakEncoding,
+    "UPDATE ks.t SET d = fromJson('\"1h\"') WHERE k = 1 AND c = 1 IF v = 1",
+  ],
+  [
+    "the condition of an update",
+    () => vi.spyOn(DURATION, "compare").mockImplementation(broken),
+    "UPDATE ks.t SET v = 2 WHERE k = 1 AND c = 1 IF d = 1h",
+  ],
   ["a function of a selection", breakDecoding, "SELECT toJson(d) FROM ks.t WHERE k = 1"],
   ["a function of a whole table", breakDecoding, "SELECT JSON d FROM ks.t"],
   ["a function under GROUP BY", breakDecoding, "SELECT toJson(d), count(*) FROM ks.t WHERE k = 1 GROUP BY c"],
-  ["a filter", () => vi.spyOn(DURATION, "compare").mockImplementation(broken), "SELECT k FROM ks.t WHERE d = 1h ALLOW FILTERING"],
-  ["encoding the result", () => vi.spyOn(ColumnsCache.prototype, "get").mockImplementation(broken), "SELECT * FROM ks.t WHERE k = 1"],
+  [
+    "a filter",
+    () => vi.spyOn(DURATION, "compare").mockImplementation(broken),
+    "SELECT k FROM ks.t WHERE d = 1h ALLOW FILTERING",
+  ],
+  [
+    "encoding the result",
+    () => vi.spyOn(ColumnsCache.prototype, "get").mockImplementation(broken),
+    "SELECT * FROM ks.t WHERE k = 1",
+  ],
 ]
 
 for (const nodes of [1, 3]) {
-  test.each(LAYERS)(`%s breaks on ${nodes === 1 ? "one node" : "three nodes"}: its client is told, the log has the statement, all are served`, async (layer, breakIt, statement) => {
-    const setting = await Setting.start(nodes)
-    breakIt()
-    expect(await setting.ask(statement)).toBe("error server: TypeError: a bug")
-    expect(setting.reported.at(-1)?.error).toBe("TypeError: a bug")
-    // What was not decoded has no text yet.
-    expect(setting.reported.at(-1)?.doing).toBe(layer === "decoding the request" ? "a request of 127.0.0.1:50000" : statement)
-    expect(setting.reported).toHaveLength(1)
-    await setting.isServed()
-  })
+  test.each(LAYERS)(
+    `%s breaks on ${nodes === 1 ? "one node" : "three nodes"}: its client is told, the log has the statement, all are served`,
+    async (layer, breakIt, statement) => {
+      const setting = await Setting.start(nodes)
+      breakIt()
+      expect(await setting.ask(statement)).toBe("error server: TypeError: a bug")
+      expect(setting.reported.at(-1)?.error).toBe("TypeError: a bug")
+      // What was not decoded has no text yet.
+      expect(setting.reported.at(-1)?.doing).toBe(
+        layer === "decoding the request" ? "a request of 127.0.0.1:50000" : statement,
+      )
+      expect(setting.reported).toHaveLength(1)
+      await setting.isServed()
+    },
+  )
 }
 
 test("too little stack, or memory for one value, is a request's too", async () => {
   const setting = await Setting.start(1)
   const recurse = (): never => recurse()
-  for (const [cause, text] of [[recurse, "Maximum call stack size exceeded"], [() => "x".repeat(2 ** 30), "Invalid string length"], [() => new ArrayBuffer(2 ** 53 - 1), "Array buffer allocation failed"]] as const) {
+  for (const [cause, text] of [
+    [recurse, "Maximum call stack size exceeded"],
+    [() => "x".repeat(2 ** 30), "Invalid string length"],
+    [() => new ArrayBuffer(2 ** 53 - 1), "Array buffer allocation failed"],
+  ] as const) {
     vi.spyOn(DURATION, "decode").mockImplementation(cause as never)
     expect(await setting.ask("SELECT toJson(d) FROM ks.t")).toBe(`error server: RangeError: ${text}`)
   }
@@ -111,7 +155,9 @@ test("a replica at which a read breaks says so; others answer, and where all are
   const { cluster } = setting.backEnd as SimulatedBackEnd
   vi.spyOn(cluster.node(2).store, "read").mockImplementation(broken)
   // One failure is enough to end it, however many have answered by then.
-  expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.all)).toMatch(/^error readFailure: .*received [12] responses and 1 failures/)
+  expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.all)).toMatch(
+    /^error readFailure: .*received [12] responses and 1 failures/,
+  )
   expect(setting.reported).toEqual([{ error: "TypeError: a bug", doing: "a read that node 1 asked for" }])
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.quorum)).toBe("v int\n1")
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 2, CONSISTENCY.quorum)).toBe("v int\n1")
@@ -122,10 +168,15 @@ test("a write that breaks before anything is kept is refused; others have it", a
   const setting = await Setting.start(3)
   const { cluster } = setting.backEnd as SimulatedBackEnd
   const apply = vi.spyOn(cluster.node(2).store, "apply").mockImplementation(broken)
-  expect(await setting.ask("INSERT INTO ks.t (k, c, v) VALUES (2, 2, 2)", 1, CONSISTENCY.all)).toMatch(/^error writeFailure/)
+  expect(await setting.ask("INSERT INTO ks.t (k, c, v) VALUES (2, 2, 2)", 1, CONSISTENCY.all)).toMatch(
+    /^error writeFailure/,
+  )
   expect(await setting.ask("INSERT INTO ks.t (k, c, v) VALUES (2, 2, 2)", 2, CONSISTENCY.quorum)).toBe("ok")
   expect(apply).toHaveBeenCalledTimes(2)
-  expect(setting.reported.map(({ doing }) => doing)).toEqual(["a write that node 1 asked for", "a write that this node coordinates"])
+  expect(setting.reported.map(({ doing }) => doing)).toEqual([
+    "a write that node 1 asked for",
+    "a write that this node coordinates",
+  ])
   await setting.isServed()
 })
 
@@ -138,8 +189,12 @@ test("an answer of another node at which this one breaks is as good as lost", as
     isBroken = true
     return broken()
   })
-  expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.quorum)).toMatch(/^(v int\n1|error readTimeout)/)
-  expect(setting.reported).toEqual([{ error: "TypeError: a bug", doing: expect.stringMatching(/^a message with verb \d of node \d$/) }])
+  expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.quorum)).toMatch(
+    /^(v int\n1|error readTimeout)/,
+  )
+  expect(setting.reported).toEqual([
+    { error: "TypeError: a bug", doing: expect.stringMatching(/^a message with verb \d of node \d$/) },
+  ])
   await setting.isServed()
 })
 
@@ -151,7 +206,10 @@ test("a request that breaks when its time is up does not keep the others from en
   const expire = vi.spyOn(ReadExchange.prototype, "expire").mockImplementationOnce(broken).mockImplementation(original)
   const done: string[] = []
   const select = wholeTable(cluster.table("ks", "t"))
-  for (const name of ["first", "second"]) cluster.node(1).coordinator.read(select, CONSISTENCY.all, new ResponseWriter(), { done: (error) => done.push(`${name}: ${error instanceof ReadTimeoutError}`) })
+  for (const name of ["first", "second"])
+    cluster.node(1).coordinator.read(select, CONSISTENCY.all, new ResponseWriter(), {
+      done: (error) => done.push(`${name}: ${error instanceof ReadTimeoutError}`),
+    })
   await setting.backEnd?.sleep(60_000)
   expect([expire.mock.calls.length, done]).toEqual([2, ["second: true"]])
   cluster.heal()
@@ -162,6 +220,8 @@ test("a request that breaks when its time is up does not keep the others from en
 test("where the log and the memtables may be half changed the process ends", async () => {
   const setting = await Setting.start(1)
   vi.spyOn(Memtable.prototype, "putRow").mockImplementation(broken)
-  await expect(setting.ask("INSERT INTO ks.t (k, c, v) VALUES (1, 1, 1)")).rejects.toThrow("state that requests share may be half changed: TypeError: a bug")
+  await expect(setting.ask("INSERT INTO ks.t (k, c, v) VALUES (1, 1, 1)")).rejects.toThrow(
+    "state that requests share may be half changed: TypeError: a bug",
+  )
   expect(setting.reported).toEqual([])
 })

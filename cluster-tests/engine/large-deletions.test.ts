@@ -29,7 +29,13 @@ const SEEDS = Number(process.env["SIMULATION_SEEDS"] ?? 60)
 const FIRST_SEED = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
 
 type Step =
-  | { readonly kind: "write"; readonly partition: string; readonly deletion: number | null; readonly ranges: readonly RangeTombstone[]; readonly rows: readonly Row[] }
+  | {
+      readonly kind: "write"
+      readonly partition: string
+      readonly deletion: number | null
+      readonly ranges: readonly RangeTombstone[]
+      readonly rows: readonly Row[]
+    }
   | { readonly kind: "flush" | "compact" | "restart" | "deliver" | "truncate" }
   | { readonly kind: "pass"; readonly ms: number }
 
@@ -41,19 +47,43 @@ function history(random: Random, steps: number): Step[] {
   /** Mostly rising, sometimes of long ago. */
   const stamp = (): number => (now += random.below(3)) - (random.below(4) === 0 ? random.below(10) : 0)
   const row = (): Row => {
-    const set = (["a", "b", "c", "f"] as const).filter((name) => random.below(name === "a" ? 4 : 2) > 0).map((name) => [name, pick(VALUES[name])])
-    const made = baseRow(`q${random.below(CLUSTERINGS)}`, stamp(), Object.fromEntries(set), random.below(8) === 0 ? deletionAt(stamp()) : null)
+    const set = (["a", "b", "c", "f"] as const)
+      .filter((name) => random.below(name === "a" ? 4 : 2) > 0)
+      .map((name) => [name, pick(VALUES[name])])
+    const made = baseRow(
+      `q${random.below(CLUSTERINGS)}`,
+      stamp(),
+      Object.fromEntries(set),
+      random.below(8) === 0 ? deletionAt(stamp()) : null,
+    )
     const kind = random.below(6)
-    const cells = made.cells.map((cell) => (kind === 0 ? { ...cell, kind: CELL_KIND.tombstone, value: null, expiresAt: 1 } : kind === 1 ? { ...cell, kind: CELL_KIND.expiring, ttlSeconds: 9, expiresAt: 9 } : cell))
+    const cells = made.cells.map((cell) =>
+      kind === 0
+        ? { ...cell, kind: CELL_KIND.tombstone, value: null, expiresAt: 1 }
+        : kind === 1
+          ? { ...cell, kind: CELL_KIND.expiring, ttlSeconds: 9, expiresAt: 9 }
+          : cell,
+    )
     return { ...made, cells }
   }
   const rows = (most: number): Row[] => {
-    const byClustering = new Map(Array.from({ length: random.below(most + 1) }, row).map((each) => [Buffer.from(each.clustering).toString("hex"), each]))
+    const byClustering = new Map(
+      Array.from({ length: random.below(most + 1) }, row).map((each) => [
+        Buffer.from(each.clustering).toString("hex"),
+        each,
+      ]),
+    )
     return [...byClustering].toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([, each]) => each)
   }
   const range = (): RangeTombstone => {
     const start = random.below(CLUSTERINGS)
-    return { start: bound(start), startInclusive: random.below(2) === 0, end: bound(start + 1 + random.below(CLUSTERINGS)), endInclusive: random.below(2) === 0, deletion: deletionAt(stamp()) }
+    return {
+      start: bound(start),
+      startInclusive: random.below(2) === 0,
+      end: bound(start + 1 + random.below(CLUSTERINGS)),
+      endInclusive: random.below(2) === 0,
+      deletion: deletionAt(stamp()),
+    }
   }
   return Array.from({ length: steps }, (): Step => {
     const partition = pick(["p1", "p2"])
@@ -67,7 +97,10 @@ function history(random: Random, steps: number): Step[] {
   })
 }
 
-function mutationOf(engine: ViewEngine, { partition, deletion, ranges, rows }: Extract<Step, { kind: "write" }>): Buffer {
+function mutationOf(
+  engine: ViewEngine,
+  { partition, deletion, ranges, rows }: Extract<Step, { kind: "write" }>,
+): Buffer {
   const writer = new MutationWriter()
   writer.begin(Buffer.from(partition), 0, partition.length)
   writer.beginUpdate(engine.base.id)
@@ -135,27 +168,46 @@ async function shownAfterAll(engine: ViewEngine, definition: ViewDefinition, wha
   return all
 }
 
-test.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))("shares of any size come to the same, seed %s", async (seed) => {
-  const random = new SimulatedRandom(`large deletions ${seed}`)
-  const definition = SHAPES[random.below(SHAPES.length)] as ViewDefinition
-  const isOwner = random.below(2) === 0
-  const steps = history(random, 10 + random.below(30))
-  const found: (readonly string[])[] = []
-  for (const rows of SHARES) {
-    const engine = await ViewEngine.open(seed, definition, isOwner, { deletedRowsPerShare: rows, commitlogSegmentBytes: 1500 })
-    for (const step of steps) await play(engine, step)
-    found.push(await shownAfterAll(engine, definition, `shares of ${rows}, ${JSON.stringify(definition)}`))
-  }
-  expect(found[0]).toEqual(found[2])
-  expect(found[1]).toEqual(found[2])
-})
+test.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
+  "shares of any size come to the same, seed %s",
+  async (seed) => {
+    const random = new SimulatedRandom(`large deletions ${seed}`)
+    const definition = SHAPES[random.below(SHAPES.length)] as ViewDefinition
+    const isOwner = random.below(2) === 0
+    const steps = history(random, 10 + random.below(30))
+    const found: (readonly string[])[] = []
+    for (const rows of SHARES) {
+      const engine = await ViewEngine.open(seed, definition, isOwner, {
+        deletedRowsPerShare: rows,
+        commitlogSegmentBytes: 1500,
+      })
+      for (const step of steps) await play(engine, step)
+      found.push(await shownAfterAll(engine, definition, `shares of ${rows}, ${JSON.stringify(definition)}`))
+    }
+    expect(found[0]).toEqual(found[2])
+    expect(found[1]).toEqual(found[2])
+  },
+)
 
-test.each([["kill", true], ["kill", false], ["powerLoss", true], ["powerLoss", false]] as const)("a crash at every disk operation (%s, own entries: %s)", async (kind, isOwner) => {
+test.each([
+  ["kill", true],
+  ["kill", false],
+  ["powerLoss", true],
+  ["powerLoss", false],
+] as const)("a crash at every disk operation (%s, own entries: %s)", async (kind, isOwner) => {
   const definition = SHAPES[0] as ViewDefinition
-  const steps = history(new SimulatedRandom(`crashes ${kind} ${isOwner}`), 45).filter((step) => step.kind !== "restart" && step.kind !== "truncate")
-  const first = STRIDE === 1 ? 1 : 1 + ["kill true", "kill false", "powerLoss true", "powerLoss false"].indexOf(`${kind} ${isOwner}`)
+  const steps = history(new SimulatedRandom(`crashes ${kind} ${isOwner}`), 45).filter(
+    (step) => step.kind !== "restart" && step.kind !== "truncate",
+  )
+  const first =
+    STRIDE === 1
+      ? 1
+      : 1 + ["kill true", "kill false", "powerLoss true", "powerLoss false"].indexOf(`${kind} ${isOwner}`)
   for (let operation = first; ; operation += STRIDE) {
-    const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerShare: 2, commitlogSegmentBytes: 4096 })
+    const engine = await ViewEngine.open(1, definition, isOwner, {
+      deletedRowsPerShare: 2,
+      commitlogSegmentBytes: 4096,
+    })
     const { simulation } = engine
     const disk = simulation.disk(1)
     disk.crashAt(disk.operationCount + operation)
@@ -171,18 +223,27 @@ test.each([["kill", true], ["kill", false], ["powerLoss", true], ["powerLoss", f
   }
 })
 
-test.each([true, false])("a row that was told and is written again before the last share (own entries: %s)", async (isOwner) => {
-  const definition = { keys: ["a"], select: ["b"] } as const
-  const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerShare: 1 })
-  const write = (rows: readonly Row[], deletion: number | null = null): void => void engine.startMutation(mutationOf(engine, { kind: "write", partition: "p1", deletion, ranges: [], rows }))
-  write(Array.from({ length: CLUSTERINGS }, (_, index) => baseRow(`q${index}`, 5, { a: "x", b: "old" })))
-  engine.deliverAll()
-  write([], 6)
-  await play(engine, { kind: "pass", ms: 3 })
-  engine.deliverAll()
-  expect(engine.entries(0).length, "some are told, some are not").toBeGreaterThan(1)
-  expect(engine.entries(0).length).toBeLessThan(CLUSTERINGS)
-  // The first row is told already, the last one is not: of both the old cell is deleted, and the old key must hear of it.
-  write([baseRow("q0", 7, { a: "y" }), baseRow("q8", 7, { a: "y" })])
-  expect(await shownAfterAll(engine, definition, "written again")).toEqual(["y/p1/q0 | b=null", "y/p1/q8 | b=null", "y/p1/q0 | b=null", "y/p1/q8 | b=null"])
-})
+test.each([true, false])(
+  "a row that was told and is written again before the last share (own entries: %s)",
+  async (isOwner) => {
+    const definition = { keys: ["a"], select: ["b"] } as const
+    const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerShare: 1 })
+    const write = (rows: readonly Row[], deletion: number | null = null): void =>
+      void engine.startMutation(mutationOf(engine, { kind: "write", partition: "p1", deletion, ranges: [], rows }))
+    write(Array.from({ length: CLUSTERINGS }, (_, index) => baseRow(`q${index}`, 5, { a: "x", b: "old" })))
+    engine.deliverAll()
+    write([], 6)
+    await play(engine, { kind: "pass", ms: 3 })
+    engine.deliverAll()
+    expect(engine.entries(0).length, "some are told, some are not").toBeGreaterThan(1)
+    expect(engine.entries(0).length).toBeLessThan(CLUSTERINGS)
+    // The first row is told already, the last one is not: of both the old cell is deleted, and the old key must hear of it.
+    write([baseRow("q0", 7, { a: "y" }), baseRow("q8", 7, { a: "y" })])
+    expect(await shownAfterAll(engine, definition, "written again")).toEqual([
+      "y/p1/q0 | b=null",
+      "y/p1/q8 | b=null",
+      "y/p1/q0 | b=null",
+      "y/p1/q8 | b=null",
+    ])
+  },
+)

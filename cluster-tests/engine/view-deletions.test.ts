@@ -25,7 +25,12 @@ const bound = (index: number): Buffer => encodeClustering([Buffer.from(name(inde
 async function filled(own: boolean, rows: number): Promise<ViewEngine> {
   const engine = await ViewEngine.open(`deletions ${own} ${rows}`, BY_A, own, { deletedRowsPerShare: 1_000_000 })
   for (let from = 0; from < rows; from += 250) {
-    engine.apply("p", Array.from({ length: Math.min(250, rows - from) }, (_, index) => baseRow(name(from + index), 1, { a: "x", b: "1" })))
+    engine.apply(
+      "p",
+      Array.from({ length: Math.min(250, rows - from) }, (_, index) =>
+        baseRow(name(from + index), 1, { a: "x", b: "1" }),
+      ),
+    )
   }
   engine.deliverAll()
   expect(engine.entries(0)).toHaveLength(rows)
@@ -41,24 +46,33 @@ test("a partition, with a record far above the largest mutation, and a restart a
   expect([engine.entries(0).length, engine.read(engine.base, 0).live.length]).toEqual([0, 0])
 })
 
-test.each([true, false])("ranges, with rows of the same mutation and rows that are newer (entries in the record: %s)", async (own) => {
-  const engine = await filled(own, 20)
-  engine.apply("p", [baseRow(name(7), 9, { a: "x", b: "newer" })])
-  const range: RangeTombstone = { start: bound(5), startInclusive: true, end: bound(15), endInclusive: false, deletion: deletionAt(5) }
-  engine.applyMutation(
-    deletion(engine, (writer) => {
-      writer.rangeTombstone(range)
-      writer.row(baseRow(name(10), 6, { a: "y" }))
-      writer.row(baseRow(name(11), 4, { a: "z" }))
-    }),
-  )
-  await engine.restart()
-  engine.deliverAll()
-  const shown = engine.entries(0).map(({ key }) => key.join("/"))
-  const kept = [0, 1, 2, 3, 4, 7, 15, 16, 17, 18, 19].map((index) => `x/p/${name(index)}`)
-  expect(shown.toSorted()).toEqual([...kept, `y/p/${name(10)}`].toSorted())
-  // What comes late, and is older than the range's deletion, is seen nowhere.
-  engine.apply("p", [baseRow(name(6), 3, { a: "late" }), baseRow(name(100), 3, { a: "late" })])
-  engine.deliverAll()
-  expect(engine.entries(0)).toHaveLength(13)
-})
+test.each([true, false])(
+  "ranges, with rows of the same mutation and rows that are newer (entries in the record: %s)",
+  async (own) => {
+    const engine = await filled(own, 20)
+    engine.apply("p", [baseRow(name(7), 9, { a: "x", b: "newer" })])
+    const range: RangeTombstone = {
+      start: bound(5),
+      startInclusive: true,
+      end: bound(15),
+      endInclusive: false,
+      deletion: deletionAt(5),
+    }
+    engine.applyMutation(
+      deletion(engine, (writer) => {
+        writer.rangeTombstone(range)
+        writer.row(baseRow(name(10), 6, { a: "y" }))
+        writer.row(baseRow(name(11), 4, { a: "z" }))
+      }),
+    )
+    await engine.restart()
+    engine.deliverAll()
+    const shown = engine.entries(0).map(({ key }) => key.join("/"))
+    const kept = [0, 1, 2, 3, 4, 7, 15, 16, 17, 18, 19].map((index) => `x/p/${name(index)}`)
+    expect(shown.toSorted()).toEqual([...kept, `y/p/${name(10)}`].toSorted())
+    // What comes late, and is older than the range's deletion, is seen nowhere.
+    engine.apply("p", [baseRow(name(6), 3, { a: "late" }), baseRow(name(100), 3, { a: "late" })])
+    engine.deliverAll()
+    expect(engine.entries(0)).toHaveLength(13)
+  },
+)

@@ -39,14 +39,24 @@ export class ViewEngine {
   #incarnation = 0
   readonly #options: Partial<StoreOptions>
 
-  private constructor(seed: number | string, definition: ViewDefinition, isOwner: boolean, options: Partial<StoreOptions>) {
+  private constructor(
+    seed: number | string,
+    definition: ViewDefinition,
+    isOwner: boolean,
+    options: Partial<StoreOptions>,
+  ) {
     this.#options = options
     this.simulation = createSimulation(seed, { bodies: { flush, compact } })
     this.metadata = new TestMetadata(definition, isOwner ? 3 : 1)
     this.#isOwner = isOwner
   }
 
-  static async open(seed: number | string, definition: ViewDefinition, isOwner: boolean, options: Partial<StoreOptions> = {}): Promise<ViewEngine> {
+  static async open(
+    seed: number | string,
+    definition: ViewDefinition,
+    isOwner: boolean,
+    options: Partial<StoreOptions> = {},
+  ): Promise<ViewEngine> {
     const engine = new ViewEngine(seed, definition, isOwner, options)
     await engine.#open()
     return engine
@@ -100,7 +110,9 @@ export class ViewEngine {
   }
   /** Delivers all of them, in the order that `at` gives. */
   deliverAll(at: (obligation: ObligationRecord) => number = () => 0): void {
-    const open = this.obligations.map((obligation) => ({ obligation, at: at(obligation) })).toSorted((a, b) => a.at - b.at)
+    const open = this.obligations
+      .map((obligation) => ({ obligation, at: at(obligation) }))
+      .toSorted((a, b) => a.at - b.at)
     this.obligations = []
     for (const { obligation } of open) this.deliver(obligation)
   }
@@ -129,7 +141,8 @@ export class ViewEngine {
 
   read(table: TableSchema, nowSeconds: number, command: Partial<ReadCommand> = {}): RowCollector {
     const collector = new RowCollector(table)
-    if (isPromise(this.store.read({ ...wholeTable(table, nowSeconds), ...command }, collector))) throw new Error("all is in memory")
+    if (isPromise(this.store.read({ ...wholeTable(table, nowSeconds), ...command }, collector)))
+      throw new Error("all is in memory")
     return collector
   }
   entries(nowSeconds: number): readonly BaseRow[] {
@@ -155,7 +168,13 @@ export class ViewEngine {
     let opened: Store | null = null
     this.#store = await this.wait(
       openStore({
-        disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { ...STORE_OPTIONS, ...this.#options, tables: [this.base, this.view] },
+        disk,
+        clock,
+        jobs,
+        directory: "data",
+        hostId: "h",
+        clusterName: "c",
+        options: { ...STORE_OPTIONS, ...this.#options, tables: [this.base, this.view] },
         events: {
           obligation: (bytes, position, replayed) => {
             if (replayed) this.replayed++

@@ -49,12 +49,22 @@ function orders(count: number, random: Random): number[][] {
     else for (let next = 0; next < count; next++) if (!order.includes(next)) extend([...order, next])
   }
   if (count <= 5) extend([])
-  else for (let sample = 0; sample < MAX_ORDERS; sample++) all.push(shuffled(Array.from({ length: count }, (_, index) => index), random))
+  else
+    for (let sample = 0; sample < MAX_ORDERS; sample++)
+      all.push(
+        shuffled(
+          Array.from({ length: count }, (_, index) => index),
+          random,
+        ),
+      )
   return all
 }
 
 function shuffled<T>(items: readonly T[], random: Random): T[] {
-  return items.map((item) => ({ item, at: random.float() })).toSorted((a, b) => a.at - b.at).map(({ item }) => item)
+  return items
+    .map((item) => ({ item, at: random.float() }))
+    .toSorted((a, b) => a.at - b.at)
+    .map(({ item }) => item)
 }
 
 /** The expectation as the oracle prints what readers see. */
@@ -75,9 +85,15 @@ async function run(vector: Vector, mode: Mode): Promise<void> {
     all.forEach((order, index) => engine.apply(`p${index}`, [vectorRow(vector.mutations[order[step]!]!, CLUSTERING)]))
     if (!mode.own && random.below(2) === 0) {
       // Some are told now, some twice, the others later.
-      const [now, later] = [engine.obligations.filter(() => random.below(3) > 0), engine.obligations.filter(() => random.below(2) > 0)]
+      const [now, later] = [
+        engine.obligations.filter(() => random.below(3) > 0),
+        engine.obligations.filter(() => random.below(2) > 0),
+      ]
       for (const obligation of shuffled(now, random)) engine.deliver(obligation)
-      engine.obligations = [...later, ...engine.obligations.filter((each) => !now.includes(each) && !later.includes(each))]
+      engine.obligations = [
+        ...later,
+        ...engine.obligations.filter((each) => !now.includes(each) && !later.includes(each)),
+      ]
     }
     await mode.disturb(engine, random)
   }
@@ -102,5 +118,8 @@ function check(engine: ViewEngine, vector: Vector, all: readonly (readonly numbe
 }
 
 describe.each(MODES)("$name", (mode) => {
-  test.each(VECTORS.map((vector, index) => ({ title: `${index + 1}. ${vector.name}`, vector })))("$title", ({ vector }) => run(vector, mode))
+  test.each(VECTORS.map((vector, index) => ({ title: `${index + 1}. ${vector.name}`, vector })))(
+    "$title",
+    ({ vector }) => run(vector, mode),
+  )
 })

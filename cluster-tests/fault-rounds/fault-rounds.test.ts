@@ -27,26 +27,43 @@ const LOADS = process.env["FAULT_LOADS"]?.split(",") ?? Object.keys(WORKLOADS)
 /** How long a fault lasts: in the long tier long enough that nodes are taken for down. */
 const MOST_MS = ROUNDS === null ? 1000 : 4500
 /** Small memtables and log files, so that flushes, compactions and log files that are used again are hit as well. */
-const NODE_ARGUMENTS = ["--memtable-space", "1", "--commitlog-segment-size", "1", "--commitlog-total-space", "16", "--no-auto-snapshot"]
+const NODE_ARGUMENTS = [
+  "--memtable-space",
+  "1",
+  "--commitlog-segment-size",
+  "1",
+  "--commitlog-total-space",
+  "16",
+  "--no-auto-snapshot",
+]
 
-test("what was promised holds through faults", async () => {
-  const random = new SimulatedRandom(SEED)
-  const nodes = Number(process.env["FAULT_NODES"] ?? (ROUNDS === null ? 3 : 3 + random.below(3)))
-  const cluster = await startCluster({ nodes, nodeArguments: NODE_ARGUMENTS })
-  const workloads = LOADS.map((name) => WORKLOADS[name]!())
-  const rounds = new FaultRounds(cluster, workloads, random)
-  const log = [`seed ${SEED}, ${nodes} nodes`]
-  try {
-    await rounds.begin(3)
-    for (let round = 1; round <= (ROUNDS ?? 1); round++) {
-      const faults = ROUNDS === null ? FAULT_KINDS : Array.from({ length: 1 + random.below(3) }, () => FAULT_KINDS[random.below(FAULT_KINDS.length)]!)
-      log.push(`round ${round} of seed ${SEED}: ${await rounds.run(faults, MOST_MS)}`)
-      if (ROUNDS !== null) console.log(log.at(-1))
+test(
+  "what was promised holds through faults",
+  async () => {
+    const random = new SimulatedRandom(SEED)
+    const nodes = Number(process.env["FAULT_NODES"] ?? (ROUNDS === null ? 3 : 3 + random.below(3)))
+    const cluster = await startCluster({ nodes, nodeArguments: NODE_ARGUMENTS })
+    const workloads = LOADS.map((name) => WORKLOADS[name]!())
+    const rounds = new FaultRounds(cluster, workloads, random)
+    const log = [`seed ${SEED}, ${nodes} nodes`]
+    try {
+      await rounds.begin(3)
+      for (let round = 1; round <= (ROUNDS ?? 1); round++) {
+        const faults =
+          ROUNDS === null
+            ? FAULT_KINDS
+            : Array.from({ length: 1 + random.below(3) }, () => FAULT_KINDS[random.below(FAULT_KINDS.length)]!)
+        log.push(`round ${round} of seed ${SEED}: ${await rounds.run(faults, MOST_MS)}`)
+        if (ROUNDS !== null) console.log(log.at(-1))
+      }
+    } catch (error) {
+      rounds.end()
+      throw new Error(`${(error as Error).message}\n\n${log.join("\n")}\nits data: ${await cluster.keep()}`, {
+        cause: error,
+      })
     }
-  } catch (error) {
     rounds.end()
-    throw new Error(`${(error as Error).message}\n\n${log.join("\n")}\nits data: ${await cluster.keep()}`, { cause: error })
-  }
-  rounds.end()
-  await cluster.stop()
-}, 120_000 + (ROUNDS ?? 0) * 180_000)
+    await cluster.stop()
+  },
+  120_000 + (ROUNDS ?? 0) * 180_000,
+)

@@ -7,7 +7,12 @@ export const FAULT_KINDS = ["kill", "pause", "lag", "partition", "losses"] as co
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
 /** Makes one fault, mends it after at most `mostMs`, and resolves with what it was. */
-export async function makeFault(kind: FaultKind, cluster: TestCluster, random: Random, mostMs: number): Promise<string> {
+export async function makeFault(
+  kind: FaultKind,
+  cluster: TestCluster,
+  random: Random,
+  mostMs: number,
+): Promise<string> {
   const ms = random.below(mostMs)
   const nodes = cluster.local.nodes.map(({ node }) => node)
   const node = nodes[random.below(nodes.length)] as number

@@ -32,7 +32,9 @@ export class FaultRounds {
     this.#workloads = workloads
     this.#random = random
     this.#session = new RoamingSession(this.#bed, random.child("judge"))
-    this.#nodeSessions = new Map(this.#bed.names.map((node) => [node, new RoamingSession(this.#bed, random.child("judge"), { node })]))
+    this.#nodeSessions = new Map(
+      this.#bed.names.map((node) => [node, new RoamingSession(this.#bed, random.child("judge"), { node })]),
+    )
   }
 
   async begin(replicationFactor: number): Promise<void> {
@@ -54,7 +56,10 @@ export class FaultRounds {
     await this.#allSeen()
     await this.#noBugs()
     for (const workload of this.#workloads) await checkConvergence(this.#bed.time, workload, this.#nodeSessions)
-    const counts = this.#workloads.map(({ name, steps, unknown }, index) => `${steps - before[index]!.steps} ${name} (${unknown - before[index]!.unknown} unknown)`)
+    const counts = this.#workloads.map(
+      ({ name, steps, unknown }, index) =>
+        `${steps - before[index]!.steps} ${name} (${unknown - before[index]!.unknown} unknown)`,
+    )
     return `${happened.join(", ")}; ${counts.join(", ")}; right and the same everywhere after ${((performance.now() - quietMs) / 1000).toFixed(1)} s`
   }
 
@@ -105,22 +110,29 @@ export class FaultRounds {
     const known = this.#workloads.map(({ steps, unknown }) => steps - unknown)
     const deadlineMs = performance.now() + GOES_ON_TIMEOUT_MS
     for (;;) {
-      const waiting = this.#workloads.filter(({ steps, unknown }, index) => steps - unknown < known[index]! + STEPS_AFTERWARDS)
+      const waiting = this.#workloads.filter(
+        ({ steps, unknown }, index) => steps - unknown < known[index]! + STEPS_AFTERWARDS,
+      )
       if (waiting.length === 0 || isOver()) return
-      if (performance.now() > deadlineMs) throw new Error(`${GOES_ON_TIMEOUT_MS / 1000} s after the last fault these do not go on: ${waiting.map(({ name }) => name).join(", ")}`)
+      if (performance.now() > deadlineMs)
+        throw new Error(
+          `${GOES_ON_TIMEOUT_MS / 1000} s after the last fault these do not go on: ${waiting.map(({ name }) => name).join(", ")}`,
+        )
       await sleep(20)
     }
   }
 
   async #allSeen(): Promise<void> {
     const nodes = this.#cluster.local.nodes.map(({ node }) => node)
-    for (const observer of nodes) for (const node of nodes) if (node !== observer) await this.#cluster.seen(observer, node, true)
+    for (const observer of nodes)
+      for (const node of nodes) if (node !== observer) await this.#cluster.seen(observer, node, true)
   }
 
   async #noBugs(): Promise<void> {
     for (const { node } of this.#cluster.local.nodes) {
       const { unexpectedExceptions } = await this.#cluster.health(node)
-      if (unexpectedExceptions !== 0) throw new Error(`node${node} met ${String(unexpectedExceptions)} errors that nobody expected: see its log`)
+      if (unexpectedExceptions !== 0)
+        throw new Error(`node${node} met ${String(unexpectedExceptions)} errors that nobody expected: see its log`)
     }
   }
 }

@@ -66,7 +66,9 @@ export class Counts {
 
   /** Productions that were asked so often, and always refused. */
   neverAccepted(often: number): string[] {
-    return [...this.#productions].flatMap(([production, { asked, accepted }]) => (asked >= often && accepted === 0 ? [production] : []))
+    return [...this.#productions].flatMap(([production, { asked, accepted }]) =>
+      asked >= often && accepted === 0 ? [production] : [],
+    )
   }
 
   toString(): string {
@@ -82,7 +84,12 @@ export class Counts {
 
 /** A message without names and numbers. */
 export function kindOf(message: string): string {
-  return message.replaceAll(/0x[0-9a-f]+|'[^']*'|"[^"]*"|\b[a-z]+\d+\w*\b|-?\d+(?:\.\d+)?/gi, "_").split("\n").slice(0, 1).join(" ").slice(0, 160)
+  return message
+    .replaceAll(/0x[0-9a-f]+|'[^']*'|"[^"]*"|\b[a-z]+\d+\w*\b|-?\d+(?:\.\d+)?/gi, "_")
+    .split("\n")
+    .slice(0, 1)
+    .join(" ")
+    .slice(0, 160)
 }
 
 export async function runCampaign(options: CampaignOptions): Promise<{ counts: Counts; failures: Failure[] }> {
@@ -139,7 +146,9 @@ interface StepResult {
 }
 
 async function started(
-  seed: number, { nodes, profile = EVERYTHING }: CampaignOptions, counts: Counts,
+  seed: number,
+  { nodes, profile = EVERYTHING }: CampaignOptions,
+  counts: Counts,
 ): Promise<{ run(step: Step): Promise<StepResult> }> {
   /** What nodes log as errors: stacks, mostly. */
   const logged: string[] = []
@@ -183,10 +192,12 @@ async function started(
 
 /** How many reads of these tables the coordinators have counted. */
 function readsOf({ cluster }: SimulatedBackEnd, names: readonly string[]): number {
-  const tables = cluster.state.schema.keyspaces.flatMap((each) => each.tables)
+  const tables = cluster.state.schema.keyspaces
+    .flatMap((each) => each.tables)
     .filter(({ name }) => names.includes(name))
-  const histograms = cluster.running
-    .flatMap(({ executor }) => tables.flatMap(({ id }) => executor.latencies.of(id) ?? []))
+  const histograms = cluster.running.flatMap(({ executor }) =>
+    tables.flatMap(({ id }) => executor.latencies.of(id) ?? []),
+  )
   return histograms.reduce((sum, { count }) => sum + count, 0)
 }
 

@@ -12,7 +12,10 @@ export interface Profile {
   readonly hasExtensions?: boolean
 }
 export const EVERYTHING: Profile = {
-  isComparable: false, hasConditions: true, hasWriteTimes: true, hasExtensions: true,
+  isComparable: false,
+  hasConditions: true,
+  hasWriteTimes: true,
+  hasExtensions: true,
 }
 
 export class Choices {

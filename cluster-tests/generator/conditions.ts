@@ -19,15 +19,20 @@ export class Conditions {
 
   /** REQUIRES: there are columns. */
   some(columns: readonly Column[]): Fragment {
-    return join(this.#choices.many(1, 3, () => this.#one(this.#choices.one(columns))), " AND ")
+    return join(
+      this.#choices.many(1, 3, () => this.#one(this.#choices.one(columns))),
+      " AND ",
+    )
   }
 
   #one(column: Column): Fragment {
     const choices = this.#choices
     const { type } = column
     if (isCollection(type) && choices.chance(30)) return this.#contains(column, type)
-    if (type.kind === "map" && choices.chance(40)) return this.#compare(cql`${nameOf(column)}[${this.#values.of(type.key)}]`, type.value)
-    if (type.kind === "list" && choices.chance(40)) return this.#compare(cql`${nameOf(column)}[${choices.below(3)}]`, type.element)
+    if (type.kind === "map" && choices.chance(40))
+      return this.#compare(cql`${nameOf(column)}[${this.#values.of(type.key)}]`, type.value)
+    if (type.kind === "list" && choices.chance(40))
+      return this.#compare(cql`${nameOf(column)}[${choices.below(3)}]`, type.element)
     if (type.kind === "udt" && choices.chance(60)) {
       const field = choices.one(type.fields)
       return this.#compare(cql`${nameOf(column)}.${nameOf(field)}`, field.type)
@@ -36,7 +41,8 @@ export class Conditions {
   }
 
   #contains(column: Column, type: Extract<CqlType, { kind: "list" | "set" | "map" }>): Fragment {
-    if (type.kind === "map" && this.#choices.chance(50)) return cql`${nameOf(column)} CONTAINS KEY ${this.#values.of(type.key)}`
+    if (type.kind === "map" && this.#choices.chance(50))
+      return cql`${nameOf(column)} CONTAINS KEY ${this.#values.of(type.key)}`
     return cql`${nameOf(column)} CONTAINS ${this.#values.of(type.kind === "map" ? type.value : type.element)}`
   }
 
@@ -45,7 +51,10 @@ export class Conditions {
     if (choices.chance(15)) return cql`${left} ${choices.one(["=", "!="])} ${nullOf(type)}`
     if (choices.chance(20)) {
       if (choices.chance(30)) return cql`${left} IN ${this.#list(type)}`
-      return cql`${left} IN (${join(choices.many(0, 3, () => [this.#values.of(type)]), ", ")})`
+      return cql`${left} IN (${join(
+        choices.many(0, 3, () => [this.#values.of(type)]),
+        ", ",
+      )})`
     }
     const operator = choices.chance(60) || referencesDuration(type) ? choices.one(["=", "!="]) : choices.one(ORDERS)
     return cql`${left} ${operator} ${this.#values.of(type)}`

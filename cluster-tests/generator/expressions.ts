@@ -5,7 +5,17 @@ import { numericName } from "../../cql/values/numbers.ts"
 import { findOperation } from "../../cql/functions/operations.ts"
 import type { Choices } from "./choices.ts"
 import { type Fragment, cql, join } from "./fragment.ts"
-import { type Column, type Model, type Table, columnsOf, hasDecimals, isMultiCellCollection, isSameType, nameOf, valueColumns } from "./model.ts"
+import {
+  type Column,
+  type Model,
+  type Table,
+  columnsOf,
+  hasDecimals,
+  isMultiCellCollection,
+  isSameType,
+  nameOf,
+  valueColumns,
+} from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 import { type Signature, castsOf, signaturesFor } from "./signatures.ts"
 import { jsonText } from "../../cql/values/value-text.ts"
@@ -42,14 +52,17 @@ export class Expressions {
   term(type: CqlType, value = this.#values.of(type)): Fragment {
     if (!this.#choices.chance(8)) return [value]
     const isJson = !this.#choices.profile.isComparable || !hasDecimals(type)
-    if (isJson && this.#choices.chance(25)) return cql`${this.#choices.one(["from_json", "fromjson"])}(${this.#json(type)})`
+    if (isJson && this.#choices.chance(25))
+      return cql`${this.#choices.one(["from_json", "fromjson"])}(${this.#json(type)})`
     return this.ofType(type, 1).fragment
   }
 
   #json(type: CqlType): Fragment {
     const { bytes } = this.#values.of(type)
     const json = Buffer.from(jsonText(type, bytes ?? null))
-    return [{ type: nativeType("text"), literal: `'${json.toString().replaceAll("'", "''")}'`, bytes: json, unusual: null }]
+    return [
+      { type: nativeType("text"), literal: `'${json.toString().replaceAll("'", "''")}'`, bytes: json, unusual: null },
+    ]
   }
 
   /** An expression of exactly the type. */
@@ -58,7 +71,9 @@ export class Expressions {
     const columns = (this.#table?.columns ?? []).filter((column) => isSameType(column.type, type))
     if (columns.length > 0 && choices.chance(70)) return column(choices.one(columns))
     if (depth < MAX_DEPTH && choices.chance(60)) {
-      const found = choices.maybe(this.#calls().filter((each) => isSameType(each.returnType, type) && (aggregates || !each.isAggregate)))
+      const found = choices.maybe(
+        this.#calls().filter((each) => isSameType(each.returnType, type) && (aggregates || !each.isAggregate)),
+      )
       if (found !== null) return this.#call(found, depth)
     }
     return this.#value(type)
@@ -82,7 +97,15 @@ export class Expressions {
       [4, () => this.#arithmetic(depth, aggregates)],
       [5, () => this.#part()],
       [4, () => this.#cellAttribute()],
-      [aggregates ? 2 : 0, () => ({ fragment: [choices.one(["count(*)", "COUNT(1)"])], type: nativeType("bigint"), isDeterministic: true, isAggregate: true })],
+      [
+        aggregates ? 2 : 0,
+        () => ({
+          fragment: [choices.one(["count(*)", "COUNT(1)"])],
+          type: nativeType("bigint"),
+          isDeterministic: true,
+          isAggregate: true,
+        }),
+      ],
       [1, () => this.#group(depth, aggregates)],
       [1, () => this.#token()],
       [1, () => this.#negation(depth, aggregates)],
@@ -92,7 +115,10 @@ export class Expressions {
 
   #calls(): readonly Signature[] {
     const { isComparable } = this.#choices.profile
-    this.#signatures ??= signaturesFor(this.#table?.columns.map(({ type }) => type) ?? PLAIN.map(nativeType), this.#model.functions).filter((each) => !isComparable || (each.isDeterministic && !isMostlyRefused(each)))
+    this.#signatures ??= signaturesFor(
+      this.#table?.columns.map(({ type }) => type) ?? PLAIN.map(nativeType),
+      this.#model.functions,
+    ).filter((each) => !isComparable || (each.isDeterministic && !isMostlyRefused(each)))
     return this.#signatures
   }
 
@@ -100,19 +126,33 @@ export class Expressions {
   #call(found: Signature, depth: number): Expression {
     const args = found.argumentTypes.map((type) => this.ofType(type, depth + 1))
     return {
-      fragment: cql`${found.name}(${join(args.map(({ fragment }) => fragment), ", ")})`, type: found.returnType,
-      isDeterministic: found.isDeterministic && args.every((each) => each.isDeterministic), isAggregate: found.isAggregate || args.some((each) => each.isAggregate),
+      fragment: cql`${found.name}(${join(
+        args.map(({ fragment }) => fragment),
+        ", ",
+      )})`,
+      type: found.returnType,
+      isDeterministic: found.isDeterministic && args.every((each) => each.isDeterministic),
+      isAggregate: found.isAggregate || args.some((each) => each.isAggregate),
     }
   }
 
   #operand(depth: number, aggregates: boolean): Expression {
-    return depth + 1 < MAX_DEPTH && this.#choices.chance(40) ? this.any(depth + 1, aggregates) : column(this.#choices.one((this.#table as Table).columns))
+    return depth + 1 < MAX_DEPTH && this.#choices.chance(40)
+      ? this.any(depth + 1, aggregates)
+      : column(this.#choices.one((this.#table as Table).columns))
   }
 
   #cast(depth: number, aggregates: boolean): Expression | null {
     const operand = this.#operand(depth, aggregates)
     const type = this.#choices.maybe(castsOf(operand.type))
-    return type === null ? null : { isDeterministic: operand.isDeterministic, isAggregate: operand.isAggregate, fragment: cql`CAST(${operand.fragment} AS ${typeName(type)})`, type }
+    return type === null
+      ? null
+      : {
+          isDeterministic: operand.isDeterministic,
+          isAggregate: operand.isAggregate,
+          fragment: cql`CAST(${operand.fragment} AS ${typeName(type)})`,
+          type,
+        }
   }
 
   #arithmetic(depth: number, aggregates: boolean): Expression | null {
@@ -124,8 +164,11 @@ export class Expressions {
       const found = findOperation(operator, left.type, right.type)
       if (found === null) continue
       return {
-        fragment: cql`${operandText(left)} ${operator} ${operandText(right)}`, type: found.type, isOperation: true,
-        isDeterministic: left.isDeterministic && right.isDeterministic, isAggregate: left.isAggregate || right.isAggregate,
+        fragment: cql`${operandText(left)} ${operator} ${operandText(right)}`,
+        type: found.type,
+        isOperation: true,
+        isDeterministic: left.isDeterministic && right.isDeterministic,
+        isAggregate: left.isAggregate || right.isAggregate,
       }
     }
     return null
@@ -139,7 +182,11 @@ export class Expressions {
   /** A field, an element or a slice. */
   #part(): Expression | null {
     const choices = this.#choices
-    const source = choices.maybe((this.#table as Table).columns.filter(({ type }) => type.kind === "udt" || type.kind === "set" || type.kind === "map"))
+    const source = choices.maybe(
+      (this.#table as Table).columns.filter(
+        ({ type }) => type.kind === "udt" || type.kind === "set" || type.kind === "map",
+      ),
+    )
     if (source === null) return null
     const { type } = source
     if (type.kind === "udt") {
@@ -148,8 +195,13 @@ export class Expressions {
     }
     if (type.kind !== "set" && type.kind !== "map") return null
     const key = (): Fragment => [this.#values.of(type.kind === "map" ? type.key : type.element)]
-    if (choices.chance(60)) return constant(cql`${nameOf(source)}[${key()}]`, type.kind === "map" ? type.value : type.element)
-    const [from, to] = choices.one([[key(), key()], [key(), []], [[], key()]])
+    if (choices.chance(60))
+      return constant(cql`${nameOf(source)}[${key()}]`, type.kind === "map" ? type.value : type.element)
+    const [from, to] = choices.one([
+      [key(), key()],
+      [key(), []],
+      [[], key()],
+    ])
     return constant(cql`${nameOf(source)}[${from}..${to}]`, type)
   }
 
@@ -162,8 +214,13 @@ export class Expressions {
     if (choices.chance(30) && source.type.kind === "map" && isMultiCellCollection(source.type)) {
       return constant(cql`${attribute}(${nameOf(source)}[${this.#values.of(source.type.key)}])`, single)
     }
-    const isList = (isMultiCellCollection(source.type) || (source.type.kind === "udt" && !source.type.frozen)) && attribute !== "maxwritetime"
-    return constant(cql`${attribute}(${nameOf(source)})`, isList ? { kind: "list", element: single, frozen: false } : single)
+    const isList =
+      (isMultiCellCollection(source.type) || (source.type.kind === "udt" && !source.type.frozen)) &&
+      attribute !== "maxwritetime"
+    return constant(
+      cql`${attribute}(${nameOf(source)})`,
+      isList ? { kind: "list", element: single, frozen: false } : single,
+    )
   }
 
   #group(depth: number, aggregates: boolean): Expression {
@@ -171,11 +228,21 @@ export class Expressions {
     const first = this.#operand(depth, aggregates)
     const kept = { isDeterministic: first.isDeterministic, isAggregate: first.isAggregate }
     // One set of a descending column, and Cassandra sorts all sets of that type backwards, in every later world: `remembered-orders`.
-    const isDescending = this.#table?.columns.some((column) => column.reversed && first.fragment.includes(nameOf(column))) === true
+    const isDescending =
+      this.#table?.columns.some((column) => column.reversed && first.fragment.includes(nameOf(column))) === true
     const kind = choices.one(["list", isDescending && choices.profile.isComparable ? "list" : "set", "tuple"] as const)
-    if (kind === "tuple") return { ...kept, fragment: cql`(${first.fragment}, ${first.fragment})`, type: { kind, elements: [first.type, first.type] } }
+    if (kind === "tuple")
+      return {
+        ...kept,
+        fragment: cql`(${first.fragment}, ${first.fragment})`,
+        type: { kind, elements: [first.type, first.type] },
+      }
     const [open, close] = kind === "list" ? ["[", "]"] : ["{", "}"]
-    return { ...kept, fragment: cql`${open as string}${first.fragment}, ${first.fragment}${close as string}`, type: { kind, element: first.type, frozen: false } }
+    return {
+      ...kept,
+      fragment: cql`${open as string}${first.fragment}, ${first.fragment}${close as string}`,
+      type: { kind, element: first.type, frozen: false },
+    }
   }
 
   #token(): Expression {

@@ -20,7 +20,10 @@ export interface HintedValue {
 export type Fragment = readonly (string | Value | HintedValue)[]
 
 /** cql`${name} = ${value}`: strings, values and fragments. */
-export function cql(strings: TemplateStringsArray, ...inner: readonly (string | number | Value | HintedValue | Fragment)[]): Fragment {
+export function cql(
+  strings: TemplateStringsArray,
+  ...inner: readonly (string | number | Value | HintedValue | Fragment)[]
+): Fragment {
   const parts: (string | Value | HintedValue)[] = [strings[0] as string]
   inner.forEach((part, index) => {
     if (Array.isArray(part)) parts.push(...(part as Fragment))
@@ -59,7 +62,15 @@ export function write(fragment: Fragment, { binds, named = false, unusual = () =
     values.push(value.unusual !== null && unusual(value) ? value.unusual : value.bytes)
     return named ? `:b${values.length}` : "?"
   }
-  const text = fragment.map((part) => (typeof part === "string" ? part : "hinted" in part ? `(${typeName(part.hinted.type)})${place(part.hinted)}` : place(part))).join("")
+  const text = fragment
+    .map((part) =>
+      typeof part === "string"
+        ? part
+        : "hinted" in part
+          ? `(${typeName(part.hinted.type)})${place(part.hinted)}`
+          : place(part),
+    )
+    .join("")
   return { text, values, names: named ? values.map((_, index) => `b${index + 1}`) : null }
 }
 

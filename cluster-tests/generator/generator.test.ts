@@ -26,22 +26,35 @@ test("every function of the registry is called", () => {
   const natives = NATIVE_TYPE_NAMES.map(nativeType)
   const int = nativeType("int")
   const others: CqlType[] = [
-    { kind: "list", element: int, frozen: false }, { kind: "map", key: int, value: int, frozen: false }, { kind: "vector", element: nativeType("float"), dimension: 2 },
+    { kind: "list", element: int, frozen: false },
+    { kind: "map", key: int, value: int, frozen: false },
+    { kind: "vector", element: nativeType("float"), dimension: 2 },
   ]
   // These two have places of their own: token takes the table's partition key, from_json what the place asks for.
-  expect(uncalledFunctions(signaturesFor([...natives, ...others], [])).sort()).toEqual(["from_json", "fromjson", "token"])
+  expect(uncalledFunctions(signaturesFor([...natives, ...others], [])).sort()).toEqual([
+    "from_json",
+    "fromjson",
+    "token",
+  ])
 })
 
-for (const [nodes, statements] of [[1, STATEMENTS], [3, CLUSTER_STATEMENTS]] as const) {
-  test(`${statements} valid statements, nodes: ${nodes}`, async () => {
-    const { counts, failures } = await runCampaign({ seed: SEED, statements, nodes })
-    if (process.env["GENERATOR_REPORT"] === "1") console.log(String(counts).replaceAll(/^/gm, "reported: "))
-    expect(failures.map(failureText).join("\n\n")).toBe("")
-    expect(counts.share, String(counts)).toBeGreaterThan(LEAST_ACCEPTED)
-    expect(counts.neverAccepted(ASKED_ENOUGH), String(counts)).toEqual([])
-    if (statements < ENOUGH_FOR_REWRITES) return
-    expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(LEAST_REWRITTEN * statements)
-  }, LEAST_TIMEOUT_MS + 20 * statements)
+for (const [nodes, statements] of [
+  [1, STATEMENTS],
+  [3, CLUSTER_STATEMENTS],
+] as const) {
+  test(
+    `${statements} valid statements, nodes: ${nodes}`,
+    async () => {
+      const { counts, failures } = await runCampaign({ seed: SEED, statements, nodes })
+      if (process.env["GENERATOR_REPORT"] === "1") console.log(String(counts).replaceAll(/^/gm, "reported: "))
+      expect(failures.map(failureText).join("\n\n")).toBe("")
+      expect(counts.share, String(counts)).toBeGreaterThan(LEAST_ACCEPTED)
+      expect(counts.neverAccepted(ASKED_ENOUGH), String(counts)).toEqual([])
+      if (statements < ENOUGH_FOR_REWRITES) return
+      expect(counts.rewrites.withRows, String(counts)).toBeGreaterThan(LEAST_REWRITTEN * statements)
+    },
+    LEAST_TIMEOUT_MS + 20 * statements,
+  )
 }
 
 test.each([

@@ -112,11 +112,13 @@ export function newColumn(choices: Choices, name: string, type: CqlType, kind: C
   const values = new RandomValues(choices)
   const isKey = kind === "partition_key" || kind === "clustering"
   // A partition key of no bytes is refused, and so are keys beyond what a row may have.
-  const fits = (value: Value): boolean => !isKey || ((value.bytes?.length ?? 0) > 0 && !/E[+-]?\d{5}/.test(value.literal ?? ""))
+  const fits = (value: Value): boolean =>
+    !isKey || ((value.bytes?.length ?? 0) > 0 && !/E[+-]?\d{5}/.test(value.literal ?? ""))
   const pool: Value[] = []
   // Others may be equal all the same: 1.0 and 1.00. Which of them is shown is each server's own affair.
   const order = compareValues(type)
-  const isEqual = (a: Buffer, b: Buffer): boolean => a.equals(b) || (choices.profile.isComparable && order(a, 0, a.length, b, 0, b.length) === 0)
+  const isEqual = (a: Buffer, b: Buffer): boolean =>
+    a.equals(b) || (choices.profile.isComparable && order(a, 0, a.length, b, 0, b.length) === 0)
   const isKnown = ({ bytes }: Value): boolean => pool.some((other) => isEqual(bytes as Buffer, other.bytes as Buffer))
   for (let tries = 0; pool.length < POOL_SIZE && tries < 100; tries++) {
     const value = values.of(type)

@@ -48,7 +48,16 @@ export class RandomTypes {
       const type = depth < MAX_DEPTH && choices.chance(25) ? freeze(this.#nested(types, depth + 1)) : this.native()
       return isOrdered && referencesDuration(type) ? nativeType("text") : type
     }
-    switch (choices.weighted([[4, "list"], [4, "set"], [5, "map"], [2, "tuple"], [types.length > 0 ? 4 : 0, "udt"], [3, "vector"]] as const)) {
+    switch (
+      choices.weighted([
+        [4, "list"],
+        [4, "set"],
+        [5, "map"],
+        [2, "tuple"],
+        [types.length > 0 ? 4 : 0, "udt"],
+        [3, "vector"],
+      ] as const)
+    ) {
       case "list":
         return { kind: "list", element: inner(false), frozen: false }
       case "set":
@@ -60,7 +69,11 @@ export class RandomTypes {
       case "udt":
         return userType(this.#keyspace, choices.one(types), false)
       case "vector":
-        return { kind: "vector", element: choices.chance(60) ? nativeType("float") : inner(false), dimension: choices.between(1, 3) }
+        return {
+          kind: "vector",
+          element: choices.chance(60) ? nativeType("float") : inner(false),
+          dimension: choices.between(1, 3),
+        }
     }
   }
 }

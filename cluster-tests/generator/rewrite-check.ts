@@ -30,7 +30,10 @@ export interface RewriteReader {
 
 /** Returns the answer with rewrite off. Throws Wrong. REQUIRES: the replicas and the views are up to date. */
 export async function checkRewrite(
-  request: Request, check: RewriteCheck, reader: RewriteReader, counts: RewriteCounts,
+  request: Request,
+  check: RewriteCheck,
+  reader: RewriteReader,
+  counts: RewriteCounts,
 ): Promise<Rows | string> {
   const readsBefore = reader.readsOf(check.views)
   const on = await reader.read(request, CONSISTENCY.one)
@@ -82,7 +85,10 @@ function comparable(answer: Rows | string, { isRepeatable, isOrdered, partitionC
   const partitions: string[][] = []
   let lastKey: string | null = null
   for (const cells of answer.cells) {
-    const key = cells.slice(0, partitionColumns).map((cell) => cell?.toString("hex")).join()
+    const key = cells
+      .slice(0, partitionColumns)
+      .map((cell) => cell?.toString("hex"))
+      .join()
     if (key !== lastKey) partitions.push([])
     lastKey = key
     partitions.at(-1)?.push(cells.map((cell) => cell?.toString("hex") ?? "null").join(" | "))

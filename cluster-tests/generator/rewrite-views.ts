@@ -67,10 +67,13 @@ export class RewriteViews {
   #aggregates(table: Table): Aggregate[] {
     const choices = this.#choices
     const numbers = scalarColumns(table).filter(({ type }) => numericName(type) !== null)
-    const ofColumn = choices.some(scalarColumns(table)).slice(0, 2).map((column): Aggregate => {
-      const name = choices.one(["min", "max", "count", ...(numbers.includes(column) ? ["sum", "avg"] : [])])
-      return choices.chance(85) ? () => `${name}(${nameOf(column)})` : () => `max(writetime(${nameOf(column)}))`
-    })
+    const ofColumn = choices
+      .some(scalarColumns(table))
+      .slice(0, 2)
+      .map((column): Aggregate => {
+        const name = choices.one(["min", "max", "count", ...(numbers.includes(column) ? ["sum", "avg"] : [])])
+        return choices.chance(85) ? () => `${name}(${nameOf(column)})` : () => `max(writetime(${nameOf(column)}))`
+      })
     const [a, b] = [choices.maybe(numbers), choices.maybe(numbers)]
     if (a === null || b === null) return [() => "count(*)", ...ofColumn]
     // These fail for some rows or groups.
@@ -84,8 +87,9 @@ export class RewriteViews {
     const { table, key, partitionColumns } = view
     const hasAliases = choices.chance(25)
     const nameInView = (column: Column): string => nameOf({ name: hasAliases ? `a_${column.name}` : column.name })
-    const selectors = columnsOf(table, "partition_key", "clustering", "regular")
-      .map((column) => (hasAliases ? `${nameOf(column)} AS ${nameInView(column)}` : nameOf(column)))
+    const selectors = columnsOf(table, "partition_key", "clustering", "regular").map((column) =>
+      hasAliases ? `${nameOf(column)} AS ${nameInView(column)}` : nameOf(column),
+    )
     const clustering = key.slice(partitionColumns)
     const primaryKey = [`(${key.slice(0, partitionColumns).map(nameInView).join(", ")})`, ...clustering.map(nameInView)]
     const directions = clustering.map((column) => `${nameInView(column)} ${choices.one(["ASC", "DESC"])}`)
@@ -162,7 +166,11 @@ export class RewriteViews {
 
   #relation({ filter }: RewriteView, column: Column, operator: string): Fragment {
     const choices = this.#choices
-    const list = (): Fragment => join(choices.many(1, 3, () => [choices.one(column.pool)]), ", ")
+    const list = (): Fragment =>
+      join(
+        choices.many(1, 3, () => [choices.one(column.pool)]),
+        ", ",
+      )
     if (operator === "IN") return cql`${nameOf(column)} IN (${list()})`
     const value = filter?.column === column && choices.chance(80) ? filter.value : choices.one(column.pool)
     return cql`${nameOf(column)} ${operator} ${value}`

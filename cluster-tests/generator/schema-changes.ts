@@ -4,7 +4,19 @@ import type { TypeDescriptor } from "../../data/schema.ts"
 import { nativeType, quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { freeze, referencesDuration, referencesUserType, replaceUserType } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
-import { type Column, type Index, KEYSPACE, type Model, type Table, columnsOf, isCollection, keyColumns, nameOf, newColumn, valueColumns } from "./model.ts"
+import {
+  type Column,
+  type Index,
+  KEYSPACE,
+  type Model,
+  type Table,
+  columnsOf,
+  isCollection,
+  keyColumns,
+  nameOf,
+  newColumn,
+  valueColumns,
+} from "./model.ts"
 import { RandomTypes } from "./random-types.ts"
 
 export interface SchemaChange {
@@ -38,10 +50,21 @@ export class SchemaChanges {
 
   next(): SchemaChange {
     const make = this.#choices.weighted<() => SchemaChange | null>([
-      [4, () => this.#addColumn()], [3, () => this.#dropColumn()], [1, () => this.#renameColumn()], [2, () => this.#createIndex()], [1, () => this.#dropIndex()],
-      [2, () => this.#createView()], [1, () => this.#dropView()], [2, () => this.#alterType()], [1, () => this.#createType()], [2, () => this.#alterOptions()],
-      [this.#model.tables.length < MAX_TABLES ? 1 : 0, () => this.#createTable(this.#choices.chance(20))], [1, () => this.#dropTable()], [1, () => this.#truncate()],
-      [this.#model.functions.length % 5 === 0 ? 0 : 3, () => this.#createFunction()], [1, () => this.#createAggregate()],
+      [4, () => this.#addColumn()],
+      [3, () => this.#dropColumn()],
+      [1, () => this.#renameColumn()],
+      [2, () => this.#createIndex()],
+      [1, () => this.#dropIndex()],
+      [2, () => this.#createView()],
+      [1, () => this.#dropView()],
+      [2, () => this.#alterType()],
+      [1, () => this.#createType()],
+      [2, () => this.#alterOptions()],
+      [this.#model.tables.length < MAX_TABLES ? 1 : 0, () => this.#createTable(this.#choices.chance(20))],
+      [1, () => this.#dropTable()],
+      [1, () => this.#truncate()],
+      [this.#model.functions.length % 5 === 0 ? 0 : 3, () => this.#createFunction()],
+      [1, () => this.#createAggregate()],
     ])
     return make() ?? this.#addColumn()
   }
@@ -49,7 +72,12 @@ export class SchemaChanges {
   /** Names that need quotes, and words of the language, among plain ones. */
   #columnName(prefix: string): string {
     const name = this.#model.name(prefix)
-    return this.#choices.weighted([[20, name], [1, name.toUpperCase()], [1, `${name} x`], [1, `${name}"q`]])
+    return this.#choices.weighted([
+      [20, name],
+      [1, name.toUpperCase()],
+      [1, `${name} x`],
+      [1, `${name}"q`],
+    ])
   }
 
   #base(): Table | null {
@@ -59,17 +87,29 @@ export class SchemaChanges {
   #createTable(isCounter: boolean): SchemaChange {
     const choices = this.#choices
     const { types } = this.#model
-    const partition = choices.many(1, choices.one([1, 1, 2, 3]), () => newColumn(choices, this.#columnName("k"), this.#types.key(types), "partition_key"))
-    const clustering = choices.many(0, 3, () => newColumn(choices, this.#columnName("c"), this.#types.key(types), "clustering", choices.chance(30)))
+    const partition = choices.many(1, choices.one([1, 1, 2, 3]), () =>
+      newColumn(choices, this.#columnName("k"), this.#types.key(types), "partition_key"),
+    )
+    const clustering = choices.many(0, 3, () =>
+      newColumn(choices, this.#columnName("c"), this.#types.key(types), "clustering", choices.chance(30)),
+    )
     // Some dozens of rows, however many columns the key has: Cassandra's time goes with the rows that it reads.
     const keys = [...partition, ...clustering]
-    if (choices.profile.isComparable && keys.length > 2) for (const { pool } of keys) pool.splice(keys.length === 3 ? 3 : 2)
+    if (choices.profile.isComparable && keys.length > 2)
+      for (const { pool } of keys) pool.splice(keys.length === 3 ? 3 : 2)
     const typeOf = (): CqlType => (isCounter ? nativeType("counter") : this.#types.column(types))
-    const statics = clustering.length === 0 ? [] : choices.many(0, 2, () => newColumn(choices, this.#columnName("s"), typeOf(), "static"))
-    const regulars = choices.many(isCounter ? 1 : 0, isCounter ? 2 : 6, () => newColumn(choices, this.#columnName("v"), typeOf(), "regular"))
+    const statics =
+      clustering.length === 0
+        ? []
+        : choices.many(0, 2, () => newColumn(choices, this.#columnName("s"), typeOf(), "static"))
+    const regulars = choices.many(isCounter ? 1 : 0, isCounter ? 2 : 6, () =>
+      newColumn(choices, this.#columnName("v"), typeOf(), "regular"),
+    )
     const columns = [...partition, ...clustering, ...statics, ...regulars]
     const table: Table = { name: this.#model.name("t"), columns, isCounter, indexes: [], base: null, dropped: [] }
-    const definitions = columns.map((column) => `${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}`)
+    const definitions = columns.map(
+      (column) => `${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}`,
+    )
     const order = clustering.map((column) => `${nameOf(column)} ${column.reversed ? "DESC" : "ASC"}`).join(", ")
     const key = [`(${partition.map(nameOf).join(", ")})`, ...clustering.map(nameOf)].join(", ")
     return {
@@ -84,7 +124,14 @@ export class SchemaChanges {
     if (table === null) return this.#createTable(false)
     const kind = columnsOf(table, "clustering").length > 0 && choices.chance(15) ? "static" : "regular"
     const again = choices.chance(50) ? choices.maybe(table.dropped) : null
-    const column = again ?? newColumn(choices, this.#columnName("v"), table.isCounter ? nativeType("counter") : this.#types.column(this.#model.types), kind)
+    const column =
+      again ??
+      newColumn(
+        choices,
+        this.#columnName("v"),
+        table.isCounter ? nativeType("counter") : this.#types.column(this.#model.types),
+        kind,
+      )
     return {
       text: `ALTER TABLE ${table.name} ADD ${nameOf(column)} ${typeName(column.type)}${column.kind === "static" ? " static" : ""}`,
       accepted: () => {
@@ -97,7 +144,9 @@ export class SchemaChanges {
   #dropColumn(): SchemaChange | null {
     const table = this.#base()
     if (table === null || this.#model.hasViews(table) || table.isCounter) return null
-    const column = this.#choices.maybe(valueColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)))
+    const column = this.#choices.maybe(
+      valueColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)),
+    )
     if (column === null) return null
     const accepted = (): void => {
       table.columns = table.columns.filter((each) => each !== column)
@@ -111,10 +160,15 @@ export class SchemaChanges {
   #renameColumn(): SchemaChange | null {
     const table = this.#base()
     if (table === null || this.#model.hasViews(table)) return null
-    const column = this.#choices.maybe(keyColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)))
+    const column = this.#choices.maybe(
+      keyColumns(table).filter((each) => !table.indexes.some((index) => index.column === each)),
+    )
     if (column === null) return null
     const name = this.#columnName("r")
-    return { text: `ALTER TABLE ${table.name} RENAME ${nameOf(column)} TO ${quoteIdentifier(name)}`, accepted: () => void (column.name = name) }
+    return {
+      text: `ALTER TABLE ${table.name} RENAME ${nameOf(column)} TO ${quoteIdentifier(name)}`,
+      accepted: () => void (column.name = name),
+    }
   }
 
   #createIndex(): SchemaChange | null {
@@ -122,15 +176,29 @@ export class SchemaChanges {
     const table = choices.maybe(this.#model.tables.filter(({ base, isCounter }) => base === null && !isCounter))
     if (table === null) return null
     const partition = columnsOf(table, "partition_key")
-    const column = choices.maybe(table.columns.filter((each) => !referencesDuration(each.type) && !(each.type.kind === "udt" && isMultiCell(each.type)) && !(partition.length === 1 && each === partition[0])))
+    const column = choices.maybe(
+      table.columns.filter(
+        (each) =>
+          !referencesDuration(each.type) &&
+          !(each.type.kind === "udt" && isMultiCell(each.type)) &&
+          !(partition.length === 1 && each === partition[0]),
+      ),
+    )
     if (column === null) return null
     const { type } = column
     const isVector = type.kind === "vector" && type.element.kind === "native" && type.element.name === "float"
     const isStorageAttached = isVector || choices.chance(40)
-    const part: Index["part"] = !isCollection(type) ? "simple" : type.frozen ? "full" : type.kind === "map" ? choices.one(["keys", "values", "entries"]) : "values"
+    const part: Index["part"] = !isCollection(type)
+      ? "simple"
+      : type.frozen
+        ? "full"
+        : type.kind === "map"
+          ? choices.one(["keys", "values", "entries"])
+          : "values"
     if (table.indexes.some((index) => index.column === column && index.part === part)) return null
     const name = this.#model.name("i")
-    const target = part === "simple" || (part === "values" && choices.chance(50)) ? nameOf(column) : `${part}(${nameOf(column)})`
+    const target =
+      part === "simple" || (part === "values" && choices.chance(50)) ? nameOf(column) : `${part}(${nameOf(column)})`
     return {
       text: `CREATE INDEX ${name} ON ${table.name} (${target})${isStorageAttached ? " USING 'sai'" : ""}`,
       accepted: () => void table.indexes.push({ name, column, part, isStorageAttached }),
@@ -141,28 +209,45 @@ export class SchemaChanges {
     const table = this.#choices.maybe(this.#model.tables.filter(({ indexes }) => indexes.length > 0))
     if (table === null) return null
     const { name } = this.#choices.one(table.indexes)
-    return { text: `DROP INDEX ${name}`, accepted: () => void (table.indexes = table.indexes.filter((index) => index.name !== name)) }
+    return {
+      text: `DROP INDEX ${name}`,
+      accepted: () => void (table.indexes = table.indexes.filter((index) => index.name !== name)),
+    }
   }
 
   #createView(): SchemaChange | null {
     const choices = this.#choices
     const table = choices.maybe(this.#model.tables.filter(({ base, isCounter }) => base === null && !isCounter))
     if (table === null || this.#model.viewsOf(table).length > 1) return null
-    const added = choices.maybe(columnsOf(table, "regular").filter(({ type }) => !isMultiCell(type) && !referencesDuration(type)))
+    const added = choices.maybe(
+      columnsOf(table, "regular").filter(({ type }) => !isMultiCell(type) && !referencesDuration(type)),
+    )
     const keys = choices.shuffled([...keyColumns(table), ...(added === null || choices.chance(30) ? [] : [added])])
     const partition = choices.between(1, keys.length)
-    const others = choices.chance(60) ? null : choices.some(columnsOf(table, "regular").filter((column) => !keys.includes(column)))
+    const others = choices.chance(60)
+      ? null
+      : choices.some(columnsOf(table, "regular").filter((column) => !keys.includes(column)))
     const name = this.#model.name("w")
-    const columns = [...keys, ...(others ?? columnsOf(table, "regular").filter((column) => !keys.includes(column)))].map((column): Column => {
+    const columns = [
+      ...keys,
+      ...(others ?? columnsOf(table, "regular").filter((column) => !keys.includes(column))),
+    ].map((column): Column => {
       const at = keys.indexOf(column)
-      return { ...column, kind: at === -1 ? "regular" : at < partition ? "partition_key" : "clustering", reversed: false }
+      return {
+        ...column,
+        kind: at === -1 ? "regular" : at < partition ? "partition_key" : "clustering",
+        reversed: false,
+      }
     })
-    const key = [`(${keys.slice(0, partition).map(nameOf).join(", ")})`, ...keys.slice(partition).map(nameOf)].join(", ")
+    const key = [`(${keys.slice(0, partition).map(nameOf).join(", ")})`, ...keys.slice(partition).map(nameOf)].join(
+      ", ",
+    )
     // A view of all columns gets those that are added later.
     const selected = others === null && columnsOf(table, "static").length === 0 ? "*" : columns.map(nameOf).join(", ")
     return {
       text: `CREATE MATERIALIZED VIEW ${name} AS SELECT ${selected} FROM ${table.name} WHERE ${keys.map((column) => `${nameOf(column)} IS NOT NULL`).join(" AND ")} PRIMARY KEY (${key})`,
-      accepted: () => void this.#model.tables.push({ name, columns, isCounter: false, indexes: [], dropped: [], base: table }),
+      accepted: () =>
+        void this.#model.tables.push({ name, columns, isCounter: false, indexes: [], dropped: [], base: table }),
     }
   }
 
@@ -191,14 +276,25 @@ export class SchemaChanges {
     if (table === null) return null
     const refusesTtl = table.isCounter || this.#model.hasViews(table)
     const ttl = refusesTtl ? 0 : this.#choices.one([0, this.#choices.profile.isComparable ? 1000 : 3])
-    const option = this.#choices.one([`default_time_to_live = ${ttl}`, "comment = 'it''s'", "gc_grace_seconds = 100", "compaction = {'class': 'LeveledCompactionStrategy'}"])
+    const option = this.#choices.one([
+      `default_time_to_live = ${ttl}`,
+      "comment = 'it''s'",
+      "gc_grace_seconds = 100",
+      "compaction = {'class': 'LeveledCompactionStrategy'}",
+    ])
     return { text: `ALTER TABLE ${table.name} WITH ${option}`, accepted: () => undefined }
   }
 
   #createType(): SchemaChange {
     const { types } = this.#model
-    const type: TypeDescriptor = { name: this.#model.name("u"), fields: this.#choices.many(1, 3, () => ({ name: this.#columnName("f"), type: this.#types.field(types) })) }
-    return { text: `CREATE TYPE ${type.name} (${type.fields.map((field) => `${nameOf(field)} ${typeName(field.type)}`).join(", ")})`, accepted: () => void types.push(type) }
+    const type: TypeDescriptor = {
+      name: this.#model.name("u"),
+      fields: this.#choices.many(1, 3, () => ({ name: this.#columnName("f"), type: this.#types.field(types) })),
+    }
+    return {
+      text: `CREATE TYPE ${type.name} (${type.fields.map((field) => `${nameOf(field)} ${typeName(field.type)}`).join(", ")})`,
+      accepted: () => void types.push(type),
+    }
   }
 
   #alterType(): SchemaChange | null {
@@ -206,19 +302,31 @@ export class SchemaChanges {
     const { types, tables } = this.#model
     const type = choices.maybe(types)
     if (type === null) return null
-    const inKeys = tables.some((table) => keyColumns(table).some((column) => referencesUserType(column.type, KEYSPACE, type.name)))
+    const inKeys = tables.some((table) =>
+      keyColumns(table).some((column) => referencesUserType(column.type, KEYSPACE, type.name)),
+    )
     const field = choices.one(type.fields)
     const name = this.#columnName("f")
     const added = choices.chance(50) || inKeys ? null : { name, type: this.#types.field([]) }
-    const fields = added === null ? type.fields.map((each) => (each === field ? { name, type: each.type } : each)) : [...type.fields, added]
-    const change = added === null ? `RENAME ${nameOf(field)} TO ${quoteIdentifier(name)}` : `ADD ${nameOf(added)} ${typeName(added.type)}`
+    const fields =
+      added === null
+        ? type.fields.map((each) => (each === field ? { name, type: each.type } : each))
+        : [...type.fields, added]
+    const change =
+      added === null
+        ? `RENAME ${nameOf(field)} TO ${quoteIdentifier(name)}`
+        : `ADD ${nameOf(added)} ${typeName(added.type)}`
     return { text: `ALTER TYPE ${type.name} ${change}`, accepted: () => this.#replaceType({ name: type.name, fields }) }
   }
 
   #replaceType(changed: TypeDescriptor): void {
     const { types, tables, functions } = this.#model
     const replaced = (type: CqlType): CqlType => replaceUserType(type, KEYSPACE, changed)
-    this.#model.types = types.map((type) => (type.name === changed.name ? changed : { name: type.name, fields: type.fields.map((field) => ({ ...field, type: replaced(field.type) })) }))
+    this.#model.types = types.map((type) =>
+      type.name === changed.name
+        ? changed
+        : { name: type.name, fields: type.fields.map((field) => ({ ...field, type: replaced(field.type) })) },
+    )
     for (const table of tables) {
       for (const column of table.columns) {
         if (!referencesUserType(column.type, KEYSPACE, changed.name)) continue
@@ -226,7 +334,11 @@ export class SchemaChanges {
         column.pool.splice(0, Infinity, ...newColumn(this.#choices, column.name, column.type, column.kind).pool)
       }
     }
-    this.#model.functions = functions.map((each) => ({ ...each, argumentTypes: each.argumentTypes.map(replaced), returnType: replaced(each.returnType) }))
+    this.#model.functions = functions.map((each) => ({
+      ...each,
+      argumentTypes: each.argumentTypes.map(replaced),
+      returnType: replaced(each.returnType),
+    }))
   }
 
   /** Gives back what it gets: a value of any type goes into the sandbox and out again. */
@@ -236,7 +348,13 @@ export class SchemaChanges {
     const nulls = this.#choices.one(["CALLED", "RETURNS NULL"])
     return {
       text: `CREATE FUNCTION ${name} (a ${unfrozenName(type)}, b int) ${nulls} ON NULL INPUT RETURNS ${unfrozenName(type)} LANGUAGE java AS 'return a;'`,
-      accepted: () => void this.#model.functions.push({ name, argumentTypes: [type, nativeType("int")], returnType: type, isAggregate: false }),
+      accepted: () =>
+        void this.#model.functions.push({
+          name,
+          argumentTypes: [type, nativeType("int")],
+          returnType: type,
+          isAggregate: false,
+        }),
     }
   }
 
@@ -246,12 +364,20 @@ export class SchemaChanges {
     const name = this.#model.name("g")
     return {
       text: `CREATE AGGREGATE ${name} (int) SFUNC ${state.name} STYPE ${unfrozenName(state.returnType)}`,
-      accepted: () => void this.#model.functions.push({ name, argumentTypes: [nativeType("int")], returnType: state.returnType, isAggregate: true }),
+      accepted: () =>
+        void this.#model.functions.push({
+          name,
+          argumentTypes: [nativeType("int")],
+          returnType: state.returnType,
+          isAggregate: true,
+        }),
     }
   }
 }
 
 /** Functions take types without their outermost frozen. */
 function unfrozenName(type: CqlType): string {
-  return typeName(type.kind === "native" || type.kind === "vector" || type.kind === "tuple" ? type : { ...type, frozen: false })
+  return typeName(
+    type.kind === "native" || type.kind === "vector" || type.kind === "tuple" ? type : { ...type, frozen: false },
+  )
 }

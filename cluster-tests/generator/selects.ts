@@ -42,12 +42,17 @@ export class Selects {
   next(): Select {
     const choices = this.#choices
     const table = choices.one(this.#model.tables)
-    const vectors = table.indexes.filter(({ column, isStorageAttached }) => column.type.kind === "vector" && isStorageAttached)
+    const vectors = table.indexes.filter(
+      ({ column, isStorageAttached }) => column.type.kind === "vector" && isStorageAttached,
+    )
     return choices.weighted([
       [12, () => this.#rows(table)],
       [3, () => this.#groups(table)],
       [2, () => this.#partitions(table)],
-      [vectors.length > 0 && !choices.profile.isComparable ? 3 : 0, () => this.#nearest(table, nameOf(choices.one(vectors).column))],
+      [
+        vectors.length > 0 && !choices.profile.isComparable ? 3 : 0,
+        () => this.#nearest(table, nameOf(choices.one(vectors).column)),
+      ],
     ])()
   }
 
@@ -65,11 +70,26 @@ export class Selects {
     const selection = this.#selection(table, choices.chance(25))
     const where = this.#wheres.any(table)
     const order = where.keys === "none" || where.usesIndex || !choices.chance(35) ? [] : this.#order(table, where)
-    const perPartition = selection.isAggregate || !choices.chance(12) ? [] : cql` PER PARTITION LIMIT ${number("int", choices.between(1, 3))}`
-    return this.#whole(table, selection, where, cql`${order}${perPartition}`, order.length > 0 && where.keys === "several")
+    const perPartition =
+      selection.isAggregate || !choices.chance(12)
+        ? []
+        : cql` PER PARTITION LIMIT ${number("int", choices.between(1, 3))}`
+    return this.#whole(
+      table,
+      selection,
+      where,
+      cql`${order}${perPartition}`,
+      order.length > 0 && where.keys === "several",
+    )
   }
 
-  #whole(table: Table, { fragment, isDeterministic }: Selection, where: Where, tail: Fragment, isUnpaged: boolean): Select {
+  #whole(
+    table: Table,
+    { fragment, isDeterministic }: Selection,
+    where: Where,
+    tail: Fragment,
+    isUnpaged: boolean,
+  ): Select {
     const condition = where.relations.length === 0 ? [] : cql` WHERE ${join(where.relations, " AND ")}`
     const limit = this.#choices.chance(20) ? cql` LIMIT ${number("int", this.#choices.between(1, 5))}` : []
     const filtering = where.filters ? " ALLOW FILTERING" : ""
@@ -96,8 +116,12 @@ export class Selects {
     const names = keys.slice(0, count).map(nameOf)
     const last = keys[count - 1]
     // Times may be grouped by spans.
-    const isTime = last?.kind === "clustering" && last.type.kind === "native" && ["date", "timestamp", "timeuuid"].includes(last.type.name)
-    if (isTime && this.#choices.chance(50)) names.push(`floor(${names.pop()}, ${this.#choices.one(["1d", "2d", "1mo"])})`)
+    const isTime =
+      last?.kind === "clustering" &&
+      last.type.kind === "native" &&
+      ["date", "timestamp", "timeuuid"].includes(last.type.name)
+    if (isTime && this.#choices.chance(50))
+      names.push(`floor(${names.pop()}, ${this.#choices.one(["1d", "2d", "1mo"])})`)
     return this.#whole(table, selection, where, cql` GROUP BY ${names.join(", ")}`, false)
   }
 
@@ -105,7 +129,13 @@ export class Selects {
     const choices = this.#choices
     const columns = [...columnsOf(table, "partition_key"), ...choices.some(columnsOf(table, "static"))]
     const fragment: Fragment = [`${choices.chance(20) ? "JSON " : ""}DISTINCT ${columns.map(nameOf).join(", ")}`]
-    return this.#whole(table, { fragment, isDeterministic: true, isAggregate: false }, this.#wheres.partitions(table), [], false)
+    return this.#whole(
+      table,
+      { fragment, isDeterministic: true, isAggregate: false },
+      this.#wheres.partitions(table),
+      [],
+      false,
+    )
   }
 
   #nearest(table: Table, name: string): Select {
@@ -121,7 +151,11 @@ export class Selects {
 
 function selectionOf(json: string, selectors: readonly Expression[], alias: (index: number) => string): Selection {
   return {
-    fragment: cql`${json}${join(selectors.map(({ fragment }, index) => cql`${fragment}${alias(index)}`), ", ")}`,
-    isDeterministic: selectors.every((each) => each.isDeterministic), isAggregate: selectors.some((each) => each.isAggregate),
+    fragment: cql`${json}${join(
+      selectors.map(({ fragment }, index) => cql`${fragment}${alias(index)}`),
+      ", ",
+    )}`,
+    isDeterministic: selectors.every((each) => each.isDeterministic),
+    isAggregate: selectors.some((each) => each.isAggregate),
   }
 }

@@ -28,7 +28,12 @@ export interface Server {
 
 /** Errors that say what is wrong with a statement. The others are about the cluster, which is well, or mean a bug. */
 const REFUSALS: ReadonlySet<number> = new Set([
-  ERROR_CODE.invalid, ERROR_CODE.syntax, ERROR_CODE.alreadyExists, ERROR_CODE.functionFailure, ERROR_CODE.config, ERROR_CODE.unauthorized,
+  ERROR_CODE.invalid,
+  ERROR_CODE.syntax,
+  ERROR_CODE.alreadyExists,
+  ERROR_CODE.functionFailure,
+  ERROR_CODE.config,
+  ERROR_CODE.unauthorized,
 ])
 const MAX_PAGES = 2000
 
@@ -111,7 +116,8 @@ export class Session {
     if (typeof left === "string") throw new Wrong(`refused when written out, answered when bound: ${left}`)
     if (typeof right === "string") throw new Wrong(`answered when written out, refused when bound or paged: ${right}`)
     // Columns are named after what was written, and JSON after them.
-    const rows = ({ lines }: Rows): string[] => lines.slice(1).map((line) => (lines[0] === "[json] text" ? line.replaceAll(/"(?:[^"\\]|\\.)*": /g, "") : line))
+    const rows = ({ lines }: Rows): string[] =>
+      lines.slice(1).map((line) => (lines[0] === "[json] text" ? line.replaceAll(/"(?:[^"\\]|\\.)*": /g, "") : line))
     compare("the rows differ when values are bound or pages small", rows(left), rows(right))
     return null
   }
@@ -121,7 +127,8 @@ export class Session {
     if (typeof written === "string") return written
     const found = await this.#rows(read)
     if (typeof found === "string") throw new Wrong(`a row that was written cannot be read: ${found}`)
-    const hex = (row: readonly (Buffer | null)[] | undefined): string[] => (row ?? []).map((cell) => cell?.toString("hex") ?? "null")
+    const hex = (row: readonly (Buffer | null)[] | undefined): string[] =>
+      (row ?? []).map((cell) => cell?.toString("hex") ?? "null")
     compare(`a row is read back differently:\n${found.lines.join("\n")}`, hex(expected), hex(found.cells[0]))
     return null
   }
@@ -133,7 +140,10 @@ export class Session {
     if (typeof derived === "string") return derived
     if (typeof rows === "string") return rows
     const wanted = rows.cells.filter((row) => !row.slice(0, keyCount).includes(null))
-    const text = (row: readonly (Buffer | null)[]): string => row.map((cell, index) => (cell === null ? null : (forms[index]?.(cell) ?? cell))?.toString("hex") ?? "null").join(" | ")
+    const text = (row: readonly (Buffer | null)[]): string =>
+      row
+        .map((cell, index) => (cell === null ? null : (forms[index]?.(cell) ?? cell))?.toString("hex") ?? "null")
+        .join(" | ")
     compare("a view differs from its table", wanted.map(text).toSorted(), derived.cells.map(text).toSorted())
     return null
   }
@@ -145,7 +155,8 @@ export class Session {
     if (typeof rows === "string") return rows
     const wanted = value.bytes ?? Buffer.alloc(0)
     const order = compareValues(value.type)
-    const isWanted = (cell: Buffer | null | undefined): boolean => cell !== null && cell !== undefined && order(cell, 0, cell.length, wanted, 0, wanted.length) === 0
+    const isWanted = (cell: Buffer | null | undefined): boolean =>
+      cell !== null && cell !== undefined && order(cell, 0, cell.length, wanted, 0, wanted.length) === 0
     const matching = rows.lines.filter((_line, index) => index === 0 || isWanted(rows.cells[index - 1]?.[0]))
     compare("an index finds other rows than there are", matching.toSorted(), by.lines.toSorted())
     if (isOrdered === true) compare("an index finds the rows of a partition in another order", matching, by.lines)
@@ -189,7 +200,8 @@ export class Session {
   #refusal(answer: Answer): string {
     const { code, message } = errorOf(answer)
     // Where Cassandra lets an exception of Java out, so do we.
-    if (!REFUSALS.has(code) && !(code === ERROR_CODE.server && message.startsWith("java.lang."))) throw new Wrong(`error 0x${code.toString(16)}: ${message}`)
+    if (!REFUSALS.has(code) && !(code === ERROR_CODE.server && message.startsWith("java.lang.")))
+      throw new Wrong(`error 0x${code.toString(16)}: ${message}`)
     return message
   }
 
@@ -200,7 +212,8 @@ export class Session {
       ...(values.length === 0 ? {} : { values }),
       ...(names === null || isPrepared ? {} : { names }),
       ...(pageSize === 0 ? {} : { pageSize }),
-      ...(pagingState === null ? {} : { pagingState }), ...(nowSeconds === null ? {} : { nowSeconds }),
+      ...(pagingState === null ? {} : { pagingState }),
+      ...(nowSeconds === null ? {} : { nowSeconds }),
     }
     const client = await this.#server.client()
     if (!isPrepared) return this.#server.wait(client.query(text, parameters))

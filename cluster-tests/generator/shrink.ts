@@ -15,7 +15,8 @@ const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|0x[0-9a-fA-F]*|[\w.-]+|\s+|./gs
 export async function shrink(steps: readonly Step[], replay: Replay, problem: string): Promise<readonly Step[]> {
   let runs = 0
   const begun = process.cpuUsage()
-  const fails = async (part: readonly Step[]): Promise<boolean> => ++runs < MAX_RUNS && process.cpuUsage(begun).user < MAX_CPU_MS * 1000 && (await replay(part)) === problem
+  const fails = async (part: readonly Step[]): Promise<boolean> =>
+    ++runs < MAX_RUNS && process.cpuUsage(begun).user < MAX_CPU_MS * 1000 && (await replay(part)) === problem
   const related = relatedTo(steps)
   let least = await withoutParts((await fails(related)) ? related : steps, fails)
   for (let index = least.length - 1; index >= 0; index--) least = await simplified(least, index, fails)
@@ -26,11 +27,19 @@ export async function shrink(steps: readonly Step[], replay: Replay, problem: st
 function relatedTo(steps: readonly Step[]): readonly Step[] {
   const last = steps.at(-1) as Step
   const names = new Set(stepText(last).match(NAMES) ?? [])
-  return steps.filter((step) => step === last || /^(CREATE|ALTER|DROP|flush|sleep)/.test(stepText(step)) || (stepText(step).match(NAMES) ?? []).some((name) => names.has(name)))
+  return steps.filter(
+    (step) =>
+      step === last ||
+      /^(CREATE|ALTER|DROP|flush|sleep)/.test(stepText(step)) ||
+      (stepText(step).match(NAMES) ?? []).some((name) => names.has(name)),
+  )
 }
 
 /** Takes runs of items away, long ones first, while the rest still fails. */
-async function withoutParts<T>(items: readonly T[], fails: (part: readonly T[]) => Promise<boolean>): Promise<readonly T[]> {
+async function withoutParts<T>(
+  items: readonly T[],
+  fails: (part: readonly T[]) => Promise<boolean>,
+): Promise<readonly T[]> {
   let least = items
   for (let size = 2 ** Math.floor(Math.log2(Math.max(1, items.length))); size >= 1; size = Math.floor(size / 2)) {
     for (let at = least.length - size; at >= 0; at--) {
@@ -45,13 +54,19 @@ async function withoutParts<T>(items: readonly T[], fails: (part: readonly T[]) 
 }
 
 /** Without bound values where that fails as well, then without words that do not matter. */
-async function simplified(steps: readonly Step[], index: number, fails: (steps: readonly Step[]) => Promise<boolean>): Promise<readonly Step[]> {
+async function simplified(
+  steps: readonly Step[],
+  index: number,
+  fails: (steps: readonly Step[]) => Promise<boolean>,
+): Promise<readonly Step[]> {
   const step = steps[index] as Step
   if (step.kind !== "ask") return steps
   const withRequest = (request: Request): readonly Step[] => steps.with(index, { kind: "ask", request, literal: null })
   if (step.literal !== null && (await fails(withRequest(step.literal)))) {
     const { literal } = step
-    const words = await withoutParts(literal.text.match(TOKEN) ?? [], (part) => fails(withRequest({ ...literal, text: part.join("") })))
+    const words = await withoutParts(literal.text.match(TOKEN) ?? [], (part) =>
+      fails(withRequest({ ...literal, text: part.join("") })),
+    )
     return withRequest({ ...literal, text: words.join("") })
   }
   return steps
@@ -79,6 +94,8 @@ export function stepText(step: Step): string {
 }
 
 function requestText({ text, values, isPrepared, pageSize }: Request): string {
-  const bound = values.map((value) => (value === undefined ? "unset" : value === null ? "null" : `0x${value.toString("hex")}`))
+  const bound = values.map((value) =>
+    value === undefined ? "unset" : value === null ? "null" : `0x${value.toString("hex")}`,
+  )
   return `${text};${isPrepared ? " -- prepared" : ""}${pageSize > 0 ? ` -- pages of ${pageSize}` : ""}${bound.length > 0 ? ` -- with ${bound.join(", ")}` : ""}`
 }

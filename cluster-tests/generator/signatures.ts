@@ -18,10 +18,21 @@ export interface Signature {
   readonly isDeterministic: boolean
 }
 
-const [TEXT, INT, DURATION, TIMESTAMP] = (["text", "int", "duration", "timestamp"] as const).map(nativeType) as [CqlType, CqlType, CqlType, CqlType]
+const [TEXT, INT, DURATION, TIMESTAMP] = (["text", "int", "duration", "timestamp"] as const).map(nativeType) as [
+  CqlType,
+  CqlType,
+  CqlType,
+  CqlType,
+]
 /** What may stand behind a first argument. Only functions that choose their types themselves are tried with them. */
 const REST: readonly ((type: CqlType) => readonly CqlType[])[] = [
-  () => [], (type) => [type], () => [TEXT], () => [INT, INT], () => [INT, INT, TEXT], () => [DURATION], () => [DURATION, TIMESTAMP],
+  () => [],
+  (type) => [type],
+  () => [TEXT],
+  () => [INT, INT],
+  () => [INT, INT, TEXT],
+  () => [DURATION],
+  () => [DURATION, TIMESTAMP],
 ]
 
 function argument(type: CqlType): FunctionArgument {
@@ -64,7 +75,9 @@ function tried(name: string, types: readonly CqlType[]): Signature[] {
     return found === null ? [] : [signature(name, found)]
   } catch (error) {
     // What else it throws is a bug, which the node is to show.
-    return error instanceof RequestError ? [] : [{ name, argumentTypes: types, returnType: types[0] as CqlType, isAggregate: false, isDeterministic: false }]
+    return error instanceof RequestError
+      ? []
+      : [{ name, argumentTypes: types, returnType: types[0] as CqlType, isAggregate: false, isDeterministic: false }]
   }
 }
 
@@ -94,7 +107,11 @@ function isCast(from: CqlType, to: CqlType): boolean {
 /** All functions for arguments of these types, and all with fixed ones. */
 export function signaturesFor(types: readonly CqlType[], users: readonly UserFunction[]): readonly Signature[] {
   const distinct = new Map(types.map((type) => [typeName(type), type]))
-  return [...FIXED, ...[...distinct.values()].flatMap(familiesOf), ...users.map((user) => ({ ...user, isDeterministic: true }))]
+  return [
+    ...FIXED,
+    ...[...distinct.values()].flatMap(familiesOf),
+    ...users.map((user) => ({ ...user, isDeterministic: true })),
+  ]
 }
 
 /** Names that no call was found for; token and from_json have places of their own. */

@@ -6,7 +6,18 @@ import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"
-import { type Column, type Index, type Model, type Table, columnsOf, isCollection, isMultiCellCollection, keyColumns, nameOf, valueColumns } from "./model.ts"
+import {
+  type Column,
+  type Index,
+  type Model,
+  type Table,
+  columnsOf,
+  isCollection,
+  isMultiCellCollection,
+  keyColumns,
+  nameOf,
+  valueColumns,
+} from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 import { number } from "./writes.ts"
 
@@ -22,7 +33,14 @@ export interface Where {
   readonly usesIndex: boolean
 }
 
-const EVERYTHING: Where = { relations: [], filters: false, keys: "none", fixed: 0, restrictsRows: false, usesIndex: false }
+const EVERYTHING: Where = {
+  relations: [],
+  filters: false,
+  keys: "none",
+  fixed: 0,
+  restrictsRows: false,
+  usesIndex: false,
+}
 const ORDERS = ["<", "<=", ">", ">="] as const
 
 export class Wheres {
@@ -47,7 +65,11 @@ export class Wheres {
   }
 
   partitions(table: Table): Where {
-    return this.#choices.weighted([[3, () => this.byKey(table, false)], [2, () => EVERYTHING], [1, () => this.#byToken(table)]])()
+    return this.#choices.weighted([
+      [3, () => this.byKey(table, false)],
+      [2, () => EVERYTHING],
+      [1, () => this.#byToken(table)],
+    ])()
   }
 
   byKey(table: Table, withRows: boolean): Where {
@@ -59,7 +81,14 @@ export class Wheres {
       return this.#in(column)
     })
     const rows = withRows ? this.#rows(columnsOf(table, "clustering")) : { relations: [], fixed: 0 }
-    return { relations: choices.shuffled([...relations, ...rows.relations]), filters: false, keys, fixed: rows.fixed, restrictsRows: rows.relations.length > 0, usesIndex: false }
+    return {
+      relations: choices.shuffled([...relations, ...rows.relations]),
+      filters: false,
+      keys,
+      fixed: rows.fixed,
+      restrictsRows: rows.relations.length > 0,
+      usesIndex: false,
+    }
   }
 
   /** A prefix of the clustering columns, then a slice of the next. */
@@ -76,7 +105,11 @@ export class Wheres {
     const columns = rest.slice(0, choices.between(1, rest.length))
     if (columns.length > 1 || choices.chance(15)) {
       const names = columns.map(nameOf).join(", ")
-      const tuple = (): Fragment => cql`(${join(columns.map((column) => [choices.one(column.pool)]), ", ")})`
+      const tuple = (): Fragment =>
+        cql`(${join(
+          columns.map((column) => [choices.one(column.pool)]),
+          ", ",
+        )})`
       if (choices.chance(30)) relations.push(cql`(${names}) IN (${join(choices.many(1, 3, tuple), ", ")})`)
       else relations.push(cql`(${names}) ${choices.one([...ORDERS, "="])} ${tuple()}`)
       return { relations, fixed }
@@ -99,10 +132,16 @@ export class Wheres {
     const choices = this.#choices
     const values = choices.some(column.pool, 1)
     if (choices.chance(20)) {
-      const bytes = packCollection(values.length, values.map((value) => value.bytes as Buffer))
+      const bytes = packCollection(
+        values.length,
+        values.map((value) => value.bytes as Buffer),
+      )
       return cql`${nameOf(column)} IN ${{ type: { kind: "list", element: column.type, frozen: false }, literal: null, bytes, unusual: null }}`
     }
-    return cql`${nameOf(column)} IN (${join(values.map((value) => [value]), ", ")})`
+    return cql`${nameOf(column)} IN (${join(
+      values.map((value) => [value]),
+      ", ",
+    )})`
   }
 
   #valueOf(column: Column): Value {
@@ -114,11 +153,17 @@ export class Wheres {
     const keys = columnsOf(table, "partition_key")
     const bound = (): Fragment => {
       if (choices.chance(50)) return [number("bigint", choices.one([0, 2 ** 52, -(2 ** 52), 1]))]
-      return cql`token(${join(keys.map((column) => [this.#valueOf(column)]), ", ")})`
+      return cql`token(${join(
+        keys.map((column) => [this.#valueOf(column)]),
+        ", ",
+      )})`
     }
     const name = `token(${keys.map(nameOf).join(", ")})`
     const relations = choices.one([
-      () => [cql`${name} > ${bound()}`], () => [cql`${name} <= ${bound()}`], () => [cql`${name} = ${bound()}`], () => [cql`${name} >= ${bound()}`, cql`${name} < ${bound()}`],
+      () => [cql`${name} > ${bound()}`],
+      () => [cql`${name} <= ${bound()}`],
+      () => [cql`${name} = ${bound()}`],
+      () => [cql`${name} >= ${bound()}`, cql`${name} < ${bound()}`],
     ])()
     return { ...EVERYTHING, relations }
   }
@@ -127,9 +172,23 @@ export class Wheres {
   #filtered(table: Table): Where {
     const choices = this.#choices
     const start = choices.chance(30) ? this.byKey(table, false) : EVERYTHING
-    const candidates = [...valueColumns(table), ...(start.keys === "none" ? keyColumns(table) : columnsOf(table, "clustering"))]
-    const relations = choices.some(candidates, 1).slice(0, 3).flatMap((column) => this.#filter(column))
-    return { ...start, relations: [...start.relations, ...relations], filters: true, keys: start.keys, fixed: 0, restrictsRows: true, usesIndex: table.indexes.length > 0 }
+    const candidates = [
+      ...valueColumns(table),
+      ...(start.keys === "none" ? keyColumns(table) : columnsOf(table, "clustering")),
+    ]
+    const relations = choices
+      .some(candidates, 1)
+      .slice(0, 3)
+      .flatMap((column) => this.#filter(column))
+    return {
+      ...start,
+      relations: [...start.relations, ...relations],
+      filters: true,
+      keys: start.keys,
+      fixed: 0,
+      restrictsRows: true,
+      usesIndex: table.indexes.length > 0,
+    }
   }
 
   #filter(column: Column): Fragment[] {
@@ -138,7 +197,8 @@ export class Wheres {
     const name = nameOf(column)
     if (isCollection(type) && (isMultiCell(type) || choices.chance(50))) return [this.#contains(column)]
     if (isMultiCell(type)) return []
-    if (choices.chance(50) || referencesDuration(type)) return [cql`${name} = ${this.#terms.term(type, this.#valueOf(column))}`]
+    if (choices.chance(50) || referencesDuration(type))
+      return [cql`${name} = ${this.#terms.term(type, this.#valueOf(column))}`]
     return this.#slice(column)
   }
 
@@ -147,7 +207,8 @@ export class Wheres {
     const { type } = column
     const name = nameOf(column)
     if (type.kind === "map") {
-      if (isMultiCellCollection(type) && choices.chance(40)) return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.of(type.value)}`
+      if (isMultiCellCollection(type) && choices.chance(40))
+        return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.of(type.value)}`
       if (choices.chance(50)) return cql`${name} CONTAINS KEY ${this.#values.of(type.key)}`
       return cql`${name} CONTAINS ${this.#values.of(type.value)}`
     }
@@ -160,17 +221,31 @@ export class Wheres {
     if (index.column.type.kind === "vector") return EVERYTHING
     const start = choices.chance(25) ? this.byKey(table, choices.chance(30)) : EVERYTHING
     if (start.keys === "several" || index.column.kind === "partition_key" || index.column.kind === "clustering") {
-      return { ...EVERYTHING, relations: [this.#lookedUp(index)], filters: choices.chance(30), restrictsRows: true, usesIndex: true }
+      return {
+        ...EVERYTHING,
+        relations: [this.#lookedUp(index)],
+        filters: choices.chance(30),
+        restrictsRows: true,
+        usesIndex: true,
+      }
     }
-    return { ...start, relations: [...start.relations, this.#lookedUp(index)], filters: start.relations.length > 0, restrictsRows: true, usesIndex: true }
+    return {
+      ...start,
+      relations: [...start.relations, this.#lookedUp(index)],
+      filters: start.relations.length > 0,
+      restrictsRows: true,
+      usesIndex: true,
+    }
   }
 
   #lookedUp({ column, part }: Index): Fragment {
     const { type } = column
     const name = nameOf(column)
-    if (part === "values") return cql`${name} CONTAINS ${this.#values.of(type.kind === "map" ? type.value : type.kind === "list" || type.kind === "set" ? type.element : type)}`
+    if (part === "values")
+      return cql`${name} CONTAINS ${this.#values.of(type.kind === "map" ? type.value : type.kind === "list" || type.kind === "set" ? type.element : type)}`
     if (type.kind === "map" && part === "keys") return cql`${name} CONTAINS KEY ${this.#values.of(type.key)}`
-    if (type.kind === "map" && part === "entries") return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.of(type.value)}`
+    if (type.kind === "map" && part === "entries")
+      return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.of(type.value)}`
     return cql`${name} = ${this.#valueOf(column)}`
   }
 }

@@ -11,9 +11,7 @@ import { number } from "./writes.ts"
 
 const KEY_TYPES = ["int", "text", "bigint"] as const
 const RARE_KEY_TYPES = ["smallint", "timestamp", "timeuuid", "varint", "double", "decimal"] as const
-const VALUE_TYPES = [
-  "int", "int", "int", "int", "text", "text", "bigint", "date", "boolean", "decimal",
-] as const
+const VALUE_TYPES = ["int", "int", "int", "int", "text", "text", "bigint", "date", "boolean", "decimal"] as const
 
 /** A table of native types, and an index on one of its regular columns. */
 export function* createWideTable(choices: Choices, model: Model): Generator<SchemaChange> {
@@ -51,7 +49,10 @@ export function fillPartition(choices: Choices, table: Table): Fragment {
   const valueOf = (column: Column): Value =>
     partition.get(column) ?? (column === last ? spreadValue(choices, column) : choices.one(column.pool))
   const inserts = choices.many(10, 40, () => {
-    const values = join(columns.map((column) => [valueOf(column)]), ", ")
+    const values = join(
+      columns.map((column) => [valueOf(column)]),
+      ", ",
+    )
     return cql`INSERT INTO ${table.name} (${columns.map(nameOf).join(", ")}) VALUES (${values});`
   })
   return cql`BEGIN UNLOGGED BATCH ${join(inserts, " ")} APPLY BATCH`

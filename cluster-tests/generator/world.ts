@@ -25,7 +25,14 @@ import { Writes } from "./writes.ts"
 
 /** Every node's own. */
 const SYSTEM_TABLES = [
-  "system.local", "system.peers_v2", "system.built_views", '"system"."IndexInfo"', "system_views.settings", "system_views.clients", "system_views.caches", "system_virtual_schema.columns",
+  "system.local",
+  "system.peers_v2",
+  "system.built_views",
+  '"system"."IndexInfo"',
+  "system_views.settings",
+  "system_views.clients",
+  "system_views.caches",
+  "system_virtual_schema.columns",
 ]
 
 export interface Request {
@@ -49,21 +56,36 @@ export interface RewriteCheck extends Pick<Select, "isOrdered" | "isRepeatable">
 }
 
 export type Step =
-  | { readonly kind: "ask"; readonly request: Request; /** The same without bound values; null: there is none. */ readonly literal: Request | null }
+  | {
+      readonly kind: "ask"
+      readonly request: Request
+      /** The same without bound values; null: there is none. */ readonly literal: Request | null
+    }
   | { readonly kind: "batch"; readonly type: number; readonly requests: readonly Request[] }
   | { readonly kind: "flush" }
   | { readonly kind: "sleep"; readonly ms: number }
   | { readonly kind: "same"; readonly requests: readonly [Request, Request] }
-  | { readonly kind: "row"; readonly write: Request; readonly read: Request; readonly expected: readonly (Buffer | null)[] }
-  | { readonly kind: "view"; readonly view: Request; readonly base: Request; readonly keyCount: number; /** Of columns whose equal values may have other bytes in the view. */ readonly forms: readonly (KeyForm | null)[] }
   | {
-    readonly kind: "index"
-    readonly found: Request
-    readonly all: Request
-    readonly value: Value
-    /** Both name one partition, so both have its order. Absent: no. */
-    readonly isOrdered?: boolean
-  }
+      readonly kind: "row"
+      readonly write: Request
+      readonly read: Request
+      readonly expected: readonly (Buffer | null)[]
+    }
+  | {
+      readonly kind: "view"
+      readonly view: Request
+      readonly base: Request
+      readonly keyCount: number
+      /** Of columns whose equal values may have other bytes in the view. */ readonly forms: readonly (KeyForm | null)[]
+    }
+  | {
+      readonly kind: "index"
+      readonly found: Request
+      readonly all: Request
+      readonly value: Value
+      /** Both name one partition, so both have its order. Absent: no. */
+      readonly isOrdered?: boolean
+    }
 
 export interface NextStep {
   readonly step: Step
@@ -125,14 +147,28 @@ export class World {
       [35, () => this.#select(this.#selects.next())],
       [10, () => this.#same()],
       [3, () => this.#batch()],
-      [1, () => ({ step: choices.one([{ kind: "flush" as const }, { kind: "sleep" as const, ms: 2500 }]), production: null, accepted: () => undefined })],
+      [
+        1,
+        () => ({
+          step: choices.one([{ kind: "flush" as const }, { kind: "sleep" as const, ms: 2500 }]),
+          production: null,
+          accepted: () => undefined,
+        }),
+      ],
       [1, () => this.#ask([this.#question()])],
       [3, () => this.#row()],
       [2, () => this.#view()],
       [hasExtensions ? 6 : 2, () => this.#index()],
       // One takes Cassandra as long as fifty other statements.
       [choices.profile.isComparable ? 1 : 3, () => this.#change(this.#changes.next())],
-      [this.#prepared.length > 0 ? 3 : 0, () => ({ step: { kind: "ask" as const, request: choices.one(this.#prepared), literal: null }, production: null, accepted: () => undefined })],
+      [
+        this.#prepared.length > 0 ? 3 : 0,
+        () => ({
+          step: { kind: "ask" as const, request: choices.one(this.#prepared), literal: null },
+          production: null,
+          accepted: () => undefined,
+        }),
+      ],
     ])()
   }
 
@@ -186,7 +222,11 @@ export class World {
   #written(fragment: Fragment, pageSize: number): Request {
     const choices = this.#choices
     const percent = choices.one([0, 50, 100])
-    const written = write(fragment, { binds: () => choices.chance(percent), named: choices.chance(20), unusual: () => !choices.profile.isComparable && choices.chance(30) })
+    const written = write(fragment, {
+      binds: () => choices.chance(percent),
+      named: choices.chance(20),
+      unusual: () => !choices.profile.isComparable && choices.chance(30),
+    })
     return { ...written, isPrepared: choices.chance(40), pageSize }
   }
 
@@ -196,14 +236,26 @@ export class World {
     if (!isRepeatable || mustBind(fragment)) return this.#select(select)
     const written = this.#written(fragment, isUnpaged ? 0 : this.#choices.one(PAGE_SIZES))
     const other = { ...written, ...this.#rewriteOf(select) }
-    return { step: { kind: "same", requests: [literally(fragment), other] }, production: productionOf(other.text), accepted: () => undefined }
+    return {
+      step: { kind: "same", requests: [literally(fragment), other] },
+      production: productionOf(other.text),
+      accepted: () => undefined,
+    }
   }
 
   #batch(): NextStep {
     const choices = this.#choices
     const { kind, statements } = this.#writes.batch(choices.one(this.#model.tables.filter(({ base }) => base === null)))
-    const requests = statements.map((statement) => this.#written(statement, 0)).map((request) => (request.names === null ? request : { ...request, text: request.text.replaceAll(/:b\d+\b/g, "?"), names: null }))
-    return { step: { kind: "batch", type: ["LOGGED", "UNLOGGED", "COUNTER"].indexOf(kind), requests }, production: `${kind} batch message`, accepted: () => undefined }
+    const requests = statements
+      .map((statement) => this.#written(statement, 0))
+      .map((request) =>
+        request.names === null ? request : { ...request, text: request.text.replaceAll(/:b\d+\b/g, "?"), names: null },
+      )
+    return {
+      step: { kind: "batch", type: ["LOGGED", "UNLOGGED", "COUNTER"].indexOf(kind), requests },
+      production: `${kind} batch message`,
+      accepted: () => undefined,
+    }
   }
 
   /** Of the schema, which must be told whatever is in it. */
@@ -213,10 +265,19 @@ export class World {
     const type = choices.maybe(this.#model.types)
     const { isComparable } = choices.profile
     return choices.one([
-      `DESCRIBE ${table.base === null ? "TABLE" : "MATERIALIZED VIEW"} ${table.name}`, "DESCRIBE KEYSPACE", type === null ? "DESCRIBE TYPES" : `DESCRIBE TYPE ${type.name}`,
+      `DESCRIBE ${table.base === null ? "TABLE" : "MATERIALIZED VIEW"} ${table.name}`,
+      "DESCRIBE KEYSPACE",
+      type === null ? "DESCRIBE TYPES" : `DESCRIBE TYPE ${type.name}`,
       ...(isComparable ? [] : [`SELECT * FROM ${choices.one(SYSTEM_TABLES)}`]),
       // The others have ids and times in them.
-      ...["columns", "types", "indexes", "functions", "aggregates", ...(isComparable ? [] : ["tables", "views", "dropped_columns"])].map((name) => `SELECT * FROM system_schema.${name} WHERE keyspace_name = '${KEYSPACE}'`),
+      ...[
+        "columns",
+        "types",
+        "indexes",
+        "functions",
+        "aggregates",
+        ...(isComparable ? [] : ["tables", "views", "dropped_columns"]),
+      ].map((name) => `SELECT * FROM system_schema.${name} WHERE keyspace_name = '${KEYSPACE}'`),
     ])
   }
 
@@ -224,12 +285,17 @@ export class World {
     const table = this.#choices.maybe(this.#model.tables.filter(({ base, isCounter }) => base === null && !isCounter))
     if (table === null) return this.#ask(this.#writes.next())
     const { fragment, row } = this.#writes.whole(table)
-    const where = join(keyColumns(table).map((column) => cql`${nameOf(column)} = ${row.get(column) as Value}`), " AND ")
+    const where = join(
+      keyColumns(table).map((column) => cql`${nameOf(column)} = ${row.get(column) as Value}`),
+      " AND ",
+    )
     const read = cql`SELECT ${table.columns.map(nameOf).join(", ")} FROM ${table.name} WHERE ${where}`
     const expected = [...row].map(([{ type }, { bytes }]) => {
       // What has no element is not there.
       if (isMultiCellCollection(type) && bytes?.readInt32BE(0) === 0) return null
-      return isMultiCell(type) && type.kind === "udt" && /^(ffffffff)*$/.test(bytes?.toString("hex") ?? "") ? null : (bytes ?? null)
+      return isMultiCell(type) && type.kind === "udt" && /^(ffffffff)*$/.test(bytes?.toString("hex") ?? "")
+        ? null
+        : (bytes ?? null)
     })
     const requests = { write: this.#written(fragment, 0), read: this.#checked(this.#written(read, 0), table, true) }
     const step: Step = { kind: "row", ...requests, expected }
@@ -244,13 +310,19 @@ export class World {
       this.#checked(literally([`SELECT ${columns} FROM ${table.name}`]), table, false)
     const clusterings = columnsOf(view.base as Table, "clustering").map(({ name }) => name)
     const forms = view.columns.map(({ name, type }) => (clusterings.includes(name) ? keyFormOf(type) : null))
-    return { step: { kind: "view", view: all(view), base: all(view.base as Table), keyCount: keyColumns(view).length, forms }, production: "SELECT of a view", accepted: () => undefined }
+    return {
+      step: { kind: "view", view: all(view), base: all(view.base as Table), keyCount: keyColumns(view).length, forms },
+      production: "SELECT of a view",
+      accepted: () => undefined,
+    }
   }
 
   /** Finds a value by its index; the column is the first of both. */
   #index(): NextStep {
     const indexes = this.#model.tables.flatMap((table) => table.indexes.map((index) => ({ table, ...index })))
-    const index = this.#choices.maybe(indexes.filter(({ part, column }) => (part === "simple" || part === "full") && column.type.kind !== "vector"))
+    const index = this.#choices.maybe(
+      indexes.filter(({ part, column }) => (part === "simple" || part === "full") && column.type.kind !== "vector"),
+    )
     if (index === null) return this.#select(this.#selects.next())
     const { table, column } = index
     const value = this.#choices.one(column.pool)
@@ -271,7 +343,9 @@ export class World {
 
 /** What every world begins with; USE is for each connection. */
 export function createKeyspace(replicationFactor: number): Request {
-  return literally([`CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`])
+  return literally([
+    `CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`,
+  ])
 }
 export const USE_KEYSPACE: Request = literally([`USE ${KEYSPACE}`])
 
@@ -283,7 +357,10 @@ export function literally(fragment: Fragment): Request {
 function productionOf(text: string): string {
   const batch = /^BEGIN (?:\w+ )?BATCH/.exec(text)
   if (batch !== null) return "BATCH"
-  const words = /^(?:INSERT INTO \S+ JSON|INSERT|UPDATE|DELETE|SELECT(?: JSON| DISTINCT)*|TRUNCATE|\w+ (?:MATERIALIZED )?\w+)/.exec(text)?.[0] ?? text.slice(0, 10)
+  const words =
+    /^(?:INSERT INTO \S+ JSON|INSERT|UPDATE|DELETE|SELECT(?: JSON| DISTINCT)*|TRUNCATE|\w+ (?:MATERIALIZED )?\w+)/.exec(
+      text,
+    )?.[0] ?? text.slice(0, 10)
   const clauses = ["GROUP BY", "ANN OF", "ALLOW FILTERING", " IF "].filter((clause) => text.includes(clause))
   return [words.replace(/INTO \S+ /, ""), ...clauses.map((clause) => clause.trim())].join(" ")
 }

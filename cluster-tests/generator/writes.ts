@@ -6,7 +6,17 @@ import type { Choices } from "./choices.ts"
 import { Conditions } from "./conditions.ts"
 import { Expressions } from "./expressions.ts"
 import { type Fragment, type Value, cql, join } from "./fragment.ts"
-import { type Column, type Model, type Table, columnsOf, hasDecimals, isMultiCellCollection, keyColumns, nameOf, valueColumns } from "./model.ts"
+import {
+  type Column,
+  type Model,
+  type Table,
+  columnsOf,
+  hasDecimals,
+  isMultiCellCollection,
+  keyColumns,
+  nameOf,
+  valueColumns,
+} from "./model.ts"
 import { RandomValues } from "./random-values.ts"
 
 export interface WriteOptions {
@@ -47,7 +57,10 @@ export class Writes {
     const choices = this.#choices
     const table = choices.one(this.#tables(() => true))
     if (choices.chance(10)) return this.#batchText(this.batch(table))
-    return this.#statement(table, { ...PLAIN, conditional: !table.isCounter && choices.profile.hasConditions && choices.chance(25) })
+    return this.#statement(table, {
+      ...PLAIN,
+      conditional: !table.isCounter && choices.profile.hasConditions && choices.chance(25),
+    })
   }
 
   #tables(test: (table: Table) => boolean): Table[] {
@@ -56,13 +69,27 @@ export class Writes {
 
   /** An INSERT of a value for every column. */
   whole(table: Table): { readonly fragment: Fragment; readonly row: ReadonlyMap<Column, Value> } {
-    const row = new Map(table.columns.map((column) => [column, keyColumns(table).includes(column) ? this.#choices.one(column.pool) : this.#values.of(column.type)]))
-    return { fragment: cql`INSERT INTO ${table.name} (${table.columns.map(nameOf).join(", ")}) VALUES (${join([...row.values()].map((value) => [value]), ", ")})`, row }
+    const row = new Map(
+      table.columns.map((column) => [
+        column,
+        keyColumns(table).includes(column) ? this.#choices.one(column.pool) : this.#values.of(column.type),
+      ]),
+    )
+    return {
+      fragment: cql`INSERT INTO ${table.name} (${table.columns.map(nameOf).join(", ")}) VALUES (${join(
+        [...row.values()].map((value) => [value]),
+        ", ",
+      )})`,
+      row,
+    }
   }
 
   #statement(table: Table, options: WriteOptions): Fragment {
     // What a counter is that was deleted and counts again, nobody has promised.
-    if (table.isCounter) return this.#choices.chance(85) || this.#choices.profile.isComparable ? this.#count(table, options) : this.#delete(table, options)
+    if (table.isCounter)
+      return this.#choices.chance(85) || this.#choices.profile.isComparable
+        ? this.#count(table, options)
+        : this.#delete(table, options)
     return this.#choices.weighted([
       [5, () => this.#insert(table, options)],
       [options.conditional || !this.#isWrittenAsJson(table) ? 0 : 1, () => this.#insertJson(table, options)],
@@ -72,13 +99,21 @@ export class Writes {
   }
 
   #key(column: Column, { partition }: WriteOptions, table: Table): Value {
-    const given = column.kind === "partition_key" ? partition?.[columnsOf(table, "partition_key").indexOf(column)] : undefined
-    return given ?? (this.#choices.chance(95) || this.#choices.profile.isComparable ? this.#choices.one(column.pool) : this.#keyValue(column))
+    const given =
+      column.kind === "partition_key" ? partition?.[columnsOf(table, "partition_key").indexOf(column)] : undefined
+    return (
+      given ??
+      (this.#choices.chance(95) || this.#choices.profile.isComparable
+        ? this.#choices.one(column.pool)
+        : this.#keyValue(column))
+    )
   }
 
   #keyValue(column: Column): Value {
     const value = this.#values.of(column.type)
-    return (value.bytes?.length ?? 0) === 0 || /E[+-]?\d{5}/.test(value.literal ?? "") ? this.#choices.one(column.pool) : value
+    return (value.bytes?.length ?? 0) === 0 || /E[+-]?\d{5}/.test(value.literal ?? "")
+      ? this.#choices.one(column.pool)
+      : value
   }
 
   /** A key's value as it is, or what a function makes of nothing. */
@@ -89,11 +124,16 @@ export class Writes {
 
   #insert(table: Table, options: WriteOptions): Fragment {
     const choices = this.#choices
-    const isStaticOnly = columnsOf(table, "static").length > 0 && columnsOf(table, "clustering").length > 0 && choices.chance(10)
+    const isStaticOnly =
+      columnsOf(table, "static").length > 0 && columnsOf(table, "clustering").length > 0 && choices.chance(10)
     const keys = isStaticOnly ? columnsOf(table, "partition_key") : keyColumns(table)
     const others = isStaticOnly ? choices.some(columnsOf(table, "static"), 1) : choices.some(valueColumns(table))
     const columns = choices.shuffled([...keys, ...others])
-    const terms = columns.map((column) => (keys.includes(column) ? this.#keyTerm(column, options, table) : this.#terms.term(column.type, this.#values.nullable(column.type))))
+    const terms = columns.map((column) =>
+      keys.includes(column)
+        ? this.#keyTerm(column, options, table)
+        : this.#terms.term(column.type, this.#values.nullable(column.type)),
+    )
     const exists = options.conditional ? " IF NOT EXISTS" : ""
     return cql`INSERT INTO ${table.name} (${columns.map(nameOf).join(", ")}) VALUES (${join(terms, ", ")})${exists}${this.#using(options, true)}`
   }
@@ -105,11 +145,18 @@ export class Writes {
 
   #insertJson(table: Table, options: WriteOptions): Fragment {
     const fields = [...keyColumns(table), ...this.#choices.some(valueColumns(table))].map((column) => {
-      const value = keyColumns(table).includes(column) ? this.#key(column, options, table) : this.#values.of(column.type)
+      const value = keyColumns(table).includes(column)
+        ? this.#key(column, options, table)
+        : this.#values.of(column.type)
       return `${jsonName(column.name)}: ${jsonText(column.type, value.bytes ?? null)}`
     })
     const json = Buffer.from(`{${fields.join(", ")}}`)
-    const value: Value = { type: nativeType("text"), literal: `'${json.toString().replaceAll("'", "''")}'`, bytes: json, unusual: null }
+    const value: Value = {
+      type: nativeType("text"),
+      literal: `'${json.toString().replaceAll("'", "''")}'`,
+      bytes: json,
+      unusual: null,
+    }
     return cql`INSERT INTO ${table.name} JSON ${value}${this.#choices.one(["", " DEFAULT NULL", " DEFAULT UNSET"])}${this.#using(options, true)}`
   }
 
@@ -117,17 +164,27 @@ export class Writes {
     const choices = this.#choices
     const parts: Fragment[] = []
     // Small: what is written without a timestamp is always later.
-    if (timestamps && !conditional && choices.chance(15)) parts.push(cql`TIMESTAMP ${number("bigint", choices.between(1, 1000))}`)
-    if (withTtl && choices.chance(10)) parts.push(cql`TTL ${number("int", choices.one(choices.profile.isComparable ? [0, 1000, 630_720_000] : [0, 2, 5, 1000, 630_720_000]))}`)
+    if (timestamps && !conditional && choices.chance(15))
+      parts.push(cql`TIMESTAMP ${number("bigint", choices.between(1, 1000))}`)
+    if (withTtl && choices.chance(10))
+      parts.push(
+        cql`TTL ${number("int", choices.one(choices.profile.isComparable ? [0, 1000, 630_720_000] : [0, 2, 5, 1000, 630_720_000]))}`,
+      )
     return parts.length === 0 ? [] : cql` USING ${join(choices.shuffled(parts), " AND ")}`
   }
 
   #where(keys: readonly Column[], table: Table, options: WriteOptions): Fragment {
-    return join(this.#choices.shuffled(keys).map((column) => {
-      const isIn = !options.conditional && options.partition === null && !table.isCounter && this.#choices.chance(8)
-      if (!isIn) return cql`${nameOf(column)} = ${this.#keyTerm(column, options, table)}`
-      return cql`${nameOf(column)} IN (${join(this.#choices.some(column.pool, 1).map((value) => [value]), ", ")})`
-    }), " AND ")
+    return join(
+      this.#choices.shuffled(keys).map((column) => {
+        const isIn = !options.conditional && options.partition === null && !table.isCounter && this.#choices.chance(8)
+        if (!isIn) return cql`${nameOf(column)} = ${this.#keyTerm(column, options, table)}`
+        return cql`${nameOf(column)} IN (${join(
+          this.#choices.some(column.pool, 1).map((value) => [value]),
+          ", ",
+        )})`
+      }),
+      " AND ",
+    )
   }
 
   #update(table: Table, options: WriteOptions): Fragment {
@@ -135,14 +192,22 @@ export class Writes {
     const statics = columnsOf(table, "static")
     const isStaticOnly = statics.length > 0 && choices.chance(15)
     const columns = choices.some(isStaticOnly ? statics : valueColumns(table), 1).slice(0, 4)
-    const keys = isStaticOnly || (columns.every(({ kind }) => kind === "static") && columnsOf(table, "clustering").length > 0) ? columnsOf(table, "partition_key") : keyColumns(table)
-    const set = join(columns.map((column) => this.#assignment(column)), ", ")
+    const keys =
+      isStaticOnly || (columns.every(({ kind }) => kind === "static") && columnsOf(table, "clustering").length > 0)
+        ? columnsOf(table, "partition_key")
+        : keyColumns(table)
+    const set = join(
+      columns.map((column) => this.#assignment(column)),
+      ", ",
+    )
     return cql`UPDATE ${table.name}${this.#using(options, true)} SET ${set} WHERE ${this.#where(keys, table, options)}${this.#if(keys === columnsOf(table, "partition_key") || keys.length < keyColumns(table).length ? statics : valueColumns(table), options)}`
   }
 
   #if(columns: readonly Column[], { conditional }: WriteOptions): Fragment {
     if (!conditional) return []
-    return columns.length === 0 || this.#choices.chance(15) ? [" IF EXISTS"] : cql` IF ${this.#conditions.some(columns)}`
+    return columns.length === 0 || this.#choices.chance(15)
+      ? [" IF EXISTS"]
+      : cql` IF ${this.#conditions.some(columns)}`
   }
 
   #assignment(column: Column): Fragment {
@@ -153,13 +218,20 @@ export class Writes {
       const field = choices.one(type.fields)
       return cql`${name}.${nameOf(field)} = ${this.#values.nullable(field.type)}`
     }
-    if (!isMultiCellCollection(type) || choices.chance(30)) return cql`${name} = ${this.#terms.term(type, this.#values.nullable(type))}`
+    if (!isMultiCellCollection(type) || choices.chance(30))
+      return cql`${name} = ${this.#terms.term(type, this.#values.nullable(type))}`
     const value = this.#values.of(type)
     if (type.kind === "list") {
       // Setting an element reads the list first and is refused when there is none of the number.
-      return choices.weighted([[5, cql`${name} = ${name} + ${value}`], [4, cql`${name} = ${value} + ${name}`], [3, cql`${name} = ${name} - ${value}`], [1, cql`${name}[0] = ${this.#values.of(type.element)}`]])
+      return choices.weighted([
+        [5, cql`${name} = ${name} + ${value}`],
+        [4, cql`${name} = ${value} + ${name}`],
+        [3, cql`${name} = ${name} - ${value}`],
+        [1, cql`${name}[0] = ${this.#values.of(type.element)}`],
+      ])
     }
-    if (type.kind === "map" && choices.chance(40)) return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.nullable(type.value)}`
+    if (type.kind === "map" && choices.chance(40))
+      return cql`${name}[${this.#values.of(type.key)}] = ${this.#values.nullable(type.value)}`
     if (choices.chance(50)) return choices.chance(50) ? cql`${name} = ${name} + ${value}` : cql`${name} += ${value}`
     return cql`${name} = ${name} - ${this.#values.of(type.kind === "map" ? { kind: "set", element: type.key, frozen: false } : type)}`
   }
@@ -167,7 +239,9 @@ export class Writes {
   #count(table: Table, options: WriteOptions): Fragment {
     const set = this.#choices.some(columnsOf(table, "regular"), 1).map((column) => {
       const value = number("bigint", this.#choices.between(-3, 9))
-      return this.#choices.chance(50) ? cql`${nameOf(column)} = ${nameOf(column)} ${this.#choices.one(["+", "-"])} ${value}` : cql`${nameOf(column)} += ${value}`
+      return this.#choices.chance(50)
+        ? cql`${nameOf(column)} = ${nameOf(column)} ${this.#choices.one(["+", "-"])} ${value}`
+        : cql`${nameOf(column)} += ${value}`
     })
     return cql`UPDATE ${table.name} SET ${join(set, ", ")} WHERE ${this.#where(keyColumns(table), table, options)}`
   }
@@ -177,7 +251,8 @@ export class Writes {
     const clustering = columnsOf(table, "clustering")
     const regulars = columnsOf(table, "regular")
     const using = table.isCounter ? [] : this.#using(options, false)
-    if (!options.conditional && clustering.length > 0 && choices.chance(35)) return cql`DELETE FROM ${table.name}${using} WHERE ${this.#range(table, options)}`
+    if (!options.conditional && clustering.length > 0 && choices.chance(35))
+      return cql`DELETE FROM ${table.name}${using} WHERE ${this.#range(table, options)}`
     const columns = regulars.length > 0 && choices.chance(50) ? choices.some(regulars, 1).slice(0, 3) : []
     const targets = columns.map((column) => this.#target(column))
     const list = targets.length === 0 ? [] : cql`${join(targets, ", ")} `
@@ -190,7 +265,9 @@ export class Writes {
     if (!isMultiCell(type) || this.#choices.chance(40)) return [name]
     if (type.kind === "udt") return [`${name}.${nameOf(this.#choices.one(type.fields))}`]
     if (type.kind === "list") return this.#choices.chance(30) ? [`${name}[0]`] : [name]
-    return type.kind === "map" || type.kind === "set" ? cql`${name}[${this.#values.of(type.kind === "map" ? type.key : type.element)}]` : [name]
+    return type.kind === "map" || type.kind === "set"
+      ? cql`${name}[${this.#values.of(type.kind === "map" ? type.key : type.element)}]`
+      : [name]
   }
 
   /** A partition, or a slice of it. */
@@ -202,7 +279,11 @@ export class Writes {
     if (fixed.length > 0) where.push(this.#where(fixed, table, options))
     const next = clustering[fixed.length]
     if (next !== undefined && choices.chance(70)) {
-      const [lower, upper] = choices.one([[true, true], [true, false], [false, true]])
+      const [lower, upper] = choices.one([
+        [true, true],
+        [true, false],
+        [false, true],
+      ])
       if (lower === true) where.push(cql`${nameOf(next)} ${choices.one([">", ">="])} ${choices.one(next.pool)}`)
       if (upper === true) where.push(cql`${nameOf(next)} ${choices.one(["<", "<="])} ${choices.one(next.pool)}`)
     }
@@ -217,14 +298,25 @@ export class Writes {
     const partition = isConditional ? columnsOf(table, "partition_key").map((column) => choices.one(column.pool)) : null
     const statements = choices.many(1, 4, () => {
       const target = isConditional ? table : choices.one(this.#tables(({ isCounter }) => isCounter === table.isCounter))
-      return this.#statement(target, { conditional: isConditional && choices.chance(50), partition, timestamps: !hasTimestamp && !isConditional })
+      return this.#statement(target, {
+        conditional: isConditional && choices.chance(50),
+        partition,
+        timestamps: !hasTimestamp && !isConditional,
+      })
     })
-    return { kind: table.isCounter ? "COUNTER" : isConditional ? "LOGGED" : choices.one(["LOGGED", "LOGGED", "UNLOGGED"]), statements, hasTimestamp }
+    return {
+      kind: table.isCounter ? "COUNTER" : isConditional ? "LOGGED" : choices.one(["LOGGED", "LOGGED", "UNLOGGED"]),
+      statements,
+      hasTimestamp,
+    }
   }
 
   #batchText({ kind, statements, hasTimestamp }: Batch): Fragment {
     const using = hasTimestamp ? cql` USING TIMESTAMP ${number("bigint", this.#choices.between(1, 1000))}` : []
-    return cql`BEGIN ${kind === "LOGGED" ? "" : `${kind} `}BATCH${using} ${join(statements.map((statement) => cql`${statement};`), " ")} APPLY BATCH`
+    return cql`BEGIN ${kind === "LOGGED" ? "" : `${kind} `}BATCH${using} ${join(
+      statements.map((statement) => cql`${statement};`),
+      " ",
+    )} APPLY BATCH`
   }
 }
 

@@ -16,12 +16,30 @@ const STOP_TIMEOUT_MS = 20_000
 
 /** Packages of the JDK that Cassandra reaches into. */
 const EXPORTS = [
-  "java.base/jdk.internal.misc", "java.management.rmi/com.sun.jmx.remote.internal.rmi", "java.rmi/sun.rmi.registry", "java.rmi/sun.rmi.server",
-  "java.sql/java.sql", "java.base/java.lang.ref", "jdk.unsupported/sun.misc", "jdk.compiler/com.sun.tools.javac.file",
+  "java.base/jdk.internal.misc",
+  "java.management.rmi/com.sun.jmx.remote.internal.rmi",
+  "java.rmi/sun.rmi.registry",
+  "java.rmi/sun.rmi.server",
+  "java.sql/java.sql",
+  "java.base/java.lang.ref",
+  "jdk.unsupported/sun.misc",
+  "jdk.compiler/com.sun.tools.javac.file",
 ]
 const OPENS = [
-  "java.lang.module", "jdk.internal.loader", "jdk.internal.ref", "jdk.internal.reflect", "jdk.internal.math", "jdk.internal.module", "jdk.internal.util.jar",
-  "sun.nio.ch", "java.io", "java.nio", "java.util.concurrent", "java.util", "java.util.concurrent.atomic", "java.lang",
+  "java.lang.module",
+  "jdk.internal.loader",
+  "jdk.internal.ref",
+  "jdk.internal.reflect",
+  "jdk.internal.math",
+  "jdk.internal.module",
+  "jdk.internal.util.jar",
+  "sun.nio.ch",
+  "java.io",
+  "java.nio",
+  "java.util.concurrent",
+  "java.util",
+  "java.util.concurrent.atomic",
+  "java.lang",
 ].map((name) => `java.base/${name}`)
 
 /** What differs with what it is started for: lines of cassandra.yaml, options of the JVM. */
@@ -39,10 +57,24 @@ const QUICK_TO_START: Tuning = {
 
 /** Idle workers spin, and one client needs one worker. */
 const ONE_CLIENT: Tuning = {
-  settings: ["commitlog_segment_size: 8MiB", "native_transport_max_threads: 1", "memtable_flush_writers: 1", "concurrent_compactors: 1", ...["read", "range", "write", "counter_write"].map((kind) => `${kind}_request_timeout: 30s`)],
+  settings: [
+    "commitlog_segment_size: 8MiB",
+    "native_transport_max_threads: 1",
+    "memtable_flush_writers: 1",
+    "concurrent_compactors: 1",
+    ...["read", "range", "write", "counter_write"].map((kind) => `${kind}_request_timeout: 30s`),
+  ],
   java: [
-    "-Xms2G", "-Xmx2G", "-XX:+UseSerialGC", "-XX:+UseTransparentHugePages", "-XX:MaxInlineLevel=6", "-XX:FreqInlineSize=100", "-XX:-OmitStackTraceInFastThrow",
-    "-Dcassandra.unsafesystem=true", "-Dorg.apache.cassandra.disable_mbean_registration=true", "-Dlog.level=WARN",
+    "-Xms2G",
+    "-Xmx2G",
+    "-XX:+UseSerialGC",
+    "-XX:+UseTransparentHugePages",
+    "-XX:MaxInlineLevel=6",
+    "-XX:FreqInlineSize=100",
+    "-XX:-OmitStackTraceInFastThrow",
+    "-Dcassandra.unsafesystem=true",
+    "-Dorg.apache.cassandra.disable_mbean_registration=true",
+    "-Dlog.level=WARN",
   ],
   main: join(import.meta.dirname, "Forgetful.java"),
 }
@@ -73,8 +105,15 @@ export class Cassandra {
     return Cassandra.#start(address, false, {
       settings: ["commitlog_segment_size: 32MiB", "memtable_allocation_type: offheap_objects"],
       java: [
-        `-Xms${heap}`, `-Xmx${heap}`, "-XX:+UseG1GC", "-XX:+ParallelRefProcEnabled", "-XX:MaxTenuringThreshold=2", "-XX:MaxGCPauseMillis=300",
-        "-XX:InitiatingHeapOccupancyPercent=70", "-XX:+AlwaysPreTouch", "-XX:+PerfDisableSharedMem",
+        `-Xms${heap}`,
+        `-Xmx${heap}`,
+        "-XX:+UseG1GC",
+        "-XX:+ParallelRefProcEnabled",
+        "-XX:MaxTenuringThreshold=2",
+        "-XX:MaxGCPauseMillis=300",
+        "-XX:InitiatingHeapOccupancyPercent=70",
+        "-XX:+AlwaysPreTouch",
+        "-XX:+PerfDisableSharedMem",
       ],
     })
   }
@@ -90,7 +129,15 @@ export class Cassandra {
     writeFileSync(join(directory, "conf/cassandra.yaml"), settings(directory, address, logins, tuning))
     writeFileSync(join(directory, "conf/logback.xml"), logging(directory))
     const output = openSync(join(directory, "out.txt"), "a")
-    const process = spawn("java", [...tuning.java, ...javaArguments(directory, jars), tuning.main ?? "org.apache.cassandra.service.CassandraDaemon"], { stdio: ["ignore", output, output], cwd: directory })
+    const process = spawn(
+      "java",
+      [
+        ...tuning.java,
+        ...javaArguments(directory, jars),
+        tuning.main ?? "org.apache.cassandra.service.CassandraDaemon",
+      ],
+      { stdio: ["ignore", output, output], cwd: directory },
+    )
     const cassandra = new Cassandra(address, directory, process)
     try {
       await cassandra.#answers()
@@ -119,14 +166,15 @@ export class Cassandra {
   }
 
   async #answers(): Promise<void> {
-    for (const deadlineMs = performance.now() + START_TIMEOUT_MS; ; ) {
+    for (const deadlineMs = performance.now() + START_TIMEOUT_MS; ;) {
       try {
         const connection = await connect(this.address)
         connection.end()
         return
       } catch (error) {
         if (this.#process.exitCode !== null) throw new Error(`Cassandra has ended: ${this.#log()}`, { cause: error })
-        if (performance.now() > deadlineMs) throw new Error(`Cassandra does not answer on ${this.address}`, { cause: error })
+        if (performance.now() > deadlineMs)
+          throw new Error(`Cassandra does not answer on ${this.address}`, { cause: error })
       }
       await new Promise((resolve) => setTimeout(resolve, 250))
     }
@@ -146,31 +194,62 @@ function findJars(): string {
       `<dependencies><dependency><groupId>org.apache.cassandra</groupId><artifactId>cassandra-all</artifactId><version>${CASSANDRA_VERSION}</version></dependency></dependencies></project>\n`,
   )
   console.log(`fetching Cassandra ${CASSANDRA_VERSION} with Maven`)
-  execFileSync("mvn", ["-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib", "-DincludeScope=runtime"], { cwd: CACHE, stdio: "inherit" })
+  execFileSync("mvn", ["-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory=lib", "-DincludeScope=runtime"], {
+    cwd: CACHE,
+    stdio: "inherit",
+  })
   writeFileSync(complete, "")
   return lib
 }
 
 /** What is granted counts at once. */
 const LOGINS = [
-  "authenticator: PasswordAuthenticator", "authorizer: CassandraAuthorizer", "network_authorizer: CassandraNetworkAuthorizer",
-  "cidr_authorizer: { class_name: CassandraCIDRAuthorizer, parameters: { cidr_authorizer_mode: ENFORCE } }", "auth_cache_warming_enabled: false",
-  "permissions_validity: 0ms", "roles_validity: 0ms", "credentials_validity: 0ms",
+  "authenticator: PasswordAuthenticator",
+  "authorizer: CassandraAuthorizer",
+  "network_authorizer: CassandraNetworkAuthorizer",
+  "cidr_authorizer: { class_name: CassandraCIDRAuthorizer, parameters: { cidr_authorizer_mode: ENFORCE } }",
+  "auth_cache_warming_enabled: false",
+  "permissions_validity: 0ms",
+  "roles_validity: 0ms",
+  "credentials_validity: 0ms",
 ]
 
 /** Everything CQL can do is switched on; what only makes it slow to start is off. */
 function settings(directory: string, address: string, logins: boolean, tuning: Tuning): string {
   const data = join(directory, "data")
   return `${[
-    "cluster_name: oracle", "num_tokens: 16", "allocate_tokens_for_local_replication_factor: 3", ...(logins ? LOGINS : ["authenticator: AllowAllAuthenticator", "authorizer: AllowAllAuthorizer"]),
-    "role_manager: CassandraRoleManager", "partitioner: org.apache.cassandra.dht.Murmur3Partitioner", "disk_failure_policy: stop", "commit_failure_policy: stop",
-    "commitlog_sync: periodic", "commitlog_sync_period: 10000ms", ...tuning.settings, `data_file_directories: [ ${data}/data ]`, `commitlog_directory: ${data}/commitlog`,
-    `hints_directory: ${data}/hints`, `saved_caches_directory: ${data}/saved_caches`, `cdc_raw_directory: ${data}/cdc_raw`,
+    "cluster_name: oracle",
+    "num_tokens: 16",
+    "allocate_tokens_for_local_replication_factor: 3",
+    ...(logins ? LOGINS : ["authenticator: AllowAllAuthenticator", "authorizer: AllowAllAuthorizer"]),
+    "role_manager: CassandraRoleManager",
+    "partitioner: org.apache.cassandra.dht.Murmur3Partitioner",
+    "disk_failure_policy: stop",
+    "commit_failure_policy: stop",
+    "commitlog_sync: periodic",
+    "commitlog_sync_period: 10000ms",
+    ...tuning.settings,
+    `data_file_directories: [ ${data}/data ]`,
+    `commitlog_directory: ${data}/commitlog`,
+    `hints_directory: ${data}/hints`,
+    `saved_caches_directory: ${data}/saved_caches`,
+    `cdc_raw_directory: ${data}/cdc_raw`,
     `seed_provider: [ { class_name: org.apache.cassandra.locator.SimpleSeedProvider, parameters: [ { seeds: "${address}:7000" } ] } ]`,
-    `listen_address: ${address}`, `rpc_address: ${address}`, "storage_port: 7000", "native_transport_port: 9042", "start_native_transport: true", "endpoint_snitch: SimpleSnitch",
-    "materialized_views_enabled: true", "user_defined_functions_enabled: true", "sasi_indexes_enabled: true", "drop_compact_storage_enabled: true", "dynamic_data_masking_enabled: true", "auto_snapshot: false",
+    `listen_address: ${address}`,
+    `rpc_address: ${address}`,
+    "storage_port: 7000",
+    "native_transport_port: 9042",
+    "start_native_transport: true",
+    "endpoint_snitch: SimpleSnitch",
+    "materialized_views_enabled: true",
+    "user_defined_functions_enabled: true",
+    "sasi_indexes_enabled: true",
+    "drop_compact_storage_enabled: true",
+    "dynamic_data_masking_enabled: true",
+    "auto_snapshot: false",
     "memtable: { configurations: { skiplist: { class_name: SkipListMemtable }, trie: { class_name: TrieMemtable }, default: { inherits: trie } } }",
-    "sstable: { selected_format: bti }", "storage_compatibility_mode: NONE",
+    "sstable: { selected_format: bti }",
+    "storage_compatibility_mode: NONE",
   ].join("\n")}\n`
 }
 
@@ -182,14 +261,23 @@ function javaArguments(directory: string, jars: string): string[] {
   const agent = readdirSync(jars).find((name) => /^jamm-.*\.jar$/.test(name))
   if (agent === undefined) throw new Error(`no jamm jar in ${jars}`)
   return [
-    "-Xss256k", "-Djdk.attach.allowAttachSelf=true",
-    ...EXPORTS.flatMap((name) => ["--add-exports", `${name}=ALL-UNNAMED`]), ...OPENS.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
-    "--add-opens", "jdk.management/com.sun.management.internal=ALL-UNNAMED",
-    `-Dcassandra.config=file://${directory}/conf/cassandra.yaml`, `-Dlogback.configurationFile=file://${directory}/conf/logback.xml`, `-Dcassandra.logdir=${directory}`,
+    "-Xss256k",
+    "-Djdk.attach.allowAttachSelf=true",
+    ...EXPORTS.flatMap((name) => ["--add-exports", `${name}=ALL-UNNAMED`]),
+    ...OPENS.flatMap((name) => ["--add-opens", `${name}=ALL-UNNAMED`]),
+    "--add-opens",
+    "jdk.management/com.sun.management.internal=ALL-UNNAMED",
+    `-Dcassandra.config=file://${directory}/conf/cassandra.yaml`,
+    `-Dlogback.configurationFile=file://${directory}/conf/logback.xml`,
+    `-Dcassandra.logdir=${directory}`,
     `-Dcassandra.storagedir=${directory}/data`,
     // Schema changes are most of its work otherwise: nobody needs them after it has ended.
     "-Dcassandra.test.flush_local_schema_changes=false",
-    "-Dcassandra.skip_wait_for_gossip_to_settle=0", "-Dcassandra.ring_delay_ms=1000", "-Dcassandra.superuser_setup_delay_ms=0",
-    `-javaagent:${join(jars, agent)}`, "-cp", `${directory}/conf:${jars}/*`,
+    "-Dcassandra.skip_wait_for_gossip_to_settle=0",
+    "-Dcassandra.ring_delay_ms=1000",
+    "-Dcassandra.superuser_setup_delay_ms=0",
+    `-javaagent:${join(jars, agent)}`,
+    "-cp",
+    `${directory}/conf:${jars}/*`,
   ]
 }

@@ -20,7 +20,10 @@ export function differsOnlyIn({ ours, theirs }: Difference, test: CellTest): boo
   const headings = cellsOf(theirs.find((line) => !line.startsWith("warning: ")))
   return theirs.every((line, index) => {
     const [mine, other] = [cellsOf(ours[index]), cellsOf(line)]
-    return mine.length === other.length && other.every((cell, at) => cell === mine[at] || test(mine[at] as string, cell, headings[at] ?? ""))
+    return (
+      mine.length === other.length &&
+      other.every((cell, at) => cell === mine[at] || test(mine[at] as string, cell, headings[at] ?? ""))
+    )
   })
 }
 
@@ -34,7 +37,10 @@ export function cellsOf(line = ""): string[] {
 
 /** The changes of the schema that were accepted, a line each. The generator uses no name twice. */
 export function schemaText({ history }: Difference): string {
-  return history.filter(({ theirs }) => /^(created|updated|dropped) /.test(theirs.at(-1) ?? "")).map(({ question }) => question.requests[0]?.text).join("\n")
+  return history
+    .filter(({ theirs }) => /^(created|updated|dropped) /.test(theirs.at(-1) ?? ""))
+    .map(({ question }) => question.requests[0]?.text)
+    .join("\n")
 }
 
 /** A column's name as the generator writes it. */
@@ -44,6 +50,7 @@ export const NAME = String.raw`(?:"[A-Za-z]\d+(?: x|""q)?"|\b[a-z]\d+\b)`
 export function columnsWith(difference: Difference, behind: string): string[] {
   const schema = schemaText(difference)
   const names = [...schema.matchAll(new RegExp(`(${NAME}) (?=${behind})`, "g"))].map(([, name]) => name as string)
-  for (const [, from, to] of schema.matchAll(/ RENAME (.*) TO (.*)/g)) if (names.includes(from as string)) names.push(to as string)
+  for (const [, from, to] of schema.matchAll(/ RENAME (.*) TO (.*)/g))
+    if (names.includes(from as string)) names.push(to as string)
   return names
 }

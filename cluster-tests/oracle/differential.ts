@@ -59,11 +59,14 @@ export async function compareServers(options: DifferentialOptions): Promise<Tall
   const { other, directory } = options
   const tally: Tally = { statements: 0, leftOut: 0, worlds: 0, parted: 0, named: new Map(), found: new Map() }
   for (let seed = options.seed; tally.statements < options.statements; seed++) {
-    const transcript = await (directory === null ? transcriptOfWorld(seed, other) : keptTranscript(seed, other, directory))
+    const transcript = await (directory === null
+      ? transcriptOfWorld(seed, other)
+      : keptTranscript(seed, other, directory))
     const compared = await compareWith(transcript, seed, options.nodes)
     tally.worlds++
     if (compared.length < transcript.length) tally.parted++
-    for (const find of counted(compared, seed, tally)) options.onFind?.({ ...find, steps: options.shrinks ? await shrunk(find, options) : find.steps.slice(-1) })
+    for (const find of counted(compared, seed, tally))
+      options.onFind?.({ ...find, steps: options.shrinks ? await shrunk(find, options) : find.steps.slice(-1) })
     const end = compared.findIndex(({ differences }) => differences.some(isUnnamed))
     options.onWorld?.(seed, transcript.slice(0, end === -1 ? compared.length : end))
   }
@@ -72,7 +75,13 @@ export async function compareServers(options: DifferentialOptions): Promise<Tall
 
 /** Asks a new cluster of ours, up to the step after which the servers hold different things. */
 export async function compareWith(transcript: readonly Entry[], seed: number, nodes: number): Promise<Compared[]> {
-  const backEnd = await SimulatedBackEnd.start({ seed, nodes, replicationFactor: nodes, flushAfterWrites: false, onError: (line) => console.log(`logged (seed ${seed}): ${line}`) })
+  const backEnd = await SimulatedBackEnd.start({
+    seed,
+    nodes,
+    replicationFactor: nodes,
+    flushAfterWrites: false,
+    onError: (line) => console.log(`logged (seed ${seed}): ${line}`),
+  })
   const asked = new Asked(backEnd)
   await asked.begin()
   const history: Answered[] = []
@@ -83,9 +92,17 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
       // Simulated time stands still otherwise, and the order of writes is that of their times.
       await backEnd.sleep(1)
       for (const pageSize of pageSizesOf(question, nodes)) {
-        const ours = (await asked.ask(question, pageSize)).map((line) => line.replace(`''replication_factor'': ''${nodes}''`, "''replication_factor'': ''1''"))
+        const ours = (await asked.ask(question, pageSize)).map((line) =>
+          line.replace(`''replication_factor'': ''${nodes}''`, "''replication_factor'': ''1''"),
+        )
         if (ours.join("\n") === theirs.join("\n")) continue
-        differences.push({ statement: question.requests.map(({ text }) => text).join(";\n"), question, ours, theirs, history: [...history] })
+        differences.push({
+          statement: question.requests.map(({ text }) => text).join(";\n"),
+          question,
+          ours,
+          theirs,
+          history: [...history],
+        })
         break
       }
       if (differences.some(isOneSided)) break
@@ -98,7 +115,13 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
     if (entry.step.kind === "flush") await asked.flush()
     const differences = await differing(entry.answers)
     const after = differences.some(isOneSided) ? [] : await differing(entry.looks)
-    compared.push({ entry, differences: [...differences, ...after.map((each) => ({ ...each, statement: `${each.statement} after ${stepText(entry.step)}` }))] })
+    compared.push({
+      entry,
+      differences: [
+        ...differences,
+        ...after.map((each) => ({ ...each, statement: `${each.statement} after ${stepText(entry.step)}` })),
+      ],
+    })
     if (differences.some(isOneSided) || after.length > 0) break
   }
   return compared
@@ -117,7 +140,9 @@ function isLeftOut({ question, theirs }: Answered): boolean {
 }
 
 function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly (number | null)[] {
-  return nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text) ? PAGE_SIZES : [null]
+  return nodes > 1 && request?.text.startsWith("SELECT") === true && !/ORDER BY/.test(request.text)
+    ? PAGE_SIZES
+    : [null]
 }
 
 /** Gives the first of each kind in this world: one kind can have several causes. */
@@ -129,7 +154,8 @@ function counted(compared: readonly Compared[], seed: number, tally: Tally): Fin
       const name = nameOfDifference(difference)
       const kind = name ?? kindOfDifference(difference)
       const counts = name === null ? tally.found : tally.named
-      if (name === null && !finds.some((find) => find.kind === kind)) finds.push({ seed, kind, difference, steps: compared.slice(0, index + 1).map((each) => each.entry.step) })
+      if (name === null && !finds.some((find) => find.kind === kind))
+        finds.push({ seed, kind, difference, steps: compared.slice(0, index + 1).map((each) => each.entry.step) })
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
     }
   })
@@ -142,7 +168,11 @@ function shrunk({ seed, kind, steps }: Find, { other, nodes }: DifferentialOptio
   const replay = async (some: readonly Step[]): Promise<string | null> => {
     if (performance.now() > deadlineMs) return null
     const compared = await compareWith(await transcriptOfSteps(seed, other, some), seed, nodes)
-    return compared.some(({ differences }) => differences.some((each) => isUnnamed(each) && kindOfDifference(each) === kind)) ? kind : null
+    return compared.some(({ differences }) =>
+      differences.some((each) => isUnnamed(each) && kindOfDifference(each) === kind),
+    )
+      ? kind
+      : null
   }
   return shrink(steps, replay, kind)
 }
@@ -158,10 +188,17 @@ function isRefused(lines: readonly string[]): boolean {
 /** Which statement, and what is different about its answers, without names and values. */
 export function kindOfDifference({ statement, ours, theirs }: Difference): string {
   const production = / after (\w+(?: \w+)?)/.exec(statement)?.[0] ?? /^\w+(?: \w+)?/.exec(statement)?.[0] ?? ""
-  const word = production.startsWith("SELECT") || production.startsWith("UPDATE") ? production.split(" ")[0] : production
+  const word =
+    production.startsWith("SELECT") || production.startsWith("UPDATE") ? production.split(" ")[0] : production
   const refusal = (lines: readonly string[]): string => kindOf(refusalOf(lines))
-  if (isRefused(ours) || isRefused(theirs)) return `${word}: ours ${refusal(ours) || "accepted"}; theirs ${refusal(theirs) || "accepted"}`
-  const at = Math.max(0, Array.from({ length: Math.max(ours.length, theirs.length) }, (_, index) => index).findIndex((index) => ours[index] !== theirs[index]))
+  if (isRefused(ours) || isRefused(theirs))
+    return `${word}: ours ${refusal(ours) || "accepted"}; theirs ${refusal(theirs) || "accepted"}`
+  const at = Math.max(
+    0,
+    Array.from({ length: Math.max(ours.length, theirs.length) }, (_, index) => index).findIndex(
+      (index) => ours[index] !== theirs[index],
+    ),
+  )
   const warnings = theirs.findIndex((line) => !line.startsWith("warning: "))
   if (at <= warnings) return `${word}: header ${kindOf(firstOther(ours[at], theirs[at]))}`
   if (ours.length !== theirs.length) return `${word}: ${ours.length > theirs.length ? "more" : "fewer"} rows`
@@ -180,7 +217,12 @@ function firstOther(ours = "", theirs = ""): string {
 
 export function findText({ seed, kind, difference, steps }: Find): string {
   const { ours, theirs } = difference
-  const lines = [`== ${kind}`, `(seed ${seed})`, ...steps.map(stepText), ...(steps.length > 1 ? [] : [difference.statement])]
+  const lines = [
+    `== ${kind}`,
+    `(seed ${seed})`,
+    ...steps.map(stepText),
+    ...(steps.length > 1 ? [] : [difference.statement]),
+  ]
   for (let at = 0; at < Math.max(theirs.length, ours.length) && lines.length < 60; at++) {
     if (theirs[at] === ours[at]) continue
     if (ours[at] !== undefined) lines.push(`- Belvedere ${ours[at]}`)

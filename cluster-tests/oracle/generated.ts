@@ -19,8 +19,13 @@ const ADDRESS = "127.0.0.200"
 
 const { values } = parseArgs({
   options: {
-    seed: { type: "string", default: "1" }, statements: { type: "string", default: "10000" }, nodes: { type: "string", default: "1" }, at: { type: "string" },
-    keep: { type: "string" }, quick: { type: "boolean", default: false }, record: { type: "boolean", default: false },
+    seed: { type: "string", default: "1" },
+    statements: { type: "string", default: "10000" },
+    nodes: { type: "string", default: "1" },
+    at: { type: "string" },
+    keep: { type: "string" },
+    quick: { type: "boolean", default: false },
+    record: { type: "boolean", default: false },
   },
 })
 const worlds: RecordedWorld[] = []
@@ -34,14 +39,26 @@ async function restart(): Promise<void> {
 
 try {
   const tally = await compareServers({
-    seed: Number(values.seed), statements: Number(values.statements), nodes: Number(values.nodes), shrinks: !values.quick,
-    other: { address: values.at ?? ADDRESS, restart: cassandra === null ? null : restart }, directory: values.keep ?? null,
+    seed: Number(values.seed),
+    statements: Number(values.statements),
+    nodes: Number(values.nodes),
+    shrinks: !values.quick,
+    other: { address: values.at ?? ADDRESS, restart: cassandra === null ? null : restart },
+    directory: values.keep ?? null,
     onWorld: (seed, transcript) => void (values.record && worlds.push({ seed, transcript })),
     onFind: (find) => console.log(`${findText(find)}\n`),
   })
-  const byCount = (counts: ReadonlyMap<string, number>): string => [...counts].toSorted(([, a], [, b]) => b - a).map(([kind, count]) => `${String(count).padStart(7)} ${kind}\n`).join("")
-  console.log(`Cassandra ${CASSANDRA_VERSION}: ${tally.worlds} worlds, ${tally.statements} statements; ${tally.leftOut} left out, ${tally.parted} worlds ended early`)
-  console.log(`named in COMPAT.md:\n${byCount(tally.named)}otherwise different, ${tally.found.size} kinds:\n${byCount(tally.found)}`)
+  const byCount = (counts: ReadonlyMap<string, number>): string =>
+    [...counts]
+      .toSorted(([, a], [, b]) => b - a)
+      .map(([kind, count]) => `${String(count).padStart(7)} ${kind}\n`)
+      .join("")
+  console.log(
+    `Cassandra ${CASSANDRA_VERSION}: ${tally.worlds} worlds, ${tally.statements} statements; ${tally.leftOut} left out, ${tally.parted} worlds ended early`,
+  )
+  console.log(
+    `named in COMPAT.md:\n${byCount(tally.named)}otherwise different, ${tally.found.size} kinds:\n${byCount(tally.found)}`,
+  )
   if (values.record) writeRecording(worlds)
   process.exitCode = tally.found.size === 0 ? 0 : 1
 } finally {

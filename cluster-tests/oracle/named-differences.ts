@@ -1,14 +1,24 @@
 // Differences on purpose, as far as the generator meets them: each name is one of COMPAT.md's, and its rule knows the
 // difference by what both servers say. A rule is as narrow as its name: whatever else differs fails the run.
 import { hash } from "node:crypto"
-import { type CellTest, type Difference, NAME, cellsOf, columnsWith, differsOnlyIn, isNotApplied, schemaText } from "./difference.ts"
+import {
+  type CellTest,
+  type Difference,
+  NAME,
+  cellsOf,
+  columnsWith,
+  differsOnlyIn,
+  isNotApplied,
+  schemaText,
+} from "./difference.ts"
 import { type Answered, refusalOf } from "./questions.ts"
 
 type Rule = (difference: Difference) => boolean
 
 const JAVA_EXCEPTION = /^error (server: java\.|functionFailure: org\.apache\.cassandra\.)/
 const UNRESOLVED_CALL = /^error invalid: (Ambiguous call to function |Cannot infer type of argument f\d+\()/
-const FROZEN_ARGUMENT = /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
+const FROZEN_ARGUMENT =
+  /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
 const REFUSED_DESCENDING =
   /^error invalid: (Invalid call to function system\.(cast_as_\w+|_negate), none|.+ cannot be cast to |the '.' operation is not supported between .*[crCR]\d[^,]*[[.]|Cannot infer type for term [[({]+[crCR]\d[^,]*[[.]|Cannot use CONTAINS (KEY on non-map|on non-collection) column |Function system\.\w+ requires an? .*argument.*, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/s
 /** The beginning of a type, up to any of its parts. */
@@ -17,10 +27,25 @@ const STATIC = String.raw`(?:\w+[<>,][<>,\d ]*)*\w* ?\bstatic`
 const TIME_OF_ELEMENT = /\b(writetime|ttl)\([^()[]+\[/
 /** What the generator gets wrong, mostly by values. */
 const WRONG_VALUES = [
-  /The floor function starting time/, /The floor .*cannot be computed for the \S+/, /Negative durations are not supported by the floor/, /For time values, the floor/, /The padding argument .*/s,
-  /Invalid null value in condition for column .*/, /Unsupported null value for column .*/, /Key may not be empty/, /Key length of /, /Unable to make \w+ from/, /the operation '.*' failed/, /of number zero or less/,
-  /Attempted to \w+ an element (on|from) a list which is null/, /Error decoding JSON value for [^:]*/, /Invalid null element in/,
-  /Durations are not allowed inside sets/, /when selecting only static columns/, /Batch too large/, /Cannot index value of size/,
+  /The floor function starting time/,
+  /The floor .*cannot be computed for the \S+/,
+  /Negative durations are not supported by the floor/,
+  /For time values, the floor/,
+  /The padding argument .*/s,
+  /Invalid null value in condition for column .*/,
+  /Unsupported null value for column .*/,
+  /Key may not be empty/,
+  /Key length of /,
+  /Unable to make \w+ from/,
+  /the operation '.*' failed/,
+  /of number zero or less/,
+  /Attempted to \w+ an element (on|from) a list which is null/,
+  /Error decoding JSON value for [^:]*/,
+  /Invalid null element in/,
+  /Durations are not allowed inside sets/,
+  /when selecting only static columns/,
+  /Batch too large/,
+  /Cannot index value of size/,
 ]
 
 /** Of single cells: an answer may have several kinds of them. */
@@ -28,48 +53,87 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
   "mask-timeuuid": () => (_ours, _theirs, heading) => heading.includes("db.marshal.LegacyTimeUUIDType'"),
   // Cassandra's bytes have a length of -1 in them.
   "null-in-literals": (difference) => (ours, theirs, heading) =>
-    /^SELECT(.*[ (]| )[[{]/s.test(difference.statement) && (/0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs) || (heading === "[json] text" && ours === withoutNullNumbers(difference, theirs))),
+    /^SELECT(.*[ (]| )[[{]/s.test(difference.statement) &&
+    (/0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs) ||
+      (heading === "[json] text" && ours === withoutNullNumbers(difference, theirs))),
   "nan-bits": () => (ours, theirs) => ours === withoutSignsOfNaN(theirs),
-  "equal-clusterings": () => (ours, theirs, heading) => /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
-  "overlapping-slices": ({ statement }) => (ours, theirs, heading) =>
-    new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) && statement.includes("..") && /( |\] list<)(map|set)<|^\[json\]/.test(heading)
-      && (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
-  "exact-sums": ({ statement }) => (ours, theirs, heading) => /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
-  "julian-dates": ({ statement }) => (ours, theirs) => {
-    const withoutOldDates = (cell: string): string => cell.replaceAll(/\b15(?:[0-7]\d|8[0-2])-\d\d-\d\d/g, "")
-    return / [-+] |floor\(/.test(statement) && withoutOldDates(ours) === withoutOldDates(theirs)
-  },
-  "element-times": ({ statement }) => (_ours, _theirs, heading) => TIME_OF_ELEMENT.test(statement) && /<list<(big)?int>/.test(heading),
+  "equal-clusterings": () => (ours, theirs, heading) =>
+    /^c\d+(?: x|"q)? decimal$/i.test(heading) && withoutZeros(ours) === withoutZeros(theirs),
+  "overlapping-slices":
+    ({ statement }) =>
+    (ours, theirs, heading) =>
+      new RegExp(String.raw`(${NAME})\[.*\1\[.* FROM `, "s").test(statement) &&
+      statement.includes("..") &&
+      /( |\] list<)(map|set)<|^\[json\]/.test(heading) &&
+      (theirs === "null" || theirs.includes(": empty") || theirs.length < ours.length),
+  "exact-sums":
+    ({ statement }) =>
+    (ours, theirs, heading) =>
+      /(sum|avg)\(/.test(/^a\d /.test(heading) ? statement : heading) && isRoundedOtherwise(ours, theirs, heading),
+  "julian-dates":
+    ({ statement }) =>
+    (ours, theirs) => {
+      const withoutOldDates = (cell: string): string => cell.replaceAll(/\b15(?:[0-7]\d|8[0-2])-\d\d-\d\d/g, "")
+      return / [-+] |floor\(/.test(statement) && withoutOldDates(ours) === withoutOldDates(theirs)
+    },
+  "element-times":
+    ({ statement }) =>
+    (_ours, _theirs, heading) =>
+      TIME_OF_ELEMENT.test(statement) && /<list<(big)?int>/.test(heading),
 }
 
 const RULES: Readonly<Record<string, Rule>> = {
   // A replica that fails has met one as well.
-  "java-exceptions": ({ theirs }) => JAVA_EXCEPTION.test(refusalOf(theirs)) || /^error (read|write)Failure: /.test(refusalOf(theirs)),
-  "descending-columns": (difference) => REFUSED_DESCENDING.test(refusalOf(difference.theirs)) && columnsWith(difference, "DESC").some((name) => difference.statement.includes(name)),
-  "syntax-wording": ({ ours, theirs }) => [ours, theirs].every((lines) => refusalOf(lines).startsWith("error syntax: line ")),
-  "function-signatures": ({ ours, theirs }) => UNRESOLVED_CALL.test(refusalOf(theirs)) && !refusalOf(ours).startsWith("error syntax"),
-  "frozen-arguments": ({ ours, theirs }) => FROZEN_ARGUMENT.test(refusalOf(theirs)) && !refusalOf(ours).includes("Type error"),
-  "unreadable-values": ({ statement, ours }) => /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusalOf(ours)),
-  "vector-warnings": ({ ours, theirs }) => theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true && theirs.slice(-ours.length).join("\n") === ours.join("\n"),
+  "java-exceptions": ({ theirs }) =>
+    JAVA_EXCEPTION.test(refusalOf(theirs)) || /^error (read|write)Failure: /.test(refusalOf(theirs)),
+  "descending-columns": (difference) =>
+    REFUSED_DESCENDING.test(refusalOf(difference.theirs)) &&
+    columnsWith(difference, "DESC").some((name) => difference.statement.includes(name)),
+  "syntax-wording": ({ ours, theirs }) =>
+    [ours, theirs].every((lines) => refusalOf(lines).startsWith("error syntax: line ")),
+  "function-signatures": ({ ours, theirs }) =>
+    UNRESOLVED_CALL.test(refusalOf(theirs)) && !refusalOf(ours).startsWith("error syntax"),
+  "frozen-arguments": ({ ours, theirs }) =>
+    FROZEN_ARGUMENT.test(refusalOf(theirs)) && !refusalOf(ours).includes("Type error"),
+  "unreadable-values": ({ statement, ours }) =>
+    /JSON|json/.test(statement) && / Unable to (make \w+ from|convert) ''/.test(refusalOf(ours)),
+  "vector-warnings": ({ ours, theirs }) =>
+    theirs[0]?.startsWith("warning: SAI ANN indexes on vector columns") === true &&
+    theirs.slice(-ours.length).join("\n") === ours.join("\n"),
   "far-decimals": ({ ours, theirs }) =>
-    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) || / failed: (BigInteger would overflow supported range|Underflow)$/.test(refusalOf(theirs)),
-  "long-clusterings": ({ statement, ours, theirs }) => /^DELETE .* [<>]| IF /s.test(statement) && /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) && !refusalOf(theirs),
+    /^error invalid: (Decimals that differ by more than|A decimal's scale cannot be)/.test(refusalOf(ours)) ||
+    / failed: (BigInteger would overflow supported range|Underflow)$/.test(refusalOf(theirs)),
+  "long-clusterings": ({ statement, ours, theirs }) =>
+    /^DELETE .* [<>]| IF /s.test(statement) &&
+    /Key length of \d+ is longer than maximum of 65535$/.test(refusalOf(ours)) &&
+    !refusalOf(theirs),
   "long-messages": isMessageCutElsewhere,
   "first-mistake": isAnotherMistake,
   "element-times": isTimeOfElement,
   "condition-order": ({ statement, ours, theirs }) =>
-    / IF .* (AND|IF) /s.test(statement) && [ours, theirs].some(isEmptyComparison) && [ours, theirs].every((lines) => isEmptyComparison(lines) || isNotApplied(lines)),
+    / IF .* (AND|IF) /s.test(statement) &&
+    [ours, theirs].some(isEmptyComparison) &&
+    [ours, theirs].every((lines) => isEmptyComparison(lines) || isNotApplied(lines)),
   "map-conditions": isConditionOnMap,
   "lwt-static-row": isRowBesideStatics,
-  "statics-beside-maps": ({ statement, ours }) => refusalOf(ours).endsWith("when selecting only static columns") && /\)[[({]*\{.*: .* FROM /s.test(statement),
-  "view-long-keys": ({ ours }) => /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(refusalOf(ours)),
-  "json-order": (difference) => /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
+  "statics-beside-maps": ({ statement, ours }) =>
+    refusalOf(ours).endsWith("when selecting only static columns") && /\)[[({]*\{.*: .* FROM /s.test(statement),
+  "view-long-keys": ({ ours }) =>
+    /Key length of \d+ is longer than maximum of 65535 in materialized view/.test(refusalOf(ours)),
+  "json-order": (difference) =>
+    /^SELECT JSON .* IN .* ORDER BY /s.test(difference.statement) && isOtherOrder(difference),
   "sai-filters": isFilterBesideIndex,
   "sai-addresses": isRangeOfMixedAddresses,
   "sai-empty-values": isSearchOverEmptyValue,
   "equal-clusterings": (difference) => isTokenOfKeyForm(difference) || isViewOfTwoZeros(difference),
-  "readded-under-views": (difference) => isOfReaddedColumn(difference, String.raw`(?=.*TABLE \1 ADD \2 )`, /(?: FROM|INDEX [^(;]*?ON) (t\d+) (?!\((?!"?[kc]\d))/gi),
-  "readded-after-compaction": (difference) => isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
+  "readded-under-views": (difference) =>
+    isOfReaddedColumn(
+      difference,
+      String.raw`(?=.*TABLE \1 ADD \2 )`,
+      /(?: FROM|INDEX [^(;]*?ON) (t\d+) (?!\((?!"?[kc]\d))/gi,
+    ),
+  "readded-after-compaction": (difference) =>
+    isOfReaddedColumn(difference, String.raw` USING TIMESTAMP(?=.*TABLE \1 ADD \2 )`, /(t\d+) WITH compaction/g),
   "lists-beside-conditions": isListBesideConditions,
   "equal-in-indexes": isSearchForDecimal,
   "nan-bits": (difference) => isPartitionOfNaN(difference) || isViewPartitionOfNaN(difference),
@@ -80,7 +144,9 @@ const RULES: Readonly<Record<string, Rule>> = {
   "pages-of-rows": isPageOfGroupsOfRows,
   "static-indexes": isPartOfPartitionByStaticIndex,
   "second-vectors": (difference) =>
-    refusalOf(difference.ours).endsWith("only support ANN queries") && columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement)).length > 1,
+    refusalOf(difference.ours).endsWith("only support ANN queries") &&
+    columnsWith(difference, "vector<").filter((name) => new RegExp(` ${name} [=<>]`).test(difference.statement))
+      .length > 1,
   "types-in-vectors": isOfAlteredTypeInVector,
 }
 
@@ -109,19 +175,27 @@ export function isRefusedByCassandraAlone(theirs: readonly string[]): boolean {
 
 /** Not one mistake in other words. */
 function isAnotherMistake({ ours, theirs }: Difference): boolean {
-  const [mine, other] = [ours, theirs].map((lines) => WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined))
+  const [mine, other] = [ours, theirs].map((lines) =>
+    WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined),
+  )
   return mine !== undefined && other !== undefined && mine !== other
 }
 
 /** Ours was cut to a third of what a [string] holds, and one begins with the other. */
 function isMessageCutElsewhere({ ours, theirs }: Difference): boolean {
   const [mine, other] = [refusalOf(ours), refusalOf(theirs)]
-  return mine.replace(/^error \w+: /, "").length === 0xffff / 3 && other !== "" && (mine.startsWith(other) || other.startsWith(mine))
+  return (
+    mine.replace(/^error \w+: /, "").length === 0xffff / 3 &&
+    other !== "" &&
+    (mine.startsWith(other) || other.startsWith(mine))
+  )
 }
 
 function isTimeOfElement(difference: Difference): boolean {
   if (!TIME_OF_ELEMENT.test(difference.statement)) return false
-  return /operation is not supported between .*(writetime|ttl)\(|function system\.(_negate|cast_as_\w+), none of/s.test(refusalOf(difference.theirs))
+  return /operation is not supported between .*(writetime|ttl)\(|function system\.(_negate|cast_as_\w+), none of/s.test(
+    refusalOf(difference.theirs),
+  )
 }
 
 function isEmptyComparison(lines: readonly string[]): boolean {
@@ -131,7 +205,11 @@ function isEmptyComparison(lines: readonly string[]): boolean {
 function isConditionOnMap(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   const maps = columnsWith(difference, "(?:frozen<)?map<")
-  return !refusalOf(ours) && isNotApplied(ours) !== isNotApplied(theirs) && maps.some((name) => statement.includes(` IF ${name}[`) || statement.includes(` AND ${name}[`))
+  return (
+    !refusalOf(ours) &&
+    isNotApplied(ours) !== isNotApplied(theirs) &&
+    maps.some((name) => statement.includes(` IF ${name}[`) || statement.includes(` AND ${name}[`))
+  )
 }
 
 /** Cassandra shows a row of which it has read no regular column; we show none, or the static row alone. */
@@ -141,7 +219,8 @@ function isRowBesideStatics(difference: Difference): boolean {
   const headings = cellsOf(theirs[0])
   const statics = columnsWith(difference, STATIC).map(unquoted)
   if (!headings.some((heading) => statics.some((name) => heading.startsWith(`${name} `)))) return false
-  if (ours[1] === "false") return cellsOf(theirs[1]).every((cell, at) => cell === "null" || /^(\[|[kcr]\d)/i.test(headings[at] ?? ""))
+  if (ours[1] === "false")
+    return cellsOf(theirs[1]).every((cell, at) => cell === "null" || /^(\[|[kcr]\d)/i.test(headings[at] ?? ""))
   return differsOnlyIn(difference, (mine, _theirs, heading) => mine === "null" && /^[cr]\d/i.test(heading))
 }
 
@@ -152,7 +231,11 @@ function isAnsweredByBoth({ ours, theirs }: Difference): boolean {
 /** The same rows, unless a LIMIT has chosen among them. */
 function isOtherOrder(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
-  return isAnsweredByBoth(difference) && ours.length === theirs.length && (/(?<!PARTITION) LIMIT /.test(statement) || ours.toSorted().join("\n") === theirs.toSorted().join("\n"))
+  return (
+    isAnsweredByBoth(difference) &&
+    ours.length === theirs.length &&
+    (/(?<!PARTITION) LIMIT /.test(statement) || ours.toSorted().join("\n") === theirs.toSorted().join("\n"))
+  )
 }
 
 /** Columns with a storage-attached index that the statement restricts. */
@@ -163,17 +246,27 @@ function searchedColumns(difference: Difference): string[] {
 }
 
 function isFilterBesideIndex(difference: Difference): boolean {
-  const has = (types: string, operators: string): boolean => columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
-  if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF ")) return !difference.statement.includes(" ANN OF ")
+  const has = (types: string, operators: string): boolean =>
+    columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
+  if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF "))
+    return !difference.statement.includes(" ANN OF ")
   // A row that it should not have found may be one that the selection fails on.
-  const isOfRows = isAnsweredByBoth(difference) || (!refusalOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(refusalOf(difference.theirs))))
-  return isOfRows && difference.statement.endsWith(" ALLOW FILTERING") && searchedColumns(difference).length > 0 && (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
+  const isOfRows =
+    isAnsweredByBoth(difference) ||
+    (!refusalOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(refusalOf(difference.theirs))))
+  return (
+    isOfRows &&
+    difference.statement.endsWith(" ALLOW FILTERING") &&
+    searchedColumns(difference).length > 0 &&
+    (has("vector<", "[=<>]") || has("frozen<", "[<>]|CONTAINS"))
+  )
 }
 
 /** The rows that we alone have, if nothing else differs; otherwise none. */
 function rowsOnlyHere(difference: Difference): string[] {
   const { ours, theirs } = difference
-  const isRestAlike = isAnsweredByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
+  const isRestAlike =
+    isAnsweredByBoth(difference) && ours.filter((line) => theirs.includes(line)).join("\n") === theirs.join("\n")
   return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
 }
 
@@ -184,7 +277,9 @@ function cellOf({ ours }: Pick<Difference, "ours">, row: string, name: string): 
 
 function isSearchOverEmptyValue(difference: Difference): boolean {
   const rows = rowsOnlyHere(difference)
-  const bounded = searchedColumns(difference).filter((name) => difference.statement.includes(` ${name} <`) && !difference.statement.includes(` ${name} >`))
+  const bounded = searchedColumns(difference).filter(
+    (name) => difference.statement.includes(` ${name} <`) && !difference.statement.includes(` ${name} >`),
+  )
   return rows.length > 0 && rows.every((row) => bounded.some((name) => cellOf(difference, row, name) === "empty"))
 }
 
@@ -193,9 +288,16 @@ function isRangeOfMixedAddresses(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   const rows = [...ours, ...theirs].filter((line) => ours.includes(line) !== theirs.includes(line))
   const isMixed = (row: string, name: string): boolean =>
-    [...statement.matchAll(new RegExp(` ${name} [<>]=? '([^']+)'`, "g"))].some(([, limit = ""]) => cellOf(difference, row, name)?.includes(limit.includes(":") ? "." : ":") === true)
+    [...statement.matchAll(new RegExp(` ${name} [<>]=? '([^']+)'`, "g"))].some(
+      ([, limit = ""]) => cellOf(difference, row, name)?.includes(limit.includes(":") ? "." : ":") === true,
+    )
   const addresses = columnsWith(difference, "inet")
-  return isAnsweredByBoth(difference) && searchedColumns(difference).length > 0 && rows.length > 0 && rows.every((row) => addresses.some((name) => isMixed(row, name)))
+  return (
+    isAnsweredByBoth(difference) &&
+    searchedColumns(difference).length > 0 &&
+    rows.length > 0 &&
+    rows.every((row) => addresses.some((name) => isMixed(row, name)))
+  )
 }
 
 /** In JSON, Cassandra shows a null number within a list of columns as "". */
@@ -207,13 +309,17 @@ function withoutNullNumbers(difference: Difference, json: string): string {
 /** A view whose partition key has a clustering column of its table, of a type whose equal values can have other bytes. */
 function isTokenOfKeyForm(difference: Difference): boolean {
   const key = viewKeyOf(difference)
-  const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some((name) => /^"?[cr]/i.test(name) && key.includes(name))
+  const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some(
+    (name) => /^"?[cr]/i.test(name) && key.includes(name),
+  )
   return hasForms && followsFromTokens(difference)
 }
 
 /** Cassandra has shown a zero with an exponent in a column of the view's partition key: here that is the partition of 0. */
 function isViewOfTwoZeros(difference: Difference): boolean {
-  const keys = columnsWith(difference, "decimal").filter((name) => viewKeyOf(difference).includes(name) && concerns(difference, name))
+  const keys = columnsWith(difference, "decimal").filter(
+    (name) => viewKeyOf(difference).includes(name) && concerns(difference, name),
+  )
   const showsZero = ({ theirs }: Answered): boolean =>
     keys.some((name) => theirs.some((row) => /^0E[+-]\d+$/.test(cellOf({ ours: theirs }, row, name) ?? "")))
   return isAnsweredByBoth(difference) && [difference, ...difference.history].some(showsZero)
@@ -224,17 +330,34 @@ function isListBesideConditions(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   if (!/ IF /.test(statement) || !statement.includes(";")) return false
   if (ours.at(-1) === "true") return refusalOf(theirs).endsWith(" a list which is null")
-  const readsList = columnsWith(difference, "list<").some((name) => statement.includes(` ${name}[`) || statement.includes(`= ${name} - `))
+  const readsList = columnsWith(difference, "list<").some(
+    (name) => statement.includes(` ${name}[`) || statement.includes(`= ${name} - `),
+  )
   const headings = cellsOf(theirs[0])
   const statics = columnsWith(difference, STATIC).map(unquoted)
-  const isOfStatics = headings.every((heading) => /^(\[|[kcr]\d)/i.test(heading) || statics.some((name) => heading.startsWith(`${name} `)))
-  const withoutClustering = (row: string | undefined): string => cellsOf(row).filter((_, at) => !/^[cr]\d/i.test(headings[at] ?? "")).join()
-  return readsList && isOfStatics && isNotApplied(theirs) && isAnsweredByBoth(difference) && ours.slice(1).every((row) => withoutClustering(row) === withoutClustering(theirs[1]))
+  const isOfStatics = headings.every(
+    (heading) => /^(\[|[kcr]\d)/i.test(heading) || statics.some((name) => heading.startsWith(`${name} `)),
+  )
+  const withoutClustering = (row: string | undefined): string =>
+    cellsOf(row)
+      .filter((_, at) => !/^[cr]\d/i.test(headings[at] ?? ""))
+      .join()
+  return (
+    readsList &&
+    isOfStatics &&
+    isNotApplied(theirs) &&
+    isAnsweredByBoth(difference) &&
+    ours.slice(1).every((row) => withoutClustering(row) === withoutClustering(theirs[1]))
+  )
 }
 
 /** The partition key of the view that is read; empty for a table. */
 function viewKeyOf(difference: Difference): string[] {
-  return new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(difference.statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`).exec(schemaText(difference))?.[1]?.split(", ") ?? []
+  return (
+    new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(difference.statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`)
+      .exec(schemaText(difference))?.[1]
+      ?.split(", ") ?? []
+  )
 }
 
 /** A partition with another token would explain it. */
@@ -250,14 +373,22 @@ function isOfReaddedColumn(difference: Difference, behind: string, tables: RegEx
   const schema = schemaText(difference)
   const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
   const readded = [...schema.matchAll(new RegExp(String.raw`TABLE (t\d+) DROP (${NAME})${behind}`, "gs"))]
-  return isAnsweredByBoth(difference) && readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
+  return (
+    isAnsweredByBoth(difference) &&
+    readded.some(([, table, name = ""]) => counted.has(table) && concerns(difference, name))
+  )
 }
 
 /** In bytes, and in what `mask_hash` makes of them. */
 function withoutSignsOfNaN(cell: string): string {
   const hashOf = (bytes: string): string => hash("sha256", Buffer.from(bytes, "hex"))
   return ["c00000", "f8000000000000"].reduce(
-    (text, rest) => text.replaceAll(new RegExp(String.raw`0xff${rest}\b`, "g"), `0x7f${rest}`).replaceAll(hashOf(`ff${rest}`), hashOf(`7f${rest}`)), cell)
+    (text, rest) =>
+      text
+        .replaceAll(new RegExp(String.raw`0xff${rest}\b`, "g"), `0x7f${rest}`)
+        .replaceAll(hashOf(`ff${rest}`), hashOf(`7f${rest}`)),
+    cell,
+  )
 }
 
 function withoutZeros(decimal: string): string {
@@ -281,19 +412,36 @@ function isRoundedOtherwise(ours: string, theirs: string, heading: string): bool
 
 /** The statement looks a value of the column up, and it has an index. */
 function isSearched(difference: Difference, name: string): boolean {
-  return new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) && new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(difference.statement)
+  return (
+    new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) &&
+    new RegExp(String.raw` ${name}( =| CONTAINS|\[)`).test(difference.statement)
+  )
 }
 
 function isSearchForDecimal(difference: Difference): boolean {
-  return isAnsweredByBoth(difference) && difference.ours.length > difference.theirs.length && columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
+  return (
+    isAnsweredByBoth(difference) &&
+    difference.ours.length > difference.theirs.length &&
+    columnsWith(difference, `${WITHIN_TYPE}decimal`).some((name) => isSearched(difference, name))
+  )
 }
 
 function isPartOfPartitionByStaticIndex(difference: Difference): boolean {
   const { question, ours, theirs } = difference
-  const isFirstPage = theirs.length > 1 && theirs.length - 1 === question.requests[0]?.pageSize && theirs.every((line, index) => line === ours[index])
+  const isFirstPage =
+    theirs.length > 1 &&
+    theirs.length - 1 === question.requests[0]?.pageSize &&
+    theirs.every((line, index) => line === ours[index])
   const where = difference.statement.split(" WHERE")[1] ?? ""
-  const isSlice = /[ (]"?k\d/i.test(where) && /[ (]"?c\d/i.test(where) && theirs.slice(1).every((line) => cellsOf(line).every((cell) => cell === "null" || cell === "0"))
-  return isAnsweredByBoth(difference) && (isFirstPage || isSlice) && columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
+  const isSlice =
+    /[ (]"?k\d/i.test(where) &&
+    /[ (]"?c\d/i.test(where) &&
+    theirs.slice(1).every((line) => cellsOf(line).every((cell) => cell === "null" || cell === "0"))
+  return (
+    isAnsweredByBoth(difference) &&
+    (isFirstPage || isSlice) &&
+    columnsWith(difference, STATIC).some((name) => isSearched(difference, name))
+  )
 }
 
 /** Other bytes have another token. */
@@ -308,14 +456,20 @@ function isPartitionOfNaN(difference: Difference): boolean {
 function isViewPartitionOfNaN(difference: Difference): boolean {
   const keys = columnsWith(difference, "float|double").filter((name) => viewKeyOf(difference).includes(name))
   const showsNaN = ({ question, theirs }: Answered): boolean =>
-    theirs.some((line) => cellsOf(line).includes("NaN")) && keys.some((name) => concerns({ statement: question.requests[0]?.text ?? "", theirs }, name))
+    theirs.some((line) => cellsOf(line).includes("NaN")) &&
+    keys.some((name) => concerns({ statement: question.requests[0]?.text ?? "", theirs }, name))
   return keys.length > 0 && followsFromTokens(difference) && [difference, ...difference.history].some(showsNaN)
 }
 
 /** With the very type that it had. */
 function isUserTypeAddedAgain(difference: Difference): boolean {
   const column = /^ALTER TABLE \w+ ADD (.*<u\d+>.*)/.exec(difference.statement)?.[1]
-  return column !== undefined && schemaText(difference).includes(column) && !refusalOf(difference.ours) && /Cannot re-add .* previous type .*tuple</.test(refusalOf(difference.theirs))
+  return (
+    column !== undefined &&
+    schemaText(difference).includes(column) &&
+    !refusalOf(difference.ours) &&
+    /Cannot re-add .* previous type .*tuple</.test(refusalOf(difference.theirs))
+  )
 }
 
 /** Cassandra's index of a partition key column lacks rows without clusterings, and nothing else, of a table that has lost a partition. */
@@ -323,39 +477,71 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   const { statement, history, ours, theirs } = difference
   const table = / FROM (t\d+)/.exec(statement)?.[1]
   const deletion = new RegExp(`DELETE FROM ${table} (?![^;]*\\b[cC]\\d+\\b)`)
-  const isStaticRow = (line: string, _: number, [headings]: readonly string[]): boolean => cellsOf(line)[cellsOf(headings).findIndex((heading) => /^c\d/i.test(heading))] === "null"
+  const isStaticRow = (line: string, _: number, [headings]: readonly string[]): boolean =>
+    cellsOf(line)[cellsOf(headings).findIndex((heading) => /^c\d/i.test(heading))] === "null"
   const others = ours.filter((line, at) => theirs.includes(line) || !isStaticRow(line, at, ours))
   // Where the selection does not tell which rows they are, Cassandra's own look at the table must have shown one.
   const hasTheirs = ours.length > theirs.length ? theirs.every((line) => ours.includes(line)) : isOtherOrder(difference)
-  const wasShown = !statement.startsWith("SELECT * ") && isAnsweredByBoth(difference) && hasTheirs
-    && history.some(({ question, theirs: lines }) => question.requests[0]?.text === `SELECT * FROM ${table}` && lines.some(isStaticRow))
-  return (others.join("\n") === theirs.join("\n") || wasShown) && columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name))
-    && history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
+  const wasShown =
+    !statement.startsWith("SELECT * ") &&
+    isAnsweredByBoth(difference) &&
+    hasTheirs &&
+    history.some(
+      ({ question, theirs: lines }) =>
+        question.requests[0]?.text === `SELECT * FROM ${table}` && lines.some(isStaticRow),
+    )
+  return (
+    (others.join("\n") === theirs.join("\n") || wasShown) &&
+    columnsWith(difference, "").some((name) => /^"?k/i.test(name) && isSearched(difference, name)) &&
+    history.some(({ question }) => question.requests.some(({ text }) => deletion.test(text)))
+  )
 }
 
 /** Cassandra's index of a partition key column lacks rows of its own last reading of the whole table, after a deletion, a search and a write with a timestamp. */
 function isOlderRowAfterDeletion(difference: Difference): boolean {
   const { statement, history } = difference
-  const [, whole, table, name = ""] = new RegExp(String.raw`^(SELECT .* FROM (t\d+)) WHERE (?="?[kK])(${NAME}) = (?!.* AND )`, "s").exec(statement) ?? []
+  const [, whole, table, name = ""] =
+    new RegExp(String.raw`^(SELECT .* FROM (t\d+)) WHERE (?="?[kK])(${NAME}) = (?!.* AND )`, "s").exec(statement) ?? []
   const rows = rowsOnlyHere(difference)
-  if (whole === undefined || rows.length === 0 || !isSearched(difference, name) || searchedColumns(difference).length > 0) return false
+  if (
+    whole === undefined ||
+    rows.length === 0 ||
+    !isSearched(difference, name) ||
+    searchedColumns(difference).length > 0
+  )
+    return false
   const texts = history.map(({ question }) => question.requests.map(({ text }) => text).join(";"))
   const deletedAt = texts.findIndex((text) => text.includes("DELETE ") && text.includes(` FROM ${table} `))
   const writtenAt = texts.findLastIndex((text) => new RegExp(`(INTO|UPDATE) ${table} .*TIMESTAMP`, "s").test(text))
-  const isSearchedBetween = deletedAt >= 0 && writtenAt > deletedAt && texts.slice(deletedAt, writtenAt).some((text) => text.startsWith("SELECT") && text.includes(` WHERE ${name} = `))
+  const isSearchedBetween =
+    deletedAt >= 0 &&
+    writtenAt > deletedAt &&
+    texts.slice(deletedAt, writtenAt).some((text) => text.startsWith("SELECT") && text.includes(` WHERE ${name} = `))
   return isSearchedBetween && rows.every((row) => history[texts.lastIndexOf(whole)]?.theirs.includes(row) === true)
 }
 
 function isAfterRemovalFromStatic(difference: Difference): boolean {
   const { statement, history } = difference
   const isRemovedFrom = (name: string): boolean =>
-    history.some(({ question }) => question.requests.some(({ text }) => /^(UPDATE|BEGIN)/.test(text) && (text.includes(`= ${name} - `) || text.includes(` ${name}[`))))
-  return statement.startsWith("SELECT") && isAnsweredByBoth(difference) && columnsWith(difference, STATIC).some((name) => statement.includes(` ${name} CONTAINS `) && isRemovedFrom(name))
+    history.some(({ question }) =>
+      question.requests.some(
+        ({ text }) => /^(UPDATE|BEGIN)/.test(text) && (text.includes(`= ${name} - `) || text.includes(` ${name}[`)),
+      ),
+    )
+  return (
+    statement.startsWith("SELECT") &&
+    isAnsweredByBoth(difference) &&
+    columnsWith(difference, STATIC).some((name) => statement.includes(` ${name} CONTAINS `) && isRemovedFrom(name))
+  )
 }
 
 function isOfAlteredTypeInVector(difference: Difference): boolean {
   const altered = [...schemaText(difference).matchAll(/ALTER TYPE (u\d+) /g)]
-  return altered.some(([, type]) => columnsWith(difference, String.raw`${WITHIN_TYPE}vector<${WITHIN_TYPE}${type}\b`).some((name) => concerns(difference, name)))
+  return altered.some(([, type]) =>
+    columnsWith(difference, String.raw`${WITHIN_TYPE}vector<${WITHIN_TYPE}${type}\b`).some((name) =>
+      concerns(difference, name),
+    ),
+  )
 }
 
 /** The statement or its answer has the column. */
@@ -366,8 +552,15 @@ function concerns({ statement, theirs }: Pick<Difference, "statement" | "theirs"
 function isPageOfGroupsOfRows(difference: Difference): boolean {
   const { statement, question, ours, theirs } = difference
   const table = / FROM (\w+) WHERE .* IN .* GROUP BY /s.exec(statement)?.[1]
-  const hasNoClustering = new RegExp(String.raw`(TABLE|VIEW) ${table} .*PRIMARY KEY \(\([^)]*\)\)`).test(schemaText(difference))
+  const hasNoClustering = new RegExp(String.raw`(TABLE|VIEW) ${table} .*PRIMARY KEY \(\([^)]*\)\)`).test(
+    schemaText(difference),
+  )
   // With all keys at once it also calculates with rows behind the LIMIT.
-  const failsBehindLimit = statement.includes(" LIMIT ") && !refusalOf(ours) && refusalOf(theirs).startsWith("error functionFailure")
-  return hasNoClustering && question.requests[0]?.pageSize !== 0 && (failsBehindLimit || (theirs.length < ours.length && theirs.every((line) => ours.includes(line))))
+  const failsBehindLimit =
+    statement.includes(" LIMIT ") && !refusalOf(ours) && refusalOf(theirs).startsWith("error functionFailure")
+  return (
+    hasNoClustering &&
+    question.requests[0]?.pageSize !== 0 &&
+    (failsBehindLimit || (theirs.length < ours.length && theirs.every((line) => ours.includes(line))))
+  )
 }

@@ -35,7 +35,10 @@ const FIRST_TIMESTAMP = 1_700_000_000_000_000
 /** The requests of a step, as questions at the time that has come. `count`: of the questions before it. */
 export function questionsOf(step: Step, count: number, nowSeconds: number, hasWriteTimes: boolean): Question[] {
   return requestsOf(step).map((requests, index) => ({
-    requests, batchType: step.kind === "batch" ? step.type : null, nowSeconds, timestampMicros: hasWriteTimes ? FIRST_TIMESTAMP + 1000 * (count + index) : null,
+    requests,
+    batchType: step.kind === "batch" ? step.type : null,
+    nowSeconds,
+    timestampMicros: hasWriteTimes ? FIRST_TIMESTAMP + 1000 * (count + index) : null,
   }))
 }
 
@@ -83,7 +86,10 @@ export class Asked {
     const { nodes, replicationFactor } = this.#backEnd
     for (let node = 1; node <= nodes; node++) {
       const client = await this.#backEnd.client(node)
-      if (node === 1) await this.#backEnd.wait(client.query(`${createKeyspace(replicationFactor).text} AND durable_writes = false`, {}))
+      if (node === 1)
+        await this.#backEnd.wait(
+          client.query(`${createKeyspace(replicationFactor).text} AND durable_writes = false`, {}),
+        )
       await this.#backEnd.wait(client.query(USE_KEYSPACE.text, {}))
     }
   }
@@ -101,16 +107,37 @@ export class Asked {
     const request = requests[0] as Request
     // Cassandra begins anew when a page has become larger than the LIMIT.
     const hasLimit = /(?<!PARTITION) LIMIT /.test(request.text)
-    return comparable(await this.#pages(node, client, question, { ...request, pageSize: pageSize ?? request.pageSize }, pageSize === null && !hasLimit ? SMALL_PAGES : MAX_PAGES))
+    return comparable(
+      await this.#pages(
+        node,
+        client,
+        question,
+        { ...request, pageSize: pageSize ?? request.pageSize },
+        pageSize === null && !hasLimit ? SMALL_PAGES : MAX_PAGES,
+      ),
+    )
   }
 
-  async #pages(node: number, client: CqlClient, question: Question, request: Request, smallPages: number): Promise<string[]> {
+  async #pages(
+    node: number,
+    client: CqlClient,
+    question: Question,
+    request: Request,
+    smallPages: number,
+  ): Promise<string[]> {
     const lines: string[] = []
     let pagingState: Buffer | null = null
     for (let page = 0; page < MAX_PAGES; page++) {
-      const answer = await this.#one(node, client, question, page < smallPages ? request : { ...request, pageSize: LARGE_PAGE_SIZE }, pagingState)
+      const answer = await this.#one(
+        node,
+        client,
+        question,
+        page < smallPages ? request : { ...request, pageSize: LARGE_PAGE_SIZE },
+        pagingState,
+      )
       // Cassandra cannot go on with some of its own paging states, such as those of groups.
-      if (answer.kind === "error" && page > 0 && /Invalid value for the paging state/.test(answer.lines.at(-1) ?? "")) return this.#pages(node, client, question, { ...request, pageSize: 0 }, smallPages)
+      if (answer.kind === "error" && page > 0 && /Invalid value for the paging state/.test(answer.lines.at(-1) ?? ""))
+        return this.#pages(node, client, question, { ...request, pageSize: 0 }, smallPages)
       if (answer.kind === "error" && page > 0) return [...answer.lines]
       lines.push(...(page === 0 ? answer.lines : answer.lines.filter((line) => !line.startsWith("warning: ")).slice(1)))
       pagingState = answer.pagingState
@@ -119,10 +146,19 @@ export class Asked {
     return [...lines, `more than ${MAX_PAGES} pages`]
   }
 
-  async #one(node: number, client: CqlClient, question: Question, { text, values, names, isPrepared, pageSize }: Request, pagingState: Buffer | null): Promise<AnswerText> {
+  async #one(
+    node: number,
+    client: CqlClient,
+    question: Question,
+    { text, values, names, isPrepared, pageSize }: Request,
+    pagingState: Buffer | null,
+  ): Promise<AnswerText> {
     const parameters = {
-      ...parametersOf(question), ...(values.length === 0 ? {} : { values }), ...(names === null || isPrepared ? {} : { names }),
-      ...(pageSize === 0 ? {} : { pageSize }), ...(pagingState === null ? {} : { pagingState }),
+      ...parametersOf(question),
+      ...(values.length === 0 ? {} : { values }),
+      ...(names === null || isPrepared ? {} : { names }),
+      ...(pageSize === 0 ? {} : { pageSize }),
+      ...(pagingState === null ? {} : { pagingState }),
     }
     if (!isPrepared) return this.#settled(await this.#backEnd.wait(client.query(this.#inItsWords(text), parameters)))
     for (let tries = 0; ; tries++) {
@@ -167,8 +203,11 @@ export class Asked {
 
 function parametersOf({ nowSeconds, timestampMicros }: Question): QueryParameters {
   return {
-    consistency: CONSISTENCY.quorum, nowSeconds,
-    ...(timestampMicros === null ? {} : { timestamp: [Math.floor(timestampMicros / 2 ** 32), timestampMicros >>> 0] as const }),
+    consistency: CONSISTENCY.quorum,
+    nowSeconds,
+    ...(timestampMicros === null
+      ? {}
+      : { timestamp: [Math.floor(timestampMicros / 2 ** 32), timestampMicros >>> 0] as const }),
   }
 }
 
@@ -181,6 +220,12 @@ function textOf(answer: Answer): AnswerText {
   try {
     return answerText(answer)
   } catch (error) {
-    return { kind: "error", lines: [`error unreadable: ${(error as Error).message}`], pagingState: null, rows: [], prepared: null }
+    return {
+      kind: "error",
+      lines: [`error unreadable: ${(error as Error).message}`],
+      pagingState: null,
+      rows: [],
+      prepared: null,
+    }
   }
 }

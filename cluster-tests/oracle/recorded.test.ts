@@ -8,10 +8,29 @@ import { readRecording } from "./recording.ts"
 const worlds = readRecording()
 
 test("the recording has statements of every kind", () => {
-  const texts = worlds.flatMap(({ transcript }) => transcript).flatMap(({ answers }) => answers.flatMap(({ question }) => question.requests.map(({ text }) => text)))
+  const texts = worlds
+    .flatMap(({ transcript }) => transcript)
+    .flatMap(({ answers }) => answers.flatMap(({ question }) => question.requests.map(({ text }) => text)))
   expect(texts.length).toBeGreaterThan(1000)
-  for (const word of ["CREATE TABLE", "CREATE INDEX", "CREATE MATERIALIZED VIEW", "ALTER TABLE", "INSERT INTO", "UPDATE", "DELETE", "BEGIN", "SELECT JSON", "SELECT DISTINCT", "GROUP BY", "ALLOW FILTERING", " IF "]) {
-    expect(texts.some((text) => text.includes(word)), word).toBe(true)
+  for (const word of [
+    "CREATE TABLE",
+    "CREATE INDEX",
+    "CREATE MATERIALIZED VIEW",
+    "ALTER TABLE",
+    "INSERT INTO",
+    "UPDATE",
+    "DELETE",
+    "BEGIN",
+    "SELECT JSON",
+    "SELECT DISTINCT",
+    "GROUP BY",
+    "ALLOW FILTERING",
+    " IF ",
+  ]) {
+    expect(
+      texts.some((text) => text.includes(word)),
+      word,
+    ).toBe(true)
   }
 })
 
@@ -24,7 +43,8 @@ test("answers are those that Cassandra gave", async () => {
   for (const { seed, transcript } of worlds) {
     const compared = await compareWith(transcript, seed, 1)
     for (const difference of compared.flatMap(({ differences }) => differences)) {
-      if (nameOfDifference(difference) === null) expect(difference.ours, `seed ${seed}: ${difference.statement}`).toEqual(difference.theirs)
+      if (nameOfDifference(difference) === null)
+        expect(difference.ours, `seed ${seed}: ${difference.statement}`).toEqual(difference.theirs)
     }
     expect(compared.length).toBe(transcript.length)
   }

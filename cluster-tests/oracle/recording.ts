@@ -16,12 +16,23 @@ export interface RecordedWorld {
 /** Bound values are hexadecimal there; 0: unset. */
 export function writeRecording(worlds: readonly RecordedWorld[]): void {
   const withText = (key: string, value: unknown): unknown =>
-    key === "values" ? (value as (Buffer | null | undefined)[]).map((bytes) => (bytes === undefined ? 0 : (bytes?.toString("hex") ?? null))) : value
+    key === "values"
+      ? (value as (Buffer | null | undefined)[]).map((bytes) =>
+          bytes === undefined ? 0 : (bytes?.toString("hex") ?? null),
+        )
+      : value
   writeFileSync(FILE, gzipSync(worlds.map((world) => JSON.stringify(world, withText)).join("\n"), { level: 9 }))
 }
 
 export function readRecording(): readonly RecordedWorld[] {
   const withBytes = (key: string, value: unknown): unknown =>
-    key === "values" ? (value as (string | null | 0)[]).map((text) => (text === 0 ? undefined : text === null ? null : Buffer.from(text, "hex"))) : value
-  return gunzipSync(readFileSync(FILE)).toString().split("\n").map((line) => JSON.parse(line, withBytes) as RecordedWorld)
+    key === "values"
+      ? (value as (string | null | 0)[]).map((text) =>
+          text === 0 ? undefined : text === null ? null : Buffer.from(text, "hex"),
+        )
+      : value
+  return gunzipSync(readFileSync(FILE))
+    .toString()
+    .split("\n")
+    .map((line) => JSON.parse(line, withBytes) as RecordedWorld)
 }

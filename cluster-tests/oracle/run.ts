@@ -20,8 +20,16 @@ import { ServerBackEnd } from "./server-back-end.ts"
 
 const ADDRESS = "127.0.0.200"
 
-const { values, positionals } = parseArgs({ allowPositionals: true, options: { at: { type: "string" }, write: { type: "boolean" } } })
-const files = goldenFiles().filter(({ name, cluster, hasViewExtensions }) => !hasViewExtensions && (cluster === null || cluster.nodes === 1) && (positionals.length === 0 || positionals.includes(name)))
+const { values, positionals } = parseArgs({
+  allowPositionals: true,
+  options: { at: { type: "string" }, write: { type: "boolean" } },
+})
+const files = goldenFiles().filter(
+  ({ name, cluster, hasViewExtensions }) =>
+    !hasViewExtensions &&
+    (cluster === null || cluster.nodes === 1) &&
+    (positionals.length === 0 || positionals.includes(name)),
+)
 const compatibility = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
 const tally = { statements: 0, differing: 0, listed: 0 }
 
@@ -35,19 +43,41 @@ for (const logins of [false, true]) {
     await cassandra?.stop()
   }
 }
-console.log(`Cassandra ${CASSANDRA_VERSION}: ${files.length} files, ${tally.statements} statements; ${tally.differing} differ, ${tally.listed} more as COMPAT.md says`)
+console.log(
+  `Cassandra ${CASSANDRA_VERSION}: ${files.length} files, ${tally.statements} statements; ${tally.differing} differ, ${tally.listed} more as COMPAT.md says`,
+)
 process.exitCode = tally.differing === 0 ? 0 : 1
 
 async function compareFile(file: GoldenFile, address: string): Promise<void> {
-  const ours = await runGoldenFile(file, await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false, logins: file.cluster?.logins === true }))
+  const ours = await runGoldenFile(
+    file,
+    await SimulatedBackEnd.start({
+      seed: 1,
+      nodes: 1,
+      replicationFactor: 1,
+      flushAfterWrites: false,
+      logins: file.cluster?.logins === true,
+    }),
+  )
   const theirs = await onServer(file, address)
   file.cases.forEach((one, index) => compareCase(file, one, ours[index] ?? [], theirs[index] ?? []))
-  if (values.write === true) writeGoldenFile(file, file.cases.map((one, index) => (one.arguments.has("differs") || one.arguments.has("apart") ? outputOf(ours[index] ?? []) : outputOf(theirs[index] ?? []))))
+  if (values.write === true)
+    writeGoldenFile(
+      file,
+      file.cases.map((one, index) =>
+        one.arguments.has("differs") || one.arguments.has("apart")
+          ? outputOf(ours[index] ?? [])
+          : outputOf(theirs[index] ?? []),
+      ),
+    )
 }
 
 /** Cases that stand apart are left out, and have no statements. */
 async function onServer(file: GoldenFile, address: string): Promise<GoldenRun> {
-  const common: GoldenFile = { ...file, cases: file.cases.map((one) => (one.arguments.has("apart") ? { ...one, command: "" } : one)) }
+  const common: GoldenFile = {
+    ...file,
+    cases: file.cases.map((one) => (one.arguments.has("apart") ? { ...one, command: "" } : one)),
+  }
   const backEnd = await ServerBackEnd.start(address)
   try {
     const runs = await runGoldenFile(common, backEnd)
@@ -57,8 +87,15 @@ async function onServer(file: GoldenFile, address: string): Promise<GoldenRun> {
   }
 }
 
-function compareCase(file: GoldenFile, one: GoldenCase, ours: readonly StatementRun[], theirs: readonly StatementRun[]): void {
-  const differing = theirs.filter(({ lines }, index) => comparable(lines).join("\n") !== comparable(ours[index]?.lines ?? []).join("\n"))
+function compareCase(
+  file: GoldenFile,
+  one: GoldenCase,
+  ours: readonly StatementRun[],
+  theirs: readonly StatementRun[],
+): void {
+  const differing = theirs.filter(
+    ({ lines }, index) => comparable(lines).join("\n") !== comparable(ours[index]?.lines ?? []).join("\n"),
+  )
   tally.statements += theirs.length
   const apart = one.arguments.get("apart")
   if (apart !== undefined) {
@@ -68,11 +105,16 @@ function compareCase(file: GoldenFile, one: GoldenCase, ours: readonly Statement
   const id = one.arguments.get("differs")
   if (id === undefined) {
     tally.differing += differing.length
-    for (const run of differing) report(file, one, run.statement, difference(ours[theirs.indexOf(run)]?.lines ?? [], run.lines))
+    for (const run of differing)
+      report(file, one, run.statement, difference(ours[theirs.indexOf(run)]?.lines ?? [], run.lines))
     return
   }
   tally.listed += differing.length
-  const problem = !isListed(id) ? `COMPAT.md has no \`${id}\`` : differing.length === 0 ? "does not differ any more" : null
+  const problem = !isListed(id)
+    ? `COMPAT.md has no \`${id}\``
+    : differing.length === 0
+      ? "does not differ any more"
+      : null
   if (problem === null) return
   tally.differing++
   report(file, one, one.input, problem)

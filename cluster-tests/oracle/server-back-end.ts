@@ -6,7 +6,16 @@ import type { CqlClient, Login } from "../../simulation/client/cql-client.ts"
 import type { BackEnd } from "../cql/golden-run.ts"
 import { type SocketClient, connect } from "../../simulation/client/socket-client.ts"
 
-const SYSTEM = new Set(["system", "system_auth", "system_distributed", "system_schema", "system_traces", "system_views", "system_virtual_schema", "system_metrics"])
+const SYSTEM = new Set([
+  "system",
+  "system_auth",
+  "system_distributed",
+  "system_schema",
+  "system_traces",
+  "system_views",
+  "system_virtual_schema",
+  "system_metrics",
+])
 const POLL_MS = 10
 const MAX_POLLS = 600
 /** Longer than any timeout of the server's own. */
@@ -58,7 +67,10 @@ export class ServerBackEnd implements BackEnd {
   }
   wait<T>(work: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const timer = setTimeout(() => reject(new NoAnswerError(`${this.#address} has not answered in ${ANSWER_TIMEOUT_MS} ms`)), ANSWER_TIMEOUT_MS)
+      const timer = setTimeout(
+        () => reject(new NoAnswerError(`${this.#address} has not answered in ${ANSWER_TIMEOUT_MS} ms`)),
+        ANSWER_TIMEOUT_MS,
+      )
       work.finally(() => clearTimeout(timer)).then(resolve, reject)
     })
   }
@@ -70,10 +82,16 @@ export class ServerBackEnd implements BackEnd {
   async settle({ kind, lines }: AnswerText): Promise<void> {
     if (kind !== "schema") return
     if (lines.some((line) => line.startsWith("created table"))) {
-      await this.#built("SELECT keyspace_name, view_name FROM system_schema.views", "SELECT keyspace_name, view_name FROM system.built_views")
+      await this.#built(
+        "SELECT keyspace_name, view_name FROM system_schema.views",
+        "SELECT keyspace_name, view_name FROM system.built_views",
+      )
     }
     if (lines.some((line) => line.startsWith("updated table"))) {
-      await this.#built("SELECT keyspace_name, index_name FROM system_schema.indexes", 'SELECT table_name, index_name FROM system."IndexInfo"')
+      await this.#built(
+        "SELECT keyspace_name, index_name FROM system_schema.indexes",
+        'SELECT table_name, index_name FROM system."IndexInfo"',
+      )
     }
   }
 

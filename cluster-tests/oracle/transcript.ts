@@ -56,7 +56,13 @@ function profileOf(seed: number): Profile {
   return { isComparable: true, hasConditions: seed % 2 === 0, hasWriteTimes: seed % 2 === 1 }
 }
 
-async function transcribe(seed: number, other: OtherServer, stepCount: number, writesPerLook: number, next: (index: number) => { step: Step; accepted?: () => void }): Promise<Entry[]> {
+async function transcribe(
+  seed: number,
+  other: OtherServer,
+  stepCount: number,
+  writesPerLook: number,
+  next: (index: number) => { step: Step; accepted?: () => void },
+): Promise<Entry[]> {
   const server = await ServerBackEnd.start(other.address)
   const asked = new Asked(server)
   let nowSeconds = Math.floor(Date.now() / 1000) + AHEAD_SECONDS
@@ -64,7 +70,8 @@ async function transcribe(seed: number, other: OtherServer, stepCount: number, w
   let writes = 0
   const answersTo = async (step: Step): Promise<Answered[]> => {
     const answers: Answered[] = []
-    for (const question of questionsOf(step, count, nowSeconds, profileOf(seed).hasWriteTimes)) answers.push({ question, theirs: await asked.ask(question) })
+    for (const question of questionsOf(step, count, nowSeconds, profileOf(seed).hasWriteTimes))
+      answers.push({ question, theirs: await asked.ask(question) })
     return answers
   }
   const entries: Entry[] = []
@@ -78,7 +85,8 @@ async function transcribe(seed: number, other: OtherServer, stepCount: number, w
       if (answers.every(({ theirs }) => refusalOf(theirs) === "")) accepted?.()
       const looks: Answered[] = []
       const written = tablesWrittenBy(step).filter(() => ++writes % writesPerLook === 0)
-      for (const table of written) looks.push(...(await answersTo({ kind: "ask", request: literally([`SELECT * FROM ${table}`]), literal: null })))
+      for (const table of written)
+        looks.push(...(await answersTo({ kind: "ask", request: literally([`SELECT * FROM ${table}`]), literal: null })))
       // Functions cannot be kept, and two servers are compared without them.
       entries.push({ step: step.kind === "view" ? { ...step, forms: [] } : step, answers, looks })
     }
@@ -94,5 +102,7 @@ async function transcribe(seed: number, other: OtherServer, stepCount: number, w
 
 function tablesWrittenBy(step: Step): string[] {
   const text = stepText(step)
-  return /^(INSERT|UPDATE|DELETE|BEGIN|BATCH)/.test(text) ? [...new Set([...text.matchAll(/(?:INSERT INTO|UPDATE|FROM) (t\d+)\b/g)].map((match) => match[1] as string))] : []
+  return /^(INSERT|UPDATE|DELETE|BEGIN|BATCH)/.test(text)
+    ? [...new Set([...text.matchAll(/(?:INSERT INTO|UPDATE|FROM) (t\d+)\b/g)].map((match) => match[1] as string))]
+    : []
 }

@@ -24,7 +24,12 @@ export async function typeDocument(path: string): Promise<number> {
   const [first, ...others] = stepsOf(path)
   expect(first?.command).toContain(START)
   const directory = temporaryDirectory()
-  const launched = await launch("belvedere start", directory.path, FIRST_ADDRESS, first?.command.slice(START.length).split(" "))
+  const launched = await launch(
+    "belvedere start",
+    directory.path,
+    FIRST_ADDRESS,
+    first?.command.slice(START.length).split(" "),
+  )
   try {
     for (const step of others) await take(step, directory.path)
   } finally {
@@ -36,11 +41,16 @@ export async function typeDocument(path: string): Promise<number> {
 }
 
 function stepsOf(path: string): Step[] {
-  return [...readFileSync(`${ROOT}/${path}`, "utf8").matchAll(/^```console\n([^]*?)^```$/gm)].flatMap(([, block = ""]) =>
-    block.split(/^\$ /m).slice(1).map((text) => {
-      const [command = "", ...lines] = text.trimEnd().split("\n")
-      return { command, lines }
-    }))
+  return [...readFileSync(`${ROOT}/${path}`, "utf8").matchAll(/^```console\n([^]*?)^```$/gm)].flatMap(
+    ([, block = ""]) =>
+      block
+        .split(/^\$ /m)
+        .slice(1)
+        .map((text) => {
+          const [command = "", ...lines] = text.trimEnd().split("\n")
+          return { command, lines }
+        }),
+  )
 }
 
 async function take({ command, lines }: Step, directory: string): Promise<void> {
@@ -48,9 +58,13 @@ async function take({ command, lines }: Step, directory: string): Promise<void> 
   const deadlineMs = performance.now() + PATIENCE_MS
   let output = await type(command, directory)
   // Without a connection nothing was done.
-  const isEarly = (): boolean => output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => says(output, line)))
+  const isEarly = (): boolean =>
+    output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => says(output, line)))
   while (isEarly() && performance.now() < deadlineMs) output = await type(command, directory)
-  expect(lines.filter((line) => !says(output, line)), `${command}\n${output}`).toEqual([])
+  expect(
+    lines.filter((line) => !says(output, line)),
+    `${command}\n${output}`,
+  ).toEqual([])
   // Where nothing is shown nothing has failed.
   if (lines.length === 0) expect(output, command).not.toMatch(/error|exception/i)
 }
@@ -61,17 +75,28 @@ function here(text: string): string {
 
 function type(command: string, directory: string): Promise<string> {
   const launcher = `"${process.execPath}" node/launch.mjs`
-  const typed = here(command).replaceAll(".belvedere/", `${directory}/`)
-    .replaceAll(/npm run (cqlsh|nodetool) --/g, `${launcher} $1`).replaceAll("npm run belvedere --", `${launcher}`)
+  const typed = here(command)
+    .replaceAll(".belvedere/", `${directory}/`)
+    .replaceAll(/npm run (cqlsh|nodetool) --/g, `${launcher} $1`)
+    .replaceAll("npm run belvedere --", `${launcher}`)
   const data = /^npm run belvedere -- (?!shell)/.test(command) ? ` --data "${directory}"` : ""
   return new Promise((done) => {
-    execFile("sh", ["-c", `${typed}${data} 2>&1`], { cwd: ROOT, timeout: COMMAND_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } }, (error, out) => {
-      done(error?.killed === true ? `${out}error: it does not end` : out)
-    })
+    execFile(
+      "sh",
+      ["-c", `${typed}${data} 2>&1`],
+      { cwd: ROOT, timeout: COMMAND_MS, env: { ...process.env, LC_ALL: "C.UTF-8" } },
+      (error, out) => {
+        done(error?.killed === true ? `${out}error: it does not end` : out)
+      },
+    )
   })
 }
 
 function says(output: string, line: string): boolean {
-  const pattern = here(line).trim().split("…").map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replace(/ +/g, " +")).join(".*")
+  const pattern = here(line)
+    .trim()
+    .split("…")
+    .map((part) => part.replace(/[.*+?^${}()|[\]\\]/g, "\\$&").replace(/ +/g, " +"))
+    .join(".*")
   return new RegExp(`^ *${pattern} *$`, "m").test(output)
 }

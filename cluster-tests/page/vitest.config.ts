@@ -2,5 +2,12 @@ import { defineConfig } from "vitest/config"
 
 // `npm run test:page`: the page of a local cluster in a real browser (see .ci/browser), and docs/break-it.md and docs/recovery.md as they are typed.
 export default defineConfig({
-  test: { include: ["cluster-tests/page/**/*.test.ts"], pool: "forks", maxWorkers: 1, testTimeout: 60_000, hookTimeout: 60_000, reporters: ["verbose"] },
+  test: {
+    include: ["cluster-tests/page/**/*.test.ts"],
+    pool: "forks",
+    maxWorkers: 1,
+    testTimeout: 60_000,
+    hookTimeout: 60_000,
+    reporters: ["verbose"],
+  },
 })

@@ -8,11 +8,14 @@ import { OPERATOR_BUGS } from "./operator-bugs.ts"
 import { VIEW_FLAWS } from "./view-flaws.ts"
 
 interface Report {
-  readonly testResults: readonly { readonly assertionResults: readonly { readonly status: string; readonly title: string }[] }[]
+  readonly testResults: readonly {
+    readonly assertionResults: readonly { readonly status: string; readonly title: string }[]
+  }[]
 }
 
 const ROOT = resolve(import.meta.dirname, "../..")
-const names = process.argv.length > 2 ? process.argv.slice(2) : [...VIEW_FLAWS, ...OPERATOR_BUGS].map(({ name }) => name)
+const names =
+  process.argv.length > 2 ? process.argv.slice(2) : [...VIEW_FLAWS, ...OPERATOR_BUGS].map(({ name }) => name)
 for (const name of names) {
   const bug = OPERATOR_BUGS.find((each) => each.name === name)
   if (bug === undefined) catchByTest(name)
@@ -23,7 +26,10 @@ function catchBySeed(name: string, symptom: RegExp): void {
   const planting = ["--import", "./cluster-tests/planted/plant.ts"]
   const words = ["node/launch.mjs", "simulate", "--workload", "operator", "--seeds", "500"]
   const { stdout, stderr } = spawnSync(process.execPath, [...planting, ...words], {
-    cwd: ROOT, env: { ...process.env, PLANTED_BUG: name }, timeout: 1_800_000, encoding: "utf8",
+    cwd: ROOT,
+    env: { ...process.env, PLANTED_BUG: name },
+    timeout: 1_800_000,
+    encoding: "utf8",
   })
   const [, seed, message = ""] = /^(seed \d+), .*FAILED.*\n.*\n(.*)/m.exec(stdout) ?? []
   const isCaught = symptom.test(message)
@@ -36,14 +42,31 @@ function catchByTest(name: string): void {
   if (flaw === undefined) throw new Error(`there is no flaw ${name}`)
   const [file, pattern = "."] = flaw.test
   const report = join(tmpdir(), `belvedere-planted-${process.pid}.json`)
-  const words = ["run", file, "-t", pattern, "--config", "cluster-tests/planted/vitest.config.ts", "--reporter", "json", "--outputFile", report]
+  const words = [
+    "run",
+    file,
+    "-t",
+    pattern,
+    "--config",
+    "cluster-tests/planted/vitest.config.ts",
+    "--reporter",
+    "json",
+    "--outputFile",
+    report,
+  ]
   spawnSync(process.execPath, ["node_modules/vitest/vitest.mjs", ...words], {
-    cwd: ROOT, env: { ...process.env, PLANTED_BUG: name }, timeout: 600_000,
+    cwd: ROOT,
+    env: { ...process.env, PLANTED_BUG: name },
+    timeout: 600_000,
   })
   // A file that does not load has no test that failed, and catches nothing.
-  const tests = (JSON.parse(readFileSync(report, "utf8")) as Report).testResults.flatMap(({ assertionResults }) => assertionResults)
+  const tests = (JSON.parse(readFileSync(report, "utf8")) as Report).testResults.flatMap(
+    ({ assertionResults }) => assertionResults,
+  )
   rmSync(report)
   const red = tests.find(({ status }) => status === "failed")
-  console.log(red === undefined ? `${name}: NOT CAUGHT by ${tests.length} tests of ${file}` : `${name}: caught by "${red.title}"`)
+  console.log(
+    red === undefined ? `${name}: NOT CAUGHT by ${tests.length} tests of ${file}` : `${name}: caught by "${red.title}"`,
+  )
   if (red === undefined) process.exitCode = 1
 }

@@ -7,10 +7,12 @@ import { STORE_BUGS } from "./store-bugs.ts"
 import { VIEW_FLAWS } from "./view-flaws.ts"
 
 const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS, ...OPERATOR_BUGS])
-const sources = new Map(filesOf(bug).map((file) => {
-  const url = new URL(`../../${file}`, import.meta.url)
-  return [url.href, planted(bug, readFileSync(url, "utf8"), file)]
-}))
+const sources = new Map(
+  filesOf(bug).map((file) => {
+    const url = new URL(`../../${file}`, import.meta.url)
+    return [url.href, planted(bug, readFileSync(url, "utf8"), file)]
+  }),
+)
 registerHooks({
   load: (url, context, next) => {
     const source = sources.get(url)

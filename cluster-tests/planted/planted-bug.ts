@@ -21,11 +21,13 @@ export function filesOf({ file, more = [] }: PlantedBug): string[] {
 
 /** The source of the file with the bug in it. Throws when the code has changed so that its place is not clear. */
 export function planted(bug: PlantedBug, source: string, file = bug.file): string {
-  return [bug, ...(bug.more ?? [])].filter((edit) => edit.file === file).reduce((text, { right, wrong }) => {
-    const parts = text.split(right)
-    if (parts.length === 2) return parts.join(wrong)
-    throw new Error(`${bug.name} cannot be planted: ${file} has this ${parts.length - 1} times: ${right}`)
-  }, source)
+  return [bug, ...(bug.more ?? [])]
+    .filter((edit) => edit.file === file)
+    .reduce((text, { right, wrong }) => {
+      const parts = text.split(right)
+      if (parts.length === 2) return parts.join(wrong)
+      throw new Error(`${bug.name} cannot be planted: ${file} has this ${parts.length - 1} times: ${right}`)
+    }, source)
 }
 
 /** The one that PLANTED_BUG names. */

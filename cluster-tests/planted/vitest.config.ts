@@ -7,12 +7,15 @@ import { VIEW_FLAWS } from "./view-flaws.ts"
 const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS])
 const isStruck = (id: string): boolean => id.endsWith(`/${bug.file}`)
 export default defineConfig({
-  plugins: [{
-    name: "planted bug",
-    enforce: "pre",
-    transform: (source, id) => (isStruck(id) ? planted(bug, source) : null),
-    // Transformed files are cached on disk by their source, and the next run would get this run's bug.
-    configureVitest: ({ defineCacheKeyGenerator }) => defineCacheKeyGenerator(({ id }) => (isStruck(id) ? false : undefined)),
-  }],
+  plugins: [
+    {
+      name: "planted bug",
+      enforce: "pre",
+      transform: (source, id) => (isStruck(id) ? planted(bug, source) : null),
+      // Transformed files are cached on disk by their source, and the next run would get this run's bug.
+      configureVitest: ({ defineCacheKeyGenerator }) =>
+        defineCacheKeyGenerator(({ id }) => (isStruck(id) ? false : undefined)),
+    },
+  ],
   test: { pool: "forks", maxWorkers: 1, bail: 1, testTimeout: 300_000, hookTimeout: 300_000 },
 })

@@ -22,7 +22,11 @@ test("a joining node that waits for a source exits with a clear message when its
   const ended = once(joining, "close")
   let output = ""
   for (const stream of [joining.stdout, joining.stderr]) stream.on("data", (part) => (output += String(part)))
-  await cluster.until("joining", async () => output, (text) => text.includes("JOINING: waiting for the data"))
+  await cluster.until(
+    "joining",
+    async () => output,
+    (text) => text.includes("JOINING: waiting for the data"),
+  )
 
   const nodetool = (...verb: string[]): ReturnType<typeof belvedere> =>
     belvedere("nodetool", "-h", FIRST_ADDRESS, ...verb)

@@ -12,12 +12,18 @@ const [BEFORE, AFTER] = (process.env["BACKUP_SIZES"] ?? "2,1").split(",").map(Nu
 const FIRST = { host: FIRST_ADDRESS, port: "7199" }
 
 async function rowsOf(client: Client, selection: string): Promise<string[]> {
-  return (await client.execute(`SELECT JSON ${selection}`, [], { fetchSize: 1e6 })).rows.map((row) => row["[json]"] as string).sort()
+  return (await client.execute(`SELECT JSON ${selection}`, [], { fetchSize: 1e6 })).rows
+    .map((row) => row["[json]"] as string)
+    .sort()
 }
 
 function restingRows(client: Client): Promise<string[][]> {
   const selections = [
-    "k, c, v, s, writetime(v) FROM wide.t", "* FROM wide.by_v", "* FROM wide.sums", "* FROM wide.named", "* FROM wide.n",
+    "k, c, v, s, writetime(v) FROM wide.t",
+    "* FROM wide.by_v",
+    "* FROM wide.sums",
+    "* FROM wide.named",
+    "* FROM wide.n",
     "* FROM system_schema.tables WHERE keyspace_name = 'wide'",
   ]
   return Promise.all(selections.map((selection) => rowsOf(client, selection)))
@@ -29,16 +35,22 @@ test("backup and restore", async () => {
   onTestFinished(() => cluster.stop().finally(remove))
   let client = await cluster.client(1)
   for (const statement of [
-    "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", "CREATE TABLE thin.chain (n int PRIMARY KEY)",
+    "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE thin.chain (n int PRIMARY KEY)",
     "CREATE KEYSPACE wide WITH replication = {'class': 'NetworkTopologyStrategy', 'datacenter1': 2}",
-    "CREATE TABLE wide.t (k int, c int, gone int, v int, s set<int>, PRIMARY KEY (k, c)) WITH cdc = true", "CREATE TABLE wide.n (k int PRIMARY KEY, n counter)",
-    "UPDATE wide.t SET gone = 1, v = 2, s = {3} WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)", "ALTER TABLE wide.t DROP gone",
-    "DELETE FROM wide.t WHERE k = 2 AND c > 1", "UPDATE wide.n SET n += 5 WHERE k = 1",
+    "CREATE TABLE wide.t (k int, c int, gone int, v int, s set<int>, PRIMARY KEY (k, c)) WITH cdc = true",
+    "CREATE TABLE wide.n (k int PRIMARY KEY, n counter)",
+    "UPDATE wide.t SET gone = 1, v = 2, s = {3} WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)",
+    "ALTER TABLE wide.t DROP gone",
+    "DELETE FROM wide.t WHERE k = 2 AND c > 1",
+    "UPDATE wide.n SET n += 5 WHERE k = 1",
     "CREATE MATERIALIZED VIEW wide.by_v AS SELECT * FROM wide.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
     "CREATE MATERIALIZED VIEW wide.sums AS SELECT count(*) AS n FROM wide.t GROUP BY v WITH refresh = 'on_demand'",
-    "CREATE TABLE wide.names (id int PRIMARY KEY, name text)", "INSERT INTO wide.names (id, name) VALUES (2, 'two')",
+    "CREATE TABLE wide.names (id int PRIMARY KEY, name text)",
+    "INSERT INTO wide.names (id, name) VALUES (2, 'two')",
     "CREATE MATERIALIZED VIEW wide.named AS SELECT t.k, t.c, n.name FROM wide.t t JOIN wide.names n ON t.v = n.id PRIMARY KEY (t.v, t.k, t.c)",
-  ]) await client.execute(statement)
+  ])
+    await client.execute(statement)
   await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)
 
   // Each pair is written when the one before is acknowledged, and its rows lie on any nodes: one moment has 1 to n, and -1 to -n.
@@ -46,11 +58,18 @@ test("backup and restore", async () => {
   let isDone = false
   const backup = belvedere("backup", "-h", FIRST_ADDRESS, path).finally(() => (isDone = true))
   for (; !isDone; written++) {
-    await client.batch([written + 1, -written - 1].map((n) => ({ query: "INSERT INTO thin.chain (n) VALUES (?)", params: [n] })), { prepare: true })
+    await client.batch(
+      [written + 1, -written - 1].map((n) => ({ query: "INSERT INTO thin.chain (n) VALUES (?)", params: [n] })),
+      { prepare: true },
+    )
   }
   expect(await backup).toMatchObject({ code: 0, error: "" })
   expect(await askNode(FIRST, "listsnapshots", [])).toEqual({ snapshots: [] })
-  const resting = await cluster.until("built", () => restingRows(client), (rows) => rows[1]!.length === 7 && String(rows[2]).includes("7") && rows[3]!.length === 7)
+  const resting = await cluster.until(
+    "built",
+    () => restingRows(client),
+    (rows) => rows[1]!.length === 7 && String(rows[2]).includes("7") && rows[3]!.length === 7,
+  )
   await cluster.stop()
 
   cluster = await startCluster({ nodes: AFTER })
@@ -64,11 +83,18 @@ test("backup and restore", async () => {
   writeFileSync(file, whole)
   // As a restore that was interrupted leaves it.
   await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
-  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path))
-    .toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified wide.by_v") as string })
+  expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)).toMatchObject({
+    code: 0,
+    error: "",
+    out: expect.stringContaining("Built and verified wide.by_v") as string,
+  })
   await expect.poll(() => restingRows(client), { timeout: 20_000 }).toEqual(resting)
   const chain = await rowsOf(client, "n FROM thin.chain")
   expect(chain.length).toBeGreaterThan(0)
-  expect(chain).toEqual(Array.from({ length: chain.length / 2 }, (_, n) => [`{"n": ${n + 1}}`, `{"n": ${-n - 1}}`]).flat().sort())
+  expect(chain).toEqual(
+    Array.from({ length: chain.length / 2 }, (_, n) => [`{"n": ${n + 1}}`, `{"n": ${-n - 1}}`])
+      .flat()
+      .sort(),
+  )
   await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow("restored into a new cluster")
 }, 180_000)

@@ -19,7 +19,16 @@ function cluster(...words: readonly string[]): ReturnType<typeof belvedere> {
 /** "node1 running", and so on. */
 async function states(): Promise<string[]> {
   const { out } = await cluster("status")
-  return out.trimEnd().split("\n").map((line) => line.split(/ +/).filter((_, index) => index !== 1).slice(0, 2).join(" "))
+  return out
+    .trimEnd()
+    .split("\n")
+    .map((line) =>
+      line
+        .split(/ +/)
+        .filter((_, index) => index !== 1)
+        .slice(0, 2)
+        .join(" "),
+    )
 }
 
 async function said(pattern: RegExp): Promise<string> {
@@ -47,7 +56,10 @@ test("a node that ends is reported with its last lines and the command that star
   expect(await states()).toEqual(["node1 running", "node2 stopped"])
   expect((await cluster("status")).out).toMatch(/node2 .* ended by itself at \d\d:\d\d:\d\d \(SIGKILL\)/)
 
-  expect(await cluster("start", "node2")).toMatchObject({ code: 0, out: expect.stringMatching(/^node2 runs \(process \d+\)\n$/) })
+  expect(await cluster("start", "node2")).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^node2 runs \(process \d+\)\n$/),
+  })
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
@@ -57,7 +69,9 @@ test("an error that a running node logs is told", async () => {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
     await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
     expect(await belvedere("fault", "disk-full", "node1", "--path", "commitlog", ...data)).toMatchObject({ code: 0 })
-    await client.execute("INSERT INTO ks.t (id) VALUES (1)", [], { consistency: types.consistencies.all }).catch(() => undefined)
+    await client
+      .execute("INSERT INTO ks.t (id) VALUES (1)", [], { consistency: types.consistencies.all })
+      .catch(() => undefined)
     expect(await said(/^node1 ERROR .*Writes are refused: no space left on the disk/m)).toMatch(/ENOSPC/)
   } finally {
     await belvedere("fault", "heal", ...data)
@@ -66,7 +80,10 @@ test("an error that a running node logs is told", async () => {
 })
 
 test("the cluster goes on without any node, and all of them start again", async () => {
-  expect(await cluster("kill", "node1", "node2")).toMatchObject({ code: 0, out: expect.stringContaining("node1 is killed\n") })
+  expect(await cluster("kill", "node1", "node2")).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("node1 is killed\n"),
+  })
   expect(await states()).toEqual(["node1 stopped", "node2 stopped"])
   expect(await cluster("start", "node1", "node2")).toMatchObject({ code: 0 })
   expect(await cluster("restart", "node1")).toMatchObject({ code: 0, out: expect.stringMatching(/^node1 runs again/) })
@@ -77,10 +94,22 @@ test("the cluster goes on without any node, and all of them start again", async 
 test("what is so already is said, and what cannot be is refused", async () => {
   expect(await cluster("stop", "node2")).toMatchObject({ code: 0, out: "node2 is stopped already\n" })
   expect(await cluster("kill", "node2")).toMatchObject({ code: 2, error: "error: node2 is not running\n" })
-  expect(await cluster("start", "node1")).toMatchObject({ code: 0, out: expect.stringMatching(/^node1 is running already \(process \d+\)\n$/) })
-  expect(await cluster("start", "node3")).toMatchObject({ code: 1, error: "error: there is no node3; the nodes are node1, node2\n" })
-  expect(await cluster("burn", "node1")).toMatchObject({ code: 1, error: expect.stringContaining("unknown command 'burn'") })
-  expect(await belvedere("start", "--empty", ...data)).toMatchObject({ code: 1, error: `A cluster runs in ${directory.path} already: npm run belvedere -- cluster status --data ${directory.path}\n` })
+  expect(await cluster("start", "node1")).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/^node1 is running already \(process \d+\)\n$/),
+  })
+  expect(await cluster("start", "node3")).toMatchObject({
+    code: 1,
+    error: "error: there is no node3; the nodes are node1, node2\n",
+  })
+  expect(await cluster("burn", "node1")).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("unknown command 'burn'"),
+  })
+  expect(await belvedere("start", "--empty", ...data)).toMatchObject({
+    code: 1,
+    error: `A cluster runs in ${directory.path} already: npm run belvedere -- cluster status --data ${directory.path}\n`,
+  })
 })
 
 test("the cluster starts without a node that cannot, and ends with code 1 only when none can", async () => {
@@ -92,7 +121,13 @@ test("the cluster starts without a node that cannot, and ends with code 1 only w
   const words = ["--empty", "--json", "--nodes", "2", "--first-address", address, "--data", other.path]
   try {
     await take(address)
-    expect(await belvedere("start", ...words)).toMatchObject({ code: 1, out: "", error: expect.stringMatching(/^node1 ended by itself \(code 1\)[^]*EADDRINUSE[^]*No node could be started\. A new cluster begins at node1\.\n$/) })
+    expect(await belvedere("start", ...words)).toMatchObject({
+      code: 1,
+      out: "",
+      error: expect.stringMatching(
+        /^node1 ended by itself \(code 1\)[^]*EADDRINUSE[^]*No node could be started\. A new cluster begins at node1\.\n$/,
+      ),
+    })
     // There is no cluster to start it in, and it can be put beside the one that has the port.
     const { error } = await belvedere("start", ...words)
     expect(error).not.toContain("again with")
@@ -101,9 +136,14 @@ test("the cluster starts without a node that cannot, and ends with code 1 only w
     await take(addressAfter(address, 1))
     const second = await launch("belvedere start", other.path, address)
     expect(second.pids.map((pid) => pid === null)).toEqual([false, true])
-    expect(second.errors()).toMatch(/^node2 ended by itself \(code 1\)[^]*EADDRINUSE[^]*\nStart it again with: [^\n]* cluster start node2 --data [^\n]*\n$/)
+    expect(second.errors()).toMatch(
+      /^node2 ended by itself \(code 1\)[^]*EADDRINUSE[^]*\nStart it again with: [^\n]* cluster start node2 --data [^\n]*\n$/,
+    )
     await free()
-    expect(await belvedere("cluster", "start", "node2", "--data", other.path)).toMatchObject({ code: 0, out: expect.stringMatching(/^node2 runs/) })
+    expect(await belvedere("cluster", "start", "node2", "--data", other.path)).toMatchObject({
+      code: 0,
+      out: expect.stringMatching(/^node2 runs/),
+    })
     second.process.kill("SIGTERM")
     expect(await second.exit).toBe(0)
   } finally {
@@ -125,7 +165,9 @@ test("the data set is ready on the nodes that there are, though more or fewer we
   }
   try {
     await createAtlas(client, 2)
-    await client.execute(`INSERT INTO ${KEYSPACE}.loads (name, cities, finished) VALUES ('cities', 0, toTimestamp(now()))`)
+    await client.execute(
+      `INSERT INTO ${KEYSPACE}.loads (name, cities, finished) VALUES ('cities', 0, toTimestamp(now()))`,
+    )
     await client.shutdown()
     expect(await restart("1")).toMatch(/^\S+ has the data of 2 nodes: --nodes 2 starts them all\.\n/)
     expect(await restart("3")).toBe("")
@@ -138,14 +180,27 @@ test("the data set is ready on the nodes that there are, though more or fewer we
 })
 
 test("commands at the same time leave one process a node", async () => {
-  const answers = await Promise.all([cluster("start", "node2"), cluster("start", "node2"), cluster("restart", "node2"), cluster("start", "node1")])
-  expect(answers.filter(({ code }) => code !== 0).map(({ error }) => error).join("")).toMatch(/^(error: node2 ended before it was ready[^]*)?$/)
+  const answers = await Promise.all([
+    cluster("start", "node2"),
+    cluster("start", "node2"),
+    cluster("restart", "node2"),
+    cluster("start", "node1"),
+  ])
+  expect(
+    answers
+      .filter(({ code }) => code !== 0)
+      .map(({ error }) => error)
+      .join(""),
+  ).toMatch(/^(error: node2 ended before it was ready[^]*)?$/)
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
 test("only who can read the data directory commands the cluster", async () => {
   const { url } = JSON.parse(readFileSync(`${directory.path}/cluster.json`, "utf8")) as { url: string }
-  const response = await fetch(`${url}/nodes/node1/kill`, { method: "POST", headers: { authorization: "Bearer guessed" } })
+  const response = await fetch(`${url}/nodes/node1/kill`, {
+    method: "POST",
+    headers: { authorization: "Bearer guessed" },
+  })
   expect(response.status).toBe(403)
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
@@ -156,11 +211,17 @@ test("a cluster that is gone is said to be", async () => {
   launched.process.kill("SIGKILL")
   await launched.exit
   expect(await survivors(pids)).toEqual([])
-  expect(await cluster("status")).toMatchObject({ code: 2, error: `error: the cluster in ${directory.path} has ended: process ${launched.process.pid}, which ran its nodes, does not answer\n` })
+  expect(await cluster("status")).toMatchObject({
+    code: 2,
+    error: `error: the cluster in ${directory.path} has ended: process ${launched.process.pid}, which ran its nodes, does not answer\n`,
+  })
   // What it left behind does not stand in the way of the next one.
   launched = await launch("belvedere start", directory.path)
   expect(await states()).toEqual(["node1 running", "node2 running"])
   launched.process.kill("SIGTERM")
   expect(await launched.exit).toBe(0)
-  expect(await cluster("start", "node1")).toMatchObject({ code: 2, error: expect.stringContaining(`error: no cluster runs in ${directory.path}`) })
+  expect(await cluster("start", "node1")).toMatchObject({
+    code: 2,
+    error: expect.stringContaining(`error: no cluster runs in ${directory.path}`),
+  })
 })

@@ -43,7 +43,12 @@ export class TestCluster {
     const client = new Client({
       contactPoints: [`${address}:${nativePort}`],
       localDataCenter: "datacenter1",
-      policies: { loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [`${address}:${nativePort}`]), retry: new policies.retry.FallthroughRetryPolicy() },
+      policies: {
+        loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [
+          `${address}:${nativePort}`,
+        ]),
+        retry: new policies.retry.FallthroughRetryPolicy(),
+      },
       socketOptions: { readTimeout: 20_000 },
       queryOptions: { consistency: types.consistencies.quorum },
     })
@@ -81,14 +86,19 @@ export class TestCluster {
     for (;;) {
       const answer = await ask()
       if (check(answer)) return answer
-      if (performance.now() > deadlineMs) throw new Error(`not ${what} after ${timeoutMs} ms; last: ${JSON.stringify(answer)}`)
+      if (performance.now() > deadlineMs)
+        throw new Error(`not ${what} after ${timeoutMs} ms; last: ${JSON.stringify(answer)}`)
       await new Promise((resolve) => setTimeout(resolve, 50))
     }
   }
 
   /** Resolves when `observer` takes `node` for up or down. */
   async seen(observer: number, node: number, up: boolean): Promise<void> {
-    await this.until(`seen ${up ? "up" : "down"}`, () => this.health(observer), (health) => (health["up"] as number[]).includes(this.number(node)) === up)
+    await this.until(
+      `seen ${up ? "up" : "down"}`,
+      () => this.health(observer),
+      (health) => (health["up"] as number[]).includes(this.number(node)) === up,
+    )
   }
 
   async stop(): Promise<void> {

@@ -17,7 +17,11 @@ let launched: Launched
 const clients: Client[] = []
 
 function connect(address: string): Client {
-  const client = new Client({ contactPoints: [`${address}:9042`], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.all } })
+  const client = new Client({
+    contactPoints: [`${address}:9042`],
+    localDataCenter: "datacenter1",
+    queryOptions: { consistency: types.consistencies.all },
+  })
   clients.push(client)
   return client
 }
@@ -49,18 +53,46 @@ test("a snapshot under load has what was acknowledged, and a fork of it is a clu
   })()
   while (acknowledged < 100) await new Promise((done) => setTimeout(done, 5))
   const before = acknowledged
-  expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({ code: 0, out: "snapshot monday is taken\n" })
+  expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({
+    code: 0,
+    out: "snapshot monday is taken\n",
+  })
   isDone = true
   await load
   await client.execute("INSERT INTO ks.t (id) VALUES (-1)")
-  expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("there is a snapshot monday already") })
-  expect(await belvedere("cluster", "snapshot", "../up", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name '../up'") })
-  expect(await belvedere("cluster", "fork", "tuesday", ...data)).toMatchObject({ code: 2, error: expect.stringMatching(/there is no snapshot tuesday of .*; there are monday/) })
+  expect(await belvedere("cluster", "snapshot", "monday", ...data)).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("there is a snapshot monday already"),
+  })
+  expect(await belvedere("cluster", "snapshot", "../up", ...data)).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("Invalid snapshot name '../up'"),
+  })
+  expect(await belvedere("cluster", "fork", "tuesday", ...data)).toMatchObject({
+    code: 2,
+    error: expect.stringMatching(/there is no snapshot tuesday of .*; there are monday/),
+  })
 
-  const fork = spawn(process.execPath, [resolve(import.meta.dirname, "../../node/launch.mjs"), "cluster", "fork", "monday", ...data, "--into", forked, "--first-address", FORK_ADDRESS], { stdio: ["ignore", "pipe", "inherit"] })
+  const fork = spawn(
+    process.execPath,
+    [
+      resolve(import.meta.dirname, "../../node/launch.mjs"),
+      "cluster",
+      "fork",
+      "monday",
+      ...data,
+      "--into",
+      forked,
+      "--first-address",
+      FORK_ADDRESS,
+    ],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  )
   const exit = new Promise((done) => fork.once("exit", done))
   try {
-    const ready = new Promise<string>((told) => fork.stdout.on("data", (text: Buffer) => void (text.includes("Cluster is ready") && told("ready"))))
+    const ready = new Promise<string>((told) =>
+      fork.stdout.on("data", (text: Buffer) => void (text.includes("Cluster is ready") && told("ready"))),
+    )
     expect(await Promise.race([ready, exit])).toBe("ready")
     const other = connect(FORK_ADDRESS)
     const found = await ids(other)
@@ -86,32 +118,50 @@ test("logs show what the nodes print", async () => {
   const { out } = await belvedere("cluster", "logs", "node2", ...data)
   expect(out).toMatch(/^node2 INFO .*Startup complete$/m)
   expect(out).not.toMatch(/^node1/m)
-  const follow = spawn(process.execPath, [resolve(import.meta.dirname, "../../node/launch.mjs"), "cluster", "logs", "-f", ...data], { stdio: ["ignore", "pipe", "inherit"] })
+  const follow = spawn(
+    process.execPath,
+    [resolve(import.meta.dirname, "../../node/launch.mjs"), "cluster", "logs", "-f", ...data],
+    { stdio: ["ignore", "pipe", "inherit"] },
+  )
   let text = ""
-  const seen = new Promise<void>((done) => follow.stdout.on("data", (more: Buffer) => {
-    text += more.toString()
-    if (text.includes("Faults:") && /"delayMs":77/.test(text)) done()
-  }))
+  const seen = new Promise<void>((done) =>
+    follow.stdout.on("data", (more: Buffer) => {
+      text += more.toString()
+      if (text.includes("Faults:") && /"delayMs":77/.test(text)) done()
+    }),
+  )
   await ask(data[1] as string, "POST", "/faults", ["delay", "77ms"])
   await seen
   follow.kill()
 })
 
 test("reset leaves an empty cluster without faults, and the snapshots", async () => {
-  expect(await belvedere("cluster", "reset", ...data)).toMatchObject({ code: 0, out: "all data are gone, and 2 nodes run\n" })
+  expect(await belvedere("cluster", "reset", ...data)).toMatchObject({
+    code: 0,
+    out: "all data are gone, and 2 nodes run\n",
+  })
   expect((await belvedere("fault", "list", ...data)).out).toBe("nothing is broken\n")
   expect(await belvedere("fault", "list", "--json", ...data)).toMatchObject({ code: 1, out: "" })
   const client = connect(FIRST_ADDRESS)
-  expect((await client.execute("SELECT keyspace_name FROM system_schema.keyspaces")).rows.map((row) => row["keyspace_name"] as string).filter((name) => !name.startsWith("system"))).toEqual([])
+  expect(
+    (await client.execute("SELECT keyspace_name FROM system_schema.keyspaces")).rows
+      .map((row) => row["keyspace_name"] as string)
+      .filter((name) => !name.startsWith("system")),
+  ).toEqual([])
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
-  expect(await belvedere("cluster", "fork", "none", ...data)).toMatchObject({ error: expect.stringContaining("there are monday") })
+  expect(await belvedere("cluster", "fork", "none", ...data)).toMatchObject({
+    error: expect.stringContaining("there are monday"),
+  })
 })
 
 test("names of snapshots that mean something else on the way", async () => {
   const first = data[1] as string
-  expect.soft(await belvedere("cluster", "snapshot", "..", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name") })
+  expect
+    .soft(await belvedere("cluster", "snapshot", "..", ...data))
+    .toMatchObject({ code: 2, error: expect.stringContaining("Invalid snapshot name") })
   for (const name of ["lock.unfinished", "lock"]) await ask(first, "POST", `/snapshots/${name}`)
-  for (const name of ["lock.unfinished", "lock"]) expect(await copySnapshot(first, name, join(directory.path, name))).toEqual([1, 2])
+  for (const name of ["lock.unfinished", "lock"])
+    expect(await copySnapshot(first, name, join(directory.path, name))).toEqual([1, 2])
   expect(nodesIn(join(directory.path, "lock.unfinished"))).toEqual([1, 2])
 })
 
@@ -122,9 +172,13 @@ test("a node that its disk has stopped is not shown as running, or as healed", a
   await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
   await post("/faults", ["disk-error", "node2", "--path", "commitlog"])
   await client.execute("INSERT INTO ks.t (id) VALUES (1)").catch(() => undefined)
-  await expect.poll(watched, { timeout: 20_000 }).toMatchObject([{ state: "running" }, { state: "failed", figures: null }])
+  await expect
+    .poll(watched, { timeout: 20_000 })
+    .toMatchObject([{ state: "running" }, { state: "failed", figures: null }])
   expect(await post("/faults", ["heal"])).toEqual({ done: expect.stringContaining("cluster restart node2") })
   expect((await belvedere("cluster", "status", ...data)).out).toMatch(/node2 .* failed .*commit log failed/)
   await post("/nodes/node2/start")
-  await expect.poll(watched, { timeout: 20_000 }).toMatchObject([{ state: "running" }, { state: "running", figures: { stoppedBy: null } }])
+  await expect
+    .poll(watched, { timeout: 20_000 })
+    .toMatchObject([{ state: "running" }, { state: "running", figures: { stoppedBy: null } }])
 })

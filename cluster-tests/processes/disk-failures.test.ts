@@ -19,7 +19,10 @@ const LARGE = "x".repeat(50_000)
 /** Null: acknowledged. */
 async function write(client: Client, id: number): Promise<Error | null> {
   try {
-    await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, LARGE], { prepare: true, consistency: types.consistencies.one })
+    await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, LARGE], {
+      prepare: true,
+      consistency: types.consistencies.one,
+    })
     return null
   } catch (error) {
     return error as Error
@@ -32,7 +35,14 @@ async function ids(client: Client): Promise<number[]> {
 }
 
 test("a full disk: writes are refused as failures of the replica, reads go on, and so do writes once there is space", async () => {
-  const client = await startNode("--commitlog-sync", "batch", "--commit-failure-policy", "die", "--disk-failure-policy", "die")
+  const client = await startNode(
+    "--commitlog-sync",
+    "batch",
+    "--commit-failure-policy",
+    "die",
+    "--disk-failure-policy",
+    "die",
+  )
   await cluster.fault("disk-full node1 --path commitlog")
   const acknowledged: number[] = []
   let refused: Error | null = null
@@ -57,7 +67,11 @@ test("commit_failure_policy stop: service ends, the process stays and says why, 
   expect(await write(client, 1)).toBeNull()
   await cluster.fault("disk-error node1 --operation sync --path commitlog")
   expect(await write(client, 2)).not.toBeNull()
-  const health = await cluster.until("stopped", () => cluster.health(1), ({ stoppedBy }) => stoppedBy !== null)
+  const health = await cluster.until(
+    "stopped",
+    () => cluster.health(1),
+    ({ stoppedBy }) => stoppedBy !== null,
+  )
   expect(health["ready"]).toBe(false)
   expect(health["stoppedBy"]).toContain("commit log failed in segment")
   await expect(cluster.client(1)).rejects.toThrow(errors.NoHostAvailableError)
@@ -71,7 +85,10 @@ test("commit_failure_policy stop_commit: writes are refused, reads go on", async
   const client = await startNode("--commitlog-sync", "batch", "--commit-failure-policy", "stop_commit")
   expect(await write(client, 1)).toBeNull()
   await cluster.fault("disk-error node1 --operation sync --path commitlog")
-  for (const id of [2, 3]) expect((await write(client, id)) as errors.ResponseError).toMatchObject({ code: types.responseErrorCodes.writeFailure })
+  for (const id of [2, 3])
+    expect((await write(client, id)) as errors.ResponseError).toMatchObject({
+      code: types.responseErrorCodes.writeFailure,
+    })
   expect(await ids(client)).toContain(1)
   expect((await cluster.health(1))["ready"]).toBe(true)
 })
@@ -89,24 +106,42 @@ test("a change of the schema that a follower's disk refuses ends its service, an
   await cluster.fault("disk-error node2 --operation sync --path /metadata")
   const client = await cluster.client(1)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-  const health = await cluster.until("stopped", () => cluster.health(2), ({ stoppedBy }) => stoppedBy !== null)
+  const health = await cluster.until(
+    "stopped",
+    () => cluster.health(2),
+    ({ stoppedBy }) => stoppedBy !== null,
+  )
   expect(health["stoppedBy"]).toMatch(/metadata.*EIO/)
   await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, a text)")
   await cluster.kill(2)
   await cluster.heal()
   await cluster.restart(2)
   const { epoch: newest } = await cluster.health(1)
-  await cluster.until("up to date", () => cluster.health(2), ({ epoch }) => epoch === newest)
+  await cluster.until(
+    "up to date",
+    () => cluster.health(2),
+    ({ epoch }) => epoch === newest,
+  )
 })
 
 test("with disk_failure_policy ignore it follows once its disk takes the change", async () => {
   cluster = await startCluster({ nodes: 2, nodeArguments: ["--disk-failure-policy", "ignore"] })
   await cluster.fault("disk-error node2 --operation sync --path /metadata")
   const { epoch: before } = await cluster.health(2)
-  const made = (await cluster.client(1)).execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-  await cluster.until("ahead", () => cluster.health(1), ({ epoch }) => (epoch as number) > (before as number))
+  const made = (await cluster.client(1)).execute(
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+  )
+  await cluster.until(
+    "ahead",
+    () => cluster.health(1),
+    ({ epoch }) => (epoch as number) > (before as number),
+  )
   expect(await cluster.health(2)).toMatchObject({ ready: true, epoch: before })
   await cluster.heal()
   await made
-  await cluster.until("up to date", () => cluster.health(2), ({ epoch }) => (epoch as number) > (before as number))
+  await cluster.until(
+    "up to date",
+    () => cluster.health(2),
+    ({ epoch }) => (epoch as number) > (before as number),
+  )
 })

@@ -24,7 +24,12 @@ function fault(words: string): Promise<unknown> {
   return ask(directory.path, "POST", "/faults", words.split(" "))
 }
 function write(node: number, id: number, consistency: number): Promise<unknown> {
-  return client(node).execute(`INSERT INTO ks.t (id, v) VALUES (${id}, 'x')`, [], { consistency }).then(() => null, (error: unknown) => error)
+  return client(node)
+    .execute(`INSERT INTO ks.t (id, v) VALUES (${id}, 'x')`, [], { consistency })
+    .then(
+      () => null,
+      (error: unknown) => error,
+    )
 }
 async function until<T>(ask: () => Promise<T>, check: (answer: T) => boolean): Promise<void> {
   let answer = await ask()
@@ -40,7 +45,14 @@ beforeAll(async () => {
   for (const index of [0, 1, 2]) {
     const place = `${addressAfter(FIRST_ADDRESS, index)}:9042`
     const only = new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [place])
-    clients.push(new Client({ contactPoints: [place], localDataCenter: "datacenter1", policies: { loadBalancing: only, retry: new policies.retry.FallthroughRetryPolicy() }, socketOptions: { readTimeout: 20_000 } }))
+    clients.push(
+      new Client({
+        contactPoints: [place],
+        localDataCenter: "datacenter1",
+        policies: { loadBalancing: only, retry: new policies.retry.FallthroughRetryPolicy() },
+        socketOptions: { readTimeout: 20_000 },
+      }),
+    )
   }
   await client(1).execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client(1).execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
@@ -56,23 +68,37 @@ afterAll(async () => {
 })
 
 test("a partition, listed and healed, also over a restart of a node", async () => {
-  expect(await typed("partition node1 node2,node3")).toMatchObject({ code: 0, out: "fault 1: partition node1 node2,node3\n" })
+  expect(await typed("partition node1 node2,node3")).toMatchObject({
+    code: 0,
+    out: "fault 1: partition node1 node2,node3\n",
+  })
   expect(await write(1, 1, one)).toBeNull()
   expect(await write(1, 1, quorum)).toBeInstanceOf(errors.ResponseError)
   expect(await write(2, 2, quorum)).toBeNull()
   expect(await belvedere("cluster", "restart", "node1", ...data)).toMatchObject({ code: 0 })
   expect(await typed("list")).toMatchObject({ out: "1  partition node1 node2,node3\n" })
-  await until(() => write(1, 3, one), (error) => error === null)
+  await until(
+    () => write(1, 3, one),
+    (error) => error === null,
+  )
   expect(await write(1, 3, quorum)).toBeInstanceOf(errors.ResponseError)
   expect(await typed("heal")).toMatchObject({ code: 0, out: "all is healed\n" })
-  await until(() => write(1, 4, all), (error) => error === null)
+  await until(
+    () => write(1, 4, all),
+    (error) => error === null,
+  )
   expect(await typed("list")).toMatchObject({ out: "nothing is broken\n" })
 })
 
 test("one way: who loses what it sends is down for the others, and they are up for it", async () => {
-  const up = async (node: number): Promise<number> => ((await (await fetch(`http://${addressAfter(FIRST_ADDRESS, node - 1)}:7199/health`)).json()) as { up: unknown[] }).up.length
+  const up = async (node: number): Promise<number> =>
+    ((await (await fetch(`http://${addressAfter(FIRST_ADDRESS, node - 1)}:7199/health`)).json()) as { up: unknown[] })
+      .up.length
   await fault("partition node1 node2,node3 --one-way")
-  await until(() => up(2), (count) => count === 2)
+  await until(
+    () => up(2),
+    (count) => count === 2,
+  )
   expect(await up(1)).toBe(3)
 })
 
@@ -95,7 +121,10 @@ test("a node that is paused goes on when all is healed", async () => {
   expect(await typed("list")).toMatchObject({ out: "-  pause node3\n" })
   expect(await write(1, 1, all)).toBeInstanceOf(errors.ResponseError)
   await fault("heal")
-  await until(() => write(1, 1, all), (error) => error === null)
+  await until(
+    () => write(1, 1, all),
+    (error) => error === null,
+  )
   expect(await typed("resume node3")).toMatchObject({ code: 2, error: "error: node3 is not paused\n" })
   expect(await typed("kill node3")).toMatchObject({ code: 0, out: "node3 is killed\n" })
   expect(await belvedere("cluster", "start", "node3", ...data)).toMatchObject({ code: 0 })
@@ -114,33 +143,58 @@ test("clocks: a wrong one writes wrong times, and TTLs end when an hour passes f
   expect(Math.abs(await writtenAt(2, 1))).toBeLessThan(5000)
 
   await client(1).execute("INSERT INTO ks.t (id, v) VALUES (100, 'for half an hour') USING TTL 1800")
-  const rows = async (): Promise<number> => (await client(3).execute("SELECT v FROM ks.t WHERE id = 100", [], { consistency: quorum })).rowLength
+  const rows = async (): Promise<number> =>
+    (await client(3).execute("SELECT v FROM ks.t WHERE id = 100", [], { consistency: quorum })).rowLength
   expect(await rows()).toBe(1)
   await fault("clock advance 1h")
   await until(rows, (count) => count === 0)
   // Nobody takes the others for dead because of it for long.
-  await until(() => write(1, 5, all), (error) => error === null)
+  await until(
+    () => write(1, 5, all),
+    (error) => error === null,
+  )
 })
 
 test("a full disk refuses writes and answers reads", async () => {
   await write(1, 1, all)
   await fault("disk-full node1")
   // The log has some room that it took before.
-  const large = (): Promise<unknown> => client(1).execute("INSERT INTO ks.t (id, v) VALUES (2, ?)", ["x".repeat(100_000)], { consistency: all }).then(() => null, (error: unknown) => error)
+  const large = (): Promise<unknown> =>
+    client(1)
+      .execute("INSERT INTO ks.t (id, v) VALUES (2, ?)", ["x".repeat(100_000)], { consistency: all })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      )
   await until(large, (error) => error !== null)
   expect(await large()).toMatchObject({ code: types.responseErrorCodes.writeFailure, blockFor: 3, failures: 1 })
   expect((await client(1).execute("SELECT * FROM ks.t WHERE id = 1", [], { consistency: one })).rowLength).toBe(1)
   await fault("heal")
-  await until(() => write(1, 2, all), (error) => error === null)
+  await until(
+    () => write(1, 2, all),
+    (error) => error === null,
+  )
 })
 
 test("replies by rule: an exact error, once for whichever node is asked, and delays", async () => {
   await fault("reply --table ks.t --consistency QUORUM --error WriteTimeout --once")
   expect(await write(1, 1, one)).toBeNull()
-  expect(await write(2, 1, quorum)).toMatchObject({ code: types.responseErrorCodes.writeTimeout, consistencies: quorum, received: 1, blockFor: 2, writeType: "SIMPLE" })
+  expect(await write(2, 1, quorum)).toMatchObject({
+    code: types.responseErrorCodes.writeTimeout,
+    consistencies: quorum,
+    received: 1,
+    blockFor: 2,
+    writeType: "SIMPLE",
+  })
   expect([await write(1, 1, quorum), await write(2, 1, quorum), await write(3, 1, quorum)]).toEqual([null, null, null])
   await fault("reply --statement select --node node1 --error ReadTimeout")
-  const read = (node: number): Promise<unknown> => client(node).execute("SELECT v FROM ks.t WHERE id = ?", [1], { prepare: true, consistency: all }).then(() => null, (error: unknown) => error)
+  const read = (node: number): Promise<unknown> =>
+    client(node)
+      .execute("SELECT v FROM ks.t WHERE id = ?", [1], { prepare: true, consistency: all })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      )
   expect(await read(1)).toMatchObject({ code: types.responseErrorCodes.readTimeout, received: 2, blockFor: 3 })
   expect([await read(2), await write(1, 1, one)]).toEqual([null, null])
   await fault("heal")
@@ -152,7 +206,16 @@ test("replies by rule: an exact error, once for whichever node is asked, and del
 
 test("a batch is one statement for a rule", async () => {
   await fault("reply --table ks.t --error Unavailable --once")
-  const batch = (): Promise<unknown> => client(1).batch(["INSERT INTO ks.t (id) VALUES (7)", { query: "INSERT INTO ks.t (id) VALUES (?)", params: [8] }], { prepare: true, consistency: quorum }).then(() => null, (error: unknown) => error)
+  const batch = (): Promise<unknown> =>
+    client(1)
+      .batch(["INSERT INTO ks.t (id) VALUES (7)", { query: "INSERT INTO ks.t (id) VALUES (?)", params: [8] }], {
+        prepare: true,
+        consistency: quorum,
+      })
+      .then(
+        () => null,
+        (error: unknown) => error,
+      )
   expect(await batch()).toMatchObject({ code: types.responseErrorCodes.unavailableException, required: 2, alive: 1 })
   expect((await client(1).execute("SELECT id FROM ks.t WHERE id IN (7, 8)")).rowLength).toBe(0)
   expect(await batch()).toBeNull()
@@ -160,8 +223,14 @@ test("a batch is one statement for a rule", async () => {
 })
 
 test("wrong words change nothing, and the help says the right ones", async () => {
-  expect(await typed("partition node4")).toMatchObject({ code: 1, error: "error: there is no node4; the nodes are node1, node2, node3\n" })
-  expect(await typed("heal 99")).toMatchObject({ code: 1, error: "error: there is no fault 99; `fault list` shows them\n" })
+  expect(await typed("partition node4")).toMatchObject({
+    code: 1,
+    error: "error: there is no node4; the nodes are node1, node2, node3\n",
+  })
+  expect(await typed("heal 99")).toMatchObject({
+    code: 1,
+    error: "error: there is no fault 99; `fault list` shows them\n",
+  })
   expect(await typed("pause")).toMatchObject({ code: 1, error: "error: expected a node, as in `fault pause node2`\n" })
   expect(await typed("list")).toMatchObject({ out: "nothing is broken\n" })
   expect((await typed("--help")).out).toContain("clock advance 1h")

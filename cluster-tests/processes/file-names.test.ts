@@ -58,11 +58,19 @@ test("a name that is empty or leaves its directory is refused by every operation
   const before = kept()
   for (const tag of BAD_NAMES) {
     for (const [verb, parameters] of Object.entries({
-      snapshot: { tag }, clearsnapshot: { tag }, import: { keyspace: "ks", table: "t", snapshot: tag },
-      backuphold: { tag }, backupread: { tag, table: "1000", number: "1", at: "0" },
-    })) await expect(ask(verb, parameters), `${verb} '${tag}'`).rejects.toThrow(`Invalid snapshot name '${tag}'`)
+      snapshot: { tag },
+      clearsnapshot: { tag },
+      import: { keyspace: "ks", table: "t", snapshot: tag },
+      backuphold: { tag },
+      backupread: { tag, table: "1000", number: "1", at: "0" },
+    }))
+      await expect(ask(verb, parameters), `${verb} '${tag}'`).rejects.toThrow(`Invalid snapshot name '${tag}'`)
   }
-  for (const words of [["-t", ""], ["-t", "", "--all"], ["--all", ""]]) {
+  for (const words of [
+    ["-t", ""],
+    ["-t", "", "--all"],
+    ["--all", ""],
+  ]) {
     expect(await belvedere("nodetool", "-h", FIRST_ADDRESS, "clearsnapshot", ...words)).toMatchObject({ code: 2 })
   }
   expect(kept()).toEqual(before)
@@ -120,7 +128,10 @@ test("a fork takes only a snapshot of its cluster, and leaves nothing behind oth
 })
 
 test("an empty string is not a directory", async () => {
-  const commands = [["backup", "-h", FIRST_ADDRESS, ""], ["cluster", "status", "--data", ""]]
+  const commands = [
+    ["backup", "-h", FIRST_ADDRESS, ""],
+    ["cluster", "status", "--data", ""],
+  ]
   for (const words of commands) {
     expect(await belvedere(...words)).toMatchObject({ code: 1, error: expect.stringContaining("not an empty string") })
   }

@@ -10,7 +10,12 @@ export interface Foreground {
 }
 
 /** Resolves when it has printed what `ready` matches; rejects with its output when it ends before. */
-export function inForeground(program: string, words: readonly string[], ready: RegExp, options: SpawnOptions = {}): Promise<Foreground> {
+export function inForeground(
+  program: string,
+  words: readonly string[],
+  ready: RegExp,
+  options: SpawnOptions = {},
+): Promise<Foreground> {
   const child = spawn(program, words, { ...options, detached: true, stdio: ["ignore", "pipe", "pipe"] })
   const closed = new Promise<number | null>((resolve) => child.once("close", resolve))
   const stop = (): Promise<number | null> => {

@@ -38,7 +38,9 @@ class Load {
       const id = this.written++
       try {
         await insert(this.#client, id)
-        const { rowLength } = await this.#client.execute("SELECT v FROM ks.t WHERE id = ?", [id], { isIdempotent: true })
+        const { rowLength } = await this.#client.execute("SELECT v FROM ks.t WHERE id = ?", [id], {
+          isIdempotent: true,
+        })
         if (rowLength !== 1) this.errors.push(`row ${id} is missing`)
       } catch (error) {
         this.errors.push(String(error))
@@ -63,7 +65,9 @@ async function expectPlaced(contactPoint: string, nodes: number): Promise<void> 
     expect(await belvedere("nodetool", "-h", address, "cleanup", "ks", "still")).toMatchObject({ code: 0 })
     const files = new Set<string>()
     for (const key of STILL_KEYS) {
-      const answer = await fetch(`http://${address}:7199/operations/getsstables?keyspace=ks&table=still&key=${key}`, { method: "POST" })
+      const answer = await fetch(`http://${address}:7199/operations/getsstables?keyspace=ks&table=still&key=${key}`, {
+        method: "POST",
+      })
       for (const file of ((await answer.json()) as { sstables: string[] }).sstables) files.add(file)
     }
     const dumps = await Promise.all([...files].map(async (file) => (await belvedere("sstabledump", "-e", file)).out))
@@ -76,7 +80,11 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 140)
   const launched = await launch("belvedere start", directory.path, first, ["--empty", "--nodes", "3"])
-  const client = new Client({ contactPoints: [`${first}:9042`], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 } })
+  const client = new Client({
+    contactPoints: [`${first}:9042`],
+    localDataCenter: "datacenter1",
+    queryOptions: { consistency: types.consistencies.quorum, prepare: true, fetchSize: 100_000 },
+  })
   const cluster = async (...words: readonly string[]): Promise<void> => {
     const startedMs = performance.now()
     expect(await belvedere("cluster", ...words, "--data", directory.path)).toMatchObject({ code: 0, error: "" })
@@ -87,9 +95,16 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
     await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, v text)")
     if (IS_WHOLE) await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t PRIMARY KEY (v, id)")
-    for (let id = 0; id < ROWS; id += 50) await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
-    await client.execute("CREATE TABLE ks.still (k text PRIMARY KEY) WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}")
-    await Promise.all(STILL_KEYS.map((key) => client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all })))
+    for (let id = 0; id < ROWS; id += 50)
+      await Promise.all(Array.from({ length: 50 }, (_, index) => insert(client, id + index)))
+    await client.execute(
+      "CREATE TABLE ks.still (k text PRIMARY KEY) WITH compaction = {'class': 'SizeTieredCompactionStrategy', 'enabled': false}",
+    )
+    await Promise.all(
+      STILL_KEYS.map((key) =>
+        client.execute("INSERT INTO ks.still (k) VALUES (?)", [key], { consistency: types.consistencies.all }),
+      ),
+    )
     load = new Load(client)
     for (let node = 4; node <= MOST; node++) await cluster("add")
     if (IS_WHOLE) await expectPlaced(first, MOST)
@@ -99,7 +114,9 @@ test(`from 3 nodes to ${MOST} and back: no error, and no row is lost`, async () 
     if (IS_WHOLE) {
       await cluster("replace", "node1")
       const rows = async (table: string): Promise<string[]> =>
-        (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()).sort()
+        (await client.execute(`SELECT id, v FROM ks.${table}`, [], { consistency: types.consistencies.all })).rows
+          .map((row) => row.values().join())
+          .sort()
       await expect.poll(() => rows("by_v"), { timeout: 60_000, interval: 1000 }).toEqual(await rows("t"))
       await expectPlaced(first, 3)
     }

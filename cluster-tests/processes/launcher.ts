@@ -29,9 +29,18 @@ export function temporaryDirectory(): { readonly path: string; remove(): void } 
 }
 
 /** Resolves when the cluster is ready; rejects when the command ends before. */
-export async function launch(how: "npm start" | "belvedere start", data: string, firstAddress = FIRST_ADDRESS, options: readonly string[] = EMPTY): Promise<Launched> {
-  const [program, words] = how === "npm start" ? ["npm", ["start", "--silent", "--"]] : [process.execPath, [LAUNCHER, "start"]]
-  const child = spawn(program, [...words, "--json", ...options, "--first-address", firstAddress, "--data", data], { cwd: ROOT, stdio: ["ignore", "pipe", "pipe"] })
+export async function launch(
+  how: "npm start" | "belvedere start",
+  data: string,
+  firstAddress = FIRST_ADDRESS,
+  options: readonly string[] = EMPTY,
+): Promise<Launched> {
+  const [program, words] =
+    how === "npm start" ? ["npm", ["start", "--silent", "--"]] : [process.execPath, [LAUNCHER, "start"]]
+  const child = spawn(program, [...words, "--json", ...options, "--first-address", firstAddress, "--data", data], {
+    cwd: ROOT,
+    stdio: ["ignore", "pipe", "pipe"],
+  })
   let errors = ""
   child.stderr.setEncoding("utf8").on("data", (text: string) => {
     errors += text
@@ -46,7 +55,9 @@ export async function launch(how: "npm start" | "belvedere start", data: string,
 }
 
 /** Runs `belvedere` with the words, as another terminal does. */
-export async function belvedere(...words: readonly string[]): Promise<{ readonly code: number; readonly out: string; readonly error: string }> {
+export async function belvedere(
+  ...words: readonly string[]
+): Promise<{ readonly code: number; readonly out: string; readonly error: string }> {
   try {
     const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, ...words], { maxBuffer: 1 << 26 })
     return { code: 0, out: stdout, error: stderr }

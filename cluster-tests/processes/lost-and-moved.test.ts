@@ -25,7 +25,9 @@ test.each([
     const { clusterId } = await cluster.health(2)
     await cluster.kill(1)
     rmSync(cluster.local.node(1).dataDirectory, { recursive: true, force: true })
-    await expect(cluster.restart(1)).rejects.toThrow(/A node with address .* already exists, with host id .*Start it with the data directory it had/)
+    await expect(cluster.restart(1)).rejects.toThrow(
+      /A node with address .* already exists, with host id .*Start it with the data directory it had/,
+    )
     expect(await cluster.health(3)).toMatchObject({ ready: true, clusterId, up: [2, 3], down: [1] })
     const rows = await (await cluster.client(2)).execute("SELECT b FROM ks.t")
     expect(rows.rows.map((row) => row["b"])).toEqual(["old"])
@@ -61,7 +63,8 @@ test("a member with a new address starts and is found while the first node is do
     await client.execute("INSERT INTO ks.t (id, b) VALUES (2, 'new')")
     await cluster.restart(1)
     await cluster.seen(1, 3, true)
-    const peers = async (): Promise<string[]> => (await client.execute("SELECT peer FROM system.peers_v2")).rows.map((row) => String(row["peer"]))
+    const peers = async (): Promise<string[]> =>
+      (await client.execute("SELECT peer FROM system.peers_v2")).rows.map((row) => String(row["peer"]))
     await cluster.until("known by its new address", peers, (known) => known.includes(address))
   } finally {
     if (moved !== null) {

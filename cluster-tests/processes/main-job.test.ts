@@ -14,7 +14,11 @@ const CONCURRENCY = 128
 const { quorum } = types.consistencies
 
 const SHAPES: readonly ViewShape[] = [
-  { name: "atlas.cities_by_country", column: "country", selected: ["name", "admin", "feature", "population", "latitude", "longitude"] },
+  {
+    name: "atlas.cities_by_country",
+    column: "country",
+    selected: ["name", "admin", "feature", "population", "latitude", "longitude"],
+  },
   { name: "atlas.cities_by_population", column: "population", selected: ["name", "country"] },
 ]
 
@@ -55,8 +59,13 @@ test("load with one node killed on the way", async () => {
 
 test("the README's first session gives what it shows", async () => {
   const client = await cluster.client(1)
-  await createViews(client, () => 3, () => undefined)
-  const session = /```sql\n([^`]+)```/.exec(readFileSync(new URL("../../README.md", import.meta.url), "utf8"))?.[1] ?? ""
+  await createViews(
+    client,
+    () => 3,
+    () => undefined,
+  )
+  const session =
+    /```sql\n([^`]+)```/.exec(readFileSync(new URL("../../README.md", import.meta.url), "utf8"))?.[1] ?? ""
   expect(session).toContain("atlas.countries")
   for (const step of session.split("cqlsh> ").slice(1)) {
     const [statement = "", , ...shown] = step.trim().split("\n")
@@ -67,22 +76,40 @@ test("the README's first session gives what it shows", async () => {
 
 test("views equal the base after 20,000 random updates, from every node", async () => {
   const clients = [await cluster.client(1), await cluster.client(2), await cluster.client(3)]
-  await createViews(clients[0] as Client, () => 3, () => undefined)
+  await createViews(
+    clients[0] as Client,
+    () => 3,
+    () => undefined,
+  )
   // From here on the replicas keep figures, which must follow the updates.
   await wrongCountries(clients[0] as Client)
   await randomUpdates(clients)
   // While a cell expires between the two scans they differ; then they are compared again.
   for (const client of clients) {
-    await cluster.until("equal", () => checkViews(client, "atlas.cities", SHAPES), (texts) => texts.length === 0, 60_000)
+    await cluster.until(
+      "equal",
+      () => checkViews(client, "atlas.cities", SHAPES),
+      (texts) => texts.length === 0,
+      60_000,
+    )
   }
-  await cluster.until("summed", () => wrongCountries(clients[1] as Client), (texts) => texts.length === 0, 60_000)
+  await cluster.until(
+    "summed",
+    () => wrongCountries(clients[1] as Client),
+    (texts) => texts.length === 0,
+    60_000,
+  )
 })
 
 /** Lines that the view `countries` has and a count over `cities_by_country` has not, or the reverse. */
 async function wrongCountries(client: Client): Promise<string[]> {
   const lines = async (text: string): Promise<Set<string>> =>
-    new Set((await client.execute(text, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()))
-  const counted = await lines("SELECT country, count(*), sum(CAST(population AS bigint)) FROM atlas.cities_by_country GROUP BY country")
+    new Set(
+      (await client.execute(text, [], { consistency: types.consistencies.all })).rows.map((row) => row.values().join()),
+    )
+  const counted = await lines(
+    "SELECT country, count(*), sum(CAST(population AS bigint)) FROM atlas.cities_by_country GROUP BY country",
+  )
   const shown = await lines("SELECT country, cities, people FROM atlas.countries")
   return [...counted, ...shown].filter((line) => counted.has(line) !== shown.has(line))
 }
@@ -111,7 +138,10 @@ function update(below: (bound: number) => number, id: number, countries: readonl
     case 1:
       return ["UPDATE atlas.cities SET population = ? WHERE id = ?", [below(1000), id]]
     case 2:
-      return ["UPDATE atlas.cities SET country = ?, population = ?, name = 'moved' WHERE id = ?", [country, below(1000), id]]
+      return [
+        "UPDATE atlas.cities SET country = ?, population = ?, name = 'moved' WHERE id = ?",
+        [country, below(1000), id],
+      ]
     case 3:
       return ["DELETE FROM atlas.cities WHERE id = ?", [id]]
     case 4:

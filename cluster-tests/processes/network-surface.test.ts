@@ -7,7 +7,15 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { WebSocket } from "ws"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import {
-  authResponseFrame, batchFrame, executeFrame, optionsFrame, parseFrames, prepareFrame, queryFrame, registerFrame, startupFrame,
+  authResponseFrame,
+  batchFrame,
+  executeFrame,
+  optionsFrame,
+  parseFrames,
+  prepareFrame,
+  queryFrame,
+  registerFrame,
+  startupFrame,
 } from "../../cql/protocol/client-side.ts"
 import { encodeHandshake } from "../../runtime/real/network-handshake.ts"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
@@ -16,15 +24,24 @@ import { temporaryDirectory } from "./launcher.ts"
 
 const DAMAGED_FRAMES = Number(process.env["DAMAGED_FRAMES"] ?? 2000)
 const REQUESTS = [
-  queryFrame("SELECT * FROM system.local"), prepareFrame("SELECT * FROM system.local"), executeFrame(Buffer.alloc(16), Buffer.alloc(16)),
-  batchFrame(0, []), registerFrame(["SCHEMA_CHANGE"]),
+  queryFrame("SELECT * FROM system.local"),
+  prepareFrame("SELECT * FROM system.local"),
+  executeFrame(Buffer.alloc(16), Buffer.alloc(16)),
+  batchFrame(0, []),
+  registerFrame(["SCHEMA_CHANGE"]),
 ]
 const directory = temporaryDirectory()
 let cluster: TestCluster
 
 beforeAll(async () => {
   writeFileSync(`${directory.path}/secret`, "a secret of this cluster\n")
-  const nodeArguments = ["--authenticator", "PasswordAuthenticator", "--default-superuser", "--cluster-secret-file", `${directory.path}/secret`]
+  const nodeArguments = [
+    "--authenticator",
+    "PasswordAuthenticator",
+    "--default-superuser",
+    "--cluster-secret-file",
+    `${directory.path}/secret`,
+  ]
   cluster = await startCluster({ nodes: 1, nodeArguments })
 })
 afterAll(async () => {
@@ -46,32 +63,76 @@ async function converse(frames: readonly Buffer[]): Promise<number[]> {
 
 function status(method: string, path: string, headers: Record<string, string> = {}): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
-    request({ host: FIRST_ADDRESS, port: 7199, method, path, headers }, (answer) => resolve(answer.resume().statusCode)).on("error", reject).end()
+    request({ host: FIRST_ADDRESS, port: 7199, method, path, headers }, (answer) => resolve(answer.resume().statusCode))
+      .on("error", reject)
+      .end()
   })
 }
 
 test.runIf(existsSync("/proc/net/tcp"))("three ports are open", () => {
   const descriptors = `/proc/${cluster.local.node(1).process!.pid}/fd`
-  const own = new Set(readdirSync(descriptors).map((name) => `${descriptors}/${name}`).filter(existsSync).map((path) => readlinkSync(path)))
-  const lines = ["tcp", "tcp6", "udp", "udp6"].map((name) => `/proc/net/${name}`).filter(existsSync).flatMap((path) => readFileSync(path, "utf8").split("\n"))
-  const listening = lines.map((line) => line.trim().split(/\s+/)).filter((fields) => own.has(`socket:[${fields[9]}]`) && fields[2]!.endsWith(":0000"))
-  expect([...new Set(listening.map((fields) => Number.parseInt(fields[1]!.split(":")[1]!, 16)))].sort()).toEqual([7000, 7199, 9042])
+  const own = new Set(
+    readdirSync(descriptors)
+      .map((name) => `${descriptors}/${name}`)
+      .filter(existsSync)
+      .map((path) => readlinkSync(path)),
+  )
+  const lines = ["tcp", "tcp6", "udp", "udp6"]
+    .map((name) => `/proc/net/${name}`)
+    .filter(existsSync)
+    .flatMap((path) => readFileSync(path, "utf8").split("\n"))
+  const listening = lines
+    .map((line) => line.trim().split(/\s+/))
+    .filter((fields) => own.has(`socket:[${fields[9]}]`) && fields[2]!.endsWith(":0000"))
+  expect([...new Set(listening.map((fields) => Number.parseInt(fields[1]!.split(":")[1]!, 16)))].sort()).toEqual([
+    7000, 7199, 9042,
+  ])
 })
 
 test("the client port runs nothing without the password", async () => {
   const refusals = REQUESTS.map(() => OPCODE.error)
   const logIn = (password: string): Buffer => authResponseFrame(Buffer.from(`\0cassandra\0${password}`))
-  expect(await converse([optionsFrame(), ...REQUESTS, startupFrame(), ...REQUESTS, logIn("wrong"), ...REQUESTS, logIn("cassandra"), REQUESTS[0]!]))
-    .toEqual([OPCODE.supported, ...refusals, OPCODE.authenticate, ...refusals, OPCODE.error, ...refusals, OPCODE.authSuccess, OPCODE.result])
+  expect(
+    await converse([
+      optionsFrame(),
+      ...REQUESTS,
+      startupFrame(),
+      ...REQUESTS,
+      logIn("wrong"),
+      ...REQUESTS,
+      logIn("cassandra"),
+      REQUESTS[0]!,
+    ]),
+  ).toEqual([
+    OPCODE.supported,
+    ...refusals,
+    OPCODE.authenticate,
+    ...refusals,
+    OPCODE.error,
+    ...refusals,
+    OPCODE.authSuccess,
+    OPCODE.result,
+  ])
 })
 
 test("the internode port tells a stranger nothing, and takes little from one", async () => {
   const closing = async (message: Buffer): Promise<string> => {
     const socket = new WebSocket(`ws://${FIRST_ADDRESS}:7000`)
-    socket.on("message", () => expect.fail("an answer")).on("error", () => {}).on("open", () => socket.send(message))
+    socket
+      .on("message", () => expect.fail("an answer"))
+      .on("error", () => {})
+      .on("open", () => socket.send(message))
     return new Promise((resolve) => socket.on("close", (code, reason) => resolve(`${code} ${String(reason)}`)))
   }
-  const handshake = encodeHandshake({ clusterName: "Test Cluster", self: 0, hostId: "", incarnation: 1, clusterId: "", address: "", port: 1 })
+  const handshake = encodeHandshake({
+    clusterName: "Test Cluster",
+    self: 0,
+    hostId: "",
+    incarnation: 1,
+    clusterId: "",
+    address: "",
+    port: 1,
+  })
   expect(await closing(handshake)).toBe("4001 it does not know this cluster's secret")
   // Cut off before the message is whole.
   expect(await closing(Buffer.alloc(4_000_000))).toBe("1006 ")
@@ -83,29 +144,46 @@ test("damaged frames before login end nothing, and memory stays flat", async () 
   const whole = [...REQUESTS, optionsFrame(), startupFrame(), authResponseFrame(Buffer.from("\0nobody\0guess"))]
   const damaged = (from: number): Buffer => {
     const frame = Buffer.from(whole[below(whole.length)]!)
-    for (let left = 1 + below(3); left > 0 && from < frame.length; left--) frame[from + below(frame.length - from)] = below(256)
+    for (let left = 1 + below(3); left > 0 && from < frame.length; left--)
+      frame[from + below(frame.length - from)] = below(256)
     frame[1] = below(32)
     return frame
   }
   const residentAfter = async (count: number): Promise<number> => {
     for (let sent = 0; sent < count; sent += 50) {
-      const start = [[], [startupFrame()], [startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: below(2) === 0 ? "lz4" : "snappy" })]][below(3)]!
+      const start = [
+        [],
+        [startupFrame()],
+        [startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: below(2) === 0 ? "lz4" : "snappy" })],
+      ][below(3)]!
       // A damaged header ends the connection, so only the last frame may have one.
       const frames = [...start, ...Array.from({ length: 49 }, () => damaged(9)), damaged(0)]
-      await new Promise((resolve) => connect(9042, FIRST_ADDRESS).on("error", () => {}).on("close", resolve).resume().end(Buffer.concat(frames)))
+      await new Promise((resolve) =>
+        connect(9042, FIRST_ADDRESS)
+          .on("error", () => {})
+          .on("close", resolve)
+          .resume()
+          .end(Buffer.concat(frames)),
+      )
     }
     const metrics = await (await fetch(`http://${FIRST_ADDRESS}:7199/metrics`)).text()
     return Math.round(Number(/^belvedere_memory_bytes.*"resident".* (\S+)$/m.exec(metrics)![1]) / 2 ** 20)
   }
   const [half, end] = [await residentAfter(DAMAGED_FRAMES / 2), await residentAfter(DAMAGED_FRAMES / 2)]
-  if (DAMAGED_FRAMES > 2000) console.log(`reported: ${half} MiB resident after half of the frames, ${end} MiB after all`)
+  if (DAMAGED_FRAMES > 2000)
+    console.log(`reported: ${half} MiB resident after half of the frames, ${end} MiB after all`)
   expect(end - half).toBeLessThan(32)
   expect(await cluster.health(1)).toMatchObject({ ready: true, unexpectedExceptions: 0 })
 })
 
 test("the admin port refuses pages whose name was made to lead here, and knows no operations by names that every object has", async () => {
-  expect.soft(await status("POST", "/operations/info", { host: "rebound.example:7199", origin: "http://rebound.example:7199" })).toBe(403)
+  expect
+    .soft(
+      await status("POST", "/operations/info", { host: "rebound.example:7199", origin: "http://rebound.example:7199" }),
+    )
+    .toBe(403)
   expect.soft(await status("GET", "/health", { host: "rebound.example:7199" })).toBe(403)
-  for (const verb of ["constructor", "toString", "__proto__"]) expect(await status("POST", `/operations/${verb}`), verb).toBe(404)
+  for (const verb of ["constructor", "toString", "__proto__"])
+    expect(await status("POST", `/operations/${verb}`), verb).toBe(404)
   expect(await status("POST", "/operations/info")).toBe(200)
 })

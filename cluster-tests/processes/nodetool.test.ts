@@ -13,8 +13,27 @@ const LAUNCHER = resolve(import.meta.dirname, "../../node/launch.mjs")
 const FORMS = join(import.meta.dirname, "testdata/nodetool-forms.json")
 /** Every command that takes --format, on tables that have been written, read and flushed. */
 const REPORTS = [
-  "status", "ring", "describering ks", "describecluster", "getendpoints ks t 1", "getsstables ks t 1", "gossipinfo", "failuredetector", "tablestats ks.t", "tablehistograms ks t",
-  "proxyhistograms", "info", "version", "tpstats", "clientstats", "viewbuildstatus ks by_v", "statusbinary", "gettraceprobability", "gettimeout read", "compactionstats", "listsnapshots",
+  "status",
+  "ring",
+  "describering ks",
+  "describecluster",
+  "getendpoints ks t 1",
+  "getsstables ks t 1",
+  "gossipinfo",
+  "failuredetector",
+  "tablestats ks.t",
+  "tablehistograms ks t",
+  "proxyhistograms",
+  "info",
+  "version",
+  "tpstats",
+  "clientstats",
+  "viewbuildstatus ks by_v",
+  "statusbinary",
+  "gettraceprobability",
+  "gettimeout read",
+  "compactionstats",
+  "listsnapshots",
 ]
 let cluster: TestCluster
 let client: Client
@@ -25,24 +44,45 @@ beforeAll(async () => {
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   await client.execute("CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))")
   await client.execute("CREATE TABLE ks.pair (a int, b text, PRIMARY KEY ((a, b)))")
-  await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+  )
   const keys = [...Array(40).keys()]
-  await Promise.all(keys.flatMap((k) => [0, 1, 2, 3, 4].map((c) => client.execute("INSERT INTO ks.t (k, c, v) VALUES (?, ?, 1)", [k, c], { prepare: true }))))
+  await Promise.all(
+    keys.flatMap((k) =>
+      [0, 1, 2, 3, 4].map((c) =>
+        client.execute("INSERT INTO ks.t (k, c, v) VALUES (?, ?, 1)", [k, c], { prepare: true }),
+      ),
+    ),
+  )
   await Promise.all(keys.map((k) => client.execute("SELECT * FROM ks.t WHERE k = ?", [k], { prepare: true })))
   await client.execute("SELECT * FROM ks.t")
   await client.execute("INSERT INTO ks.t (k, c) VALUES (100, 0) IF NOT EXISTS")
-  await Promise.all([1, 2].map(async (node) => {
-    const { address, adminPort } = cluster.local.node(node)
-    // What is on the disk is flushed before.
-    expect((await fetch(`http://${address}:${adminPort}/operations/snapshot?tag=one&keyspace=ks`, { method: "POST" })).status).toBe(200)
-  }))
+  await Promise.all(
+    [1, 2].map(async (node) => {
+      const { address, adminPort } = cluster.local.node(node)
+      // What is on the disk is flushed before.
+      expect(
+        (await fetch(`http://${address}:${adminPort}/operations/snapshot?tag=one&keyspace=ks`, { method: "POST" }))
+          .status,
+      ).toBe(200)
+    }),
+  )
 })
 afterAll(() => cluster?.stop())
 
 async function nodetool(...words: string[]): Promise<{ code: number; out: string }> {
   const { address, adminPort } = cluster.local.node(1)
   try {
-    const { stdout } = await promisify(execFile)(process.execPath, [LAUNCHER, "nodetool", "-h", address, "-p", String(adminPort), ...words])
+    const { stdout } = await promisify(execFile)(process.execPath, [
+      LAUNCHER,
+      "nodetool",
+      "-h",
+      address,
+      "-p",
+      String(adminPort),
+      ...words,
+    ])
     return { code: 0, out: stdout }
   } catch (error) {
     const { code, stdout, stderr } = error as { code: number; stdout: string; stderr: string }
@@ -58,7 +98,9 @@ function formOf(value: unknown): unknown {
 }
 
 test("the names and types of --format json stay; new ones are written down with UPDATE_GOLDENS=1", async () => {
-  const answers = await Promise.all(REPORTS.map(async (report) => [report, await nodetool(...report.split(" "), "--format", "json")] as const))
+  const answers = await Promise.all(
+    REPORTS.map(async (report) => [report, await nodetool(...report.split(" "), "--format", "json")] as const),
+  )
   for (const [report, { code, out }] of answers) expect({ report, code, out }).toMatchObject({ code: 0 })
   const forms = Object.fromEntries(answers.map(([report, { out }]) => [report, formOf(JSON.parse(out))]))
   if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(FORMS, `${JSON.stringify(forms, null, 2)}\n`)
@@ -68,42 +110,75 @@ test("the names and types of --format json stay; new ones are written down with 
 test("the ring and who owns a key", async () => {
   const hostIds = (await client.execute("SELECT host_id FROM system.local")).rows.map((row) => String(row["host_id"]))
   const { out: status } = await nodetool("status", "ks")
-  expect(status).toMatch(/^Datacenter: datacenter1\n=+\nStatus=Up\/Down\n\|\/ State=Normal\/Leaving\/Joining\/Moving\n--  Address +Load +Tokens +Owns \(effective\) +Host ID +Rack\n/)
+  expect(status).toMatch(
+    /^Datacenter: datacenter1\n=+\nStatus=Up\/Down\n\|\/ State=Normal\/Leaving\/Joining\/Moving\n--  Address +Load +Tokens +Owns \(effective\) +Host ID +Rack\n/,
+  )
   // Also the other node's load, which it tells with its heartbeats.
-  await cluster.until("loads known", async () => (await nodetool("status", "ks")).out, (out) => (out.match(/^UN  127\.\S+ +[\d.]+ KiB +16 +100\.0% +\S{36} +rack1$/gm) ?? []).length === 2)
+  await cluster.until(
+    "loads known",
+    async () => (await nodetool("status", "ks")).out,
+    (out) => (out.match(/^UN  127\.\S+ +[\d.]+ KiB +16 +100\.0% +\S{36} +rack1$/gm) ?? []).length === 2,
+  )
   expect(status).toContain(hostIds[0])
   const { out: ring } = await nodetool("ring")
-  const tokens = [...ring.matchAll(/^127\S+ +rack1 +Up +Normal .* (-?\d+) +$/gm)].map(([, token]) => BigInt(token as string))
+  const tokens = [...ring.matchAll(/^127\S+ +rack1 +Up +Normal .* (-?\d+) +$/gm)].map(([, token]) =>
+    BigInt(token as string),
+  )
   expect(tokens).toHaveLength(32)
   expect(tokens).toEqual(tokens.toSorted((a, b) => (a < b ? -1 : 1)))
   const addresses = [1, 2].map((node) => cluster.local.node(node).address)
-  for (const words of [["t", "5"], ["pair", "5:x"]]) {
+  for (const words of [
+    ["t", "5"],
+    ["pair", "5:x"],
+  ]) {
     expect((await nodetool("getendpoints", "ks", ...words)).out.trim().split("\n").sort()).toEqual(addresses)
   }
-  expect((await nodetool("getendpoints", "system", "compaction_history", "b9ffa2c3-1d77-11e8-8d6b-2a0a4b2f8a11")).out).toBe(`${addresses[0] as string}\n`)
-  const { rows: [row] } = await client.execute("SELECT token(k) AS place FROM ks.t WHERE k = 5 LIMIT 1")
-  expect(JSON.parse((await nodetool("getendpoints", "ks", "t", "5", "-F", "json")).out)).toMatchObject({ token: String(row?.["place"]) })
+  expect(
+    (await nodetool("getendpoints", "system", "compaction_history", "b9ffa2c3-1d77-11e8-8d6b-2a0a4b2f8a11")).out,
+  ).toBe(`${addresses[0] as string}\n`)
+  const {
+    rows: [row],
+  } = await client.execute("SELECT token(k) AS place FROM ks.t WHERE k = 5 LIMIT 1")
+  expect(JSON.parse((await nodetool("getendpoints", "ks", "t", "5", "-F", "json")).out)).toMatchObject({
+    token: String(row?.["place"]),
+  })
   expect((await nodetool("getsstables", "ks", "t", "5")).out).toMatch(/^\/.*\.sst\n$/)
   expect((await nodetool("getsstables", "ks", "t", "5000")).out).toBe("")
 })
 
 test("figures of tables and requests are those of what was done", async () => {
-  const { ks } = JSON.parse((await nodetool("tablestats", "-F", "json", "ks.t")).out) as { ks: { tables: Record<string, Record<string, unknown>> } }
+  const { ks } = JSON.parse((await nodetool("tablestats", "-F", "json", "ks.t")).out) as {
+    ks: { tables: Record<string, Record<string, unknown>> }
+  }
   expect(Object.keys(ks.tables)).toEqual(["t"])
-  expect(ks.tables["t"]).toMatchObject({ sstable_count: 1, number_of_partitions_estimate: 41, memtable_cell_count: 0, local_write_count: expect.any(Number) })
+  expect(ks.tables["t"]).toMatchObject({
+    sstable_count: 1,
+    number_of_partitions_estimate: 41,
+    memtable_cell_count: 0,
+    local_write_count: expect.any(Number),
+  })
   expect(ks.tables["t"]?.["local_write_count"]).toBeGreaterThanOrEqual(201)
   const { out } = await nodetool("tablestats", "ks")
-  expect(out).toMatch(/^Total number of tables: \d+\n-+\nKeyspace: ks\n\tRead Count: \d+\n\tRead Latency: [\d.]+ ms\n\tWrite Count: \d+\n/)
+  expect(out).toMatch(
+    /^Total number of tables: \d+\n-+\nKeyspace: ks\n\tRead Count: \d+\n\tRead Latency: [\d.]+ ms\n\tWrite Count: \d+\n/,
+  )
   expect([...out.matchAll(/^\t\tTable: (\w+)$/gm)].map(([, name]) => name)).toEqual(["by_v", "pair", "t"])
-  expect([...(await nodetool("tablestats", "-i", "ks.t", "ks.pair")).out.matchAll(/^\t\tTable: (\w+)$/gm)].map(([, name]) => name)).not.toContain("t")
-  expect((await nodetool("tablehistograms", "ks.t")).out).toMatch(/^ks\/t histograms\nPercentile +Read Latency +Write Latency +SSTables +Partition Size +Cell Count\n.*\n50% +[\d.]+ +[\d.]+ +/)
+  expect(
+    [...(await nodetool("tablestats", "-i", "ks.t", "ks.pair")).out.matchAll(/^\t\tTable: (\w+)$/gm)].map(
+      ([, name]) => name,
+    ),
+  ).not.toContain("t")
+  expect((await nodetool("tablehistograms", "ks.t")).out).toMatch(
+    /^ks\/t histograms\nPercentile +Read Latency +Write Latency +SSTables +Partition Size +Cell Count\n.*\n50% +[\d.]+ +[\d.]+ +/,
+  )
   const proxy = JSON.parse((await nodetool("proxyhistograms", "-F", "json")).out) as Record<string, { max: number }>
   for (const [name, { max }] of Object.entries(proxy)) expect({ name, isSeen: max > 0 }).toEqual({ name, isSeen: true })
 })
 
 test("the clients' port is closed and opened again", async () => {
   const { address, nativePort, adminPort } = cluster.local.node(2)
-  const second = async (...words: string[]): Promise<string> => (await nodetool("-h", address, "-p", String(adminPort), ...words)).out
+  const second = async (...words: string[]): Promise<string> =>
+    (await nodetool("-h", address, "-p", String(adminPort), ...words)).out
   expect(await second("statusbinary")).toBe("running\n")
   expect(await second("disablebinary")).toBe("")
   expect(await second("statusbinary")).toBe("not running\n")
@@ -121,7 +196,10 @@ test("a part of all requests is traced, and their clients are not told", async (
   const { info } = await client.execute("SELECT * FROM ks.pair WHERE a = 7 AND b = 'traced'")
   expect(info.traceId ?? null).toBeNull()
   await nodetool("settraceprobability", "0")
-  const isTraced = async (): Promise<boolean> => (await client.execute("SELECT parameters FROM system_traces.sessions")).rows.some((row) => String((row["parameters"] as Record<string, string>)["query"]).includes("'traced'"))
+  const isTraced = async (): Promise<boolean> =>
+    (await client.execute("SELECT parameters FROM system_traces.sessions")).rows.some((row) =>
+      String((row["parameters"] as Record<string, string>)["query"]).includes("'traced'"),
+    )
   await cluster.until("the trace written", isTraced, (found) => found)
 })
 
@@ -155,12 +233,24 @@ const LASTING = ["decommission", "removenode", "assassinate", "rebuild", "drain"
 test("the commands of the manual run as they are printed", async () => {
   const manual = readFileSync(join(import.meta.dirname, "../../docs/operations.md"), "utf8")
   const blocks = [...manual.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block as string)
-  const commands = blocks.flatMap((block) => block.split("\n")).filter((line) => line.startsWith("npx belvedere nodetool "))
-  const values: Record<string, string> = { "127.0.0.1": cluster.local.node(1).address, NAME: "manual", KEYSPACE: "ks", TABLE: "t" }
+  const commands = blocks
+    .flatMap((block) => block.split("\n"))
+    .filter((line) => line.startsWith("npx belvedere nodetool "))
+  const values: Record<string, string> = {
+    "127.0.0.1": cluster.local.node(1).address,
+    NAME: "manual",
+    KEYSPACE: "ks",
+    TABLE: "t",
+  }
   expect(commands.length).toBeGreaterThan(8)
   for (const command of commands) {
     // Without its comment and what may be left out.
-    const words = command.replace(/ *#.*$/, "").replace(/ \[[^\]]*\]/g, "").split(" ").slice(3).map((word) => values[word] ?? word)
+    const words = command
+      .replace(/ *#.*$/, "")
+      .replace(/ \[[^\]]*\]/g, "")
+      .split(" ")
+      .slice(3)
+      .map((word) => values[word] ?? word)
     if (words.some((word) => LASTING.includes(word))) continue
     const { code, out } = await nodetool(...words)
     expect({ command, code, out }).toMatchObject({ code: 0 })
@@ -170,7 +260,9 @@ test("the commands of the manual run as they are printed", async () => {
 test("a session with the controls", async () => {
   const { address, dataDirectory } = cluster.local.node(1)
   let session = ""
-  const spies = [process.stdout, process.stderr].map((stream) => vi.spyOn(stream, "write").mockImplementation((text) => Boolean((session += String(text)))))
+  const spies = [process.stdout, process.stderr].map((stream) =>
+    vi.spyOn(stream, "write").mockImplementation((text) => Boolean((session += String(text)))),
+  )
   const golden = join(import.meta.dirname, "testdata/nodetool-controls.txt")
   for (const [line, words] of readFileSync(golden, "utf8").matchAll(/^\$ (.*)\n/gm)) {
     session += line
@@ -182,5 +274,7 @@ test("a session with the controls", async () => {
   for (const spy of spies) spy.mockRestore()
   await expect(session).toMatchFileSnapshot(golden)
   await (await cluster.client(1)).execute("DROP TABLE ks.pair")
-  expect(readFileSync(`${dataDirectory}/audit.log`, "utf8")).toMatch(/^user:anonymous\|.*category:DDL\|operation:DROP TABLE ks.pair\n$/)
+  expect(readFileSync(`${dataDirectory}/audit.log`, "utf8")).toMatch(
+    /^user:anonymous\|.*category:DDL\|operation:DROP TABLE ks.pair\n$/,
+  )
 })

@@ -36,7 +36,10 @@ test("the next start has the nodes that were left, not one that was removed", as
 
 test("no data is thrown away when the rest could never take a node in again", async () => {
   await start(3)
-  expect(await cluster("replace", "node1", "node3")).toMatchObject({ code: 2, error: expect.stringContaining("no majority") })
+  expect(await cluster("replace", "node1", "node3")).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("no majority"),
+  })
   expect((await cluster("status")).out.match(/running/g)).toHaveLength(3)
 })
 
@@ -44,12 +47,17 @@ test("nobody waits for a paused node to hand data over", async () => {
   await start(2)
   await belvedere("fault", "pause", "node1", "--data", directory.path)
   expect(await cluster("remove", "node1")).toMatchObject({ code: 2, error: expect.stringContaining("node1 is paused") })
-  for (const verb of ["remove", "replace"]) expect(await cluster(verb, "node2")).toMatchObject({ code: 2, error: expect.stringContaining("nobody is there") })
+  for (const verb of ["remove", "replace"])
+    expect(await cluster(verb, "node2")).toMatchObject({ code: 2, error: expect.stringContaining("nobody is there") })
   expect(existsSync(`${directory.path}/node2/metadata`)).toBe(true)
 })
 
 test("wrong names and addresses are refused", async () => {
   await start(1)
-  expect.soft(await cluster("logs", "node9")).toMatchObject({ code: 1, error: "error: there is no node9; the nodes are node1\n" })
-  expect.soft(await cluster("fork", "monday", "--first-address", "banana")).toMatchObject({ code: 1, error: expect.stringContaining("expected an IPv4 address") })
+  expect
+    .soft(await cluster("logs", "node9"))
+    .toMatchObject({ code: 1, error: "error: there is no node9; the nodes are node1\n" })
+  expect
+    .soft(await cluster("fork", "monday", "--first-address", "banana"))
+    .toMatchObject({ code: 1, error: expect.stringContaining("expected an IPv4 address") })
 })

@@ -15,7 +15,9 @@ import { afterAll, beforeAll, expect, test } from "vitest"
 import { LocalCluster } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS, TestCluster } from "./cluster.ts"
 
-const FILES = JSON.parse(gunzipSync(readFileSync(new URL("../../storage/testdata/node-directory-1.json.gz", import.meta.url))).toString()) as Record<string, string | { sameAs: string }>
+const FILES = JSON.parse(
+  gunzipSync(readFileSync(new URL("../../storage/testdata/node-directory-1.json.gz", import.meta.url))).toString(),
+) as Record<string, string | { sameAs: string }>
 let cluster: TestCluster
 
 function contentOf(path: string): Buffer {
@@ -25,7 +27,12 @@ function contentOf(path: string): Buffer {
 
 beforeAll(async () => {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
-  const local = await LocalCluster.create({ nodes: 2, directory, firstAddress: FIRST_ADDRESS, nodeArguments: ["--commitlog-segment-size", "1"] })
+  const local = await LocalCluster.create({
+    nodes: 2,
+    directory,
+    firstAddress: FIRST_ADDRESS,
+    nodeArguments: ["--commitlog-segment-size", "1"],
+  })
   for (const path of Object.keys(FILES)) {
     const target = join(local.node(1).dataDirectory, path)
     mkdirSync(dirname(target), { recursive: true })
@@ -45,21 +52,52 @@ async function select(what: string): Promise<string[]> {
 
 async function checkAll(): Promise<void> {
   for (const table of ["lz4", "snappy", "deflate", "zstd", "plain"]) {
-    const row = (k: number, c: number, s: string | null, v = `first ${table} ${c}`, tags: string[] | null = ["a", `b${c}`], p: object | null = { x: c, y: "y" }): object => ({ k, c, s, v, tags, p })
+    const row = (
+      k: number,
+      c: number,
+      s: string | null,
+      v = `first ${table} ${c}`,
+      tags: string[] | null = ["a", `b${c}`],
+      p: object | null = { x: c, y: "y" },
+    ): object => ({ k, c, s, v, tags, p })
     const wanted = [
-      row(0, 0, "s0"), row(0, 6, "s0", undefined, null), row(0, 9, "s0"), row(0, 100, "s0", "in the log", null, null), row(1, 4, "s1"),
-      row(2, 2, null, "expires late"), row(2, 5, null), row(2, 8, null), row(2, 11, null),
+      row(0, 0, "s0"),
+      row(0, 6, "s0", undefined, null),
+      row(0, 9, "s0"),
+      row(0, 100, "s0", "in the log", null, null),
+      row(1, 4, "s1"),
+      row(2, 2, null, "expires late"),
+      row(2, 5, null),
+      row(2, 8, null),
+      row(2, 11, null),
     ]
     const found = await select(`k, c, s, v, tags, p FROM old.${table} WHERE c < 101 ALLOW FILTERING`)
-    expect(found.map((text) => JSON.parse(text) as object), table).toEqual(expect.arrayContaining(wanted))
+    expect(
+      found.map((text) => JSON.parse(text) as object),
+      table,
+    ).toEqual(expect.arrayContaining(wanted))
     expect(found.length, table).toBe(wanted.length)
   }
   expect(await select("later FROM old.lz4 WHERE k = 0 AND c = 101")).toEqual(['{"later": "a new column"}'])
   expect(await select("gone FROM old.zstd WHERE k = 0 AND c = 9")).toEqual(['{"gone": "dropped"}'])
   expect(await select("* FROM old.counts")).toEqual(['{"k": 0, "hits": 109}', '{"k": 1, "hits": 6}'])
-  const people = [[0, "city0"], [1, "moved"], [20, "batch"], [21, "batch"], [3, "city0"], [4, "city1"], [5, "city2"], [6, "city0"], [7, "city1"]]
-  expect(await select("id, city FROM old.people")).toEqual(people.map(([id, city]) => `{"id": ${id}, "city": "${city}"}`))
-  expect(await select("id, city FROM old.by_city")).toEqual(people.map(([id, city]) => `{"id": ${id}, "city": "${city}"}`))
+  const people = [
+    [0, "city0"],
+    [1, "moved"],
+    [20, "batch"],
+    [21, "batch"],
+    [3, "city0"],
+    [4, "city1"],
+    [5, "city2"],
+    [6, "city0"],
+    [7, "city1"],
+  ]
+  expect(await select("id, city FROM old.people")).toEqual(
+    people.map(([id, city]) => `{"id": ${id}, "city": "${city}"}`),
+  )
+  expect(await select("id, city FROM old.by_city")).toEqual(
+    people.map(([id, city]) => `{"id": ${id}, "city": "${city}"}`),
+  )
   expect((await select("id FROM old.people WHERE name = 'name1'")).length).toBe(5)
 }
 
@@ -68,7 +106,9 @@ test("it starts, and serves what was written, deleted, counted and derived; and 
   const hints = await (await cluster.client(1)).execute("SELECT * FROM system_views.pending_hints")
   expect(hints.rows.length).toBe(1)
   const client = await cluster.client(1)
-  await client.execute("INSERT INTO old.plain (k, c, v) VALUES (500, 101, 'today')", [], { consistency: types.consistencies.one })
+  await client.execute("INSERT INTO old.plain (k, c, v) VALUES (500, 101, 'today')", [], {
+    consistency: types.consistencies.one,
+  })
   await cluster.kill(1)
   await cluster.restart(1)
   await checkAll()

@@ -15,14 +15,17 @@ test("a killed parent leaves no node behind", async () => {
 })
 
 // npm passes on SIGTERM and SIGINT alone, and only to the shell that it runs the script in.
-test.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)("%s to the process that npm start gave ends the cluster", async (signal) => {
-  const { process: npm, pids, exit, errors } = await launch("npm start", directory.path)
-  npm.kill(signal)
-  const code = await exit
-  const holding = pids.filter(isRunning)
-  expect(await survivors(pids)).toEqual([])
-  // Whoever waits for npm may start the next cluster at once.
-  if (signal === "SIGTERM" || signal === "SIGINT") expect([code, holding]).toEqual([0, []])
-  // The nodes ended because they were told to, and nobody is told otherwise.
-  expect(errors()).toBe("")
-})
+test.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)(
+  "%s to the process that npm start gave ends the cluster",
+  async (signal) => {
+    const { process: npm, pids, exit, errors } = await launch("npm start", directory.path)
+    npm.kill(signal)
+    const code = await exit
+    const holding = pids.filter(isRunning)
+    expect(await survivors(pids)).toEqual([])
+    // Whoever waits for npm may start the next cluster at once.
+    if (signal === "SIGTERM" || signal === "SIGINT") expect([code, holding]).toEqual([0, []])
+    // The nodes ended because they were told to, and nobody is told otherwise.
+    expect(errors()).toBe("")
+  },
+)

@@ -29,7 +29,8 @@ function backup(name: string, ...words: readonly string[]): ReturnType<typeof be
 
 function isIn(ranges: readonly BackupRange[], key: number): boolean {
   const token = tokens.get(key) as bigint
-  return ranges.map(({ start, end }) => [BigInt(start), BigInt(end)] as const)
+  return ranges
+    .map(({ start, end }) => [BigInt(start), BigInt(end)] as const)
     .some(([start, end]) => (start < end ? token > start && token <= end : token > start || token <= end))
 }
 
@@ -59,8 +60,10 @@ test("with all nodes up it is complete, and a node that is up cannot be left out
   expect(await backup("complete")).toMatchObject({ code: 0, error: "" })
   expect(readManifest(`${scratch.path}/complete`)).toMatchObject({ format: 1 })
   const hosts = [1, 2].map((node) => cluster.local.node(node).address).join()
-  expect(await backup("refused", "--hosts", hosts))
-    .toMatchObject({ code: 2, error: expect.stringContaining("is up, but its admin port was not reached") })
+  expect(await backup("refused", "--hosts", hosts)).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("is up, but its admin port was not reached"),
+  })
   expect(existsSync(`${scratch.path}/refused`)).toBe(false)
 })
 

@@ -9,12 +9,23 @@ test("--nodes makes a cluster on one address, which tells clients the ports that
   onTestFinished(remove)
   const words = ["node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
   const mapped = ["--broadcast-native-address", "127.9.9.9", "--broadcast-native-port", "19042"]
-  const machine = await inForeground(process.execPath, [LAUNCHER, ...words, "--nodes", "2", ...mapped], /Startup complete/)
+  const machine = await inForeground(
+    process.execPath,
+    [LAUNCHER, ...words, "--nodes", "2", ...mapped],
+    /Startup complete/,
+  )
   const client = new Client({ contactPoints: [`${FIRST_ADDRESS}:9042`], localDataCenter: "datacenter1" })
-  const { rows } = await client.execute("SELECT JSON peer_port, native_address, native_port FROM system.peers_v2").finally(() => client.shutdown())
-  expect(rows.map((row) => JSON.parse(row["[json]"] as string) as unknown)).toEqual([{ peer_port: 7001, native_address: "127.9.9.9", native_port: 19043 }])
+  const { rows } = await client
+    .execute("SELECT JSON peer_port, native_address, native_port FROM system.peers_v2")
+    .finally(() => client.shutdown())
+  expect(rows.map((row) => JSON.parse(row["[json]"] as string) as unknown)).toEqual([
+    { peer_port: 7001, native_address: "127.9.9.9", native_port: 19043 },
+  ])
   expect((await fetch(`http://${FIRST_ADDRESS}:7200/ready`)).status).toBe(200)
   expect(await machine.stop()).toBe(0)
   // It would begin an empty cluster beside the data.
-  expect(await belvedere(...words)).toMatchObject({ code: 1, error: expect.stringContaining("has the data of more nodes") as string })
+  expect(await belvedere(...words)).toMatchObject({
+    code: 1,
+    error: expect.stringContaining("has the data of more nodes") as string,
+  })
 })

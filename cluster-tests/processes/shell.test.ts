@@ -26,7 +26,13 @@ afterAll(async () => {
 async function shell(...words: string[]): Promise<{ code: number; out: string; error: string }> {
   const { address, nativePort } = cluster.local.node(1)
   try {
-    const { stdout, stderr } = await promisify(execFile)(process.execPath, [LAUNCHER, "shell", address, String(nativePort), ...words])
+    const { stdout, stderr } = await promisify(execFile)(process.execPath, [
+      LAUNCHER,
+      "shell",
+      address,
+      String(nativePort),
+      ...words,
+    ])
     return { code: 0, out: stdout, error: stderr }
   } catch (error) {
     const { code, stdout, stderr } = error as { code: number; stdout: string; stderr: string }
@@ -35,7 +41,13 @@ async function shell(...words: string[]): Promise<{ code: number; out: string; e
 }
 
 test("settings of the file are in force, and the command line wins", async () => {
-  const value = async (name: string): Promise<string | undefined> => /^ *(\S+)$/m.exec((await shell("-e", `SELECT value FROM system_views.settings WHERE name = '${name}'`)).out.split("\n").slice(3).join("\n"))?.[1]
+  const value = async (name: string): Promise<string | undefined> =>
+    /^ *(\S+)$/m.exec(
+      (await shell("-e", `SELECT value FROM system_views.settings WHERE name = '${name}'`)).out
+        .split("\n")
+        .slice(3)
+        .join("\n"),
+    )?.[1]
   expect(await value("read_request_timeout")).toBe("7000ms")
   expect(await value("concurrent_compactors")).toBe("3")
   expect(await value("num_tokens")).toBe("4")
@@ -44,18 +56,39 @@ test("settings of the file are in force, and the command line wins", async () =>
 
 test("a script, gzipped, with a batch; errors do not end it, but are told by the exit code", async () => {
   const script = join(folder, "script.cql.gz")
-  writeFileSync(script, gzipSync([
-    "-- tables; and more", "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};", "USE ks;",
-    "CREATE TABLE t (k int PRIMARY KEY, m map<text, int>, s set<text>, b blob, at timestamp, u frozen<tuple<int, text>>);",
-    "BEGIN BATCH INSERT INTO t (k, m, s) VALUES (1, {'a;b': 1}, {'it''s'}); INSERT INTO t (k, b, u) VALUES (2, 0xcafe, (1, 'z')); APPLY BATCH;",
-    "UPDATE t SET at = '2026-01-02 03:04:05.678+0000' WHERE k = 2;",
-  ].join("\n")))
+  writeFileSync(
+    script,
+    gzipSync(
+      [
+        "-- tables; and more",
+        "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1};",
+        "USE ks;",
+        "CREATE TABLE t (k int PRIMARY KEY, m map<text, int>, s set<text>, b blob, at timestamp, u frozen<tuple<int, text>>);",
+        "BEGIN BATCH INSERT INTO t (k, m, s) VALUES (1, {'a;b': 1}, {'it''s'}); INSERT INTO t (k, b, u) VALUES (2, 0xcafe, (1, 'z')); APPLY BATCH;",
+        "UPDATE t SET at = '2026-01-02 03:04:05.678+0000' WHERE k = 2;",
+      ].join("\n"),
+    ),
+  )
   expect(await shell("-f", script)).toEqual({ code: 0, out: "", error: "" })
-  expect((await shell("-k", "ks", "-e", "SELECT k, m, s, b, at, u FROM t WHERE k IN (1, 2)")).out.split("\n").map((line) => line.trim())).toEqual([
-    "", "k | m          | s         | b      | at                              | u", "---+------------+-----------+--------+---------------------------------+----------",
-    "1 | {'a;b': 1} | {'it''s'} |   null |                            null |     null", "2 |       null |      null | 0xcafe | 2026-01-02 03:04:05.678000+0000 | (1, 'z')", "", "(2 rows)", "",
+  expect(
+    (await shell("-k", "ks", "-e", "SELECT k, m, s, b, at, u FROM t WHERE k IN (1, 2)")).out
+      .split("\n")
+      .map((line) => line.trim()),
+  ).toEqual([
+    "",
+    "k | m          | s         | b      | at                              | u",
+    "---+------------+-----------+--------+---------------------------------+----------",
+    "1 | {'a;b': 1} | {'it''s'} |   null |                            null |     null",
+    "2 |       null |      null | 0xcafe | 2026-01-02 03:04:05.678000+0000 | (1, 'z')",
+    "",
+    "(2 rows)",
+    "",
   ])
-  expect(await shell("-e", "SELECT nothing FROM ks.t; SELECT k FROM ks.t WHERE k = 1")).toEqual({ code: 2, out: "\n k\n---\n 1\n\n(1 rows)\n", error: "Undefined column name nothing in table ks.t\n" })
+  expect(await shell("-e", "SELECT nothing FROM ks.t; SELECT k FROM ks.t WHERE k = 1")).toEqual({
+    code: 2,
+    out: "\n k\n---\n 1\n\n(1 rows)\n",
+    error: "Undefined column name nothing in table ks.t\n",
+  })
   expect((await shell("-e", "DESCRIBE KEYSPACE ks")).out).toContain("CREATE TABLE ks.t (")
 })
 

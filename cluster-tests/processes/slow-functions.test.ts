@@ -11,7 +11,9 @@ beforeAll(async () => {
   const client = await cluster.client(1)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await client.execute("CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))")
-  await client.execute("CREATE FUNCTION ks.burn(x int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'int n = 0; for (int i = 0; i < x; i++) n += i; return n;'")
+  await client.execute(
+    "CREATE FUNCTION ks.burn(x int) CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'int n = 0; for (int i = 0; i < x; i++) n += i; return n;'",
+  )
   for (let c = 0; c < ROWS; c++) await client.execute(`INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, 1)`)
 })
 afterAll(() => cluster?.stop())
@@ -41,6 +43,11 @@ test("whoever asks for little does not wait for all calls of another", async () 
   while (!isDone) waits.push(await timed(() => other.execute("SELECT v FROM ks.t WHERE k = 1 AND c = 1")))
   expect(Math.max(...waits)).toBeLessThan((await read) / 4)
   // Many more than it takes: the machine may be faster now than when the call was measured.
-  const inserts = Array.from({ length: 5 * ROWS }, (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`)
-  await expect(busy.batch(inserts, {})).rejects.toThrow(/User defined function ks.burn : \(int\) -> int ran longer than 200ms/)
+  const inserts = Array.from(
+    { length: 5 * ROWS },
+    (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`,
+  )
+  await expect(busy.batch(inserts, {})).rejects.toThrow(
+    /User defined function ks.burn : \(int\) -> int ran longer than 200ms/,
+  )
 }, 60_000)

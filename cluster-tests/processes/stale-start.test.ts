@@ -20,13 +20,17 @@ test("it prints the node's reason, and --on-stale-data holds for one start", asy
     const second = addressAfter(FIRST_ADDRESS, 1)
     const assassinate = (): Promise<unknown> => askNode(first, "assassinate", [["address", second]])
     await expect.poll(assassinate, { timeout: 20_000 }).toBeDefined()
-    expect(await command("start", "node2"))
-      .toMatchObject({ code: 2, error: expect.stringContaining("left the cluster") })
+    expect(await command("start", "node2")).toMatchObject({
+      code: 2,
+      error: expect.stringContaining("left the cluster"),
+    })
   }
   await expectRefusal()
   expect(await command("start", "node2", "--on-stale-data", "sometimes")).toMatchObject({ code: 1 })
   expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({ code: 0, error: "" })
-  expect(await command("start", "node2", "--on-stale-data", "replace"))
-    .toMatchObject({ code: 2, error: expect.stringContaining("running already") })
+  expect(await command("start", "node2", "--on-stale-data", "replace")).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("running already"),
+  })
   await expectRefusal()
 }, 120_000)

@@ -17,7 +17,9 @@ beforeAll(async () => {
   client = await cluster.client(1)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
-  await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
 })
 afterAll(() => cluster?.stop())
 
@@ -29,7 +31,11 @@ async function rows(table: string, where = ""): Promise<Row[]> {
 
 function plain(value: unknown): unknown {
   if (value === null || typeof value !== "object") return value
-  return "toNumber" in value ? (value as { toNumber(): number }).toNumber() : value instanceof Date ? value : String(value)
+  return "toNumber" in value
+    ? (value as { toNumber(): number }).toNumber()
+    : value instanceof Date
+      ? value
+      : String(value)
 }
 
 async function named(table: string, name: string): Promise<Row> {
@@ -48,12 +54,17 @@ async function nodetool(...words: string[]): Promise<void> {
 }
 
 async function write(from: number, to: number): Promise<void> {
-  for (let k = from; k < to; k++) await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k % 3], { prepare: true })
+  for (let k = from; k < to; k++)
+    await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k % 3], { prepare: true })
 }
 
 test("statements are counted by kind", async () => {
   const figure = async (name: string): Promise<number> => (await named("cql_metrics", name))["value"] as number
-  const [prepared, executed, regular] = [await figure("prepared_statements_count"), await figure("prepared_statements_executed"), await figure("regular_statements_executed")]
+  const [prepared, executed, regular] = [
+    await figure("prepared_statements_count"),
+    await figure("prepared_statements_executed"),
+    await figure("regular_statements_executed"),
+  ]
   await write(0, 20)
   expect(await figure("prepared_statements_count")).toBe(prepared + 1)
   expect(await figure("prepared_statements_executed")).toBe(executed + 20)
@@ -64,34 +75,62 @@ test("statements are counted by kind", async () => {
 })
 
 test("requests are timed by table and kind", async () => {
-  const counts = async (): Promise<number[]> => (await Promise.all(["read", "scan", "write"].map((kind) => ofTable(`coordinator_${kind}_latency`)))).map((row) => row["count"] as number)
+  const counts = async (): Promise<number[]> =>
+    (await Promise.all(["read", "scan", "write"].map((kind) => ofTable(`coordinator_${kind}_latency`)))).map(
+      (row) => row["count"] as number,
+    )
   const [reads, scans, writes] = (await counts()) as [number, number, number]
   await write(0, 10)
-  await client.execute("BEGIN BATCH INSERT INTO ks.t (k, v) VALUES (1, 1); INSERT INTO ks.t (k, v) VALUES (2, 2); APPLY BATCH")
-  expect(await named("batch_metrics", "partitions_per_logged_batch")).toMatchObject({ max: 2, p50th: 2, p99th: 2, p999th: 2 })
+  await client.execute(
+    "BEGIN BATCH INSERT INTO ks.t (k, v) VALUES (1, 1); INSERT INTO ks.t (k, v) VALUES (2, 2); APPLY BATCH",
+  )
+  expect(await named("batch_metrics", "partitions_per_logged_batch")).toMatchObject({
+    max: 2,
+    p50th: 2,
+    p99th: 2,
+    p999th: 2,
+  })
   expect(await named("batch_metrics", "partitions_per_unlogged_batch")).toMatchObject({ max: 0 })
   for (let k = 0; k < 3; k++) await client.execute("SELECT * FROM ks.t WHERE k = ?", [k], { prepare: true })
   await client.execute("SELECT * FROM ks.t WHERE k = 1", [], { consistency: 1 })
   await client.execute("SELECT * FROM ks.t")
   expect(await counts()).toEqual([reads + 4, scans + 1, writes + 11])
   const row = await ofTable("coordinator_write_latency")
-  const [median, percentile99, max] = ["p50th_ms", "p99th_ms", "max_ms"].map((name) => row[name] as number) as [number, number, number]
+  const [median, percentile99, max] = ["p50th_ms", "p99th_ms", "max_ms"].map((name) => row[name] as number) as [
+    number,
+    number,
+    number,
+  ]
   expect(median).toBeGreaterThan(0)
   expect([median <= percentile99, percentile99 <= max]).toEqual([true, true])
-  expect((await rows("coordinator_read_latency")).some((each) => each["keyspace_name"] === "system_traces" && each["count"] === 0)).toBe(true)
-  await cluster.until("averaged", () => ofTable("coordinator_write_latency"), (each) => (each["per_second"] as number) > 0)
+  expect(
+    (await rows("coordinator_read_latency")).some(
+      (each) => each["keyspace_name"] === "system_traces" && each["count"] === 0,
+    ),
+  ).toBe(true)
+  await cluster.until(
+    "averaged",
+    () => ofTable("coordinator_write_latency"),
+    (each) => (each["per_second"] as number) > 0,
+  )
 })
 
 test("what a node does with its own tables", async () => {
-  const counts = async (): Promise<number[]> => (await Promise.all(["read", "scan", "write"].map((kind) => ofTable(`local_${kind}_latency`)))).map((row) => row["count"] as number)
+  const counts = async (): Promise<number[]> =>
+    (await Promise.all(["read", "scan", "write"].map((kind) => ofTable(`local_${kind}_latency`)))).map(
+      (row) => row["count"] as number,
+    )
   await client.execute("CREATE TABLE ks.own (k int, c int, v int, PRIMARY KEY (k, c))")
-  const own = async (table: string): Promise<Row> => (await rows(table, "WHERE keyspace_name = 'ks' AND table_name = 'own'"))[0] ?? {}
+  const own = async (table: string): Promise<Row> =>
+    (await rows(table, "WHERE keyspace_name = 'ks' AND table_name = 'own'"))[0] ?? {}
   const before = (await counts()) as [number, number, number]
   await write(0, 20)
   expect((await counts())[2]).toBe(before[2] + 20)
-  for (let c = 0; c < 40; c++) await client.execute("INSERT INTO ks.own (k, c, v) VALUES (1, ?, 1)", [c], { prepare: true })
+  for (let c = 0; c < 40; c++)
+    await client.execute("INSERT INTO ks.own (k, c, v) VALUES (1, ?, 1)", [c], { prepare: true })
   for (let c = 30; c < 40; c++) await client.execute("DELETE FROM ks.own WHERE k = 1 AND c = ?", [c], { prepare: true })
-  for (let times = 0; times < 3; times++) await client.execute("SELECT * FROM ks.own WHERE k = 1", [], { consistency: 1, prepare: true })
+  for (let times = 0; times < 3; times++)
+    await client.execute("SELECT * FROM ks.own WHERE k = 1", [], { consistency: 1, prepare: true })
   await client.execute("SELECT * FROM ks.own", [], { consistency: 1 })
   expect(await own("local_write_latency")).toMatchObject({ count: 50 })
   expect((await own("local_write_latency"))["max_ms"]).toBeGreaterThan(0)
@@ -115,7 +154,9 @@ test("flushes, SSTables and the cache of their blocks", async () => {
   const after = await named("caches", "chunks")
   expect(after["request_count"]).toBeGreaterThan(before["request_count"] as number)
   expect(after["hit_count"]).toBeGreaterThan(before["hit_count"] as number)
-  expect([after["entry_count"], after["size_bytes"], after["hit_ratio"]].every((value) => (value as number) > 0)).toBe(true)
+  expect([after["entry_count"], after["size_bytes"], after["hit_ratio"]].every((value) => (value as number) > 0)).toBe(
+    true,
+  )
   expect(after["size_bytes"]).toBeLessThanOrEqual(after["capacity_bytes"] as number)
   await nodetool("compact", "ks")
   expect((await named("thread_pools", "CompactionExecutor"))["completed_tasks"]).toBeGreaterThan(0)
@@ -124,7 +165,8 @@ test("flushes, SSTables and the cache of their blocks", async () => {
 test("snapshots, and what they keep from being freed", async () => {
   expect(await rows("snapshots")).toEqual([])
   await nodetool("snapshot", "-t", "before", "ks")
-  const snapshot = async (): Promise<Row> => (await rows("snapshots")).find((row) => row["name"] === "before" && row["table_name"] === "t") ?? {}
+  const snapshot = async (): Promise<Row> =>
+    (await rows("snapshots")).find((row) => row["name"] === "before" && row["table_name"] === "t") ?? {}
   const first = await snapshot()
   expect(first).toMatchObject({ keyspace_name: "ks", ephemeral: false, expires_at: null, true_size: 0 })
   expect(first["size_on_disk"]).toBeGreaterThan(0)
@@ -138,10 +180,18 @@ test("snapshots, and what they keep from being freed", async () => {
 
 test("messages to and from every other node", async () => {
   const both = async (): Promise<Row[][]> => [await rows("internode_outbound"), await rows("internode_inbound")]
-  const sum = (of: readonly Row[], column: string): number => of.reduce((total, row) => total + (row[column] as number), 0)
+  const sum = (of: readonly Row[], column: string): number =>
+    of.reduce((total, row) => total + (row[column] as number), 0)
   const [outBefore, inBefore] = (await both()) as [Row[], Row[]]
-  expect(outBefore.map((row) => row["address"]).sort()).toEqual([2, 3].map((node) => cluster.local.node(node).address).sort())
-  expect(outBefore.every((row) => row["active_connections"] === 1 && row["successful_connection_attempts"] === 1 && row["rack"] === "rack1")).toBe(true)
+  expect(outBefore.map((row) => row["address"]).sort()).toEqual(
+    [2, 3].map((node) => cluster.local.node(node).address).sort(),
+  )
+  expect(
+    outBefore.every(
+      (row) =>
+        row["active_connections"] === 1 && row["successful_connection_attempts"] === 1 && row["rack"] === "rack1",
+    ),
+  ).toBe(true)
   await write(0, 50)
   const [outAfter, inAfter] = (await both()) as [Row[], Row[]]
   expect(sum(outAfter, "sent_count") - sum(outBefore, "sent_count")).toBeGreaterThanOrEqual(100)
@@ -153,18 +203,33 @@ test("messages to and from every other node", async () => {
 test("what waits for a node that is away: hints and view updates", async () => {
   const owed = async (): Promise<Row> => (await rows("view_updates"))[0] ?? {}
   await cluster.until("told", owed, (row) => row["pending_updates"] === 0 && row["build_status"] === "SUCCESS")
-  expect(await owed()).toEqual({ keyspace_name: "ks", view_name: "by_v", base_table_name: "t", build_status: "SUCCESS", pending_updates: 0, pending_updates_of_all_views_in_log: 0 })
+  expect(await owed()).toEqual({
+    keyspace_name: "ks",
+    view_name: "by_v",
+    base_table_name: "t",
+    build_status: "SUCCESS",
+    pending_updates: 0,
+    pending_updates_of_all_views_in_log: 0,
+  })
   expect(await rows("pending_hints")).toEqual([])
   await cluster.kill(3)
   await cluster.seen(1, 3, false)
   await write(0, 10)
-  const [hints] = await cluster.until("hinted", () => rows("pending_hints"), (found) => found.length === 1)
+  const [hints] = await cluster.until(
+    "hinted",
+    () => rows("pending_hints"),
+    (found) => found.length === 1,
+  )
   expect(hints).toMatchObject({ address: cluster.local.node(3).address, files: 1, status: "DOWN" })
   expect((hints!["newest"] as Date).getTime()).toBe((hints!["oldest"] as Date).getTime())
   expect((await owed())["pending_updates"]).toBeGreaterThan(0)
   const outbound = (await rows("internode_outbound")).find((row) => row["address"] === cluster.local.node(3).address)
   expect(outbound).toMatchObject({ active_connections: 0 })
   await cluster.restart(3)
-  await cluster.until("delivered", () => rows("pending_hints"), (found) => found.length === 0)
+  await cluster.until(
+    "delivered",
+    () => rows("pending_hints"),
+    (found) => found.length === 0,
+  )
   await cluster.until("told", owed, (row) => row["pending_updates"] === 0)
 })

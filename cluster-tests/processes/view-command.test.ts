@@ -19,14 +19,29 @@ test("belvedere view verify prints the rows that differ, and ends with 1 if ther
     "CREATE MATERIALIZED VIEW verified.v AS SELECT * FROM verified.t PRIMARY KEY (a, p) WITH refresh = 'on_demand'",
     "WAIT FOR VIEW verified.v",
     "INSERT INTO verified.t (p, a) VALUES (1, 'x') USING TIMESTAMP 7",
-  ]) await connection.query(statement)
+  ])
+    await connection.query(statement)
   const { code, out } = await belvedere("view", "verify", "verified.v", ...data)
-  const missing = { mismatch: "missing", replica: expect.stringMatching(/^127\./), key: { a: "x", p: 1 }, writetimes: { view: null, base: 7 } }
-  expect([code, out.trim().split("\n").map((line) => JSON.parse(line))]).toMatchObject([1, [missing, missing]])
+  const missing = {
+    mismatch: "missing",
+    replica: expect.stringMatching(/^127\./),
+    key: { a: "x", p: 1 },
+    writetimes: { view: null, base: 7 },
+  }
+  expect([
+    code,
+    out
+      .trim()
+      .split("\n")
+      .map((line) => JSON.parse(line)),
+  ]).toMatchObject([1, [missing, missing]])
   await connection.query("REFRESH MATERIALIZED VIEW verified.v")
   expect(await belvedere("view", "verify", "verified.v", "--host", FIRST_ADDRESS)).toMatchObject({ code: 0, out: "" })
   expect(await belvedere("view", "verify", "verified.t", ...data)).toMatchObject({ code: 2, out: "" })
-  expect(await belvedere("view", "status", "--port", "1", ...data)).toMatchObject({ code: 2, error: expect.stringContaining("127.0.0.1:1") })
+  expect(await belvedere("view", "status", "--port", "1", ...data)).toMatchObject({
+    code: 2,
+    error: expect.stringContaining("127.0.0.1:1"),
+  })
   await connection.query("DROP KEYSPACE verified")
   connection.close()
 })

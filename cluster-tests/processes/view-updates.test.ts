@@ -15,11 +15,17 @@ const UPDATES = Number(process.env["VIEW_UPDATES"] ?? 0)
 const KEYS = Math.ceil(UPDATES / 40)
 const FAULTS = 9
 const WRITERS = 24
-const VIEWS = [{ name: "ks.by_a", column: "a", selected: ["b", "c"] }, { name: "ks.by_b", column: "b", selected: ["a", "c"] }]
+const VIEWS = [
+  { name: "ks.by_a", column: "a", selected: ["b", "c"] },
+  { name: "ks.by_b", column: "b", selected: ["a", "c"] },
+]
 
 /** Timestamps overlap, so that writes lose against earlier ones, and tie. */
 function statement(random: Random, count: number): string {
-  const [using, where] = [`USING TIMESTAMP ${Math.floor(count / KEYS) + random.below(4)}`, `WHERE id = ${random.below(KEYS)}`]
+  const [using, where] = [
+    `USING TIMESTAMP ${Math.floor(count / KEYS) + random.below(4)}`,
+    `WHERE id = ${random.below(KEYS)}`,
+  ]
   const column = "abc"[random.below(3)]
   const draw = random.below(10)
   if (draw < 2) return `DELETE ${draw === 0 ? "" : column} FROM ks.t ${using} ${where}`
@@ -34,57 +40,73 @@ async function breakNode(cluster: TestCluster, node: number, kind: number): Prom
   return () => cluster.local.node(node).resume()
 }
 
-test.runIf(UPDATES > 0)(`views are right after ${UPDATES} conflicting writes under faults`, async () => {
-  const random = new SimulatedRandom(`view updates ${process.env["SEED"] ?? 1}`)
-  const cluster = await startCluster({ nodes: 3, nodeArguments: ["--memtable-space", "8"] })
-  onTestFinished(() => cluster.stop())
-  const connect = (node: number): Promise<CqlConnection> => CqlConnection.connect(cluster.local.node(node).address, cluster.local.node(node).nativePort)
-  const schema = await connect(1)
-  await schema.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
-  await schema.query("CREATE TABLE ks.t (id int PRIMARY KEY, a int, b int, c int)")
-  for (const { name, column } of VIEWS) await schema.query(`CREATE MATERIALIZED VIEW ${name} AS SELECT * FROM ks.t PRIMARY KEY (${column}, id)`)
-  schema.close()
+test.runIf(UPDATES > 0)(
+  `views are right after ${UPDATES} conflicting writes under faults`,
+  async () => {
+    const random = new SimulatedRandom(`view updates ${process.env["SEED"] ?? 1}`)
+    const cluster = await startCluster({ nodes: 3, nodeArguments: ["--memtable-space", "8"] })
+    onTestFinished(() => cluster.stop())
+    const connect = (node: number): Promise<CqlConnection> =>
+      CqlConnection.connect(cluster.local.node(node).address, cluster.local.node(node).nativePort)
+    const schema = await connect(1)
+    await schema.query("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
+    await schema.query("CREATE TABLE ks.t (id int PRIMARY KEY, a int, b int, c int)")
+    for (const { name, column } of VIEWS)
+      await schema.query(`CREATE MATERIALIZED VIEW ${name} AS SELECT * FROM ks.t PRIMARY KEY (${column}, id)`)
+    schema.close()
 
-  let [acknowledged, allowed, isOver] = [0, 0, false]
-  onTestFinished(() => void (isOver = true))
-  const write = async (node: number): Promise<void> => {
-    const connection = await connect(node)
-    try {
-      while (!isOver) {
-        if (acknowledged >= allowed) await sleep(20)
-        else await connection.query(statement(random, acknowledged)).then(() => acknowledged++)
+    let [acknowledged, allowed, isOver] = [0, 0, false]
+    onTestFinished(() => void (isOver = true))
+    const write = async (node: number): Promise<void> => {
+      const connection = await connect(node)
+      try {
+        while (!isOver) {
+          if (acknowledged >= allowed) await sleep(20)
+          else await connection.query(statement(random, acknowledged)).then(() => acknowledged++)
+        }
+      } finally {
+        connection.close()
       }
-    } finally {
-      connection.close()
     }
-  }
-  const keepWriting = async (node: number): Promise<void> => {
-    while (!isOver) await write(node).catch(() => sleep(200))
-  }
-  for (let writer = 0; writer < WRITERS; writer++) void keepWriting(1 + (writer % 3))
-  const written = (count: number): Promise<unknown> => cluster.until(`${count} written`, async () => acknowledged, (now) => now >= count, 300_000)
-  const nemesis = random.child("faults")
-  for (let fault = 0; fault < FAULTS; fault++) {
-    allowed = (UPDATES * (fault + 1)) / FAULTS
-    await written(allowed - (0.7 * UPDATES) / FAULTS)
-    const end = await breakNode(cluster, 1 + nemesis.below(3), fault % 3)
-    await written(allowed)
-    await end()
-    console.log(`fault ${fault + 1} of ${FAULTS} is over after ${acknowledged} writes`)
-  }
-  isOver = true
+    const keepWriting = async (node: number): Promise<void> => {
+      while (!isOver) await write(node).catch(() => sleep(200))
+    }
+    for (let writer = 0; writer < WRITERS; writer++) void keepWriting(1 + (writer % 3))
+    const written = (count: number): Promise<unknown> =>
+      cluster.until(
+        `${count} written`,
+        async () => acknowledged,
+        (now) => now >= count,
+        300_000,
+      )
+    const nemesis = random.child("faults")
+    for (let fault = 0; fault < FAULTS; fault++) {
+      allowed = (UPDATES * (fault + 1)) / FAULTS
+      await written(allowed - (0.7 * UPDATES) / FAULTS)
+      const end = await breakNode(cluster, 1 + nemesis.below(3), fault % 3)
+      await written(allowed)
+      await end()
+      console.log(`fault ${fault + 1} of ${FAULTS} is over after ${acknowledged} writes`)
+    }
+    isOver = true
 
-  const healedMs = performance.now()
-  const client = await cluster.client(1)
-  const differences = (): Promise<string[]> => checkViews(client, "ks.t", VIEWS).catch((error: unknown) => [String(error)])
-  await cluster.until("equal at ALL", differences, (found) => found.length === 0, 30_000)
-  const seconds = ((performance.now() - healedMs) / 1000).toFixed(1)
-  let mended = 0
-  for (const { name } of VIEWS) {
-    const job = (await client.execute(`REPAIR MATERIALIZED VIEW ${name}`, [], { readTimeout: 600_000 })).first()
-    expect(job["state"]).toBe("done")
-    mended += Number(job["missing"]) + Number(job["ghost"]) + Number(job["stale"])
-  }
-  for (const node of [1, 2, 3]) expect(await checkViews(await cluster.client(node), "ks.t", VIEWS, types.consistencies.one)).toEqual([])
-  console.log(`reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub mended ${mended} entries`)
-}, 1_800_000)
+    const healedMs = performance.now()
+    const client = await cluster.client(1)
+    const differences = (): Promise<string[]> =>
+      checkViews(client, "ks.t", VIEWS).catch((error: unknown) => [String(error)])
+    await cluster.until("equal at ALL", differences, (found) => found.length === 0, 30_000)
+    const seconds = ((performance.now() - healedMs) / 1000).toFixed(1)
+    let mended = 0
+    for (const { name } of VIEWS) {
+      const job = (await client.execute(`REPAIR MATERIALIZED VIEW ${name}`, [], { readTimeout: 600_000 })).first()
+      expect(job["state"]).toBe("done")
+      mended += Number(job["missing"]) + Number(job["ghost"]) + Number(job["stale"])
+    }
+    for (const node of [1, 2, 3])
+      expect(await checkViews(await cluster.client(node), "ks.t", VIEWS, types.consistencies.one)).toEqual([])
+    console.log(
+      `reported: ${acknowledged} writes, ${FAULTS} faults; equal at ALL ${seconds} s after healing; the scrub mended ${mended} entries`,
+    )
+  },
+  1_800_000,
+)

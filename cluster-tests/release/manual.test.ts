@@ -16,24 +16,34 @@ const PAGES = ["getting-started", "coming-from-cassandra", "deployment", "backup
 
 beforeAll(installPython, 300_000)
 
-test.each(PAGES)("docs/%s.md", async (page) => {
-  const { path: cwd, remove } = temporaryDirectory()
-  onTestFinished(remove)
-  for (const name of ["package.json", "node", "node_modules"]) symlinkSync(`${ROOT}/${name}`, `${cwd}/${name}`)
-  const blocks = [...readFileSync(`${ROOT}/docs/${page}.md`, "utf8").matchAll(/^```(sh|js)\n([^]*?)\n```$/gm)]
-  expect(blocks).not.toEqual([])
-  let nodes: Foreground | null = null
-  for (const [, language, block = ""] of blocks) {
-    if (language === "js") writeFileSync(`${cwd}/example.mjs`, block)
-    // This checkout is installed already.
-    for (const command of language === "js" ? ["node example.mjs"] : block.replace("npm ci && ", "").split(/(?<!\\)\n/)) {
-      if (/npm (start|run node) /.test(command)) {
-        await nodes?.stop()
-        nodes = await inForeground("sh", ["-c", command], /Cluster is ready|Startup complete/, { cwd })
-      } else {
-        const { stdout } = await promisify(exec)(command, { cwd, timeout: 120_000, env: { ...process.env, npm_config_loglevel: "silent" } })
-        expect(stdout, command).toContain(/# shows (.*)$/.exec(command)?.[1] ?? "")
+test.each(PAGES)(
+  "docs/%s.md",
+  async (page) => {
+    const { path: cwd, remove } = temporaryDirectory()
+    onTestFinished(remove)
+    for (const name of ["package.json", "node", "node_modules"]) symlinkSync(`${ROOT}/${name}`, `${cwd}/${name}`)
+    const blocks = [...readFileSync(`${ROOT}/docs/${page}.md`, "utf8").matchAll(/^```(sh|js)\n([^]*?)\n```$/gm)]
+    expect(blocks).not.toEqual([])
+    let nodes: Foreground | null = null
+    for (const [, language, block = ""] of blocks) {
+      if (language === "js") writeFileSync(`${cwd}/example.mjs`, block)
+      // This checkout is installed already.
+      for (const command of language === "js"
+        ? ["node example.mjs"]
+        : block.replace("npm ci && ", "").split(/(?<!\\)\n/)) {
+        if (/npm (start|run node) /.test(command)) {
+          await nodes?.stop()
+          nodes = await inForeground("sh", ["-c", command], /Cluster is ready|Startup complete/, { cwd })
+        } else {
+          const { stdout } = await promisify(exec)(command, {
+            cwd,
+            timeout: 120_000,
+            env: { ...process.env, npm_config_loglevel: "silent" },
+          })
+          expect(stdout, command).toContain(/# shows (.*)$/.exec(command)?.[1] ?? "")
+        }
       }
     }
-  }
-}, 600_000)
+  },
+  600_000,
+)

@@ -10,15 +10,28 @@ const PATIENT = { timeout: 120_000 }
 export function securedBy({ server, authority }: Pick<Certificates, "server" | "authority">): string[] {
   const stores = `keystore: ${server}, truststore: ${authority}`
   return [
-    "--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer", "--default-superuser",
-    "--client-encryption-options", `{enabled: true, ${stores}}`, "--server-encryption-options", `{internode_encryption: all, ${stores}}`,
+    "--authenticator",
+    "PasswordAuthenticator",
+    "--authorizer",
+    "CassandraAuthorizer",
+    "--default-superuser",
+    "--client-encryption-options",
+    `{enabled: true, ${stores}}`,
+    "--server-encryption-options",
+    `{internode_encryption: all, ${stores}}`,
   ]
 }
 
 /** No request may fail, and every write is read back. `restart` resolves when the node serves clients again. */
-export async function restartUnderLoad(contactPoint: string, { authority }: Certificates, restart: (node: number) => Promise<unknown>): Promise<void> {
+export async function restartUnderLoad(
+  contactPoint: string,
+  { authority }: Certificates,
+  restart: (node: number) => Promise<unknown>,
+): Promise<void> {
   const client = new Client({
-    contactPoints: [contactPoint], localDataCenter: "datacenter1", credentials: { username: "cassandra", password: "cassandra" },
+    contactPoints: [contactPoint],
+    localDataCenter: "datacenter1",
+    credentials: { username: "cassandra", password: "cassandra" },
     sslOptions: { ca: readFileSync(authority), checkServerIdentity: () => undefined },
     // A driver sends a request again after a broken connection only if it is told that this is safe.
     queryOptions: { consistency: types.consistencies.quorum, prepare: true, isIdempotent: true },
@@ -32,7 +45,8 @@ export async function restartUnderLoad(contactPoint: string, { authority }: Cert
   const load = Array.from({ length: 8 }, async (_, k) => {
     while (!isDone && failures.length < 20) {
       const v = count++
-      await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, v])
+      await client
+        .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, v])
         .then(async () => expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k])).first()["v"]).toBe(v))
         .catch((error: unknown) => failures.push(String(error)))
     }

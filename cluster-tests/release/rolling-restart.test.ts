@@ -8,5 +8,7 @@ test("no request fails, and every write is read back", async () => {
   const certificates = makeCertificates()
   const cluster = await startCluster({ nodes: 3, nodeArguments: securedBy(certificates) })
   onTestFinished(() => cluster.stop().finally(certificates.remove))
-  await restartUnderLoad(FIRST_ADDRESS, certificates, (node) => cluster.local.stopNode(node).then(() => cluster.restart(node)))
+  await restartUnderLoad(FIRST_ADDRESS, certificates, (node) =>
+    cluster.local.stopNode(node).then(() => cluster.restart(node)),
+  )
 }, 300_000)

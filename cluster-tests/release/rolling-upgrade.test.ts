@@ -25,29 +25,58 @@ function installEarlier(directory: string): string {
 test("no request fails; schema changes, conditions, repairs and moves work among nodes of both", async () => {
   const directory = temporaryDirectory()
   const nodes: ChildProcess[] = []
-  const client = new Client({ contactPoints: [FIRST_ADDRESS], localDataCenter: "datacenter1", queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 } })
+  const client = new Client({
+    contactPoints: [FIRST_ADDRESS],
+    localDataCenter: "datacenter1",
+    queryOptions: { consistency: types.consistencies.quorum, isIdempotent: true, fetchSize: 1_000_000 },
+  })
   const stop = async (node: ChildProcess): Promise<unknown> => node.kill("SIGTERM") && once(node, "exit")
-  onTestFinished(() => client.shutdown().then(() => Promise.all(nodes.map(stop))).then(directory.remove))
+  onTestFinished(() =>
+    client
+      .shutdown()
+      .then(() => Promise.all(nodes.map(stop)))
+      .then(directory.remove),
+  )
   const start = async (index: number, launcher: string, ...more: string[]): Promise<void> => {
     const address = addressAfter(FIRST_ADDRESS, index)
-    const words = ["node", "--data", join(directory.path, address), "--address", address, "--admin-address", address, "--seeds", `${FIRST_ADDRESS}:7000`, ...more]
-    const node = (nodes[index] = spawn(process.execPath, [launcher, ...words], { stdio: ["ignore", "ignore", "inherit", "ipc"] }))
+    const words = [
+      "node",
+      "--data",
+      join(directory.path, address),
+      "--address",
+      address,
+      "--admin-address",
+      address,
+      "--seeds",
+      `${FIRST_ADDRESS}:7000`,
+      ...more,
+    ]
+    const node = (nodes[index] = spawn(process.execPath, [launcher, ...words], {
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+    }))
     await Promise.race([once(node, "message"), once(node, "exit")])
     expect(node.exitCode).toBeNull()
   }
   const nodetool = async (index: number, ...words: string[]): Promise<void> => {
-    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...words)).toMatchObject({ code: 0, error: "" })
+    expect(await belvedere("nodetool", "-h", addressAfter(FIRST_ADDRESS, index), ...words)).toMatchObject({
+      code: 0,
+      error: "",
+    })
   }
   const earlier = installEarlier(directory.path)
   await start(0, earlier, "--begin")
   for (const index of [1, 2]) await start(index, earlier)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
-  await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
   // The earlier release ignores the condition; once all nodes are upgraded, the view is rebuilt.
   await client.execute("CREATE TABLE ks.orders (id int PRIMARY KEY, shop int, shipped int)")
-  await client.execute("CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL "
-    + "GROUP BY shop WITH synchronous_updates = true")
+  await client.execute(
+    "CREATE MATERIALIZED VIEW ks.sent AS SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL " +
+      "GROUP BY shop WITH synchronous_updates = true",
+  )
   await client.execute("INSERT INTO ks.orders (id, shop, shipped) VALUES (1, 7, 1)")
   await client.execute("INSERT INTO ks.orders (id, shop) VALUES (2, 7)")
   const sent = async (): Promise<number> => Number((await client.execute("SELECT count FROM ks.sent")).first()["count"])
@@ -58,8 +87,11 @@ test("no request fails; schema changes, conditions, repairs and moves work among
   const load = Array.from({ length: 2 }, async () => {
     while (!isDone && failures.length < 20) {
       const k = count++
-      await client.execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })
-        .then(async () => expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k], { prepare: true })).first()["v"]).toBe(k))
+      await client
+        .execute("INSERT INTO ks.t (k, v) VALUES (?, ?)", [k, k], { prepare: true })
+        .then(async () =>
+          expect((await client.execute("SELECT v FROM ks.t WHERE k = ?", [k], { prepare: true })).first()["v"]).toBe(k),
+        )
         .catch((error: unknown) => failures.push(String(error)))
     }
   })
@@ -72,7 +104,9 @@ test("no request fails; schema changes, conditions, repairs and moves work among
     await expect.poll(() => client.hosts.values().map((host) => host.isUp()), PATIENT).toEqual([true, true, true])
     for (const [place, host] of client.hosts.values().entries()) {
       await client.execute(`CREATE TABLE ks.t${index}_${place} (k int PRIMARY KEY)`, [], { host })
-      expect((await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied()).toBe(place === 0)
+      expect(
+        (await client.execute(`INSERT INTO ks.t${index}_0 (k) VALUES (1) IF NOT EXISTS`, [], { host })).wasApplied(),
+      ).toBe(place === 0)
     }
     await nodetool(1, "repair", "--full", "ks", "t")
     if (index > 0) continue
@@ -84,5 +118,6 @@ test("no request fails; schema changes, conditions, repairs and moves work among
   console.log(`reported: ${2 * count} requests during a rolling upgrade from ${EARLIER}, ${failures.length} failed`)
   expect(failures).toEqual([])
   await expect.poll(sent, PATIENT).toBe(1)
-  for (const table of ["t", "by_v"]) await expect.poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, PATIENT).toBe(count)
+  for (const table of ["t", "by_v"])
+    await expect.poll(async () => (await client.execute(`SELECT k FROM ks.${table}`)).rowLength, PATIENT).toBe(count)
 }, 900_000)

@@ -9,7 +9,11 @@ export function belvedere(words: string, bug?: string): Promise<{ readonly code:
   const planting = bug === undefined ? [] : ["--import", "./cluster-tests/planted/plant.ts"]
   const options = { cwd: ROOT, env: { ...process.env, PLANTED_BUG: bug }, timeout: 390_000, maxBuffer: 64 << 20 }
   return new Promise((resolve) => {
-    execFile(process.execPath, [...planting, "node/launch.mjs", ...words.split(" ")], options, (error, stdout, stderr) =>
-      resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }))
+    execFile(
+      process.execPath,
+      [...planting, "node/launch.mjs", ...words.split(" ")],
+      options,
+      (error, stdout, stderr) => resolve({ code: error === null ? 0 : error.code, output: stdout + stderr }),
+    )
   })
 }

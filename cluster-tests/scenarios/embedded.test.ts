@@ -26,8 +26,17 @@ test("the activity log names replicas, hints, views and errors, and writes no tr
   await expect(cluster.execute("CREATE ROLE a WITH PASSWORD 'secret'")).rejects.toThrow()
   const log = await cluster.activity()
   expect(log[0]).toMatchObject({
-    statement: INSERT, values: ["1", "2"], consistency: "QUORUM", coordinator: "node1", replicas: ["node1", "node2"], hinted: ["node3"],
-    viewUpdates: [{ view: "ks.by_v", node: "node1" }, { view: "ks.by_v", node: "node2" }], error: null,
+    statement: INSERT,
+    values: ["1", "2"],
+    consistency: "QUORUM",
+    coordinator: "node1",
+    replicas: ["node1", "node2"],
+    hinted: ["node3"],
+    viewUpdates: [
+      { view: "ks.by_v", node: "node1" },
+      { view: "ks.by_v", node: "node2" },
+    ],
+    error: null,
   })
   expect(log[1]).toMatchObject({ consistency: "ALL", replicas: [], error: expect.stringContaining("Cannot achieve") })
   expect(JSON.stringify(log)).not.toContain("secret")

@@ -22,19 +22,26 @@ beforeAll(async () => {
   for (const file of files.split("\0")) {
     if (file !== "" && existsSync(join(ROOT, file))) cpSync(join(ROOT, file), join(repository, file))
   }
-  const git = (...args: string[]) => runOnMachine(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", ...args)
+  const git = (...args: string[]) =>
+    runOnMachine(repository, "git", "-c", "user.name=test", "-c", "user.email=test@localhost", ...args)
   await git("init", "--quiet")
   await git("add", "--all")
   await git("commit", "--quiet", "--message", "The working tree")
   await npm(repository, "ci", "--prefer-offline", "--ignore-scripts")
-  tarball = join(folder, (await npm(repository, "pack", "--silent", "--pack-destination", folder)).trim().split("\n").at(-1)!)
+  tarball = join(
+    folder,
+    (await npm(repository, "pack", "--silent", "--pack-destination", folder)).trim().split("\n").at(-1)!,
+  )
 }, TIMEOUT_MS)
 
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
 function newProject(): string {
   const project = mkdtempSync(join(folder, "a project-"))
-  writeFileSync(join(project, "package.json"), JSON.stringify({ name: "app", scripts: { which: "node -p process.execPath" } }))
+  writeFileSync(
+    join(project, "package.json"),
+    JSON.stringify({ name: "app", scripts: { which: "node -p process.execPath" } }),
+  )
   onTestFinished(() => rmSync(project, { recursive: true, force: true }))
   return project
 }
@@ -48,7 +55,9 @@ async function useCluster(command: string, project: string, signal: NodeJS.Signa
   await withClient(`${FIRST_ADDRESS}:9042`, async (client) => {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
-    await client.execute("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)")
+    await client.execute(
+      "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+    )
     await client.execute("INSERT INTO ks.t (k, v) VALUES (1, 2)")
     const keys = async () => (await client.execute("SELECT k FROM ks.by_v WHERE v = 2")).rows.map((row) => row["k"])
     await expect.poll(keys, { timeout: 60_000 }).toEqual([1])
@@ -62,23 +71,31 @@ async function useCluster(command: string, project: string, signal: NodeJS.Signa
 test.each([
   ["a tarball, without install scripts", () => [tarball, "--ignore-scripts"]],
   ["a git URL", () => [GIT_URL]],
-])("into a project, from %s", async (_, args) => {
-  const project = newProject()
-  const ownNode = await npm(project, "run", "--silent", "which")
-  await npm(project, "install", "--prefer-offline", ...args())
-  expect(await useCluster(join(project, "node_modules/.bin/belvedere"), project, "SIGTERM")).toBe(0)
-  expect(await npm(project, "run", "--silent", "which")).toBe(ownNode)
-}, TIMEOUT_MS)
+])(
+  "into a project, from %s",
+  async (_, args) => {
+    const project = newProject()
+    const ownNode = await npm(project, "run", "--silent", "which")
+    await npm(project, "install", "--prefer-offline", ...args())
+    expect(await useCluster(join(project, "node_modules/.bin/belvedere"), project, "SIGTERM")).toBe(0)
+    expect(await npm(project, "run", "--silent", "which")).toBe(ownNode)
+  },
+  TIMEOUT_MS,
+)
 
 test.each([
   ["a tarball", () => ["install", "--global", tarball]],
   ["a git URL", () => ["install", "--global", GIT_URL]],
   ["a git URL, with npm 10 and --location", () => [...NPM_10, "install", "--location=global", GIT_URL]],
-])("globally, from %s", async (_, args) => {
-  const project = newProject()
-  const prefix = join(project, "global")
-  mkdirSync(prefix)
-  await npm(project, ...args(), "--prefix", prefix, "--prefer-offline")
-  expect(existsSync(join(prefix, "bin/node"))).toBe(false)
-  expect(await useCluster(join(prefix, "bin/belvedere"), project, "SIGKILL")).toBeNull()
-}, TIMEOUT_MS)
+])(
+  "globally, from %s",
+  async (_, args) => {
+    const project = newProject()
+    const prefix = join(project, "global")
+    mkdirSync(prefix)
+    await npm(project, ...args(), "--prefix", prefix, "--prefer-offline")
+    expect(existsSync(join(prefix, "bin/node"))).toBe(false)
+    expect(await useCluster(join(prefix, "bin/belvedere"), project, "SIGKILL")).toBeNull()
+  },
+  TIMEOUT_MS,
+)

@@ -6,9 +6,14 @@ import { Client } from "cassandra-driver"
 
 export const ROOT = dirname(dirname(import.meta.dirname))
 /** Without this checkout's node_modules/.bin, which npm and vitest put first. */
-export const MACHINE_PATH = (process.env["PATH"] ?? "").split(delimiter).filter((entry) => !entry.includes("node_modules")).join(delimiter)
+export const MACHINE_PATH = (process.env["PATH"] ?? "")
+  .split(delimiter)
+  .filter((entry) => !entry.includes("node_modules"))
+  .join(delimiter)
 export const MACHINE_ENV: NodeJS.ProcessEnv = {
-  ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !name.startsWith("npm_") && name !== "INIT_CWD")),
+  ...Object.fromEntries(
+    Object.entries(process.env).filter(([name]) => !name.startsWith("npm_") && name !== "INIT_CWD"),
+  ),
   PATH: MACHINE_PATH,
 }
 
@@ -22,7 +27,9 @@ export function npm(cwd: string, ...args: readonly string[]): Promise<string> {
 }
 
 export function exitOf(child: ChildProcess): Promise<number | null> {
-  return new Promise((resolve) => (child.exitCode === null && child.signalCode === null ? child.once("exit", resolve) : resolve(child.exitCode)))
+  return new Promise((resolve) =>
+    child.exitCode === null && child.signalCode === null ? child.once("exit", resolve) : resolve(child.exitCode),
+  )
 }
 
 /** Resolves when the process has printed a text that matches. */

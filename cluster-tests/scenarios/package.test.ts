@@ -18,7 +18,11 @@ let packedFiles: readonly string[]
 /** As npx and npm scripts run it: the folder's node_modules/.bin first on the path. */
 function belvedere(...words: readonly string[]): ChildProcess {
   const path = join(folder, "node_modules/.bin") + delimiter + MACHINE_PATH
-  const child = spawn("belvedere", words, { cwd: folder, env: { ...process.env, PATH: path }, stdio: ["ignore", "pipe", "inherit"] })
+  const child = spawn("belvedere", words, {
+    cwd: folder,
+    env: { ...process.env, PATH: path },
+    stdio: ["ignore", "pipe", "inherit"],
+  })
   processes.push(child)
   return child
 }
@@ -38,19 +42,36 @@ afterAll(async () => {
 })
 
 test("the tarball holds the program and nothing that only tests use", () => {
-  expect(packedFiles).toEqual(expect.arrayContaining(["LICENSE", "README.md", "dist/node/launch.mjs", "dist/cli/main.js", "dist/runtime/real/job-worker.js"]))
-  expect(packedFiles.filter((file) => /\.test\.|\.bench\.|testdata|(?<!\.d)\.ts$|^node_modules/.test(file) && !file.startsWith("examples/"))).toEqual([])
+  expect(packedFiles).toEqual(
+    expect.arrayContaining([
+      "LICENSE",
+      "README.md",
+      "dist/node/launch.mjs",
+      "dist/cli/main.js",
+      "dist/runtime/real/job-worker.js",
+    ]),
+  )
+  expect(
+    packedFiles.filter(
+      (file) => /\.test\.|\.bench\.|testdata|(?<!\.d)\.ts$|^node_modules/.test(file) && !file.startsWith("examples/"),
+    ),
+  ).toEqual([])
 })
 
 test("installed it takes at most 25 MB beside Node.js", () => {
-  const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true })
-    .filter((entry) => entry.isFile() && !/belvedere\/\.node\//.test(entry.parentPath))
+  const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true }).filter(
+    (entry) => entry.isFile() && !/belvedere\/\.node\//.test(entry.parentPath),
+  )
   const bytes = files.reduce((sum, { parentPath, name }) => sum + statSync(join(parentPath, name)).size, 0)
   expect(bytes).toBeLessThanOrEqual(25e6)
 })
 
 test("belvedere/cdc is there to import", async () => {
-  const { stdout } = await promisify(execFile)(process.execPath, ["-p", 'typeof require("belvedere/cdc").readChanges'], { cwd: folder })
+  const { stdout } = await promisify(execFile)(
+    process.execPath,
+    ["-p", 'typeof require("belvedere/cdc").readChanges'],
+    { cwd: folder },
+  )
   expect(stdout).toBe("function\n")
 })
 
@@ -75,38 +96,76 @@ test("the examples run as a user's own files, and the declarations fit them", as
   cpSync(join(folder, "node_modules/belvedere/examples"), folder, { recursive: true })
   symlinkSync(join(ROOT, "node_modules/vitest"), join(folder, "node_modules/vitest"))
   const node = async (...words: string[]): Promise<string> =>
-    (await promisify(execFile)(process.execPath, words, { cwd: folder, env: { PATH: process.env["PATH"], NO_COLOR: "1" } })
-      .catch((error: { stdout: string; stderr: string }) => expect.fail(error.stdout + error.stderr))).stdout
+    (
+      await promisify(execFile)(process.execPath, words, {
+        cwd: folder,
+        env: { PATH: process.env["PATH"], NO_COLOR: "1" },
+      }).catch((error: { stdout: string; stderr: string }) => expect.fail(error.stdout + error.stderr))
+    ).stdout
   expect(await node("--test", "node-test.test.mjs")).toMatch(/pass 2/)
   expect(await node("node_modules/vitest/vitest.mjs", "run", "vitest.test.mjs")).toMatch(/2 passed/)
   const bin = "node_modules/belvedere/dist/node/launch.mjs"
   expect(await node(bin, "simulate", "--workload", "seats.mjs")).toContain(": ok")
   expect(await node(bin, "scenario", "node_modules/belvedere/scenarios/hints.txt")).toContain(": ok")
-  writeFileSync(join(folder, "wrong.mts"), 'import { startCluster } from "belvedere"\n// @ts-expect-error\nstartCluster({ nodes: "3" })\n')
+  writeFileSync(
+    join(folder, "wrong.mts"),
+    'import { startCluster } from "belvedere"\n// @ts-expect-error\nstartCluster({ nodes: "3" })\n',
+  )
   const options = "--noEmit --strict --checkJs --skipLibCheck --module nodenext --types node".split(" ")
-  await node(join(ROOT, "node_modules/.bin/tsc"), ...options, "--typeRoots", join(ROOT, "node_modules/@types"), "wrong.mts", "vitest.test.mjs", "seats.mjs")
+  await node(
+    join(ROOT, "node_modules/.bin/tsc"),
+    ...options,
+    "--typeRoots",
+    join(ROOT, "node_modules/@types"),
+    "wrong.mts",
+    "vitest.test.mjs",
+    "seats.mjs",
+  )
 })
 
 test("an installed node flushes in its worker, and an installed cluster finds the data", async () => {
   mkdirSync(data)
-  const one = belvedere("node", "--data", join(data, "node1"), "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS, "--memtable-space", "1")
+  const one = belvedere(
+    "node",
+    "--data",
+    join(data, "node1"),
+    "--address",
+    FIRST_ADDRESS,
+    "--admin-address",
+    FIRST_ADDRESS,
+    "--memtable-space",
+    "1",
+  )
   await printed(one, /Starting listening for CQL clients.*/)
   await withClient(`${FIRST_ADDRESS}:9042`, async (client) => {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
     await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY, a text) WITH cdc = true")
     const text = "x".repeat(10_000)
-    for (let id = 0; id < 300; id++) await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, text], { prepare: true })
+    for (let id = 0; id < 300; id++)
+      await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, text], { prepare: true })
   })
   one.kill("SIGTERM")
   expect(await exitOf(one)).toBe(0)
-  expect(readdirSync(data, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".sst"))).not.toEqual([])
+  expect(readdirSync(data, { recursive: true, encoding: "utf8" }).filter((file) => file.endsWith(".sst"))).not.toEqual(
+    [],
+  )
   const countChanges = `import { readChanges } from "belvedere/cdc"
     const ids = new Set()
     for await (const change of readChanges("data/node1")) ids.add(change.key.id)
     console.log(String(ids.size))`
   expect(await runOnMachine(folder, "node", "--input-type=module", "-e", countChanges)).toBe("300\n")
 
-  const cluster = belvedere("start", "--nodes", "1", "--empty", "--json", "--data", data, "--first-address", FIRST_ADDRESS)
+  const cluster = belvedere(
+    "start",
+    "--nodes",
+    "1",
+    "--empty",
+    "--json",
+    "--data",
+    data,
+    "--first-address",
+    FIRST_ADDRESS,
+  )
   const { contactPoints } = JSON.parse(await printed(cluster, /^\{.*\}$/m)) as { contactPoints: string[] }
   expect(contactPoints).toEqual([`${FIRST_ADDRESS}:9042`])
   const rows = await withClient(contactPoints[0]!, (client) => client.execute("SELECT id FROM ks.t"))
@@ -115,9 +174,27 @@ test("an installed node flushes in its worker, and an installed cluster finds th
   expect(await exitOf(cluster)).toBe(0)
 
   // npx runs it in a shell, which takes the signal and ends alone.
-  const npx = spawn("npx", ["--offline", "belvedere", "start", "--nodes", "1", "--empty", "--json", "--data", data, "--first-address", FIRST_ADDRESS], {
-    cwd: folder, env: { ...process.env, PATH: MACHINE_PATH }, stdio: ["ignore", "pipe", "inherit"],
-  })
+  const npx = spawn(
+    "npx",
+    [
+      "--offline",
+      "belvedere",
+      "start",
+      "--nodes",
+      "1",
+      "--empty",
+      "--json",
+      "--data",
+      data,
+      "--first-address",
+      FIRST_ADDRESS,
+    ],
+    {
+      cwd: folder,
+      env: { ...process.env, PATH: MACHINE_PATH },
+      stdio: ["ignore", "pipe", "inherit"],
+    },
+  )
   processes.push(npx)
   const { nodes } = JSON.parse(await printed(npx, /^\{.*\}$/m)) as { nodes: { pid: number }[] }
   npx.kill("SIGTERM")

@@ -38,10 +38,18 @@ test.each([...STORE_BUGS, ...VIEW_FLAWS])("$name still has its place in the code
 test("a user's workload that fails is minimised, and the command that is printed replays it", async () => {
   const folder = mkdtempSync(join(tmpdir(), "belvedere-simulate-"))
   onTestFinished(() => rmSync(folder, { recursive: true }))
-  writeFileSync(`${folder}/seats.mjs`, read("examples/seats.mjs").replace(") IF NOT EXISTS", ")").replace("below(30)", "below(2)"))
-  const { code, output } = await belvedere(`simulate --nodes 2 --workload ${folder}/seats.mjs --minimise ${folder}/least.txt --html ${folder}/a.html`)
+  writeFileSync(
+    `${folder}/seats.mjs`,
+    read("examples/seats.mjs").replace(") IF NOT EXISTS", ")").replace("below(30)", "below(2)"),
+  )
+  const { code, output } = await belvedere(
+    `simulate --nodes 2 --workload ${folder}/seats.mjs --minimise ${folder}/least.txt --html ${folder}/a.html`,
+  )
   expect(code, output).toBe(1)
-  expect(parseScenario(readFileSync(`${folder}/least.txt`, "utf8")).steps.map(({ action }) => action.kind)).toEqual(["load", "check"])
+  expect(parseScenario(readFileSync(`${folder}/least.txt`, "utf8")).steps.map(({ action }) => action.kind)).toEqual([
+    "load",
+    "check",
+  ])
   expect(readFileSync(`${folder}/a.html`, "utf8")).toContain("was given away twice")
   const again = await belvedere(/replay: npm run belvedere -- (.*)/.exec(output)![1]!)
   expect(again.output).toBe(output.slice(0, output.indexOf("\nminimised:")))

@@ -10,8 +10,18 @@ import { JOBS, createTables, firstRows, operate, rowsOf, run, startMembers } fro
 const SEGMENT_BYTES = 16 << 10
 
 async function start(settings: Partial<StorageSettings>): Promise<SimulatedCluster> {
-  const storage = { ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES, commitlogTotalSpaceBytes: 2 * SEGMENT_BYTES, ...settings }
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, configure: () => ({ storage, tokensPerNode: 2 }) })
+  const storage = {
+    ...DEFAULT_STORAGE_SETTINGS,
+    commitlogSegmentSizeBytes: SEGMENT_BYTES,
+    commitlogTotalSpaceBytes: 2 * SEGMENT_BYTES,
+    ...settings,
+  }
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes: 3,
+    simulation: JOBS,
+    configure: () => ({ storage, tokensPerNode: 2 }),
+  })
   await createTables(cluster, 2)
   return cluster
 }
@@ -20,7 +30,12 @@ test("a dead node holds a bounded part of the log; its view is right when it is 
   const cluster = await start({ maxViewBacklogBytes: 2 * SEGMENT_BYTES, maxHintsBytesPerHost: 4096 })
   const write = async (round: number): Promise<void> => {
     for (let k = 0; k < 20; k++) {
-      await run(cluster, 1, `INSERT INTO ks.t (k, v, pad) VALUES (${k}, ${100 * round + k}, '${"x".repeat(1000)}')`, CONSISTENCY.one)
+      await run(
+        cluster,
+        1,
+        `INSERT INTO ks.t (k, v, pad) VALUES (${k}, ${100 * round + k}, '${"x".repeat(1000)}')`,
+        CONSISTENCY.one,
+      )
     }
     await cluster.sleep(1000)
   }
@@ -37,7 +52,9 @@ test("a dead node holds a bounded part of the log; its view is right when it is 
     expect(cluster.node(node).views.dirty.views).toHaveLength(1)
   }
   await cluster.restart(3)
-  await cluster.simulation.run(() => cluster.running.every(({ views }) => views.dirty.views.length === 0), { maxMs: 40_000 })
+  await cluster.simulation.run(() => cluster.running.every(({ views }) => views.dirty.views.length === 0), {
+    maxMs: 40_000,
+  })
   const expected = Array.from({ length: 20 }, (_, k) => `${k} ${1000 + k}`).sort()
   expect(await rowsOf(cluster, 3, "by_v", CONSISTENCY.one)).toEqual(expected)
 })
@@ -62,7 +79,10 @@ test("hints keep to the rate while clients are served, and not when there are no
 
 test("what is marked during a scrub stays dirty, and a mark that the disk refused is written with the next", async () => {
   let [saved, isFull]: [unknown, boolean] = [null, true]
-  const file = { read: () => saved, write: (value: unknown) => (isFull ? Promise.reject(new Error("full")) : Promise.resolve(void (saved = value))) }
+  const file = {
+    read: () => saved,
+    write: (value: unknown) => (isFull ? Promise.reject(new Error("full")) : Promise.resolve(void (saved = value))),
+  }
   const ranges = new DirtyRanges(file)
   await expect(ranges.mark(7, 0b011n)).rejects.toThrow("full")
   isFull = false
@@ -82,13 +102,17 @@ function startSmall(factor: number): Promise<SimulatedCluster> {
 
 async function repair(cluster: SimulatedCluster, parameters: Record<string, string> = {}): Promise<void> {
   const { command } = await operate(cluster, 1, "repair", { keyspace: "ks", ...parameters })
-  await cluster.simulation.run(() => cluster.node(1).parts.repairCommands.progress(Number(command))?.state === "completed", { maxMs: 10_000 })
+  await cluster.simulation.run(
+    () => cluster.node(1).parts.repairCommands.progress(Number(command))?.state === "completed",
+    { maxMs: 10_000 },
+  )
 }
 
 test("deletions outlast gc_grace_seconds while a replica is away, and go once it is repaired", async () => {
   const cluster = await startSmall(3)
   const purge = async (): Promise<void> => {
-    for (const node of [1, 2]) for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+    for (const node of [1, 2])
+      for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
   }
   await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 2")
@@ -134,26 +158,31 @@ test("an incremental repair brings back what a replica has lost with a file that
   expect(await cluster.contents(2, table)).toEqual(await cluster.contents(1, table))
 })
 
-test.each(["is an old copy", "has been away"])("a node takes its own place when it %s, and has all rows before it serves", async (why) => {
-  const cluster = await startSmall(3)
-  const { hostId } = cluster.node(3).parts.identity
-  const disk = cluster.simulation.disk(3)
-  await cluster.wait(cluster.node(3).store.truncate(cluster.table("ks", "t").id))
-  cluster.kill(3)
-  if (why === "is an old copy") await cluster.wait(writeStateFile(disk, "node3", "age", 0))
-  else {
-    for (const { parts } of cluster.running) parts.absences.tick(864_000, [3])
-    await cluster.sleep(1000)
-    cluster.kill(2)
-    await cluster.restart(2)
-  }
-  await expect(cluster.restart(3)).rejects.toThrow(why)
-  cluster.simulation.powerLoss(3)
-  await cluster.restart(3)
-  for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 3, table, CONSISTENCY.one)).toEqual(firstRows(6))
-  expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
-  expect(disk.list(`node3/superseded-${hostId}`)).toEqual(expect.arrayContaining(["data", "age", "dirty", "identity"]))
-})
+test.each(["is an old copy", "has been away"])(
+  "a node takes its own place when it %s, and has all rows before it serves",
+  async (why) => {
+    const cluster = await startSmall(3)
+    const { hostId } = cluster.node(3).parts.identity
+    const disk = cluster.simulation.disk(3)
+    await cluster.wait(cluster.node(3).store.truncate(cluster.table("ks", "t").id))
+    cluster.kill(3)
+    if (why === "is an old copy") await cluster.wait(writeStateFile(disk, "node3", "age", 0))
+    else {
+      for (const { parts } of cluster.running) parts.absences.tick(864_000, [3])
+      await cluster.sleep(1000)
+      cluster.kill(2)
+      await cluster.restart(2)
+    }
+    await expect(cluster.restart(3)).rejects.toThrow(why)
+    cluster.simulation.powerLoss(3)
+    await cluster.restart(3)
+    for (const table of ["t", "by_v"]) expect(await rowsOf(cluster, 3, table, CONSISTENCY.one)).toEqual(firstRows(6))
+    expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 4])
+    expect(disk.list(`node3/superseded-${hostId}`)).toEqual(
+      expect.arrayContaining(["data", "age", "dirty", "identity"]),
+    )
+  },
+)
 
 test("an old copy that is the only replica of something does not serve, however often it is started", async () => {
   const cluster = await startSmall(1)
@@ -167,7 +196,10 @@ test("an old copy that is the only replica of something does not serve, however 
 
 test("a replica that answers later than its spare is not asked first for long", async () => {
   const cluster = await startSmall(3)
-  const { store, process: { clock } } = cluster.node(2)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(2)
   const slow = vi.spyOn(store, "read").mockImplementation(() => clock.sleep(1000))
   for (let count = 0; count < 30; count++) await run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${count}`)
   expect(slow.mock.calls.length).toBeLessThan(5)

@@ -6,7 +6,8 @@ import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 test("a batch of several partitions above 50 KiB is refused, and nothing of it is written; one of a single partition is not", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
-  const lines = async (query: string): Promise<readonly string[]> => answerText(await backEnd.wait(client.query(query, {}))).lines
+  const lines = async (query: string): Promise<readonly string[]> =>
+    answerText(await backEnd.wait(client.query(query, {}))).lines
   await lines("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await lines("CREATE TABLE ks.t (k int, c int, v text, PRIMARY KEY (k, c))")
   const batch = (kind: string, keys: readonly number[]): string =>

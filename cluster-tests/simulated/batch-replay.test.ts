@@ -37,8 +37,11 @@ async function count(cluster: SimulatedCluster, node: number, table: string): Pr
 test.each([
   { what: "one of two replicas", nodes: 4, replication: simple(2), down: [4], firstOfSecondDc: Infinity },
   {
-    what: "a data centre", nodes: 5, replication: "'class': 'NetworkTopologyStrategy', 'dc1': 2, 'dc2': 2",
-    down: [4, 5], firstOfSecondDc: 4,
+    what: "a data centre",
+    nodes: 5,
+    replication: "'class': 'NetworkTopologyStrategy', 'dc1': 2, 'dc2': 2",
+    down: [4, 5],
+    firstOfSecondDc: 4,
   },
 ])("with $what down, live replicas get the batch once, and it is kept for the others", async (given) => {
   const cluster = await start(given.nodes, given.replication, given.firstOfSecondDc)
@@ -61,7 +64,9 @@ test.each([
 })
 
 test.each([
-  { days: 1, restarts: false }, { days: 1, restarts: true }, { days: -20, restarts: false },
+  { days: 1, restarts: false },
+  { days: 1, restarts: true },
+  { days: -20, restarts: false },
 ])("a batch from a clock that is off by $days days is replayed (keeper restarts: $restarts)", async (given) => {
   const cluster = await start(3, simple(3))
   // A new process has given out no time yet that would hold its batch ids back.
@@ -103,7 +108,10 @@ test("a batch that loses a replica once it is logged is answered with a timeout,
   const cluster = await start(3, simple(3))
   const { hub } = cluster.simulation
   hub.setConditions(2, 1, { delayMinMs: 300, delayMaxMs: 300, dropRate: 0, duplicateRate: 0 })
-  const answer = cluster.client(1).query(BATCH, { consistency: CONSISTENCY.all }).catch((error: unknown) => error)
+  const answer = cluster
+    .client(1)
+    .query(BATCH, { consistency: CONSISTENCY.all })
+    .catch((error: unknown) => error)
   await cluster.sleep(50)
   cluster.kill(3)
   expect(await cluster.wait(answer)).toMatchObject({ code: 0x1100, writeType: "BATCH", required: 3 })

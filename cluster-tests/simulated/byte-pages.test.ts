@@ -57,12 +57,20 @@ function query(random: Random): string {
 async function createSchema(cluster: SimulatedCluster, factor: number, readRepair: string): Promise<void> {
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
-  await run(cluster, 1, "CREATE TABLE ks.t (k int, a int, b int, s int static, v int, PRIMARY KEY (k, a, b)) "
-    + `WITH CLUSTERING ORDER BY (a ASC, b DESC) AND read_repair = '${readRepair}'`)
+  await run(
+    cluster,
+    1,
+    "CREATE TABLE ks.t (k int, a int, b int, s int static, v int, PRIMARY KEY (k, a, b)) " +
+      `WITH CLUSTERING ORDER BY (a ASC, b DESC) AND read_repair = '${readRepair}'`,
+  )
   await run(cluster, 1, `CREATE TABLE ks.flat (k int PRIMARY KEY, v int) WITH read_repair = '${readRepair}'`)
   await run(cluster, 1, "CREATE INDEX ON ks.t (v)")
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT k, a, b, v FROM ks.t "
-    + "WHERE v IS NOT NULL AND k IS NOT NULL AND a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (v, k, a, b)")
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT k, a, b, v FROM ks.t " +
+      "WHERE v IS NOT NULL AND k IS NOT NULL AND a IS NOT NULL AND b IS NOT NULL PRIMARY KEY (v, k, a, b)",
+  )
   await cluster.sleep(2000)
 }
 
@@ -79,7 +87,10 @@ function pretendOlderRelease(cluster: SimulatedCluster): void {
 async function startDiverged(seed: number): Promise<Clusters> {
   const maxHeldAnswerBytes = 256 << (seed % 4)
   const cluster = await SimulatedCluster.start({
-    seed, nodes: NODES.length, simulation: JOBS, storeOptions: seed % 3 === 0 ? { rowsPerShare: 3 } : {},
+    seed,
+    nodes: NODES.length,
+    simulation: JOBS,
+    storeOptions: seed % 3 === 0 ? { rowsPerShare: 3 } : {},
     configure: () => ({ maxHeldAnswerBytes, tokensPerNode: 1 }),
   })
   const oracle = await SimulatedCluster.start({ seed, nodes: 1, simulation: JOBS })

@@ -7,7 +7,12 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 async function start(storage: Partial<StorageSettings> = {}, nodes = 1, seed = 1) {
   const configure = () => ({ storage: { ...DEFAULT_STORAGE_SETTINGS, ...storage } })
-  const cluster = await SimulatedCluster.start({ seed, nodes, configure, warned: (_, line) => expect(line).toContain("tables with cdc") })
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes,
+    configure,
+    warned: (_, line) => expect(line).toContain("tables with cdc"),
+  })
   const send = (text: string) => cluster.client(1).query(text, { timestamp: 1000, consistency: CONSISTENCY.one })
   const ask = (text: string) => cluster.wait(send(text))
   await ask(`CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
@@ -37,10 +42,16 @@ test("every kind of write, and reading on behind each position", async () => {
     "ALTER TABLE ks.w WITH cdc = true",
     "INSERT INTO ks.w (a, b, c, s, d, m) VALUES ('a', 9007199254740993, 1, 2, NaN, {'k': 1.10})",
     "UPDATE ks.w SET e += {1}, m -= {'k'}, l += [7], u.y = 5 WHERE a = 'a' AND b = 1 AND c = 1",
-    "DELETE FROM ks.w WHERE a = 'a' AND b = 1 AND c IN (1, 2)", "DELETE FROM ks.w WHERE a = 'a' AND b = 1 AND c > 5", "DELETE FROM ks.w WHERE a = 'a' AND b = 1",
-    "ALTER TABLE ks.t ADD added int", "UPDATE ks.t USING TTL 60 SET added = 1 WHERE k = 1",
-    "INSERT INTO ks.t (k) VALUES (2) IF NOT EXISTS", "INSERT INTO ks.t (k) VALUES (2) IF NOT EXISTS",
-    "UPDATE ks.n SET n += 2 WHERE k = 1", "UPDATE ks.n SET n += 3 WHERE k = 1", "DROP TABLE ks.w",
+    "DELETE FROM ks.w WHERE a = 'a' AND b = 1 AND c IN (1, 2)",
+    "DELETE FROM ks.w WHERE a = 'a' AND b = 1 AND c > 5",
+    "DELETE FROM ks.w WHERE a = 'a' AND b = 1",
+    "ALTER TABLE ks.t ADD added int",
+    "UPDATE ks.t USING TTL 60 SET added = 1 WHERE k = 1",
+    "INSERT INTO ks.t (k) VALUES (2) IF NOT EXISTS",
+    "INSERT INTO ks.t (k) VALUES (2) IF NOT EXISTS",
+    "UPDATE ks.n SET n += 2 WHERE k = 1",
+    "UPDATE ks.n SET n += 3 WHERE k = 1",
+    "DROP TABLE ks.w",
   ]) {
     await ask(statement)
     const lines = (await read()).slice(seen).map(({ position: _, ...change }) => `  ${JSON.stringify(change)}\n`)
@@ -50,7 +61,8 @@ test("every kind of write, and reading on behind each position", async () => {
   const stable = session.replaceAll(/("(?:timestamp|element|expiresAt)":)"?[\da-f-]{10,}"?/g, "$1...")
   await expect(stable).toMatchFileSnapshot("testdata/change-capture.txt")
   const all = await read()
-  for (const [index, { position }] of all.entries()) expect(await read({ after: position })).toEqual(all.slice(index + 1))
+  for (const [index, { position }] of all.entries())
+    expect(await read({ after: position })).toEqual(all.slice(index + 1))
 })
 
 test.each([1, 2])("captured changes outlive kill -9 (1) and, in batch mode, loss of power (2): %i", async (seed) => {
@@ -58,7 +70,10 @@ test.each([1, 2])("captured changes outlive kill -9 (1) and, in batch mode, loss
   const { cluster, send, ask, keys } = await start({ commitlogSync: isBatch ? "batch" : "periodic" }, 1, seed)
   const acknowledged: number[] = []
   for (let k = 1; k <= 60; k++) {
-    send(insert(k)).then(() => acknowledged.push(k), () => undefined)
+    send(insert(k)).then(
+      () => acknowledged.push(k),
+      () => undefined,
+    )
     await cluster.sleep(cluster.simulation.random.float() * 5)
     if (k % 15 !== 0) continue
     if (isBatch) cluster.powerLoss(1)
@@ -82,7 +97,14 @@ test("a replica that was away captures its hints", async () => {
 test("a full log refuses writes until it is consumed, or drops the oldest changes", async () => {
   const { cluster, ask, keys } = await start({ cdcTotalSpaceBytes: 16_000 })
   let taken = 0
-  while (taken < 100 && (await ask(insert(taken)).then(() => true, () => false))) taken++
+  while (
+    taken < 100 &&
+    (await ask(insert(taken)).then(
+      () => true,
+      () => false,
+    ))
+  )
+    taken++
   expect(taken).toBeLessThan(32)
   expect((await ask("SELECT k FROM ks.t")).rows).toHaveLength(taken)
   expect(await keys({ consume: true })).toHaveLength(taken)
@@ -103,7 +125,10 @@ test("a write that the log's disk refuses is not stored; damage is told, and can
   expect((await ask("SELECT k FROM ks.t")).rows).toHaveLength(4)
   const [segment, offset] = (await read())[1]!.position.split(":")
   disk().corrupt(`${dataDirectory}/cdc_raw/Changes-${segment}.log`, Number(offset) + 3)
-  const message = await read().then(() => "", (error: Error) => error.message)
+  const message = await read().then(
+    () => "",
+    (error: Error) => error.message,
+  )
   expect(message).toContain(`is damaged at offset ${offset}`)
   expect(await keys({ after: message.split(" ").at(-1)! })).toEqual([3, 5])
 })

@@ -8,9 +8,12 @@ test("a wrong clock is measured from both sides, and logged once", async () => {
   const { cluster, log } = await startOperated()
   cluster.node(3).process.clock.skewMicros = 90e6
   await cluster.sleep(20_000)
-  const skew = (from: number, to: number): number => Math.round(cluster.node(from).parts.clockSkew.skewMs(to)! / 1000) + 0
+  const skew = (from: number, to: number): number =>
+    Math.round(cluster.node(from).parts.clockSkew.skewMs(to)! / 1000) + 0
   expect([skew(1, 3), skew(3, 1), skew(1, 2)]).toEqual([90, -90, 0])
-  expect(log.filter((line) => line.startsWith("1: "))).toEqual([expect.stringMatching(/clock of 10\.0\.0\.3:7000 is 90\.0 s ahead/)])
+  expect(log.filter((line) => line.startsWith("1: "))).toEqual([
+    expect.stringMatching(/clock of 10\.0\.0\.3:7000 is 90\.0 s ahead/),
+  ])
   cluster.node(3).process.clock.skewMicros = 0
   await cluster.sleep(5000)
   expect([skew(1, 3), skew(3, 1)]).toEqual([0, 0])

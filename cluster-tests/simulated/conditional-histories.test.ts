@@ -6,7 +6,13 @@
 //
 // With two data centres every other seed has its clients in the first one, at LOCAL_SERIAL.
 import { expect } from "vitest"
-import { CONSISTENCY, CasWriteUnknownError, RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import {
+  CONSISTENCY,
+  CasWriteUnknownError,
+  RequestError,
+  WriteFailureError,
+  WriteTimeoutError,
+} from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
@@ -48,19 +54,36 @@ function stepOf(random: Random, key: number, known: State, name: string, value: 
   const where = `k = ${key} AND c = 1`
   switch (random.below(7)) {
     case 0:
-      return { text: `INSERT INTO ks.t (k, c, v) VALUES (${key}, 1, ${value}) IF NOT EXISTS`, holds: (state) => !exists(state), change: (state) => ({ ...state, marked: true, v: value }) }
+      return {
+        text: `INSERT INTO ks.t (k, c, v) VALUES (${key}, 1, ${value}) IF NOT EXISTS`,
+        holds: (state) => !exists(state),
+        change: (state) => ({ ...state, marked: true, v: value }),
+      }
     case 1:
-      return { text: `DELETE FROM ks.t WHERE ${where} IF EXISTS`, holds: exists, change: ({ s }) => ({ ...NOTHING, s }) }
+      return {
+        text: `DELETE FROM ks.t WHERE ${where} IF EXISTS`,
+        holds: exists,
+        change: ({ s }) => ({ ...NOTHING, s }),
+      }
     case 2:
       return {
         text: `BEGIN BATCH UPDATE ks.t SET s = ${value} WHERE k = ${key} IF ${equals("s", known.s)}; UPDATE ks.t SET l = l + ['${name}'] WHERE ${where}; APPLY BATCH`,
-        holds: ({ s }) => s === known.s, change: (state) => ({ ...state, s: value, l: [...state.l, name] }),
+        holds: ({ s }) => s === known.s,
+        change: (state) => ({ ...state, s: value, l: [...state.l, name] }),
       }
     case 3:
     case 4:
-      return { text: `UPDATE ks.t SET v = ${value} WHERE ${where} IF ${equals("v", known.v)}`, holds: ({ v }) => v === known.v, change: (state) => ({ ...state, v: value }) }
+      return {
+        text: `UPDATE ks.t SET v = ${value} WHERE ${where} IF ${equals("v", known.v)}`,
+        holds: ({ v }) => v === known.v,
+        change: (state) => ({ ...state, v: value }),
+      }
     default:
-      return { text: `UPDATE ks.t SET l = l + ['${name}'] WHERE ${where} IF EXISTS`, holds: exists, change: (state) => ({ ...state, l: [...state.l, name] }) }
+      return {
+        text: `UPDATE ks.t SET l = l + ['${name}'] WHERE ${where} IF EXISTS`,
+        holds: exists,
+        change: (state) => ({ ...state, l: [...state.l, name] }),
+      }
   }
 }
 
@@ -110,7 +133,12 @@ class Run {
       const key = KEYS[random.below(KEYS.length)] as number
       if (!this.cluster.isRunning(node)) continue
       if (random.below(3) === 0) known.set(key, (await this.read(node, key)) ?? NOTHING)
-      else await this.#update(node, key, stepOf(random, key, known.get(key) ?? NOTHING, `${client}-${count}`, ++this.#value))
+      else
+        await this.#update(
+          node,
+          key,
+          stepOf(random, key, known.get(key) ?? NOTHING, `${client}-${count}`, ++this.#value),
+        )
     }
   }
 
@@ -120,39 +148,62 @@ class Run {
 
   async #update(node: number, key: number, { text, holds, change }: Step): Promise<void> {
     const calledMs = this.#nowMs
-    const told = await this.#told(this.cluster.client(node).query(text, this.#isLocal ? { consistency: CONSISTENCY.localQuorum, serialConsistency: CONSISTENCY.localSerial } : { consistency: CONSISTENCY.quorum }))
+    const told = await this.#told(
+      this.cluster
+        .client(node)
+        .query(
+          text,
+          this.#isLocal
+            ? { consistency: CONSISTENCY.localQuorum, serialConsistency: CONSISTENCY.localSerial }
+            : { consistency: CONSISTENCY.quorum },
+        ),
+    )
     const outcome = typeof told === "string" ? told : told[0]?.[0]?.[0] === 1 ? "applied" : "refused"
     this.counts[outcome]++
     // What failed for certain never happened.
     if (outcome === "failed") return
-    const apply = outcome === "refused" ? (state: State) => (holds(state) ? null : state) : (state: State) => (holds(state) ? change(state) : null)
+    const apply =
+      outcome === "refused"
+        ? (state: State) => (holds(state) ? null : state)
+        : (state: State) => (holds(state) ? change(state) : null)
     this.#add(key, calledMs, outcome === "unknown" ? Infinity : this.#nowMs, `n${node} ${text}: ${outcome}`, apply)
   }
 
   /** What a serial read finds; null: it failed. */
   async read(node: number, key: number): Promise<State | null> {
     const calledMs = this.#nowMs
-    const rows = await this.#told(this.cluster.client(node).query(`SELECT s, v, l, c FROM ks.t WHERE k = ${key}`, { consistency: this.#isLocal ? CONSISTENCY.localSerial : CONSISTENCY.serial }))
+    const rows = await this.#told(
+      this.cluster.client(node).query(`SELECT s, v, l, c FROM ks.t WHERE k = ${key}`, {
+        consistency: this.#isLocal ? CONSISTENCY.localSerial : CONSISTENCY.serial,
+      }),
+    )
     if (typeof rows === "string") return null
     this.counts.reads++
     const [s = null, v = null, l = null] = rows[0] ?? []
     const found = { s: s?.readInt32BE(0) ?? null, v: v?.readInt32BE(0) ?? null, l: l === null ? [] : textsOf(l) }
     // An empty row that was inserted has a clustering; a static column alone has none.
     const isThere = rows[0]?.[3] !== undefined && rows[0][3] !== null
-    const isSeen = (state: State): boolean => state.s === found.s && state.v === found.v && state.l.join() === found.l.join() && exists(state) === isThere
-    this.#add(key, calledMs, this.#nowMs, `n${node} read ${key}: ${JSON.stringify(found)}`, (state) => (isSeen(state) ? state : null))
+    const isSeen = (state: State): boolean =>
+      state.s === found.s && state.v === found.v && state.l.join() === found.l.join() && exists(state) === isThere
+    this.#add(key, calledMs, this.#nowMs, `n${node} read ${key}: ${JSON.stringify(found)}`, (state) =>
+      isSeen(state) ? state : null,
+    )
     return { ...found, marked: isThere }
   }
 
   /** The rows of the answer, or what its error says of an update. */
   async #told(answer: Promise<ClientResult>): Promise<ClientResult["rows"] | "applied" | "unknown" | "failed"> {
     const { clock } = this.cluster.simulation
-    const told = answer.then(({ rows }) => rows, (error: unknown) => {
-      if (!(error instanceof RequestError)) throw error
-      if (error instanceof CasWriteUnknownError) return "unknown"
-      const isCommit = (error instanceof WriteTimeoutError || error instanceof WriteFailureError) && error.writeType === "SIMPLE"
-      return isCommit ? "applied" : "failed"
-    })
+    const told = answer.then(
+      ({ rows }) => rows,
+      (error: unknown) => {
+        if (!(error instanceof RequestError)) throw error
+        if (error instanceof CasWriteUnknownError) return "unknown"
+        const isCommit =
+          (error instanceof WriteTimeoutError || error instanceof WriteFailureError) && error.writeType === "SIMPLE"
+        return isCommit ? "applied" : "failed"
+      },
+    )
     return Promise.race([told, clock.sleep(PATIENCE_MS).then(() => "unknown" as const)])
   }
 
@@ -163,10 +214,15 @@ class Run {
       await clock.sleep(random.float() * 3000)
       const node = this.#aNode(random)
       const kind = random.below(6)
-      if (kind === 0) hub.conditions = { ...usual, delayMaxMs: usual.delayMaxMs + 50, dropRate: 0.15, duplicateRate: 0.15 }
+      if (kind === 0)
+        hub.conditions = { ...usual, delayMaxMs: usual.delayMaxMs + 50, dropRate: 0.15, duplicateRate: 0.15 }
       else if (kind === 1) hub.conditions = usual
       else if (kind === 2) this.cluster.heal()
-      else if (kind === 3) this.cluster.partition([node], nodes.filter((other) => other !== node))
+      else if (kind === 3)
+        this.cluster.partition(
+          [node],
+          nodes.filter((other) => other !== node),
+        )
       else if (this.cluster.isRunning(node)) {
         if (kind === 4) this.cluster.kill(node)
         else this.cluster.powerLoss(node)
@@ -200,10 +256,17 @@ async function check(environment: Environment): Promise<void> {
   await run.all()
   await environment.settle(cluster, 10_000)
   for (const key of KEYS) expect(await cluster.wait(run.read(1, key))).not.toBeNull()
-  for (const [key, history] of run.histories) expect(whyNotLinearizable(history, NOTHING), `law 1: partition ${key}`).toBeNull()
+  for (const [key, history] of run.histories)
+    expect(whyNotLinearizable(history, NOTHING), `law 1: partition ${key}`).toBeNull()
   if (process.env["SIMULATION_VERBOSE"] !== undefined) console.log(JSON.stringify(run.counts), environment.toString())
 }
 
 forSeeds("conditional updates happen one after the other", FILE, 4, (_seed, environment) => check(environment))
 // The only replica decides by itself what its own clients ask for, between the rounds of others.
-forSeeds("conditional updates of one replica happen one after the other", FILE, 5, (_seed, environment) => check(environment), { copies: 1, dataCenters: 1 })
+forSeeds(
+  "conditional updates of one replica happen one after the other",
+  FILE,
+  5,
+  (_seed, environment) => check(environment),
+  { copies: 1, dataCenters: 1 },
+)

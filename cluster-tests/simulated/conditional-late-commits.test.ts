@@ -27,20 +27,26 @@ async function fillMemtables(cluster: SimulatedCluster, node: number): Promise<(
   const run = jobs.run.bind(jobs)
   jobs.run = (kind, spec, signal) => promise.then(() => run(kind, spec, signal))
   const fill = `UPDATE ks.filler SET v = '${"x".repeat(50_000)}' WHERE k = 'k' AND c = `
-  for (let count = 0; (await cluster.wait(told(cluster, node, fill + count))) === false; count++) expect(count).toBeLessThan(1000)
+  for (let count = 0; (await cluster.wait(told(cluster, node, fill + count))) === false; count++)
+    expect(count).toBeLessThan(1000)
   return resolve
 }
 
 async function start(): Promise<{ cluster: SimulatedCluster; owner: number }> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 2, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
-    storeOptions: { memtableSpaceBytes: 1 << 19, commitlogSync: "batch" }, warned: () => undefined,
+    seed: 1,
+    nodes: 2,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
+    storeOptions: { memtableSpaceBytes: 1 << 19, commitlogSync: "batch" },
+    warned: () => undefined,
   })
   for (const text of [
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
     "CREATE TABLE ks.t (k text PRIMARY KEY, a text, b text)",
     "CREATE TABLE ks.filler (k text, c int, v text, PRIMARY KEY (k, c))",
-  ]) await cluster.wait(cluster.client(1).query(text))
+  ])
+    await cluster.wait(cluster.client(1).query(text))
   const { high, low } = tokenOf(Buffer.from("k"))
   return { cluster, owner: cluster.node(1).metadata.current().placement("ks", high, low).read[0] as number }
 }
@@ -48,11 +54,16 @@ async function start(): Promise<{ cluster: SimulatedCluster; owner: number }> {
 /** When all has landed. */
 async function row(cluster: SimulatedCluster, node: number): Promise<unknown> {
   await cluster.sleep(1000)
-  const { rows } = await cluster.wait(cluster.client(node).query("SELECT a, b FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
+  const { rows } = await cluster.wait(
+    cluster.client(node).query("SELECT a, b FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }),
+  )
   return rows[0]?.map((value) => value?.toString())
 }
 
-test.each([[200, false], [4000, "WriteTimeoutError"]])("nothing is decided before a commit that has timed out; there is room %i ms later", async (fullMs, answer) => {
+test.each([
+  [200, false],
+  [4000, "WriteTimeoutError"],
+])("nothing is decided before a commit that has timed out; there is room %i ms later", async (fullMs, answer) => {
   const { cluster, owner } = await start()
   const makeRoom = await fillMemtables(cluster, owner)
   expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
@@ -64,7 +75,10 @@ test.each([[200, false], [4000, "WriteTimeoutError"]])("nothing is decided befor
 
 test("nor does another node decide anything, though its steps do not wait as the commit does", async () => {
   const { cluster, owner } = await start()
-  const { store, process: { clock } } = cluster.node(owner)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(owner)
   const apply = store.apply.bind(store)
   // As the write throttle does, which slows the user's table and not system.paxos.
   vi.spyOn(store, "apply").mockImplementationOnce((mutation, source, derive) => {
@@ -72,5 +86,8 @@ test("nor does another node decide anything, though its steps do not wait as the
     return clock.sleep(2400).then(() => apply(copy, source, derive))
   })
   expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
-  expect([await cluster.wait(told(cluster, 3 - owner, SECOND)), await row(cluster, owner)]).toEqual([false, ["first", undefined]])
+  expect([await cluster.wait(told(cluster, 3 - owner, SECOND)), await row(cluster, owner)]).toEqual([
+    false,
+    ["first", undefined],
+  ])
 })

@@ -16,7 +16,11 @@ async function start(seed: number, nodes: number, table: string): Promise<Simula
   return cluster
 }
 
-async function run(cluster: SimulatedCluster, node: number, text: string): Promise<readonly (readonly (Buffer | null)[])[]> {
+async function run(
+  cluster: SimulatedCluster,
+  node: number,
+  text: string,
+): Promise<readonly (readonly (Buffer | null)[])[]> {
   return (await cluster.wait(cluster.client(node).query(text))).rows
 }
 
@@ -39,7 +43,8 @@ test("law 1: a replica with a slow disk loses power once the client has its answ
     await cluster.sleep(5000)
     const disk = cluster.simulation.disk(2)
     disk.syncLatencyMs = [300, 900]
-    if (!(await cluster.wait(isApplied(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 'mine') IF NOT EXISTS")))) continue
+    if (!(await cluster.wait(isApplied(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 'mine') IF NOT EXISTS"))))
+      continue
     applied++
     cluster.powerLoss(2)
     disk.syncLatencyMs = [0.2, 2]
@@ -47,7 +52,10 @@ test("law 1: a replica with a slow disk loses power once the client has its answ
     await cluster.sleep(5000)
     await cluster.restart(2)
     await cluster.sleep(5000)
-    expect(await cluster.wait(isApplied(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (1, 'theirs') IF NOT EXISTS")), `seed ${seed}`).toBe(false)
+    expect(
+      await cluster.wait(isApplied(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (1, 'theirs') IF NOT EXISTS")),
+      `seed ${seed}`,
+    ).toBe(false)
   }
   expect(applied).toBeGreaterThan(3)
 })
@@ -81,10 +89,13 @@ test("law 2: a coordinator that is no replica hears only some of the answers", a
     }
     await cluster.wait(Promise.all([client(4, 6, 50), client(owners[0] as number, 12, 200)]))
     for (const owner of owners) hub.setConditions(owner, 4, null)
-    const { rows } = await cluster.wait(cluster.client(1).query(`SELECT JSON l FROM ks.t WHERE k = ${key}`, { consistency: CONSISTENCY.serial }))
+    const { rows } = await cluster.wait(
+      cluster.client(1).query(`SELECT JSON l FROM ks.t WHERE k = ${key}`, { consistency: CONSISTENCY.serial }),
+    )
     const { l: list } = JSON.parse(rows[0]?.[0]?.toString() ?? "") as { l: string[] }
     expect(list, `seed ${seed}`).toEqual([...new Set(list)])
-    for (const [name, outcome] of told) if (outcome !== null) expect(list.includes(name), `seed ${seed}: ${name}`).toBe(outcome)
+    for (const [name, outcome] of told)
+      if (outcome !== null) expect(list.includes(name), `seed ${seed}: ${name}`).toBe(outcome)
     applied += [...told.values()].filter((outcome) => outcome === true).length
   }
   expect(applied).toBeGreaterThan(90)
@@ -94,8 +105,12 @@ test("links whose answers take longer than the pause between two askings", async
   const cluster = await start(1, 3, "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 150, delayMaxMs: 250 }
   for (let key = 0; key < 5; key++) {
-    expect(await cluster.wait(isApplied(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${key}, 'a') IF NOT EXISTS`))).toBe(true)
-    expect(await cluster.wait(isApplied(cluster, 2, `INSERT INTO ks.t (k, v) VALUES (${key}, 'b') IF NOT EXISTS`))).toBe(false)
+    expect(
+      await cluster.wait(isApplied(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${key}, 'a') IF NOT EXISTS`)),
+    ).toBe(true)
+    expect(
+      await cluster.wait(isApplied(cluster, 2, `INSERT INTO ks.t (k, v) VALUES (${key}, 'b') IF NOT EXISTS`)),
+    ).toBe(false)
   }
 })
 
@@ -111,7 +126,10 @@ test("clocks that went back, and a node that starts again with one", async () =>
       await cluster.restart(node)
       cluster.node(node).process.clock.skewMicros = -7200e6
     }
-    expect(await cluster.wait(isApplied(cluster, node, `UPDATE ks.t SET v = ${value} WHERE k = 1 IF v = ${value - 1}`)), `update ${value}`).toBe(true)
+    expect(
+      await cluster.wait(isApplied(cluster, node, `UPDATE ks.t SET v = ${value} WHERE k = 1 IF v = ${value - 1}`)),
+      `update ${value}`,
+    ).toBe(true)
   }
   expect((await run(cluster, 2, "SELECT v FROM ks.t WHERE k = 1"))[0]?.[0]?.readInt32BE(0)).toBe(6)
 })

@@ -19,10 +19,16 @@ const INSERT = "INSERT INTO ks.t (k, v) VALUES ('k', 1) IF NOT EXISTS"
 
 afterEach(() => void vi.restoreAllMocks())
 
-const replication = (factor: number): string => `KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
+const replication = (factor: number): string =>
+  `KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
 
 async function start(nodes = 3, factor = nodes, more: Partial<ClusterOptions> = {}): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: { keyspaces: [], nextTableId: 1000 }, ...more })
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    ...more,
+  })
   await cluster.wait(cluster.client(1).query(`CREATE ${replication(factor)}`))
   await cluster.wait(cluster.client(1).query("CREATE TABLE ks.t (k text PRIMARY KEY, v int, l list<int>)"))
   return cluster
@@ -63,23 +69,35 @@ function headOf(prepare: Uint8Array): Uint8Array {
 
 /** Of the commit log alone. */
 function slowSyncs(cluster: SimulatedCluster, node: number, delayMs: number): void {
-  const { store, process: { clock } } = cluster.node(node)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(node)
   const onDurable = store.onDurable.bind(store)
-  vi.spyOn(store, "onDurable").mockImplementation((position, done) => void clock.after(delayMs, () => onDurable(position, done)))
+  vi.spyOn(store, "onDurable").mockImplementation(
+    (position, done) => void clock.after(delayMs, () => onDurable(position, done)),
+  )
 }
 
 function waits(cluster: SimulatedCluster, work: Promise<unknown>, forMs: number): Promise<boolean> {
   return cluster.wait(Promise.race([work.then(() => false), cluster.simulation.clock.sleep(forMs).then(() => true)]))
 }
 
-test.each([[1, 2], [3, 5]])("one update behind the other waits for disks and links, and for no pause between syncs: %i nodes", async (nodes, mostMs) => {
-  const cluster = await start(nodes)
-  await cluster.wait(told(cluster, 1))
-  const { scheduler } = cluster.simulation
-  const beforeMicros = scheduler.nowMicros
-  for (let update = 0; update < 20; update++) expect(await cluster.wait(told(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 'k' IF EXISTS"))).toBe(true)
-  expect((scheduler.nowMicros - beforeMicros) / 1000 / 20).toBeLessThan(mostMs)
-})
+test.each([
+  [1, 2],
+  [3, 5],
+])(
+  "one update behind the other waits for disks and links, and for no pause between syncs: %i nodes",
+  async (nodes, mostMs) => {
+    const cluster = await start(nodes)
+    await cluster.wait(told(cluster, 1))
+    const { scheduler } = cluster.simulation
+    const beforeMicros = scheduler.nowMicros
+    for (let update = 0; update < 20; update++)
+      expect(await cluster.wait(told(cluster, 1, "UPDATE ks.t SET v = 2 WHERE k = 'k' IF EXISTS"))).toBe(true)
+    expect((scheduler.nowMicros - beforeMicros) / 1000 / 20).toBeLessThan(mostMs)
+  },
+)
 
 function owners(cluster: SimulatedCluster): readonly [number, number] {
   const { high, low } = tokenOf(KEY)
@@ -97,10 +115,15 @@ test("one round trip decides: an update, a condition that does not hold, a seria
   const trip = ["offer", "offer", "paxosAccept", "paxosAccept"]
   expect(await sentFor(told(cluster, 1))).toEqual([...trip, "write", "write", "writeAck", "writeAck"])
   expect(await sentFor(told(cluster, 2))).toEqual(trip)
-  expect(await sentFor(cluster.client(3).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))).toEqual(trip)
+  expect(
+    await sentFor(cluster.client(3).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial })),
+  ).toEqual(trip)
 })
 
-test.each([[INSERT, false], ["UPDATE ks.t SET l[0] = 2 WHERE k = 'k' IF v = null", true]])("the proposer has missed a plain write: %s", async (text, applied) => {
+test.each([
+  [INSERT, false],
+  ["UPDATE ks.t SET l[0] = 2 WHERE k = 'k' IF v = null", true],
+])("the proposer has missed a plain write: %s", async (text, applied) => {
   const cluster = await start()
   listen((kind, bytes, _from, to) => (kind === "write" && to === 1 ? null : bytes))
   await cluster.wait(told(cluster, 2, "INSERT INTO ks.t (k, l) VALUES ('k', [1])"))
@@ -144,18 +167,23 @@ test("an offer that was lost is not taken for another node's update of the same 
 
 test("an offer whose answers were all lost is found again by its ballot", async () => {
   const cluster = await start()
-  const kinds: string[] = listen((kind, bytes) => (kind === "paxosAccept" && !kinds.includes("paxosPrepare") ? null : bytes))
+  const kinds: string[] = listen((kind, bytes) =>
+    kind === "paxosAccept" && !kinds.includes("paxosPrepare") ? null : bytes,
+  )
   expect(await cluster.wait(told(cluster, 1))).toBe(true)
 })
 
-test.each([[[3]], [[2, 3]]])("nodes %j read only the head of an offer, as earlier releases do, and links are slow", async (earlier) => {
-  const cluster = await start()
-  cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 550, delayMaxMs: 550 }
-  const kinds = listen((kind, bytes, _from, to) => (kind === "offer" && earlier.includes(to) ? headOf(bytes) : bytes))
-  expect(await cluster.wait(told(cluster, 1))).toBe(true)
-  expect(kinds.includes("paxosPropose")).toBe(earlier.length === 2)
-  expect(await cluster.wait(told(cluster, 1))).toBe(false)
-})
+test.each([[[3]], [[2, 3]]])(
+  "nodes %j read only the head of an offer, as earlier releases do, and links are slow",
+  async (earlier) => {
+    const cluster = await start()
+    cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 550, delayMaxMs: 550 }
+    const kinds = listen((kind, bytes, _from, to) => (kind === "offer" && earlier.includes(to) ? headOf(bytes) : bytes))
+    expect(await cluster.wait(told(cluster, 1))).toBe(true)
+    expect(kinds.includes("paxosPropose")).toBe(earlier.length === 2)
+    expect(await cluster.wait(told(cluster, 1))).toBe(false)
+  },
+)
 
 test("each replica reads its state, and then its rows", async () => {
   const cluster = await start()
@@ -168,7 +196,8 @@ test("the round after an offer has a later ballot", async () => {
   const cluster = await start()
   const micros = { offer: 0, paxosPropose: 0 }
   listen((kind, bytes) => {
-    if (kind === "offer" || kind === "paxosPropose") micros[kind] = readHead(new ByteReader(bytes, ENVELOPE_SIZE)).ballot.micros
+    if (kind === "offer" || kind === "paxosPropose")
+      micros[kind] = readHead(new ByteReader(bytes, ENVELOPE_SIZE)).ballot.micros
     return kind === "offer" ? headOf(bytes) : bytes
   })
   await cluster.wait(told(cluster, 1))
@@ -183,7 +212,10 @@ test("who is silent is not waited for long when the other has declined", async (
   expect(await answer).toBe(true)
 })
 
-test.each([["of five replicas", 5, 5], ["by a node that is no replica", 3, 2]])("nothing is offered %s", async (_name, nodes, factor) => {
+test.each([
+  ["of five replicas", 5, 5],
+  ["by a node that is no replica", 3, 2],
+])("nothing is offered %s", async (_name, nodes, factor) => {
   const cluster = await start(nodes, factor)
   const kinds = listen()
   expect(await cluster.wait(told(cluster, [1, 2, 3].find((node) => !owners(cluster).includes(node)) ?? 1))).toBe(true)
@@ -201,20 +233,26 @@ test("nothing is offered while the range moves", async () => {
   expect(kinds).not.toContain("offer")
 })
 
-test.each(["before", "after"])("the proposer does not accept its offer when owners change %s it has left", async (when) => {
-  const cluster = await start(3, 2)
-  const [proposer, other] = owners(cluster)
-  // No whole round gets anywhere.
-  const kinds = listen((kind, bytes) => (kind === "paxosPrepare" ? null : bytes))
-  slowSyncs(cluster, when === "before" ? proposer : other, 200)
-  void told(cluster, proposer)
-  await cluster.sleep(20)
-  void told(cluster, 1, `ALTER ${replication(3)}`)
-  await cluster.sleep(500)
-  expect(kinds.includes("paxosAccept")).toBe(when === "after")
-  const { store, metadata } = cluster.node(proposer)
-  expect(loadState(store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), KEY, 0, 0)).toMatchObject({ accepted: null, committed: null })
-})
+test.each(["before", "after"])(
+  "the proposer does not accept its offer when owners change %s it has left",
+  async (when) => {
+    const cluster = await start(3, 2)
+    const [proposer, other] = owners(cluster)
+    // No whole round gets anywhere.
+    const kinds = listen((kind, bytes) => (kind === "paxosPrepare" ? null : bytes))
+    slowSyncs(cluster, when === "before" ? proposer : other, 200)
+    void told(cluster, proposer)
+    await cluster.sleep(20)
+    void told(cluster, 1, `ALTER ${replication(3)}`)
+    await cluster.sleep(500)
+    expect(kinds.includes("paxosAccept")).toBe(when === "after")
+    const { store, metadata } = cluster.node(proposer)
+    expect(loadState(store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), KEY, 0, 0)).toMatchObject({
+      accepted: null,
+      committed: null,
+    })
+  },
+)
 
 test("an accepted offer is copied only when it is durable", async () => {
   const cluster = await start()
@@ -236,55 +274,90 @@ test("the only replica: updates of one partition share a sync, and none is answe
   expect(await Promise.all(answers)).toEqual([true, false, false])
 })
 
-test.each([[1, false], [3, false], [5, false], [5, true]])("an update that finds the rows gone comes after their TRUNCATE: %i replicas, proposer behind: %s", async (nodes, isBehind) => {
-  const cluster = await start(nodes)
-  await cluster.wait(told(cluster, 1))
-  await cluster.sleep(100)
-  // The rows are gone for a while before the epoch counts.
-  for (const { store, process: { clock } } of cluster.running) {
-    const truncate = store.truncate.bind(store)
-    vi.spyOn(store, "truncate").mockImplementation((table) => truncate(table).then(() => clock.sleep(300)))
-  }
-  // As if it had not begun to empty the table: the acceptors must notice.
-  if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "isEmptied").mockReturnValue(false)
-  const truncating = cluster.client(1).query("TRUNCATE ks.t")
-  await cluster.sleep(150)
-  const answer = await cluster.wait(told(cluster, nodes))
-  await cluster.wait(truncating)
-  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
-  expect([answer, rows.length]).toEqual([true, 1])
-})
+test.each([
+  [1, false],
+  [3, false],
+  [5, false],
+  [5, true],
+])(
+  "an update that finds the rows gone comes after their TRUNCATE: %i replicas, proposer behind: %s",
+  async (nodes, isBehind) => {
+    const cluster = await start(nodes)
+    await cluster.wait(told(cluster, 1))
+    await cluster.sleep(100)
+    // The rows are gone for a while before the epoch counts.
+    for (const {
+      store,
+      process: { clock },
+    } of cluster.running) {
+      const truncate = store.truncate.bind(store)
+      vi.spyOn(store, "truncate").mockImplementation((table) => truncate(table).then(() => clock.sleep(300)))
+    }
+    // As if it had not begun to empty the table: the acceptors must notice.
+    if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "isEmptied").mockReturnValue(false)
+    const truncating = cluster.client(1).query("TRUNCATE ks.t")
+    await cluster.sleep(150)
+    const answer = await cluster.wait(told(cluster, nodes))
+    await cluster.wait(truncating)
+    const { rows } = await cluster.wait(
+      cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }),
+    )
+    expect([answer, rows.length]).toEqual([true, 1])
+  },
+)
 
-test.each(["round", "offer"])("no update is made of what a replica has read while it empties the table: %s", async (way) => {
-  const cluster = await start()
-  const [slow, emptying, proposer] = [1, 2, 3]
-  // The row is at a quorum, without the proposer.
-  listen((kind, bytes, _from, to) => {
-    if (way === "round" && kind === "offer") return headOf(bytes)
-    return to === proposer && (kind === "write" || kind === "hint") ? null : bytes
-  })
-  await cluster.wait(told(cluster, slow, "INSERT INTO ks.t (k, v) VALUES ('k', 0)"))
-  for (const { node, parts: { voided }, store, process: { clock } } of cluster.running) {
-    const [begin, truncate, read] = [voided.begin.bind(voided), store.truncate.bind(store), store.read.bind(store)]
-    // Two nodes come to it late, and the third takes long over it.
-    const lateMs = node === emptying ? 50 : 800
-    vi.spyOn(voided, "begin").mockImplementation((epoch, tables) => void clock.after(lateMs, () => begin(epoch, tables)))
-    vi.spyOn(store, "truncate").mockImplementation((table) => clock.sleep(lateMs + 1).then(() => truncate(table)).then(() => clock.sleep(900 - lateMs)))
-    // An offer that comes before waits for the disk meanwhile.
-    const readMs = node === slow ? 200 : 100
-    vi.spyOn(store, "read").mockImplementation((command, sink) => {
-      const own = ownReadCommand(command)
-      return node === proposer || own.table.name !== "t" ? read(own, sink) : clock.sleep(readMs).then(() => read(own, sink))
+test.each(["round", "offer"])(
+  "no update is made of what a replica has read while it empties the table: %s",
+  async (way) => {
+    const cluster = await start()
+    const [slow, emptying, proposer] = [1, 2, 3]
+    // The row is at a quorum, without the proposer.
+    listen((kind, bytes, _from, to) => {
+      if (way === "round" && kind === "offer") return headOf(bytes)
+      return to === proposer && (kind === "write" || kind === "hint") ? null : bytes
     })
-  }
-  const truncating = cluster.client(1).query("TRUNCATE ks.t")
-  if (way === "round") await cluster.sleep(100)
-  const answer = await cluster.wait(told(cluster, proposer))
-  await cluster.wait(truncating)
-  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
-  // Before the TRUNCATE, or after it.
-  expect([[false, 0], [true, 1]]).toContainEqual([answer, rows.length])
-})
+    await cluster.wait(told(cluster, slow, "INSERT INTO ks.t (k, v) VALUES ('k', 0)"))
+    for (const {
+      node,
+      parts: { voided },
+      store,
+      process: { clock },
+    } of cluster.running) {
+      const [begin, truncate, read] = [voided.begin.bind(voided), store.truncate.bind(store), store.read.bind(store)]
+      // Two nodes come to it late, and the third takes long over it.
+      const lateMs = node === emptying ? 50 : 800
+      vi.spyOn(voided, "begin").mockImplementation(
+        (epoch, tables) => void clock.after(lateMs, () => begin(epoch, tables)),
+      )
+      vi.spyOn(store, "truncate").mockImplementation((table) =>
+        clock
+          .sleep(lateMs + 1)
+          .then(() => truncate(table))
+          .then(() => clock.sleep(900 - lateMs)),
+      )
+      // An offer that comes before waits for the disk meanwhile.
+      const readMs = node === slow ? 200 : 100
+      vi.spyOn(store, "read").mockImplementation((command, sink) => {
+        const own = ownReadCommand(command)
+        return node === proposer || own.table.name !== "t"
+          ? read(own, sink)
+          : clock.sleep(readMs).then(() => read(own, sink))
+      })
+    }
+    const truncating = cluster.client(1).query("TRUNCATE ks.t")
+    if (way === "round") await cluster.sleep(100)
+    const answer = await cluster.wait(told(cluster, proposer))
+    await cluster.wait(truncating)
+    const { rows } = await cluster.wait(
+      cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }),
+    )
+    // Before the TRUNCATE, or after it.
+    expect([
+      [false, 0],
+      [true, 1],
+    ]).toContainEqual([answer, rows.length])
+  },
+)
 
 test("a round whose read is refused for a TRUNCATE is followed by another", async () => {
   const cluster = await start(5)
@@ -294,23 +367,33 @@ test("a round whose read is refused for a TRUNCATE is followed by another", asyn
     if (kind === "paxosPrepare") isEmptying = false
     return bytes
   })
-  for (const { parts: { voided } } of cluster.running.slice(1)) vi.spyOn(voided, "isEmptied").mockImplementation(() => isEmptying)
+  for (const {
+    parts: { voided },
+  } of cluster.running.slice(1))
+    vi.spyOn(voided, "isEmptied").mockImplementation(() => isEmptying)
   expect(await cluster.wait(told(cluster, 1))).toBe(true)
   expect(kinds).toContain("readFailed")
 })
 
-test.each([1, 3])("no update is made of a table that a failed TRUNCATE has emptied, until that is tried again: %i replicas", async (nodes) => {
-  const cluster = await start(nodes, nodes, { warned: (_, line) => expect(line).toContain("ENOSPC") })
-  await cluster.wait(told(cluster, 1))
-  await cluster.sleep(100)
-  for (const { store } of cluster.running) {
-    const truncate = store.truncate.bind(store)
-    vi.spyOn(store, "truncate").mockImplementationOnce((table) => truncate(table).then(() => Promise.reject(new DiskError("ENOSPC", "metadata", "write"))))
-  }
-  const truncating = cluster.client(1).query("TRUNCATE ks.t")
-  await cluster.sleep(700)
-  const answer = await cluster.wait(told(cluster, nodes))
-  await cluster.wait(truncating)
-  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }))
-  expect([answer, rows.length]).toEqual([true, 1])
-})
+test.each([1, 3])(
+  "no update is made of a table that a failed TRUNCATE has emptied, until that is tried again: %i replicas",
+  async (nodes) => {
+    const cluster = await start(nodes, nodes, { warned: (_, line) => expect(line).toContain("ENOSPC") })
+    await cluster.wait(told(cluster, 1))
+    await cluster.sleep(100)
+    for (const { store } of cluster.running) {
+      const truncate = store.truncate.bind(store)
+      vi.spyOn(store, "truncate").mockImplementationOnce((table) =>
+        truncate(table).then(() => Promise.reject(new DiskError("ENOSPC", "metadata", "write"))),
+      )
+    }
+    const truncating = cluster.client(1).query("TRUNCATE ks.t")
+    await cluster.sleep(700)
+    const answer = await cluster.wait(told(cluster, nodes))
+    await cluster.wait(truncating)
+    const { rows } = await cluster.wait(
+      cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }),
+    )
+    expect([answer, rows.length]).toEqual([true, 1])
+  },
+)

@@ -66,7 +66,11 @@ class Run {
   /** Adds one to what is there; returns what is there now as far as it was told. */
   async #add(node: number, known: number): Promise<number> {
     const condition = known === 0 ? "null" : `'${known}'`
-    const rows = await this.#query(node, `UPDATE ks.t SET v = '${known + 1}' WHERE k = 'k' AND c = 1 IF v = ${condition}`, CONSISTENCY.quorum)
+    const rows = await this.#query(
+      node,
+      `UPDATE ks.t SET v = '${known + 1}' WHERE k = 'k' AND c = 1 IF v = ${condition}`,
+      CONSISTENCY.quorum,
+    )
     if (rows === null) {
       this.uncertain++
       return known
@@ -80,15 +84,22 @@ class Run {
   }
 
   /** Null: failed, or nobody answered. */
-  async #query(node: number, text: string, consistency: typeof CONSISTENCY.quorum | typeof CONSISTENCY.serial): Promise<readonly (readonly (Buffer | null)[])[] | null> {
+  async #query(
+    node: number,
+    text: string,
+    consistency: typeof CONSISTENCY.quorum | typeof CONSISTENCY.serial,
+  ): Promise<readonly (readonly (Buffer | null)[])[] | null> {
     const { clock } = this.cluster.simulation
-    const answer = this.cluster.client(node).query(text, { consistency }).then(
-      ({ rows }) => rows,
-      (error: unknown) => {
-        if (error instanceof RequestError) return null
-        throw error
-      },
-    )
+    const answer = this.cluster
+      .client(node)
+      .query(text, { consistency })
+      .then(
+        ({ rows }) => rows,
+        (error: unknown) => {
+          if (error instanceof RequestError) return null
+          throw error
+        },
+      )
     return Promise.race([answer, clock.sleep(PATIENCE_MS).then(() => null)])
   }
 
@@ -123,7 +134,9 @@ forSeeds("increments by IF", "cluster-tests/simulated/conditional-updates.test.t
   const run = new Run(cluster, environment, cluster.simulation.random.child("run"))
   await run.all()
   await environment.settle(cluster, 5000)
-  const { rows } = await cluster.wait(cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k' AND c = 1", { consistency: CONSISTENCY.serial }))
+  const { rows } = await cluster.wait(
+    cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k' AND c = 1", { consistency: CONSISTENCY.serial }),
+  )
   const value = Number(rows[0]?.[0]?.toString() ?? 0)
   expect(value, "law 1").toBeGreaterThanOrEqual(run.applied)
   expect(value, "law 1").toBeLessThanOrEqual(run.applied + run.uncertain)
@@ -138,26 +151,35 @@ test("a majority is needed, and the commit reaches who was away", async () => {
   await cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'a') IF NOT EXISTS"))
   cluster.kill(2)
   await cluster.sleep(5000)
-  await expect(cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'b') IF NOT EXISTS"))).rejects.toMatchObject({ code: 0x1000, required: 2, alive: 1, consistency: CONSISTENCY.serial })
+  await expect(
+    cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'b') IF NOT EXISTS")),
+  ).rejects.toMatchObject({ code: 0x1000, required: 2, alive: 1, consistency: CONSISTENCY.serial })
   await cluster.restart(3)
   await cluster.sleep(5000)
-  const { rows } = await cluster.wait(cluster.client(3).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'b') IF NOT EXISTS"))
+  const { rows } = await cluster.wait(
+    cluster.client(3).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'b') IF NOT EXISTS"),
+  )
   expect(rows[0]?.map((value) => value?.toString("latin1"))).toEqual(["\0", "k", "\0\0\0\x01", undefined, "a"])
 })
 
 test("clients of one node do not contend: all of a hundred updates at once are answered", async () => {
   const cluster = await SimulatedCluster.start({ seed: 51, nodes: 3, schema: testSchema(3) })
-  const answers = Array.from({ length: 100 }, (_, index) => cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES ('k', 1, '${index}') IF NOT EXISTS`))
+  const answers = Array.from({ length: 100 }, (_, index) =>
+    cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES ('k', 1, '${index}') IF NOT EXISTS`),
+  )
   const results = await cluster.wait(Promise.all(answers))
   expect(results.filter(({ rows }) => rows[0]?.[0]?.[0] === 1)).toHaveLength(1)
 })
 
 test("a conditional update moves the row of a view", async () => {
   const cluster = await SimulatedCluster.start({ seed: 52, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
-  const run = (text: string, consistency: typeof CONSISTENCY.quorum | typeof CONSISTENCY.serial = CONSISTENCY.quorum) => cluster.wait(cluster.client(1).query(text, { consistency }))
+  const run = (text: string, consistency: typeof CONSISTENCY.quorum | typeof CONSISTENCY.serial = CONSISTENCY.quorum) =>
+    cluster.wait(cluster.client(1).query(text, { consistency }))
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run("CREATE TABLE ks.t (k int PRIMARY KEY, v int, w text)")
-  await run("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await run(
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
   await run("INSERT INTO ks.t (k, v, w) VALUES (1, 1, 'a') IF NOT EXISTS")
   await run("UPDATE ks.t SET v = 2 WHERE k = 1 IF v = 1")
   await run("UPDATE ks.t SET v = 3 WHERE k = 1 IF v = 1")
@@ -177,18 +199,38 @@ test("the statements of a BATCH message, conditional or reading first, each with
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run("CREATE TABLE ks.t (k text, c text, v text, l list<text>, PRIMARY KEY (k, c))")
   const values = (...texts: string[]) => boundValues(texts.map((text) => Buffer.from(text)))
-  const insert = (c: string, v: string) => ({ query: "INSERT INTO ks.t (k, c, v) VALUES (?, ?, ?) IF NOT EXISTS", preparedId: null, values: values("k", c, v) })
-  const plain = { query: "UPDATE ks.t SET l = ['a', 'b'] WHERE k = ? AND c = ?", preparedId: null, values: values("k", "1") }
-  expect((await cluster.wait(client.batch("LOGGED", [insert("1", "x"), insert("2", "y"), plain]))).rows[0]?.[0]?.[0]).toBe(1)
+  const insert = (c: string, v: string) => ({
+    query: "INSERT INTO ks.t (k, c, v) VALUES (?, ?, ?) IF NOT EXISTS",
+    preparedId: null,
+    values: values("k", c, v),
+  })
+  const plain = {
+    query: "UPDATE ks.t SET l = ['a', 'b'] WHERE k = ? AND c = ?",
+    preparedId: null,
+    values: values("k", "1"),
+  }
+  expect(
+    (await cluster.wait(client.batch("LOGGED", [insert("1", "x"), insert("2", "y"), plain]))).rows[0]?.[0]?.[0],
+  ).toBe(1)
   const refused = await cluster.wait(client.batch("UNLOGGED", [insert("2", "z"), insert("3", "z")]))
   expect(refused.metadata?.columns.map(({ name }) => name)).toEqual(["[applied]", "k", "c", "l", "v"])
-  expect(refused.rows.map((row) => row.map((value) => value?.toString("latin1")))).toEqual([["\0", "k", "2", undefined, "y"]])
-  const set = (value: string) => ({ query: "UPDATE ks.t SET l[1] = ? WHERE k = ? AND c = '1'", preparedId: null, values: values(value, "k") })
-  await cluster.wait(client.batch("LOGGED", [set("c"), { ...plain, query: "UPDATE ks.t SET l = l - ['a'] WHERE k = ? AND c = ?" }]))
+  expect(refused.rows.map((row) => row.map((value) => value?.toString("latin1")))).toEqual([
+    ["\0", "k", "2", undefined, "y"],
+  ])
+  const set = (value: string) => ({
+    query: "UPDATE ks.t SET l[1] = ? WHERE k = ? AND c = '1'",
+    preparedId: null,
+    values: values(value, "k"),
+  })
+  await cluster.wait(
+    client.batch("LOGGED", [set("c"), { ...plain, query: "UPDATE ks.t SET l = l - ['a'] WHERE k = ? AND c = ?" }]),
+  )
   const { rows } = await run("SELECT JSON l FROM ks.t WHERE k = 'k' AND c = '1'")
   expect(rows[0]?.[0]?.toString()).toBe('{"l": ["c"]}')
   const elsewhere = { ...insert("1", "x"), values: values("other", "1", "x") }
-  await expect(cluster.wait(client.batch("LOGGED", [insert("9", "x"), elsewhere]))).rejects.toMatchObject({ message: "Batch with conditions cannot span multiple partitions" })
+  await expect(cluster.wait(client.batch("LOGGED", [insert("9", "x"), elsewhere]))).rejects.toMatchObject({
+    message: "Batch with conditions cannot span multiple partitions",
+  })
 })
 
 test("clients that race on a sound cluster are all told who has won", async () => {
@@ -196,10 +238,14 @@ test("clients that race on a sound cluster are all told who has won", async () =
   const { clock, hub, random } = cluster.simulation
   hub.conditions = { ...hub.conditions, delayMaxMs: 5 }
   for (let race = 0; race < 60; race++) {
-    const answers = await cluster.wait(Promise.all([1, 2, 3].map(async (node) => {
-      await clock.sleep(random.float() * 20)
-      return cluster.client(node).query(`INSERT INTO ks.t (k, c, v) VALUES ('k${race}', 1, 'v') IF NOT EXISTS`)
-    })))
+    const answers = await cluster.wait(
+      Promise.all(
+        [1, 2, 3].map(async (node) => {
+          await clock.sleep(random.float() * 20)
+          return cluster.client(node).query(`INSERT INTO ks.t (k, c, v) VALUES ('k${race}', 1, 'v') IF NOT EXISTS`)
+        }),
+      ),
+    )
     expect(answers.filter(({ rows }) => rows[0]?.[0]?.[0] === 1)).toHaveLength(1)
   }
 })

@@ -1,7 +1,13 @@
 // What nodetool's controls do to a running cluster. Their text is in processes/nodetool.test.ts.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
-import { TestConnection, authResponseFrame, optionsFrame, queryFrame, startupFrame } from "../../cql/protocol/client-side.ts"
+import {
+  TestConnection,
+  authResponseFrame,
+  optionsFrame,
+  queryFrame,
+  startupFrame,
+} from "../../cql/protocol/client-side.ts"
 import { runControl } from "../../node/admin/controls.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { beginRepair } from "../../node/admin/repair-operations.ts"
@@ -18,12 +24,19 @@ function begin(cluster: SimulatedCluster, request: string, node = 1): Promise<un
 }
 
 async function start(nodes: number) {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: { bodies: { flush, compact } }, configure: () => ({ autoRepair: false }) })
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes,
+    simulation: { bodies: { flush, compact } },
+    configure: () => ({ autoRepair: false }),
+  })
   const ask = (text: string) => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.one }))
   await ask(`CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
   await ask("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   return {
-    cluster, ask, control: (request: string, node = 1) => cluster.wait(begin(cluster, request, node)),
+    cluster,
+    ask,
+    control: (request: string, node = 1) => cluster.wait(begin(cluster, request, node)),
     write: (k: number) => ask(`INSERT INTO ks.t (k, v) VALUES (${k}, 'v')`),
     flush: () => cluster.wait(cluster.node(1).parts.store.flush()),
     stats: (node = 1) => cluster.node(node).parts.store.stats(cluster.table("ks", "t").id),
@@ -51,7 +64,13 @@ test("a node without gossip is down; its hints are refused, thrown away, held ba
   expect(stats(3).memtableRows).toBe(1)
   cluster.kill(2)
   const { parts } = cluster.node(1)
-  beginRepair(operationParts(parts), new URLSearchParams({ keyspace: "ks", hosts: [1, 3].map((node) => cluster.node(node).parts.config.address).join() }))
+  beginRepair(
+    operationParts(parts),
+    new URLSearchParams({
+      keyspace: "ks",
+      hosts: [1, 3].map((node) => cluster.node(node).parts.config.address).join(),
+    }),
+  )
   await cluster.simulation.run(() => parts.repairCommands.progress(1)?.state !== "running", { maxMs: 120_000 })
   expect(parts.repairCommands.progress(1)?.lines.at(-2)?.text).toContain("completed successfully")
   expect([stats(3).memtableRows, parts.repairRecords.knownBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
@@ -63,13 +82,16 @@ test("compaction is switched, slowed, stopped and remembered", async () => {
   await control("disableautocompaction")
   await control(`setcompactionthreshold?${T}&minthreshold=2&maxthreshold=8`)
   for (const first of [0, 1000]) {
-    await ask(`UPDATE ks.t SET v = '${"x".repeat(2000)}' WHERE k IN (${Array.from({ length: 1000 }, (_, k) => first + k).join()})`)
+    await ask(
+      `UPDATE ks.t SET v = '${"x".repeat(2000)}' WHERE k IN (${Array.from({ length: 1000 }, (_, k) => first + k).join()})`,
+    )
     await flush()
   }
   await cluster.sleep(1000)
   await control("setcompactionthroughput?value=1")
   operationParts(cluster.node(1).parts).controls.timeouts.readMs = 7000
-  const setting = async (name: string) => String((await ask(`SELECT value FROM system_views.settings WHERE name = '${name}'`)).rows[0]?.[0])
+  const setting = async (name: string) =>
+    String((await ask(`SELECT value FROM system_views.settings WHERE name = '${name}'`)).rows[0]?.[0])
   expect([await setting("compaction_throughput"), await setting("read_request_timeout")]).toEqual(["1MiB/s", "7000ms"])
   await control("enableautocompaction")
   await cluster.sleep(500)
@@ -77,7 +99,9 @@ test("compaction is switched, slowed, stopped and remembered", async () => {
   await cluster.sleep(10_000)
   expect(stats().sstables).toBe(2)
   await cluster.sleep(70_000)
-  expect(await control("compactionhistory")).toMatchObject({ compactions: [{ columnfamily_name: "t", rows_merged: "{1:2000}" }] })
+  expect(await control("compactionhistory")).toMatchObject({
+    compactions: [{ columnfamily_name: "t", rows_merged: "{1:2000}" }],
+  })
   await ask("ALTER TABLE ks.t WITH compression = {'class': 'LZ4Compressor'}")
   await control(`upgradesstables?${T}`)
   expect(stats().diskBytes).toBeLessThan(500_000)
@@ -90,7 +114,10 @@ test("an index that lost its entries is rebuilt; the busiest partition is found 
   const top = begin(cluster, `toppartitions?${T}&duration=5000&s=4&k=1`)
   for (let k = 0; k < 20; k++) await write(k % 2 === 0 ? 0 : k)
   for (const k of [1, 3, 3]) await ask(`SELECT * FROM ks.t WHERE k = ${k}`)
-  expect(await cluster.wait(top)).toEqual({ reads: [{ partition: "3", count: 2, error: 0 }], writes: [{ partition: "0", count: 10, error: 0 }] })
+  expect(await cluster.wait(top)).toEqual({
+    reads: [{ partition: "3", count: 2, error: 0 }],
+    writes: [{ partition: "0", count: 10, error: 0 }],
+  })
   await cluster.wait(cluster.node(1).parts.store.truncate(cluster.table("ks", "t").indexes[0]!.table.id))
   expect((await ask("SELECT k FROM ks.t WHERE v = 'v'")).rows).toHaveLength(0)
   await control(`rebuild_index?${T}&index=i`)
@@ -103,11 +130,19 @@ test("a role comes only from its CIDR groups, by the narrowest range, also on co
   await expect(control("updatecidrgroup?group=office&cidr=10.0.0.0/33")).rejects.toThrow("not a valid CIDR")
   await control("updatecidrgroup?group=office&cidr=10.1.2.3/15&cidr=fd00::/8")
   await control("updatecidrgroup?group=guests&cidr=10.0.9.0/24")
-  await prepareWith("ALTER ROLE u WITH ACCESS FROM CIDRS {'office'}", "CREATE ROLE gone", "DROP ROLE gone", "ALTER ROLE u WITH LOGIN = true")
+  await prepareWith(
+    "ALTER ROLE u WITH ACCESS FROM CIDRS {'office'}",
+    "CREATE ROLE gone",
+    "DROP ROLE gone",
+    "ALTER ROLE u WITH LOGIN = true",
+  )
   const logIn = (address: string) => cluster.wait(cluster.node(1).parts.logins!.logIn("u", "own", `${address}:1`))
   for (const address of ["10.1.255.255", "[fd12::1]", "[::ffff:10.0.0.1]"]) await logIn(address)
-  for (const address of ["10.2.0.0", "10.0.9.1", "[fe00::1]"]) await expect(logIn(address)).rejects.toThrow("You do not have access from this IP")
-  expect(String((await ask("cassandra", "SELECT JSON * FROM system_auth.cidr_groups")).rows)).toContain('["10.0.0.0", 15]')
+  for (const address of ["10.2.0.0", "10.0.9.1", "[fe00::1]"])
+    await expect(logIn(address)).rejects.toThrow("You do not have access from this IP")
+  expect(String((await ask("cassandra", "SELECT JSON * FROM system_auth.cidr_groups")).rows)).toContain(
+    '["10.0.0.0", 15]',
+  )
   const open = client("u", "10.0.0.1:1")
   await cluster.wait(open.query("USE ks"))
   await control("dropcidrgroup?group=office")
@@ -126,7 +161,10 @@ test("a backup holds old and new connections, but not for ever, and where client
   expect(cluster.table("ks", "t").name).toBe("t")
   const connections = [old, connect()]
   for (const connection of connections) connection.send(optionsFrame())
-  for (const answers of [[3, 0], [1, 1]]) {
+  for (const answers of [
+    [3, 0],
+    [1, 1],
+  ]) {
     await cluster.sleep(5000)
     expect(connections.map((connection) => connection.takeAnswers().length)).toEqual(answers)
   }
@@ -147,7 +185,8 @@ test("a restore brings the roles back", async () => {
   const { cluster, ask, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("DROP KEYSPACE ks", "DROP ROLE u")
   const definitions = Buffer.from(JSON.stringify(source.cluster.state))
-  for (const verb of ["restoretables", "restorerest"]) await cluster.wait(runControl(cluster.node(1).parts, verb, new URLSearchParams(), definitions))
+  for (const verb of ["restoretables", "restorerest"])
+    await cluster.wait(runControl(cluster.node(1).parts, verb, new URLSearchParams(), definitions))
   await ask("u", "SELECT * FROM ks.t")
   await expect(ask("u", "TRUNCATE ks.t")).rejects.toThrow("no MODIFY permission")
 })

@@ -10,16 +10,22 @@ const valueOf = (c: number): Buffer => Buffer.alloc(500_000 - 1000 * (c % 50), c
 test.each(["slow", "refused"])("all rows come when the second chunk is %s", async (fate) => {
   const cluster = await startMembers({ seed: 1, nodes: 2, factor: 1, configure: () => ({ tokensPerNode: 1 }) })
   await run(cluster, 1, "CREATE TABLE ks.large (k int, c int, v blob, PRIMARY KEY (k, c))")
-  for (let c = 0; c < ROWS; c++) await cluster.wait(cluster.client(1).query(`INSERT INTO ks.large (k, c, v) VALUES (0, ${c}, ?)`, { values: [valueOf(c)] }))
+  for (let c = 0; c < ROWS; c++)
+    await cluster.wait(
+      cluster.client(1).query(`INSERT INTO ks.large (k, c, v) VALUES (0, ${c}, ?)`, { values: [valueOf(c)] }),
+    )
   const { endpoints } = await operate(cluster, 1, "getendpoints", { keyspace: "ks", table: "large", key: "0" })
   const heir = String(endpoints) === "10.0.0.1" ? 2 : 1
   const operations = cluster.node(heir).store.operations!
   const ingest = operations.ingest.bind(operations)
-  const spy = vi.spyOn(operations, "ingest").mockImplementationOnce(ingest).mockImplementationOnce(async (...chunk) => {
-    await cluster.simulation.clock.sleep(5000)
-    if (fate === "refused") throw new DiskError("ENOSPC", "a chunk", "write")
-    return ingest(...chunk)
-  })
+  const spy = vi
+    .spyOn(operations, "ingest")
+    .mockImplementationOnce(ingest)
+    .mockImplementationOnce(async (...chunk) => {
+      await cluster.simulation.clock.sleep(5000)
+      if (fate === "refused") throw new DiskError("ENOSPC", "a chunk", "write")
+      return ingest(...chunk)
+    })
   await operate(cluster, 3 - heir, "decommission")
   await untilMembers(cluster, 1)
   expect(spy.mock.calls.length).toBeGreaterThanOrEqual(3)

@@ -6,7 +6,8 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let ask: (text: string) => Promise<ClientResult>
-const nested = (around: string, depth: number, inner: string): string => (depth === 0 ? inner : around.replace("$", nested(around, depth - 1, inner)))
+const nested = (around: string, depth: number, inner: string): string =>
+  depth === 0 ? inner : around.replace("$", nested(around, depth - 1, inner))
 const HUNDRED = `(${Array.from({ length: 100 }, (_, index) => index).join()})`
 
 beforeAll(async () => {
@@ -17,21 +18,32 @@ beforeAll(async () => {
   await ask("CREATE TABLE ks.wide (a int, b int, c int, d int, v text, PRIMARY KEY ((a, b), c, d))")
 })
 
-test.each([["abs($)", 1], ["abs($ + 1)", 26], ["blob_as_int(int_as_blob($))", 1], ["mask_replace($, 7)", 7]])("%s, 25 deep", async (around, result) => {
+test.each([
+  ["abs($)", 1],
+  ["abs($ + 1)", 26],
+  ["blob_as_int(int_as_blob($))", 1],
+  ["mask_replace($, 7)", 7],
+])("%s, 25 deep", async (around, result) => {
   await ask(`INSERT INTO ks.t (k, v) VALUES (1, ${nested(around, 25, "(int) 1")})`)
   expect((await ask("SELECT v FROM ks.t")).rows[0]?.[0]?.readInt32BE()).toBe(result)
 })
 
 test("JSON of JSON doubles up to a limit", async () => {
-  await expect(ask(`SELECT ${nested("to_json($)", 40, "key")} FROM system.local`)).rejects.toThrow("has more than 16777216 bytes")
+  await expect(ask(`SELECT ${nested("to_json($)", 40, "key")} FROM system.local`)).rejects.toThrow(
+    "has more than 16777216 bytes",
+  )
 })
 
 test("partitions times rows times bytes of a write have a limit", async () => {
   const partitions = `a IN ${HUNDRED} AND b IN ${HUNDRED}`
   for (const write of ["UPDATE ks.wide SET v = ''", "DELETE FROM ks.wide"]) {
-    await expect(ask(`${write} WHERE ${partitions} AND c IN ${HUNDRED} AND d IN ${HUNDRED}`)).rejects.toThrow("produces 100000000 values")
+    await expect(ask(`${write} WHERE ${partitions} AND c IN ${HUNDRED} AND d IN ${HUNDRED}`)).rejects.toThrow(
+      "produces 100000000 values",
+    )
   }
-  await expect(ask(`UPDATE ks.wide SET v = '${"x".repeat(1_000_000)}' WHERE ${partitions} AND c = 1 AND d = 1`)).rejects.toThrow("bytes to 10000 rows")
+  await expect(
+    ask(`UPDATE ks.wide SET v = '${"x".repeat(1_000_000)}' WHERE ${partitions} AND c = 1 AND d = 1`),
+  ).rejects.toThrow("bytes to 10000 rows")
   expect((await ask("SELECT * FROM ks.wide")).rows).toEqual([])
 })
 
@@ -39,7 +51,11 @@ test("user types of user types multiply up to a limit, from whichever end they g
   const fields = (type: string): string => Array.from({ length: 50 }, (_, index) => `f${index} frozen<${type}>`).join()
   await ask("CREATE TYPE ks.u0 (a int)")
   for (const level of [1, 2]) await ask(`CREATE TYPE ks.u${level} (${fields(`u${level - 1}`)})`)
-  for (const text of [`CREATE TYPE ks.u3 (${fields("u2")})`, `ALTER TABLE ks.t ADD (${fields("u2")})`, `ALTER TYPE ks.u0 ADD b tuple<${"int, ".repeat(50)}int>`]) {
+  for (const text of [
+    `CREATE TYPE ks.u3 (${fields("u2")})`,
+    `ALTER TABLE ks.t ADD (${fields("u2")})`,
+    `ALTER TYPE ks.u0 ADD b tuple<${"int, ".repeat(50)}int>`,
+  ]) {
     await expect(ask(text)).rejects.toThrow("at most 70000 are allowed")
   }
 })
@@ -55,7 +71,8 @@ test("thousands of conditions on one collection are each tested", async () => {
 
 test("write times of many elements and slices of one map take a search each", async () => {
   const keys = Array.from({ length: 500 }, (_, index) => index - 100)
-  const writes = keys.filter((key) => key % 2 === 0)
+  const writes = keys
+    .filter((key) => key % 2 === 0)
     .map((key) => `UPDATE ks.maps USING TIMESTAMP ${1000 + key} SET m[${key}] = 0 WHERE k = 1;`)
   await ask("CREATE TABLE ks.maps (k int PRIMARY KEY, m map<int, int>)")
   await ask(`BEGIN BATCH ${writes.join(" ")} APPLY BATCH`)

@@ -26,15 +26,25 @@ async function run(cluster: SimulatedCluster, text: string, node = 1): Promise<v
   await cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.quorum }))
 }
 
-async function count(cluster: SimulatedCluster, node: number, consistency: typeof CONSISTENCY.one | typeof CONSISTENCY.quorum | typeof CONSISTENCY.all, key = "k"): Promise<number | null> {
-  const { rows } = await cluster.wait(cluster.client(node).query(`SELECT n FROM ks.t WHERE k = '${key}' AND c = 1`, { consistency }))
+async function count(
+  cluster: SimulatedCluster,
+  node: number,
+  consistency: typeof CONSISTENCY.one | typeof CONSISTENCY.quorum | typeof CONSISTENCY.all,
+  key = "k",
+): Promise<number | null> {
+  const { rows } = await cluster.wait(
+    cluster.client(node).query(`SELECT n FROM ks.t WHERE k = '${key}' AND c = 1`, { consistency }),
+  )
   return rows[0]?.[0] === undefined || rows[0][0] === null ? null : Number(rows[0][0].readBigInt64BE(0))
 }
 
 test("an update through a node that is no replica is led by one", async () => {
   const cluster = await start(1, 1)
-  for (const node of NODES) for (const key of ["a", "b", "c", "d"]) await run(cluster, `UPDATE ks.t SET n = n + ${node} WHERE k = '${key}' AND c = 1`, node)
-  for (const node of NODES) for (const key of ["a", "b", "c", "d"]) expect(await count(cluster, node, CONSISTENCY.one, key)).toBe(6)
+  for (const node of NODES)
+    for (const key of ["a", "b", "c", "d"])
+      await run(cluster, `UPDATE ks.t SET n = n + ${node} WHERE k = '${key}' AND c = 1`, node)
+  for (const node of NODES)
+    for (const key of ["a", "b", "c", "d"]) expect(await count(cluster, node, CONSISTENCY.one, key)).toBe(6)
 })
 
 test("deleted, a counter starts again from nothing, on every replica", async () => {
@@ -67,7 +77,11 @@ test("without a quorum nothing is added", async () => {
   cluster.kill(2)
   cluster.kill(3)
   await cluster.sleep(5000)
-  await expect(run(cluster, "UPDATE ks.t SET n = n + 1 WHERE k = 'k' AND c = 1")).rejects.toMatchObject({ code: 0x1000, required: 2, alive: 1 })
+  await expect(run(cluster, "UPDATE ks.t SET n = n + 1 WHERE k = 'k' AND c = 1")).rejects.toMatchObject({
+    code: 0x1000,
+    required: 2,
+    alive: 1,
+  })
   expect(await count(cluster, 1, CONSISTENCY.one)).toBeNull()
 })
 
@@ -87,7 +101,12 @@ class Run {
 
   async all(): Promise<void> {
     this.#endMs = this.cluster.simulation.clock.monotonicMs() + RUN_MS
-    await this.cluster.wait(Promise.all([...this.#environment.nodes.map((node) => this.#client(node, this.#random.child(`client ${node}`))), this.#nemesis(this.#random.child("nemesis"))]))
+    await this.cluster.wait(
+      Promise.all([
+        ...this.#environment.nodes.map((node) => this.#client(node, this.#random.child(`client ${node}`))),
+        this.#nemesis(this.#random.child("nemesis")),
+      ]),
+    )
   }
 
   get #isOver(): boolean {
@@ -100,13 +119,16 @@ class Run {
       await clock.sleep(random.float() * 50)
       if (!this.cluster.isRunning(node)) continue
       const added = 1 + random.below(5)
-      const answer = this.cluster.client(node).query(`UPDATE ks.t SET n = n + ${added} WHERE k = 'k' AND c = 1`, { consistency: CONSISTENCY.quorum }).then(
-        () => true,
-        (error: unknown) => {
-          if (error instanceof RequestError) return false
-          throw error
-        },
-      )
+      const answer = this.cluster
+        .client(node)
+        .query(`UPDATE ks.t SET n = n + ${added} WHERE k = 'k' AND c = 1`, { consistency: CONSISTENCY.quorum })
+        .then(
+          () => true,
+          (error: unknown) => {
+            if (error instanceof RequestError) return false
+            throw error
+          },
+        )
       if (await Promise.race([answer, clock.sleep(5000).then(() => false)])) this.acknowledged += added
       else this.failed += added
     }
@@ -118,7 +140,15 @@ class Run {
       await clock.sleep(random.float() * 2000)
       const { nodes, usual } = this.#environment
       const node = nodes[random.below(nodes.length)] as number
-      hub.conditions = random.below(3) === 0 ? usual : { ...usual, delayMaxMs: usual.delayMaxMs + 20, dropRate: random.below(2) * 0.05, duplicateRate: random.below(2) * 0.1 }
+      hub.conditions =
+        random.below(3) === 0
+          ? usual
+          : {
+              ...usual,
+              delayMaxMs: usual.delayMaxMs + 20,
+              dropRate: random.below(2) * 0.05,
+              duplicateRate: random.below(2) * 0.1,
+            }
       if (random.below(2) === 0 || !this.cluster.isRunning(node)) continue
       this.cluster.kill(node)
       await clock.sleep(random.float() * 2000)

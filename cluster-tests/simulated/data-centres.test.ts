@@ -23,10 +23,17 @@ function simple(factor: number): string {
  * Nodes up to `inFirst` are in dc1, the others in dc2. They keep no hints, so a replica that misses a write lacks it.
  */
 async function start(
-  nodes: number, inFirst: number, replication: string, more: (node: number) => Partial<NodeConfig> = () => ({}),
+  nodes: number,
+  inFirst: number,
+  replication: string,
+  more: (node: number) => Partial<NodeConfig> = () => ({}),
 ): Promise<SimulatedCluster> {
   const configure = (node: number): Partial<NodeConfig> => ({
-    tokensPerNode: 2, autoSnapshot: true, autoRepair: false, dataCenter: node <= inFirst ? "dc1" : "dc2", ...more(node),
+    tokensPerNode: 2,
+    autoSnapshot: true,
+    autoRepair: false,
+    dataCenter: node <= inFirst ? "dc1" : "dc2",
+    ...more(node),
   })
   const cluster = await SimulatedCluster.start({ seed: 1, nodes, simulation: JOBS, warned: () => undefined, configure })
   await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
@@ -41,7 +48,10 @@ function alter(cluster: SimulatedCluster, replication: string): Promise<string[]
 
 /** Writes ALL_ROWS through a node while others are down. */
 async function writeWithout(
-  cluster: SimulatedCluster, down: readonly number[], node: number, level: Consistency,
+  cluster: SimulatedCluster,
+  down: readonly number[],
+  node: number,
+  level: Consistency,
 ): Promise<void> {
   for (const one of down) cluster.kill(one)
   await cluster.sleep(3000)
@@ -70,7 +80,10 @@ async function holders(cluster: SimulatedCluster, ...nodes: number[]): Promise<n
 
 /** How many of the rows a conditional insert finds missing, and writes. */
 async function insertIfAbsent(
-  cluster: SimulatedCluster, node: number, consistency: Consistency, serialConsistency: Consistency,
+  cluster: SimulatedCluster,
+  node: number,
+  consistency: Consistency,
+  serialConsistency: Consistency,
 ): Promise<number> {
   let applied = 0
   for (const k of KEYS) {
@@ -93,7 +106,10 @@ test("a node that joins after a removal gets what only one of the two remaining 
 })
 
 test.each([
-  ["localQuorum", 2, 3], ["localQuorum", 3, 2], ["eachQuorum", 2, 3], ["eachQuorum", 3, 2],
+  ["localQuorum", 2, 3],
+  ["localQuorum", 3, 2],
+  ["eachQuorum", 2, 3],
+  ["eachQuorum", 3, 2],
 ] as const)("a write at %s that node %i missed survives a removal and a join", async (level, lacking, holding) => {
   const cluster = await start(4, 1, across({ dc1: 1, dc2: 3 }))
   await writeWithout(cluster, [lacking], 4, CONSISTENCY[level])
@@ -146,8 +162,11 @@ test("a lost data centre is dropped from the keyspace first, and its nodes are r
 
 test("Cassandra's procedures add a data centre and remove the first one", async () => {
   const cluster = await start(2, 2, across({ dc1: 2 }))
-  await run(cluster, 1,
-    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
   expect(await insertIfAbsent(cluster, 1, CONSISTENCY.localQuorum, CONSISTENCY.localSerial)).toBe(ROWS)
   for (const node of [3, 4]) await cluster.restart(node)
   for (const name of ["system_auth", "system_distributed", "system_traces", "ks"]) {
@@ -171,7 +190,8 @@ test("Cassandra's procedures add a data centre and remove the first one", async 
 
 test("no command leaves a keyspace without a replica while a live node has its data", async () => {
   const cluster = await start(4, 2, across({ dc2: 1 }), (node) =>
-    (node === 4 ? { dataCenter: "dc3", joinRing: false } : {}))
+    node === 4 ? { dataCenter: "dc3", joinRing: false } : {},
+  )
   await writeWithout(cluster, [], 3, CONSISTENCY.one)
   await expect(alter(cluster, across({ dc3: 1 }))).rejects.toThrow("its data would be left with no replica")
   await expect(operate(cluster, 3, "decommission", { force: "" })).rejects.toThrow(

@@ -25,7 +25,10 @@ const DEAD_DATA: Readonly<Record<string, (number: number) => string>> = {
 
 async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTES): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: { ...JOBS, maxQueueBytes }, warned: () => undefined,
+    seed: 1,
+    nodes,
+    simulation: { ...JOBS, maxQueueBytes },
+    warned: () => undefined,
     configure: () => ({ maxHeldAnswerBytes: maxQueueBytes / 2, tokensPerNode: 1, hasViewExtensions: true }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
@@ -145,8 +148,12 @@ test("a join waits for a source that is down, however long", async () => {
 test("a scrub compares rows that together are larger than a message", async () => {
   const cluster = await start(2, 2, 1 << 20)
   await run(cluster, 1, "CREATE TABLE ks.big (k int, c int, v int, pad blob, PRIMARY KEY (k, c))")
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.big "
-    + "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)")
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.big " +
+      "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+  )
   await cluster.sleep(2000)
   for (let c = 0; c < 20; c++) {
     const options = { consistency: CONSISTENCY.all, values: [Buffer.alloc(100_000)] }

@@ -22,8 +22,11 @@ beforeAll(async () => {
 test.each([
   ["chains in a term", `INSERT INTO ks.deep (k, v) VALUES (1, ${chains("(int) 1", 60, 100)})`],
   ["chains in a selection", `SELECT ${chains("v", 60, 100)} FROM ks.deep`],
-  ["chains in a view", `CREATE MATERIALIZED VIEW ks.e AS SELECT k, v, ${chains("v", 60, 100)} AS e FROM ks.deep
-    PRIMARY KEY (v, k)`],
+  [
+    "chains in a view",
+    `CREATE MATERIALIZED VIEW ks.e AS SELECT k, v, ${chains("v", 60, 100)} AS e FROM ks.deep
+    PRIMARY KEY (v, k)`,
+  ],
   ["one long chain", `SELECT ${chains("v", 1, 5000)} FROM ks.deep`],
   ["brackets", `SELECT ${"(".repeat(5000)}v${")".repeat(5000)} FROM ks.deep`],
 ])("%s", async (_, text) => {
@@ -45,7 +48,8 @@ test("a stored aggregate view that is deeper than the limit stays readable", asy
   for (const text of [
     "CREATE TABLE ks.counted (k int PRIMARY KEY, g int)",
     "CREATE MATERIALIZED VIEW ks.n AS SELECT g, count(*) + 12345 AS n FROM ks.counted GROUP BY g",
-  ]) await first.wait(first.client(1).query(text))
+  ])
+    await first.wait(first.client(1).query(text))
   // Earlier releases had no limit, and stored such a definition.
   const stored = JSON.stringify(first.state.schema).replaceAll("count(*) + 12345", chains("count(*)", 2, 600))
   const cluster = await start(JSON.parse(stored) as SchemaDescriptor)

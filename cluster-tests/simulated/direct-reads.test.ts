@@ -37,47 +37,63 @@ const STATEMENTS = [
   "SELECT k FROM app.by_v WHERE v = 3 AND k = 'a'",
 ]
 
-forSeeds("the short way of a read gives what the long way gives", "cluster-tests/simulated/direct-reads.test.ts", 3, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 1, schema: testSchema(1), simulation: { bodies: { flush, compact } } })
-  const random = cluster.simulation.random.child("statements")
-  const client = cluster.client(1)
-  const run = (text: string): Promise<ClientResult> => cluster.wait(client.query(text, { consistency: CONSISTENCY.one }))
-  for (const text of SCHEMA) await run(text)
-  for (let round = 0; round < 6; round++) {
-    for (let step = 0; step < 40; step++) await run(randomWrite((bound) => random.below(bound), round))
-    if (random.below(2) === 0) await cluster.wait(cluster.node(1).store.flush())
-    for (const text of STATEMENTS) await compare(text, 0)
-    for (const text of STATEMENTS) await compare(text, 1 + random.below(4))
-  }
-
-  async function compare(text: string, pageSize: number): Promise<void> {
-    const page = (pagingState: Buffer | null, traced: boolean): Promise<ClientResult> => cluster.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize, pagingState, traced }))
-    let state: Buffer | null = null
-    for (let pages = 0; pages === 0 || state !== null; pages++) {
-      const [short, long]: ClientResult[] = [await page(state, false), await page(state, true)]
-      expect(short!.rows, `${text}, pages of ${pageSize}`).toEqual(long!.rows)
-      expect(short!.pagingState, `${text}, page ${pages} of ${pageSize}`).toEqual(long!.pagingState)
-      state = short!.pagingState
+forSeeds(
+  "the short way of a read gives what the long way gives",
+  "cluster-tests/simulated/direct-reads.test.ts",
+  3,
+  async (seed) => {
+    const cluster = await SimulatedCluster.start({
+      seed,
+      nodes: 1,
+      schema: testSchema(1),
+      simulation: { bodies: { flush, compact } },
+    })
+    const random = cluster.simulation.random.child("statements")
+    const client = cluster.client(1)
+    const run = (text: string): Promise<ClientResult> =>
+      cluster.wait(client.query(text, { consistency: CONSISTENCY.one }))
+    for (const text of SCHEMA) await run(text)
+    for (let round = 0; round < 6; round++) {
+      for (let step = 0; step < 40; step++) await run(randomWrite((bound) => random.below(bound), round))
+      if (random.below(2) === 0) await cluster.wait(cluster.node(1).store.flush())
+      for (const text of STATEMENTS) await compare(text, 0)
+      for (const text of STATEMENTS) await compare(text, 1 + random.below(4))
     }
-  }
-})
+
+    async function compare(text: string, pageSize: number): Promise<void> {
+      const page = (pagingState: Buffer | null, traced: boolean): Promise<ClientResult> =>
+        cluster.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize, pagingState, traced }))
+      let state: Buffer | null = null
+      for (let pages = 0; pages === 0 || state !== null; pages++) {
+        const [short, long]: ClientResult[] = [await page(state, false), await page(state, true)]
+        expect(short!.rows, `${text}, pages of ${pageSize}`).toEqual(long!.rows)
+        expect(short!.pagingState, `${text}, page ${pages} of ${pageSize}`).toEqual(long!.pagingState)
+        state = short!.pagingState
+      }
+    }
+  },
+)
 
 test.each([
   ["made", 3, []],
   ["altered", 1, ["ALTER KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"]],
-])("the first read at QUORUM that a node coordinates of a keyspace %s elsewhere does not go the short way", async (_, factor, later) => {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
-  const run = (node: number, text: string): Promise<ClientResult> => cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.quorum }))
-  await run(1, `CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
-  await run(1, "CREATE TABLE app.t (k int PRIMARY KEY)")
-  for (const text of later) await run(1, text)
-  await cluster.simulation.run(() => cluster.running.every(({ parts }) => parts.metadata.current().move === null))
-  // A store's first read of a table is measured, and goes the long way for that.
-  await cluster.wait(cluster.client(1).query("SELECT k FROM app.t WHERE k = 1", { consistency: CONSISTENCY.all }))
-  cluster.partition([3], [1, 2])
-  await run(1, "INSERT INTO app.t (k) VALUES (1)")
-  await expect(run(3, "SELECT k FROM app.t WHERE k = 1")).rejects.toThrow(/timed out|consistency level/)
-})
+])(
+  "the first read at QUORUM that a node coordinates of a keyspace %s elsewhere does not go the short way",
+  async (_, factor, later) => {
+    const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
+    const run = (node: number, text: string): Promise<ClientResult> =>
+      cluster.wait(cluster.client(node).query(text, { consistency: CONSISTENCY.quorum }))
+    await run(1, `CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+    await run(1, "CREATE TABLE app.t (k int PRIMARY KEY)")
+    for (const text of later) await run(1, text)
+    await cluster.simulation.run(() => cluster.running.every(({ parts }) => parts.metadata.current().move === null))
+    // A store's first read of a table is measured, and goes the long way for that.
+    await cluster.wait(cluster.client(1).query("SELECT k FROM app.t WHERE k = 1", { consistency: CONSISTENCY.all }))
+    cluster.partition([3], [1, 2])
+    await run(1, "INSERT INTO app.t (k) VALUES (1)")
+    await expect(run(3, "SELECT k FROM app.t WHERE k = 1")).rejects.toThrow(/timed out|consistency level/)
+  },
+)
 
 /** Nothing is deleted before the third round: until then most reads can go the short way. */
 function randomWrite(below: (bound: number) => number, round: number): string {
@@ -85,7 +101,8 @@ function randomWrite(below: (bound: number) => number, round: number): string {
   const c = below(8)
   const d = ["w", "x", "y"][below(3)] as string
   const kind = below(round < 2 ? 6 : 12)
-  if (kind < 2) return `INSERT INTO app.plain (k, c, d, v, w) VALUES ('${k}', ${c}, '${d}', ${below(10)}, '${"w".repeat(below(50))}')`
+  if (kind < 2)
+    return `INSERT INTO app.plain (k, c, d, v, w) VALUES ('${k}', ${c}, '${d}', ${below(10)}, '${"w".repeat(below(50))}')`
   if (kind < 4) return `INSERT INTO app.keyed (k, j, c, v) VALUES (1, '${k}', ${c}, ${below(10)})`
   switch (kind) {
     case 4:

@@ -45,7 +45,11 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
   const restarts: number[] = []
   const configs = new Map<number, Partial<NodeConfig>>()
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, ...options, warned: (node, line) => void log.push(`${node}: ${line}`),
+    seed: 1,
+    nodes: 3,
+    simulation: JOBS,
+    ...options,
+    warned: (node, line) => void log.push(`${node}: ${line}`),
     configure: (node) => ({ tokensPerNode: 2, ...options.configure?.(node), ...configs.get(node) }),
     ports: (ports, { node }) => ({ ...ports, restart: () => void restarts.push(node) }),
   })

@@ -98,31 +98,40 @@ class History {
 }
 
 async function rows(cluster: SimulatedCluster, node: number, table: string): Promise<string[]> {
-  const { rows: found } = await cluster.wait(cluster.client(node).query(`SELECT k, c, a, b FROM app.${table}`, { consistency: CONSISTENCY.all }))
+  const { rows: found } = await cluster.wait(
+    cluster.client(node).query(`SELECT k, c, a, b FROM app.${table}`, { consistency: CONSISTENCY.all }),
+  )
   return found.map((row) => row.map((value) => (value === null ? "-" : value.readInt32BE(0))).join(" ")).toSorted()
 }
 
-forSeeds("columns that come and go under views", "cluster-tests/simulated/dropped-columns.test.ts", 6, async (_seed, environment) => {
-  const { nodes } = environment
-  const cluster = await environment.start({ schema: { keyspaces: [], nextTableId: 1000 } })
-  await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE app WITH replication = ${environment.replicationText}`))
-  await cluster.wait(cluster.client(1).query("CREATE TABLE app.base (k int, c int, a int, b int, PRIMARY KEY (k, c))"))
-  const history = new History(cluster, cluster.simulation.random.child("columns"), nodes)
-  for (let round = 1; round <= ROUNDS; round++) {
-    environment.begin(cluster)
-    const views = await history.round()
-    await environment.settle(cluster, 30_000)
-    // Read repair of the base gives every replica every write; the views must follow by themselves.
-    await rows(cluster, 1, "base")
-    await cluster.sleep(10_000)
-    const base = await rows(cluster, 1, "base")
-    for (const node of nodes) {
-      expect(await rows(cluster, node, "base"), `the table through node ${node}, round ${round}`).toEqual(base)
-      for (const view of views) {
-        const expected = view === "by_a" ? base.filter((row) => row.split(" ")[2] !== "-") : base
-        expect(await rows(cluster, node, view), `${view} through node ${node}, round ${round}`).toEqual(expected)
+forSeeds(
+  "columns that come and go under views",
+  "cluster-tests/simulated/dropped-columns.test.ts",
+  6,
+  async (_seed, environment) => {
+    const { nodes } = environment
+    const cluster = await environment.start({ schema: { keyspaces: [], nextTableId: 1000 } })
+    await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE app WITH replication = ${environment.replicationText}`))
+    await cluster.wait(
+      cluster.client(1).query("CREATE TABLE app.base (k int, c int, a int, b int, PRIMARY KEY (k, c))"),
+    )
+    const history = new History(cluster, cluster.simulation.random.child("columns"), nodes)
+    for (let round = 1; round <= ROUNDS; round++) {
+      environment.begin(cluster)
+      const views = await history.round()
+      await environment.settle(cluster, 30_000)
+      // Read repair of the base gives every replica every write; the views must follow by themselves.
+      await rows(cluster, 1, "base")
+      await cluster.sleep(10_000)
+      const base = await rows(cluster, 1, "base")
+      for (const node of nodes) {
+        expect(await rows(cluster, node, "base"), `the table through node ${node}, round ${round}`).toEqual(base)
+        for (const view of views) {
+          const expected = view === "by_a" ? base.filter((row) => row.split(" ")[2] !== "-") : base
+          expect(await rows(cluster, node, view), `${view} through node ${node}, round ${round}`).toEqual(expected)
+        }
       }
+      await history.clear(views)
     }
-    await history.clear(views)
-  }
-})
+  },
+)

@@ -61,7 +61,8 @@ test.each([
   let seen: Snapshot = metadata.current()
   const access = new Access({
     metadata: { current: () => seen, subscribe: () => () => {}, outdatedMember },
-    dataCenter: "dc1", hasPermissions: true,
+    dataCenter: "dc1",
+    hasPermissions: true,
     network: { checksDataCenters: false, cidrMode: "OFF", checksSuperuserCidrs: false },
   })
   const { state } = client("u")

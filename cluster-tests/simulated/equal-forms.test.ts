@@ -13,7 +13,12 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 type Query = (text: string, node?: number, consistency?: Consistency) => Promise<string[]>
 
 async function start(nodes: number): Promise<{ cluster: SimulatedCluster; query: Query }> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
+  })
   /** The first column of the answer, a decimal, as "unscaled/scale". */
   const query: Query = async (text, node = 1, consistency = CONSISTENCY.one) => {
     const { rows } = await cluster.wait(cluster.client(node).query(text, { consistency }))
@@ -34,7 +39,12 @@ test("replicas that got the forms in other orders hold the same bytes", async ()
   await query("INSERT INTO app.t (k, c, v) VALUES (1, 1.5, 1) USING TIMESTAMP 10", 1)
   await query("UPDATE app.t USING TIMESTAMP 30 SET w = 2 WHERE k = 1 AND c = 1.50", 2)
   await query("UPDATE app.t USING TIMESTAMP 20 SET v = 3 WHERE k = 1 AND c = 1.500", 3)
-  for (const [node, form] of [[1, "15/1"], [2, "150/2"], [3, "1500/3"]] as const) expect(await query("SELECT c FROM app.t WHERE k = 1", node)).toEqual([form])
+  for (const [node, form] of [
+    [1, "15/1"],
+    [2, "150/2"],
+    [3, "1500/3"],
+  ] as const)
+    expect(await query("SELECT c FROM app.t WHERE k = 1", node)).toEqual([form])
   cluster.heal()
   await cluster.converged("app", "t")
   for (const node of [1, 2, 3]) expect(await query("SELECT c FROM app.t WHERE k = 1", node)).toEqual(["150/2"])
@@ -46,14 +56,22 @@ test("an entry of an index stays when its row is written in another form", async
   await query("INSERT INTO app.t (k, c, v) VALUES (1, 1.5, 7)")
   await query("UPDATE app.t SET w = 1 WHERE k = 1 AND c = 1.50")
   const { store, metadata, process } = cluster.node(1)
-  const sweeper = new IndexSweeper({ store: () => store, metadata, clock: process.clock, log: (line) => assert(false, line), minGrowthBytes: 0 })
+  const sweeper = new IndexSweeper({
+    store: () => store,
+    metadata,
+    clock: process.clock,
+    log: (line) => assert(false, line),
+    minGrowthBytes: 0,
+  })
   expect(await cluster.wait(sweeper.sweep())).toBe(0)
   expect(await query("SELECT c FROM app.t WHERE v = 7")).toEqual(["150/2"])
 })
 
 test("a view of an earlier release goes on by the bytes of its keys", async () => {
   const { cluster, query } = await start(3)
-  await query("CREATE MATERIALIZED VIEW app.w AS SELECT * FROM app.t WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY ((v, c), k)")
+  await query(
+    "CREATE MATERIALIZED VIEW app.w AS SELECT * FROM app.t WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY ((v, c), k)",
+  )
   await cluster.wait(cluster.startSchema(withoutEqualForms(cluster.state.schema)))
   // Until every node knows it.
   await cluster.sleep(5000)

@@ -41,13 +41,18 @@ test("every way of reading shows the groups of the model, for a regular column a
     const scanned = await session.rows(select)
     const groups = Map.groupBy(model.values(), (row) => Number(row[column]))
     const longestOf = (rows: readonly Record<typeof column, string>[]): unknown =>
-      rows.map((row) => row[column]).sort().at(-1)
-    expect(scanned.map(({ value, count, longest }) => `${value} ${count} ${longest}`).sort())
-      .toEqual([...groups].map(([value, rows]) => `${value} ${rows.length} ${longestOf(rows)}`).sort())
+      rows
+        .map((row) => row[column])
+        .sort()
+        .at(-1)
+    expect(scanned.map(({ value, count, longest }) => `${value} ${count} ${longest}`).sort()).toEqual(
+      [...groups].map(([value, rows]) => `${value} ${rows.length} ${longestOf(rows)}`).sort(),
+    )
     expect(await paged(select)).toEqual(scanned)
     for (const written of FORMS) {
-      expect(await session.rows(`${select} WHERE ${column} = ${written}`))
-        .toEqual(scanned.filter(({ value }) => value === Number(written)))
+      expect(await session.rows(`${select} WHERE ${column} = ${written}`)).toEqual(
+        scanned.filter(({ value }) => value === Number(written)),
+      )
     }
     expect(await session.one(`REPAIR MATERIALIZED VIEW k.by_${column} DRY RUN`)).toMatchObject(NOTHING_FOUND)
   }
@@ -64,7 +69,10 @@ test.each([3, 60])("a group of %i rows has the same spelling in both directions"
   await session.run("WAIT FOR VIEW k.v")
   const select = "SELECT cast(price AS text) AS p, cast(size AS text) AS s, count FROM k.v"
   const scanned = await session.rows(select)
-  expect(scanned).toEqual([{ p: "1.5", s: "0.5", count: rows }, { p: "1.50", s: "1.50", count: rows }])
+  expect(scanned).toEqual([
+    { p: "1.5", s: "0.5", count: rows },
+    { p: "1.50", s: "1.50", count: rows },
+  ])
   const backwards = `${select} WHERE price = 1.500 ORDER BY size DESC`
   expect(await session.rows(backwards)).toEqual(scanned.toReversed())
   const { pagingState } = await session.run(backwards, { pageSize: 1 })

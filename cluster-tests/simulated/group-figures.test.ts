@@ -23,7 +23,9 @@ const SIZES: FigureSizes = { leafBits: 2, fanoutBits: 2, entriesPerRead: 100, mo
 /** One group of ROWS rows, whose figures all nodes keep. */
 async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes> = () => ({})) {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: { bodies: { flush, compact, ingest } },
+    seed: 1,
+    nodes,
+    simulation: { bodies: { flush, compact, ingest } },
     configure: (node) => ({ hasViewExtensions: true, figureSizes: { ...SIZES, ...sizes(node) } }),
   })
   const run = (text: string, options: ClientOptions = {}, node = 1) =>
@@ -38,17 +40,27 @@ async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes
     const page = rows.map((row) => row.map((value) => value?.readInt32BE(value.length - 4)).join(" "))
     return pagingState === null ? page : [...page, ...(await ints(text, { ...options, pagingState }, node))]
   }
-  const shown = (consistency: Consistency = CONSISTENCY.all, node = 1) => ints("SELECT count, sum_n, max_n FROM k.v WHERE g = 'a'", { consistency }, node)
+  const shown = (consistency: Consistency = CONSISTENCY.all, node = 1) =>
+    ints("SELECT count, sum_n, max_n FROM k.v WHERE g = 'a'", { consistency }, node)
   await run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
   await run("CREATE TABLE k.t (p int, id int, g text, n int, PRIMARY KEY (p, id))")
-  await run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), max(n) FROM k.t GROUP BY g WITH gc_grace_seconds = 1")
+  await run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT count(*), sum(n), max(n) FROM k.t GROUP BY g WITH gc_grace_seconds = 1",
+  )
   await write(...Array.from({ length: ROWS }, (_, id) => `INSERT INTO k.t (p, id, g, n) VALUES (0, ${id}, 'a', ${id})`))
   for (let read = 0; read < 2; read++) expect(await shown()).toEqual(["300 44850 299"])
   const view = cluster.table("k", "v")
   const store = (node: number) => cluster.node(node).store as Store
   const queried = () => ints("SELECT count(*), sum(n), max(n) FROM k.t WHERE g = 'a' ALLOW FILTERING")
   return {
-    cluster, view, run, write, ints, shown, queried, store,
+    cluster,
+    view,
+    run,
+    write,
+    ints,
+    shown,
+    queried,
+    store,
     /** Compares the view with its query, and returns how many entries node 1 counted for that. */
     cost: async (): Promise<number> => {
       const { figures } = cluster.node(1).coordinator
@@ -59,8 +71,12 @@ async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes
     /** Of the group on node 1, masks too. */
     entries: (): Row[] => {
       const rows: Row[] = []
-      const row = (bytes: Buffer, from: number, to: number) => rows.push(decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))) > 0
-      void store(1).read({ ...wholeTable(view), target: { kind: "partition", token: tokenOf(KEY), key: KEY } }, { ...liveRows(() => {}), row })
+      const row = (bytes: Buffer, from: number, to: number) =>
+        rows.push(decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))) > 0
+      void store(1).read(
+        { ...wholeTable(view), target: { kind: "partition", token: tokenOf(KEY), key: KEY } },
+        { ...liveRows(() => {}), row },
+      )
       return rows
     },
   }
@@ -87,7 +103,9 @@ test("figures notice entries that a scrub takes out, that are streamed in, and t
   const last = entries().at(-1) as Row
   const clustering = Buffer.from(last.clustering)
   const { scrub } = store(1)
-  await cluster.wait(scrub.replace(view.id, [{ watch: scrub.watch(view.id, KEY, clustering), key: KEY, clustering, mutation: null }]))
+  await cluster.wait(
+    scrub.replace(view.id, [{ watch: scrub.watch(view.id, KEY, clustering), key: KEY, clustering, mutation: null }]),
+  )
   expect(await shown()).toEqual(["299 44551 298"])
   const mutation = mutationOf({ view, key: KEY }, last)
   const memory = new SharedArrayBuffer(mutation.length)
@@ -103,16 +121,27 @@ test("figures notice entries that a scrub takes out, that are streamed in, and t
 
 test.each([
   ["of one size", () => ({})],
-  ["of different sizes, beyond their budget", (node: number) => ({ leafBits: node, entriesPerRead: 20 * node, mostBytes: 15_000 })],
+  [
+    "of different sizes, beyond their budget",
+    (node: number) => ({ leafBits: node, entriesPerRead: 20 * node, mostBytes: 15_000 }),
+  ],
 ])("a quorum is exact though each replica lacks other writes, with spans %s", async (_name, sizes) => {
   const { cluster, view, write, store, shown, queried, entries } = await start(3, sizes)
   const old = entries()
-  const changes = ["DELETE FROM k.t", "UPDATE k.t SET g = 'b'", "UPDATE k.t SET n = 500", "UPDATE k.t SET g = 'a', n = 1"]
+  const changes = [
+    "DELETE FROM k.t",
+    "UPDATE k.t SET g = 'b'",
+    "UPDATE k.t SET n = 500",
+    "UPDATE k.t SET g = 'a', n = 1",
+  ]
   await write(...Array.from({ length: 26 }, (_, index) => `${changes[index % 4]} WHERE p = 0 AND id = ${13 * index}`))
   const current = entries()
   for (const { node } of cluster.running) {
     await cluster.wait(store(node).truncate(view.id))
-    const some = [...old.filter((_, index) => index % 50 !== node), ...current.filter((_, index) => index % 3 !== node - 1)]
+    const some = [
+      ...old.filter((_, index) => index % 50 !== node),
+      ...current.filter((_, index) => index % 3 !== node - 1),
+    ]
     for (const entry of some) void store(node).apply(mutationOf({ view, key: KEY }, entry), "view", null)
   }
   const expected = await queried()
@@ -128,18 +157,32 @@ test("groups of any size are found in both orders, in pages and behind filters; 
   await run("CREATE TABLE k.w (p int, c decimal, id int, n int, PRIMARY KEY (p, c, id))")
   await run("CREATE MATERIALIZED VIEW k.wv AS SELECT sum(n) AS s FROM k.w GROUP BY p, c HAVING count(*) != 16")
   for (const p of [0, 1]) {
-    await write(...[40, 1, 16, 210, 17, 2].flatMap((rows, c) =>
-      Array.from({ length: rows }, (_, id) => `INSERT INTO k.w (p, c, id, n) VALUES (${p}, ${c}${id % 2 === 0 ? ".0" : ""}, ${id}, ${id + p})`)))
+    await write(
+      ...[40, 1, 16, 210, 17, 2].flatMap((rows, c) =>
+        Array.from(
+          { length: rows },
+          (_, id) => `INSERT INTO k.w (p, c, id, n) VALUES (${p}, ${c}${id % 2 === 0 ? ".0" : ""}, ${id}, ${id + p})`,
+        ),
+      ),
+    )
   }
   const clauses = [
-    ["", ""], ["", "PER PARTITION LIMIT 3 LIMIT 5"], ["WHERE p = 1", "ORDER BY c DESC"], ["WHERE p IN (0, 1, 2) AND c = 3.00", ""],
-    ["WHERE p = 0 AND c IN (0, 3, 9)", "ORDER BY c DESC"], ["WHERE p = 0 AND c > 0 AND c <= 4", ""], ["WHERE p > 0 AND c >= 3", "ALLOW FILTERING"],
+    ["", ""],
+    ["", "PER PARTITION LIMIT 3 LIMIT 5"],
+    ["WHERE p = 1", "ORDER BY c DESC"],
+    ["WHERE p IN (0, 1, 2) AND c = 3.00", ""],
+    ["WHERE p = 0 AND c IN (0, 3, 9)", "ORDER BY c DESC"],
+    ["WHERE p = 0 AND c > 0 AND c <= 4", ""],
+    ["WHERE p > 0 AND c >= 3", "ALLOW FILTERING"],
   ]
   for (const [where, rest] of clauses) {
     // Read backwards, a table spells a group as its last row does. A view has one spelling in both directions.
     const query = `SELECT p, c, sum(n) FROM k.w ${where} GROUP BY p, c HAVING count(*) != 16`
     const expected = rest === "ORDER BY c DESC" ? (await ints(query)).toReversed() : await ints(`${query} ${rest}`)
-    for (const pageSize of [1, 2, 100]) expect(await ints(`SELECT p, c, s FROM k.wv ${where} ${rest}`, { pageSize }), `${where} ${rest}`).toEqual(expected)
+    for (const pageSize of [1, 2, 100])
+      expect(await ints(`SELECT p, c, s FROM k.wv ${where} ${rest}`, { pageSize }), `${where} ${rest}`).toEqual(
+        expected,
+      )
   }
   await run("CREATE MATERIALIZED VIEW k.whole AS SELECT count(*) FROM k.t WHERE n > 1 HAVING count > 1")
   await run("CREATE MATERIALIZED VIEW k.computed AS SELECT g AS name, max(g) FROM k.t GROUP BY g, n % 2")

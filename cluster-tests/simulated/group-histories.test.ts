@@ -3,9 +3,14 @@ import { expect } from "vitest"
 import { GroupHistory } from "./group-history.ts"
 import { forSeeds } from "./seeds.ts"
 
-forSeeds("aggregates after a random history", "cluster-tests/simulated/group-histories.test.ts", 3, async (_seed, environment) => {
-  const history = await GroupHistory.start(environment)
-  await history.run(6000)
-  await history.check()
-  expect(history.recounts).toBeGreaterThan(0)
-})
+forSeeds(
+  "aggregates after a random history",
+  "cluster-tests/simulated/group-histories.test.ts",
+  3,
+  async (_seed, environment) => {
+    const history = await GroupHistory.start(environment)
+    await history.run(6000)
+    await history.check()
+    expect(history.recounts).toBeGreaterThan(0)
+  },
+)

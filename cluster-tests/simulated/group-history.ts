@@ -27,7 +27,9 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 import type { Store } from "../../storage/store.ts"
 
 const VALUES = {
-  p: ["0", "1"], a: ["0", "0", "1"], b: ["0", "1"],
+  p: ["0", "1"],
+  a: ["0", "0", "1"],
+  b: ["0", "1"],
   n: ["0", "1", "2", "3", "5", "-7", "99", "2147483647"],
   x: ["0.1", "0.2", "1e100", "-1e100", "3", "5e-324", "-0.0", "1e16"],
   d: ["1.5", "1.50", "-2", "0.001", "1e3"],
@@ -37,8 +39,24 @@ type Column = keyof typeof VALUES
 
 const GROUPINGS: readonly (readonly Column[])[] = [[], ["a"], ["a"], ["p"], ["a", "b"], ["p", "a"], ["a", "p"]]
 const AGGREGATES = [
-  "count(n)", "sum(n)", "avg(n)", "min(n)", "max(n)", "sum(x)", "avg(x)", "min(x)", "sum(d)", "avg(d)", "max(d)", "min(t)", "max(t)",
-  "sum(q)", "sum(n * x)", "max(n) - min(n)", "max(writetime(t))", "sum(cast(x AS float))",
+  "count(n)",
+  "sum(n)",
+  "avg(n)",
+  "min(n)",
+  "max(n)",
+  "sum(x)",
+  "avg(x)",
+  "min(x)",
+  "sum(d)",
+  "avg(d)",
+  "max(d)",
+  "min(t)",
+  "max(t)",
+  "sum(q)",
+  "sum(n * x)",
+  "max(n) - min(n)",
+  "max(writetime(t))",
+  "sum(cast(x AS float))",
 ]
 const LEVELS = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]
 const ROWS_PER_PARTITION = 24
@@ -68,7 +86,10 @@ export class GroupHistory {
     this.#environment = environment
     this.#random = random
     this.#views = ["early", "late"].map((name) => ({
-      name, groupBy: this.#pick(GROUPINGS), where: this.#pick([[], [], ["n > 0"]]), leastRows: this.#pick([0, 0, 4]),
+      name,
+      groupBy: this.#pick(GROUPINGS),
+      where: this.#pick([[], [], ["n > 0"]]),
+      leastRows: this.#pick([0, 0, 4]),
       aggregates: ["count(*)", ...AGGREGATES.filter(() => random.below(4) === 0)],
     }))
   }
@@ -76,17 +97,22 @@ export class GroupHistory {
   static async start(environment: Environment): Promise<GroupHistory> {
     const random = new SimulatedRandom(`groups ${environment.seed}`)
     const figureSizes = {
-      leafBits: 1 + random.below(2), fanoutBits: 1,
-      entriesPerRead: random.below(3) === 0 ? 5 : 1000, mostBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
+      leafBits: 1 + random.below(2),
+      fanoutBits: 1,
+      entriesPerRead: random.below(3) === 0 ? 5 : 1000,
+      mostBytes: random.below(4) === 0 ? 20_000 : 1 << 20,
     }
     const cluster = await environment.start({
-      simulation: { bodies: { flush, compact } }, configure: () => ({ hasViewExtensions: true, figureSizes }),
+      simulation: { bodies: { flush, compact } },
+      configure: () => ({ hasViewExtensions: true, figureSizes }),
       // A recount must see the whole view at one point in time.
       storeOptions: { rowsPerShare: DEFAULT_SIZES.rowsPerShare },
     })
     const history = new GroupHistory(cluster, environment, random)
     await history.#rows(`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`)
-    await history.#rows("CREATE TABLE k.base (p int, q int, a int, b int, n int, x double, d decimal, t text, PRIMARY KEY (p, q))")
+    await history.#rows(
+      "CREATE TABLE k.base (p int, q int, a int, b int, n int, x double, d decimal, t text, PRIMARY KEY (p, q))",
+    )
     for (const view of history.#views) {
       await history.#rows(createText(view))
       for (let row = 0; row < ROWS_PER_PARTITION; row++) await history.#rows(history.#statement(true))
@@ -104,12 +130,14 @@ export class GroupHistory {
       }
     }
     this.#environment.begin(this.#cluster)
-    await this.#cluster.wait(Promise.all([
-      repeat(80, () => this.#send(this.#statement(this.#random.below(3) === 0))),
-      repeat(500, () => this.#send(`SELECT * FROM k.${this.#pick(this.#views).name}`)),
-      repeat(600, () => this.#recount()),
-      repeat(1000, () => this.#fault()),
-    ]))
+    await this.#cluster.wait(
+      Promise.all([
+        repeat(80, () => this.#send(this.#statement(this.#random.below(3) === 0))),
+        repeat(500, () => this.#send(`SELECT * FROM k.${this.#pick(this.#views).name}`)),
+        repeat(600, () => this.#recount()),
+        repeat(1000, () => this.#fault()),
+      ]),
+    )
   }
 
   /** Heals everything, and compares the views with their queries. */
@@ -119,7 +147,8 @@ export class GroupHistory {
     // Requests that are under way end first.
     await this.#environment.settle(cluster, 12_000)
     await this.#rows("SELECT * FROM k.base")
-    const owes = ({ views, hints }: SimulatedNode): boolean => views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
+    const owes = ({ views, hints }: SimulatedNode): boolean =>
+      views.pending > 0 || nodes.some((peer) => hints.pendingBytes(peer) > 0)
     for (let round = 0; round < 3; round++) {
       for (let waitedMs = 0; cluster.running.some(owes); waitedMs += 200) {
         expect(waitedMs, "all is delivered in the end").toBeLessThan(120_000)
@@ -135,7 +164,10 @@ export class GroupHistory {
   async #compare(view: Definition): Promise<void> {
     const { name, groupBy, aggregates, where, leastRows } = view
     const node = this.#pick(this.#environment.nodes)
-    const groups = groupBy.reduce<string[][]>((all, column) => all.flatMap((key) => [0, 1].map((n) => [...key, `${column} = ${n}`])), [[]])
+    const groups = groupBy.reduce<string[][]>(
+      (all, column) => all.flatMap((key) => [0, 1].map((n) => [...key, `${column} = ${n}`])),
+      [[]],
+    )
     const select = `SELECT ${[...groupBy, ...aggregates.map((_, index) => `v${index}`)].join(", ")} FROM k.${name}`
     const having = `HAVING count(*) >= ${Math.max(leastRows, Math.sign(groupBy.length))}`
     const eachGroup = async (text: (key: string[]) => string, level: Consistency): Promise<string[]> => {
@@ -168,7 +200,11 @@ export class GroupHistory {
     const { clock, hub } = cluster.simulation
     const node = this.#pick(nodes)
     const kind = this.#random.below(21)
-    if (kind < 3) cluster.partition([node], nodes.filter((other) => other !== node))
+    if (kind < 3)
+      cluster.partition(
+        [node],
+        nodes.filter((other) => other !== node),
+      )
     else if (kind < 7) cluster.heal()
     else if (kind < 9) hub.conditions = { ...usual, delayMaxMs: 200, dropRate: 0.1, duplicateRate: 0.2 }
     else if (kind < 11) hub.conditions = usual
@@ -176,7 +212,10 @@ export class GroupHistory {
       const store = cluster.node(node).store as Store
       const { id } = cluster.table("k", this.#pick(this.#views).name)
       // The process may die meanwhile.
-      store.flush().then(() => (kind < 13 ? undefined : store.compact(id))).catch(() => undefined)
+      store
+        .flush()
+        .then(() => (kind < 13 ? undefined : store.compact(id)))
+        .catch(() => undefined)
     } else if (kind < 20) {
       if (kind < 18) cluster.kill(node)
       else cluster.powerLoss(node)
@@ -193,8 +232,10 @@ export class GroupHistory {
     const using = random.below(4) === 0 ? `${stamp} AND TTL ${1 + random.below(LONGEST_TTL_SECONDS)}` : stamp
     const columns = (["a", "b", "n", "x", "d", "t"] as const).filter(() => isWholeRow || random.below(3) === 0)
     const values = columns.map((column) => (random.below(10) === 0 ? "null" : this.#pick(VALUES[column])))
-    if (isWholeRow) return `INSERT INTO k.base (p, q, ${columns.join(", ")}) VALUES (${p}, ${q}, ${values.join(", ")}) ${using}`
-    if (columns.length === 0) return `DELETE FROM k.base ${stamp} WHERE p = ${p} AND ${this.#pick([`q = ${q}`, `q > ${q} AND q < ${q + 4}`])}`
+    if (isWholeRow)
+      return `INSERT INTO k.base (p, q, ${columns.join(", ")}) VALUES (${p}, ${q}, ${values.join(", ")}) ${using}`
+    if (columns.length === 0)
+      return `DELETE FROM k.base ${stamp} WHERE p = ${p} AND ${this.#pick([`q = ${q}`, `q > ${q} AND q < ${q + 4}`])}`
     return `UPDATE k.base ${using} SET ${columns.map((column, at) => `${column} = ${values[at]}`).join(", ")} WHERE p = ${p} AND q = ${q}`
   }
 
@@ -202,16 +243,29 @@ export class GroupHistory {
   #send(text: string): void {
     const node = this.#pick(this.#environment.nodes)
     if (!this.#cluster.isRunning(node)) return
-    this.#cluster.client(node).query(text, { consistency: this.#pick(LEVELS) }).catch((error: unknown) => {
-      if (!(error instanceof RequestError)) throw error
-    })
+    this.#cluster
+      .client(node)
+      .query(text, { consistency: this.#pick(LEVELS) })
+      .catch((error: unknown) => {
+        if (!(error instanceof RequestError)) throw error
+      })
   }
 
   /** All pages, in hexadecimal. */
-  async #rows(text: string, consistency: Consistency = CONSISTENCY.all, node = 1, pageSize = 100, pagingState: Buffer | null = null): Promise<string[]> {
-    const page = await this.#cluster.wait(this.#cluster.client(node).query(text, { consistency, pageSize, pagingState }))
+  async #rows(
+    text: string,
+    consistency: Consistency = CONSISTENCY.all,
+    node = 1,
+    pageSize = 100,
+    pagingState: Buffer | null = null,
+  ): Promise<string[]> {
+    const page = await this.#cluster.wait(
+      this.#cluster.client(node).query(text, { consistency, pageSize, pagingState }),
+    )
     const rows = page.rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" "))
-    return page.pagingState === null ? rows : [...rows, ...(await this.#rows(text, consistency, node, pageSize, page.pagingState))]
+    return page.pagingState === null
+      ? rows
+      : [...rows, ...(await this.#rows(text, consistency, node, pageSize, page.pagingState))]
   }
 
   #pick<T>(from: readonly T[]): T {
@@ -222,7 +276,9 @@ export class GroupHistory {
 function createText({ name, groupBy, aggregates, where, leastRows }: Definition): string {
   return [
     `CREATE MATERIALIZED VIEW k.${name} AS SELECT ${aggregates.map((text, index) => `${text} AS v${index}`).join(", ")} FROM k.base`,
-    whereText(where), groupBy.length === 0 ? "" : `GROUP BY ${groupBy.join(", ")}`, leastRows === 0 ? "" : `HAVING v0 >= ${leastRows}`,
+    whereText(where),
+    groupBy.length === 0 ? "" : `GROUP BY ${groupBy.join(", ")}`,
+    leastRows === 0 ? "" : `HAVING v0 >= ${leastRows}`,
   ].join(" ")
 }
 
@@ -235,18 +291,24 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
   const counter = EntryCounter.of(view, node.metadata.current().schema)
   const groups = new Map<string, { readonly command: ReadCommand; readonly recount: Figures }>()
   let key = Buffer.alloc(0)
-  const reading = node.store.read({ ...wholeTable(view), nowSeconds }, {
-    ...liveRows(() => {}),
-    partition: (_token, bytes) => void (key = Buffer.from(bytes)),
-    row(bytes: Buffer, from) {
-      const prefix = prefixOf(bytes, clusteringStart(from), groupDepth(view))
-      const name = `${key.toString("hex")} ${prefix.toString("hex")}`
-      const group = groups.get(name) ?? { command: figuresCommand(view, { token: tokenOf(key), key, prefix }, nowSeconds), recount: counter.empty() }
-      groups.set(name, group)
-      counter.add(group.recount, key, bytes, from, nowSeconds)
-      return true
+  const reading = node.store.read(
+    { ...wholeTable(view), nowSeconds },
+    {
+      ...liveRows(() => {}),
+      partition: (_token, bytes) => void (key = Buffer.from(bytes)),
+      row(bytes: Buffer, from) {
+        const prefix = prefixOf(bytes, clusteringStart(from), groupDepth(view))
+        const name = `${key.toString("hex")} ${prefix.toString("hex")}`
+        const group = groups.get(name) ?? {
+          command: figuresCommand(view, { token: tokenOf(key), key, prefix }, nowSeconds),
+          recount: counter.empty(),
+        }
+        groups.set(name, group)
+        counter.add(group.recount, key, bytes, from, nowSeconds)
+        return true
+      },
     },
-  })
+  )
   // The disk is slow: the two would not be of one moment.
   if (isPromise(reading)) {
     reading.catch(() => undefined)

@@ -11,11 +11,19 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 /** All pages. */
-export async function everyPage(cluster: SimulatedCluster, node: number, text: string, consistency: Consistency, pageSize: number): Promise<string[]> {
+export async function everyPage(
+  cluster: SimulatedCluster,
+  node: number,
+  text: string,
+  consistency: Consistency,
+  pageSize: number,
+): Promise<string[]> {
   const rows: string[] = []
   let pagingState: Buffer | null = null
   do {
-    const page: { rows: readonly (readonly (Buffer | null)[])[]; pagingState: Buffer | null } = await cluster.wait(cluster.client(node).query(text, { consistency, pageSize, pagingState }))
+    const page: { rows: readonly (readonly (Buffer | null)[])[]; pagingState: Buffer | null } = await cluster.wait(
+      cluster.client(node).query(text, { consistency, pageSize, pagingState }),
+    )
     rows.push(...page.rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" ")))
     pagingState = page.pagingState
   } while (pagingState !== null)
@@ -25,10 +33,21 @@ export async function everyPage(cluster: SimulatedCluster, node: number, text: s
 /** Applies the statement's mutations on all nodes but one. */
 export async function writeToTwo(cluster: SimulatedCluster, text: string, without: number): Promise<void> {
   const { schema } = cluster.node(1).metadata.current()
-  const { plan } = compileStatement(text, schema, null, { nowMicros: () => 0, randomBytes: (count) => Buffer.alloc(count) })
+  const { plan } = compileStatement(text, schema, null, {
+    nowMicros: () => 0,
+    randomBytes: (count) => Buffer.alloc(count),
+  })
   assert(plan.kind === "write", "a write")
   const writer = new MutationWriter()
-  const count = plan.encode({ buffer: Buffer.alloc(0), count: 0, offsets: new Int32Array(0), lengths: new Int32Array(0), names: null }, { writer, timestampHigh: 0, timestampLow: 0, nowSeconds: Math.floor(cluster.node(1).process.clock.nowMicros() / 1e6) })
+  const count = plan.encode(
+    { buffer: Buffer.alloc(0), count: 0, offsets: new Int32Array(0), lengths: new Int32Array(0), names: null },
+    {
+      writer,
+      timestampHigh: 0,
+      timestampLow: 0,
+      nowSeconds: Math.floor(cluster.node(1).process.clock.nowMicros() / 1e6),
+    },
+  )
   assert(count === 1, "one mutation")
   const mutation = Buffer.from(writer.out.view())
   for (const node of [1, 2, 3].filter((each) => each !== without + 1)) {
@@ -46,7 +65,14 @@ export async function restartOne(cluster: SimulatedCluster, node: number): Promi
 /** Until every node has built every index of app.t, so many: then no query reads the table instead. */
 export async function built(cluster: SimulatedCluster, count: number): Promise<void> {
   const ids = (): number[] => (cluster.table("app", "t") as TableSchema).indexes.map(({ table }) => table.id)
-  const isBuilt = (): boolean => ids().every((id) => cluster.running.every(({ node }) => cluster.state.viewBuilds.some((build) => build.view === id && build.node === node && build.status === "SUCCESS")))
+  const isBuilt = (): boolean =>
+    ids().every((id) =>
+      cluster.running.every(({ node }) =>
+        cluster.state.viewBuilds.some(
+          (build) => build.view === id && build.node === node && build.status === "SUCCESS",
+        ),
+      ),
+    )
   // And everybody knows it.
   for (let step = 0; step < 1000 && !(isBuilt() && cluster.isWhole); step++) await cluster.sleep(50)
   expect(isBuilt()).toBe(true)
@@ -55,10 +81,21 @@ export async function built(cluster: SimulatedCluster, count: number): Promise<v
 
 /** Takes away entries of values that are gone; a second time there are none. Some of their tombstones go by compaction. */
 export async function sweep(cluster: SimulatedCluster, below: (bound: number) => number): Promise<void> {
-  for (const { store, metadata, process: { clock }, parts: { sizes } } of cluster.running) {
-    const sweeper = (): Promise<number> => new IndexSweeper({
-      store: () => store, metadata, clock, log: (line) => assert(false, line), minGrowthBytes: 0, sizes,
-    }).sweep()
+  for (const {
+    store,
+    metadata,
+    process: { clock },
+    parts: { sizes },
+  } of cluster.running) {
+    const sweeper = (): Promise<number> =>
+      new IndexSweeper({
+        store: () => store,
+        metadata,
+        clock,
+        log: (line) => assert(false, line),
+        minGrowthBytes: 0,
+        sizes,
+      }).sweep()
     expect(await cluster.wait(sweeper())).toBeGreaterThan(0)
     expect(await cluster.wait(sweeper())).toBe(0)
     if (below(2) === 0) await cluster.wait(store.flush())

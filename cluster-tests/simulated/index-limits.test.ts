@@ -9,7 +9,12 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 type Query = (text: string, values?: readonly Buffer[]) => Promise<string[]>
 
 async function start(): Promise<{ cluster: SimulatedCluster; query: Query }> {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes: 1,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
+  })
   const query: Query = async (text, values = []) => {
     const { rows } = await cluster.wait(cluster.client(1).query(text, { values }))
     return rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" "))
@@ -27,7 +32,9 @@ test("more matches than a search sorts, and more points than it looks up in a pa
   await cluster.sleep(1000)
   const statement = (c: number): string => `INSERT INTO app.t (k, c, v) VALUES (1, ${c}, ${c % 4})`
   for (let c = 0; c < 10_400; c += 100) {
-    await query(`BEGIN UNLOGGED BATCH ${Array.from({ length: 100 }, (_, index) => statement(c + index)).join(" ")} APPLY BATCH`)
+    await query(
+      `BEGIN UNLOGGED BATCH ${Array.from({ length: 100 }, (_, index) => statement(c + index)).join(" ")} APPLY BATCH`,
+    )
   }
   await query("INSERT INTO app.t (k, c, v) VALUES (2, 1, 3)")
   await cluster.wait(cluster.node(1).store.flush())
@@ -45,14 +52,23 @@ test("values, keys and clusterings that do not fit an entry are found", async ()
   await query("CREATE INDEX ON app.t (c)")
   await cluster.sleep(1000)
   const long = (letter: string, size: number): Buffer => Buffer.from(letter.repeat(size))
-  const insert = (k: Buffer, c: Buffer, v: Buffer): Promise<string[]> => query("INSERT INTO app.t (k, c, v) VALUES (?, ?, ?)", [k, c, v])
+  const insert = (k: Buffer, c: Buffer, v: Buffer): Promise<string[]> =>
+    query("INSERT INTO app.t (k, c, v) VALUES (?, ?, ?)", [k, c, v])
   await insert(long("k", 1), long("c", 1), long("v", 9000))
   await insert(long("k", 2), long("c", 1), long("w", 9000))
   await insert(long("K", 60_000), long("C", 60_000), long("x", 8000))
   await insert(long("K", 60_000), long("c", 1), long("y", 10))
   await insert(long("k", 3), long("C", 60_000), long("x", 8000))
   await insert(long("k", 3), long("c", 1), long("x", 8000))
-  const sizes = async (where: string, value: Buffer): Promise<string[]> => (await query(`SELECT k, c FROM app.t WHERE ${where}`, [value])).map((row) => row.split(" ").map((hex) => hex.length / 2).join(" ")).sort()
+  const sizes = async (where: string, value: Buffer): Promise<string[]> =>
+    (await query(`SELECT k, c FROM app.t WHERE ${where}`, [value]))
+      .map((row) =>
+        row
+          .split(" ")
+          .map((hex) => hex.length / 2)
+          .join(" "),
+      )
+      .sort()
   expect(await sizes("v = ?", long("v", 9000))).toEqual(["1 1"])
   expect(await sizes("v = ?", long("w", 9000))).toEqual(["2 1"])
   expect(await sizes("v = ?", long("w", 9001))).toEqual([])
@@ -65,7 +81,9 @@ test("values, keys and clusterings that do not fit an entry are found", async ()
 test("an index beside a view, over restarts", async () => {
   const { cluster, query } = await start()
   await query("CREATE TABLE app.t (k int PRIMARY KEY, v int, w int)")
-  await query("CREATE MATERIALIZED VIEW app.by_v AS SELECT * FROM app.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await query(
+    "CREATE MATERIALIZED VIEW app.by_v AS SELECT * FROM app.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
   await query("INSERT INTO app.t (k, v, w) VALUES (1, 1, 1)")
   await query("CREATE CUSTOM INDEX ON app.t (w) USING 'sai'")
   await query("INSERT INTO app.t (k, v, w) VALUES (2, 1, 1)")

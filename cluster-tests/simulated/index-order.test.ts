@@ -20,12 +20,30 @@ const ORDERS: readonly { type: string; order: string; value: (row: number) => st
 ]
 const SASI = " USING 'org.apache.cassandra.index.sasi.SASIIndex'"
 const INDEXES = [
-  "(legacy)", "(sai) USING 'sai'", `(sasi)${SASI}`, "(tags)", "(ENTRIES(m)) USING 'sai'", "(s)", "(d)", "(q)",
+  "(legacy)",
+  "(sai) USING 'sai'",
+  `(sasi)${SASI}`,
+  "(tags)",
+  "(ENTRIES(m)) USING 'sai'",
+  "(s)",
+  "(d)",
+  "(q)",
 ]
 const CONDITIONS = [
-  "legacy = 1", "sai = 1", "sai > 0", "sasi = 'a1'", "sasi LIKE 'a1%'", "tags CONTAINS 1", "m[0] = 1", "s = 1", "d = 1",
-  "q = 0", "s = 1 AND plain = 1", "q = 0 AND plain = 1",
-  "p = 1 AND q = 0 AND legacy = 1", "p = 1 AND q = 0 AND sai > 0",
+  "legacy = 1",
+  "sai = 1",
+  "sai > 0",
+  "sasi = 'a1'",
+  "sasi LIKE 'a1%'",
+  "tags CONTAINS 1",
+  "m[0] = 1",
+  "s = 1",
+  "d = 1",
+  "q = 0",
+  "s = 1 AND plain = 1",
+  "q = 0 AND plain = 1",
+  "p = 1 AND q = 0 AND legacy = 1",
+  "p = 1 AND q = 0 AND sai > 0",
 ]
 
 async function execute(cluster: SimulatedCluster, text: string): Promise<void> {
@@ -45,12 +63,19 @@ async function write(cluster: SimulatedCluster, statement: string): Promise<void
 }
 
 async function expectSame(
-  cluster: SimulatedCluster, query: string, consistency: (typeof LEVELS)[number], pageSize: number,
+  cluster: SimulatedCluster,
+  query: string,
+  consistency: (typeof LEVELS)[number],
+  pageSize: number,
 ): Promise<void> {
   const rows = (table: string, size: number): Promise<string[]> =>
     everyPage(cluster, 1, `${query.replace("$", `app.${table}`)} ALLOW FILTERING`, consistency, size)
   const expected = await everyPage(
-    cluster, 1, `${query.replace("$", "app.u").replace("LIKE 'a1%'", "= 'a1'")} ALLOW FILTERING`, consistency, 5000,
+    cluster,
+    1,
+    `${query.replace("$", "app.u").replace("LIKE 'a1%'", "= 'a1'")} ALLOW FILTERING`,
+    consistency,
+    5000,
   )
   expect(await rows("t", pageSize), `${query}, pages of ${pageSize}`).toEqual(expected)
 }
@@ -58,9 +83,14 @@ async function expectSame(
 forSeeds("index queries return the rows of wide partitions in order", FILE, 4, async (seed) => {
   const random = new SimulatedRandom(seed)
   const { type, order, value } = ORDERS[seed % ORDERS.length] as (typeof ORDERS)[number]
-  const cluster = await start(seed, seed % 3 === 0 ? 3 : 1, drawSizes(seed, seed % 2 === 0 ? "mixed" : "small"), `(
+  const cluster = await start(
+    seed,
+    seed % 3 === 0 ? 3 : 1,
+    drawSizes(seed, seed % 2 === 0 ? "mixed" : "small"),
+    `(
     p int, q int, c ${type}, d int, s int STATIC, legacy int, sai int, sasi text, tags set<int>, m map<int, int>,
-    plain int, PRIMARY KEY ((p, q), c, d)) WITH CLUSTERING ORDER BY (c ${order}, d ASC)`)
+    plain int, PRIMARY KEY ((p, q), c, d)) WITH CLUSTERING ORDER BY (c ${order}, d ASC)`,
+  )
   for (const index of INDEXES) {
     await execute(cluster, `CREATE ${index.includes("SASI") ? "CUSTOM " : ""}INDEX ON app.t ${index}`)
   }
@@ -69,9 +99,12 @@ forSeeds("index queries return the rows of wide partitions in order", FILE, 4, a
   for (let count = 0; count < 130; count++) {
     const p = [0, 1, 1, 1, 1, 2, 2, 3][random.below(8)] as number
     const v = Number(random.below(10) < (p === 2 ? 2 : 9))
-    await write(cluster, `INSERT INTO $ (p, q, c, d, s, legacy, sai, sasi, tags, m, plain) VALUES (${p}, 0,
+    await write(
+      cluster,
+      `INSERT INTO $ (p, q, c, d, s, legacy, sai, sasi, tags, m, plain) VALUES (${p}, 0,
       ${value(random.below(60))}, ${random.below(2)}, 1, ${v}, ${v}, 'a${v}', {${v}}, {0: ${v}},
-      ${Number(random.below(8) === 0)})`)
+      ${Number(random.below(8) === 0)})`,
+    )
     if (count === 80) await cluster.wait(cluster.node(1).store.flush())
   }
   for (const condition of CONDITIONS) {

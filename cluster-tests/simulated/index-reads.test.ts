@@ -14,26 +14,47 @@ import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 const COLUMNS = "(k int, c int, s int STATIC, v int, w text, l set<int>, m map<int, int>, PRIMARY KEY (k, c))"
 const INDEXES = ["v", "w", "s", "c", "l", "entries(m)", "keys(m)"]
 const QUERIES = [
-  "v = 3", "v > 3", "v >= 2 AND v < 5", "w = 'b'", "s = 2", "s > 1", "c = 4", "c > 5", "l CONTAINS 2", "l CONTAINS 1 AND l CONTAINS 2", "m[1] = 2", "m CONTAINS KEY 3",
-  "v = 3 AND w = 'b'", "v > 1 AND s = 2", "k = 1 AND v = 3", "k = 2 AND v > 2", "w = 'a' AND c > 3", "v = 1 AND l CONTAINS 1",
+  "v = 3",
+  "v > 3",
+  "v >= 2 AND v < 5",
+  "w = 'b'",
+  "s = 2",
+  "s > 1",
+  "c = 4",
+  "c > 5",
+  "l CONTAINS 2",
+  "l CONTAINS 1 AND l CONTAINS 2",
+  "m[1] = 2",
+  "m CONTAINS KEY 3",
+  "v = 3 AND w = 'b'",
+  "v > 1 AND s = 2",
+  "k = 1 AND v = 3",
+  "k = 2 AND v > 2",
+  "w = 'a' AND c > 3",
+  "v = 1 AND l CONTAINS 1",
 ]
 const FILE = "cluster-tests/simulated/index-reads.test.ts"
 
 forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (seed) => {
   const cluster = await SimulatedCluster.start({
-    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    seed,
+    nodes: 3,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")
   const below = (bound: number): number => random.below(bound)
-  const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> => everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
+  const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> =>
+    everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
   await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   // Reads must not make the replicas equal.
   await query(`CREATE TABLE app.t ${COLUMNS} WITH read_repair = 'NONE'`)
   await query(`CREATE TABLE app.u ${COLUMNS}`)
   const waiting = [...INDEXES]
   for (let step = 0; step < 160; step++) {
-    if (step % 20 === 0 && waiting.length > 0) await query(`CREATE CUSTOM INDEX ON app.t (${waiting.splice(below(waiting.length), 1)[0] ?? ""}) USING 'sai'`)
+    if (step % 20 === 0 && waiting.length > 0)
+      await query(`CREATE CUSTOM INDEX ON app.t (${waiting.splice(below(waiting.length), 1)[0] ?? ""}) USING 'sai'`)
     const timestamp = 1000 + step - below(10)
     const statement = randomWrite(below, timestamp)
     await query(statement.replaceAll("TABLE", "app.u"), CONSISTENCY.all)
@@ -54,19 +75,29 @@ forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (se
 
 forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, async (seed) => {
   const cluster = await SimulatedCluster.start({
-    seed, nodes: 5, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    seed,
+    nodes: 5,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")
   const below = (bound: number): number => random.below(bound)
-  const query = (text: string, consistency: Consistency): Promise<string[]> => everyPage(cluster, 1 + below(5), text, consistency, below(3) === 0 ? 0 : 1 + below(20))
-  await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}", CONSISTENCY.one)
+  const query = (text: string, consistency: Consistency): Promise<string[]> =>
+    everyPage(cluster, 1 + below(5), text, consistency, below(3) === 0 ? 0 : 1 + below(20))
+  await query(
+    "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
+    CONSISTENCY.one,
+  )
   await query(`CREATE TABLE app.t ${COLUMNS}`, CONSISTENCY.one)
   await query(`CREATE TABLE app.u ${COLUMNS}`, CONSISTENCY.one)
   const waiting = [...INDEXES]
   for (let step = 0; step < 120; step++) {
-    if (step % 10 === 0 && waiting.length > 0) await query(`CREATE CUSTOM INDEX ON app.t (${waiting.pop() ?? ""}) USING 'sai'`, CONSISTENCY.one)
-    const statement = randomWrite(below, 1000 + step).replace(/k = \d/, `k = ${below(100)}`).replace(/VALUES \(\d/, `VALUES (${below(100)}`)
+    if (step % 10 === 0 && waiting.length > 0)
+      await query(`CREATE CUSTOM INDEX ON app.t (${waiting.pop() ?? ""}) USING 'sai'`, CONSISTENCY.one)
+    const statement = randomWrite(below, 1000 + step)
+      .replace(/k = \d/, `k = ${below(100)}`)
+      .replace(/VALUES \(\d/, `VALUES (${below(100)}`)
     for (const table of ["app.t", "app.u"]) await query(statement.replaceAll("TABLE", table), CONSISTENCY.all)
     if (below(20) === 0) await cluster.wait(cluster.node(1 + below(5)).store.flush())
   }
@@ -79,7 +110,9 @@ forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, 
 
 /** Each query gives the same rows with indexes, at each level, as without. */
 async function compareAll(
-  query: (text: string, consistency: Consistency) => Promise<string[]>, queries: string[], levels: Consistency[],
+  query: (text: string, consistency: Consistency) => Promise<string[]>,
+  queries: string[],
+  levels: Consistency[],
 ): Promise<void> {
   const select = (table: string, where: string): string =>
     `SELECT k, c, s, v, w, l, m FROM ${table} WHERE ${where} ALLOW FILTERING`

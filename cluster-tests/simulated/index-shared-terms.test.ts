@@ -6,7 +6,9 @@ import { built, everyPage, sweep, writeToTwo } from "./index-cluster.ts"
 
 const ROW = "WHERE k = 1 AND j = 1 AND c = 7"
 
-async function indexed(column: string): Promise<{ cluster: SimulatedCluster; query: (text: string) => Promise<string[]> }> {
+async function indexed(
+  column: string,
+): Promise<{ cluster: SimulatedCluster; query: (text: string) => Promise<string[]> }> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
   const query = (text: string): Promise<string[]> => everyPage(cluster, 1, text, CONSISTENCY.all, 0)
   await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
@@ -16,7 +18,10 @@ async function indexed(column: string): Promise<{ cluster: SimulatedCluster; que
   return { cluster, query }
 }
 
-test.each([["l", "l += [5]", "l += [5]"], ["m", "m[1] = 5", "m[2] = 5"]])("%s: a value is found when a later one like it has expired", async (column, lasting, expiring) => {
+test.each([
+  ["l", "l += [5]", "l += [5]"],
+  ["m", "m[1] = 5", "m[2] = 5"],
+])("%s: a value is found when a later one like it has expired", async (column, lasting, expiring) => {
   const { cluster, query } = await indexed(column)
   await query(`UPDATE app.t SET ${lasting} ${ROW}`)
   await query(`UPDATE app.t USING TTL 1 SET ${expiring} ${ROW}`)
@@ -24,10 +29,15 @@ test.each([["l", "l += [5]", "l += [5]"], ["m", "m[1] = 5", "m[2] = 5"]])("%s: a
   expect(await query(`SELECT c FROM app.t WHERE ${column} CONTAINS 5`)).toHaveLength(1)
 })
 
-test.each([["c", "c = 7"], ["j", "j = 1"], ["m", "m CONTAINS 5"]])("%s: an older write that comes behind a sweep is found", async (column, where) => {
+test.each([
+  ["c", "c = 7"],
+  ["j", "j = 1"],
+  ["m", "m CONTAINS 5"],
+])("%s: an older write that comes behind a sweep is found", async (column, where) => {
   const { cluster, query } = await indexed(column)
   // The node that will miss the older write is the farthest in its log: its deletion of the entry is the latest of all.
-  for (let row = 0; row < 20; row++) await writeToTwo(cluster, `DELETE FROM app.t USING TIMESTAMP 1 WHERE k = 2 AND j = 2 AND c = ${row}`, row % 2)
+  for (let row = 0; row < 20; row++)
+    await writeToTwo(cluster, `DELETE FROM app.t USING TIMESTAMP 1 WHERE k = 2 AND j = 2 AND c = ${row}`, row % 2)
   await query(`UPDATE app.t USING TIMESTAMP 20 SET m[1] = 5 ${ROW}`)
   await query(`DELETE m[1] FROM app.t USING TIMESTAMP 30 ${ROW}`)
   await sweep(cluster, () => 1)

@@ -19,14 +19,21 @@ async function start(sets: number, elements: number): Promise<SimulatedCluster> 
 }
 
 function sweep(cluster: SimulatedCluster, sizes: InternalSizes = DEFAULT_SIZES): Promise<number> {
-  const { store, metadata, process: { clock } } = cluster.node(1)
+  const {
+    store,
+    metadata,
+    process: { clock },
+  } = cluster.node(1)
   const options = { store: () => store, metadata, clock, log: expect.unreachable, minGrowthBytes: 0, sizes }
   return cluster.wait(new IndexSweeper(options).sweep())
 }
 
 test("a sweep reads each large collection once, few in a turn, and deletes what is gone", async () => {
   const cluster = await start(15, 400)
-  const { store, process: { clock } } = cluster.node(1)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(1)
   const read = store.read.bind(store)
   const reads = new TurnCounts(clock)
   vi.spyOn(store, "read").mockImplementation((command, sink) => {

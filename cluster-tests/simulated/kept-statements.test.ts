@@ -87,8 +87,13 @@ test("the activity log drops its oldest entries when they take too many bytes", 
   const { cluster, client, entries } = await start()
   const admin = client("cassandra")
   const values = Array.from({ length: 100 }, (_, index) => Buffer.from(String(index).padEnd(900)))
-  const { prepared } = await cluster.wait(admin.prepare(`SELECT * FROM ks.t WHERE k = 'a' AND ${
-    values.map(() => "l CONTAINS blobAsInt(textAsBlob(?))").join(" AND ")} ALLOW FILTERING`))
+  const { prepared } = await cluster.wait(
+    admin.prepare(
+      `SELECT * FROM ks.t WHERE k = 'a' AND ${values
+        .map(() => "l CONTAINS blobAsInt(textAsBlob(?))")
+        .join(" AND ")} ALLOW FILTERING`,
+    ),
+  )
   for (let index = 0; index < 300; index++) await cluster.wait(admin.execute(prepared!.id, { values })).catch(() => {})
   expect(JSON.stringify(entries()).length).toBeLessThan(16 * MEBIBYTE)
   expect(entries().at(-1)!.sequence).toBe(300)

@@ -36,8 +36,10 @@ test("a clustering whose size does not fit 16 bits is refused until every node i
 
 test("a view that an older release has known keeps its limit for keys", async () => {
   await ask("CREATE TABLE ks.base (k int PRIMARY KEY, v text)")
-  await beforeUpgrade(() => ask(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.base
-    WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (k, v)`))
+  await beforeUpgrade(() =>
+    ask(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.base
+    WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (k, v)`),
+  )
   await ask("ALTER TABLE ks.base ADD n int")
   const insert = `INSERT INTO ks.base (k, v) VALUES (1, '${"x".repeat(65_532)}')`
   await expect(ask(insert)).rejects.toThrow("of 65536 is longer")
@@ -61,7 +63,10 @@ test("sets inside vectors stay as bound, except in tables whose rows an older re
   }
   await beforeUpgrade(() => fill("old"))
   await fill("new")
-  for (const [table, stored] of [["old", vectorOf(3, 9)], ["new", descending]] as const) {
+  for (const [table, stored] of [
+    ["old", vectorOf(3, 9)],
+    ["new", descending],
+  ] as const) {
     await ask(`ALTER TABLE ks.${table} ADD n int`)
     await ask(`CREATE MATERIALIZED VIEW ks.${table}_v AS SELECT k, c, v FROM ks.${table}
       WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k, c)`)

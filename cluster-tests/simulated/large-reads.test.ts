@@ -10,13 +10,26 @@ const PARTITION_BYTES = 100_000
 const BOUND = 10 * PARTITION_BYTES
 const SELECT = "SELECT * FROM ks.t WHERE k = 1"
 
-async function start(seed: number, nodes: number, replication: number, maxHeldAnswerBytes = BOUND): Promise<SimulatedCluster> {
-  const cluster = await SimulatedCluster.start({ seed, nodes, schema: { keyspaces: [], nextTableId: 1000 }, configure: () => ({ maxHeldAnswerBytes }) })
-  const run = (text: string): Promise<unknown> => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
+async function start(
+  seed: number,
+  nodes: number,
+  replication: number,
+  maxHeldAnswerBytes = BOUND,
+): Promise<SimulatedCluster> {
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    configure: () => ({ maxHeldAnswerBytes }),
+  })
+  const run = (text: string): Promise<unknown> =>
+    cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.all }))
   await run(`CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replication}}`)
   await run("CREATE TABLE ks.t (k int, c int, v text, PRIMARY KEY (k, c))")
   await cluster.sleep(1000)
-  for (const key of [1, 2]) for (let row = 0; row < 10; row++) await run(`INSERT INTO ks.t (k, c, v) VALUES (${key}, ${row}, '${"x".repeat(PARTITION_BYTES / 10)}')`)
+  for (const key of [1, 2])
+    for (let row = 0; row < 10; row++)
+      await run(`INSERT INTO ks.t (k, c, v) VALUES (${key}, ${row}, '${"x".repeat(PARTITION_BYTES / 10)}')`)
   return cluster
 }
 
@@ -32,18 +45,25 @@ class Unanswered {
     const { store } = cluster.node(node)
     const read = store.read.bind(store)
     store.read = (command, sink) => {
-      if (command.table.keyspace === "ks") this.most = Math.max(this.most, ++this.begun - this.answered * this.#perRequest)
+      if (command.table.keyspace === "ks")
+        this.most = Math.max(this.most, ++this.begun - this.answered * this.#perRequest)
       return read(command, sink)
     }
   }
 }
 
-function readAll(client: SimulatedClient, unanswered: Unanswered | null, text = SELECT): Promise<(ClientResult | Error)[]> {
-  return Promise.all(Array.from({ length: READS }, async () => {
-    const result = await client.query(text, { consistency: CONSISTENCY.quorum }).catch((error: Error) => error)
-    if (unanswered !== null) unanswered.answered++
-    return result
-  }))
+function readAll(
+  client: SimulatedClient,
+  unanswered: Unanswered | null,
+  text = SELECT,
+): Promise<(ClientResult | Error)[]> {
+  return Promise.all(
+    Array.from({ length: READS }, async () => {
+      const result = await client.query(text, { consistency: CONSISTENCY.quorum }).catch((error: Error) => error)
+      if (unanswered !== null) unanswered.answered++
+      return result
+    }),
+  )
 }
 
 function rowsOf(result: ClientResult | Error): number {
@@ -96,7 +116,11 @@ test("reads whose client has gone are dropped when their turn comes", async () =
 test("a read that is larger than the bound by itself is done, also when replicas differ", async () => {
   const cluster = await start(7, 3, 3, PARTITION_BYTES / 4)
   cluster.simulation.hub.setConditions(1, 3, { ...CALM, dropRate: 1 })
-  await cluster.wait(cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES (1, 10, '${"y".repeat(PARTITION_BYTES / 10)}')`, { consistency: CONSISTENCY.quorum }))
+  await cluster.wait(
+    cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES (1, 10, '${"y".repeat(PARTITION_BYTES / 10)}')`, {
+      consistency: CONSISTENCY.quorum,
+    }),
+  )
   cluster.simulation.hub.setConditions(1, 3, null)
   const result = await cluster.wait(cluster.client(1).query(SELECT, { consistency: CONSISTENCY.all }))
   expect(result.rows.length).toBe(11)

@@ -14,7 +14,10 @@ const COLUMNS = "p int, c int, v int, e vector<float, 2>, b blob, PRIMARY KEY (p
 const BLOB = `0x${"ab".repeat(20 << 10)}`
 /** A share is about ten of these rows by their bytes. By their number, all would fit in one. */
 const SIZES = {
-  ...DEFAULT_SIZES, rowsPerShare: 50 + ROWS * 3, cursorStepBytes: 40 << 10, indexLookupBytes: 4 << 10,
+  ...DEFAULT_SIZES,
+  rowsPerShare: 50 + ROWS * 3,
+  cursorStepBytes: 40 << 10,
+  indexLookupBytes: 4 << 10,
   nearestKeptBytes: 40 << 10,
 }
 

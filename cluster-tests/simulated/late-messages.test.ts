@@ -8,24 +8,33 @@ import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
 test("an acknowledgement of what a process asked that has died is none for the next one", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3), storeOptions: { commitlogSync: "batch" } })
+  const cluster = await SimulatedCluster.start({
+    seed: 1,
+    nodes: 3,
+    schema: testSchema(3),
+    storeOptions: { commitlogSync: "batch" },
+  })
   const { hub } = cluster.simulation
   for (const node of [2, 3]) cluster.simulation.disk(node).syncLatencyMs = [1000, 1000]
-  for (let index = 0; index < 50; index++) cluster.startWrite(1, insert("old", index, "v", 1), CONSISTENCY.quorum).catch(() => undefined)
+  for (let index = 0; index < 50; index++)
+    cluster.startWrite(1, insert("old", index, "v", 1), CONSISTENCY.quorum).catch(() => undefined)
   await cluster.sleep(50)
   cluster.kill(1)
   await cluster.restart(1)
   await cluster.sleep(100)
   // Nobody hears of the new writes; the old ones are answered in a moment.
   for (const node of [2, 3]) hub.setConditions(1, node, { ...CALM, dropRate: 1 })
-  const writes = Array.from({ length: 50 }, (_, index) => cluster.startWrite(1, insert("new", index, "v", 1), CONSISTENCY.quorum))
+  const writes = Array.from({ length: 50 }, (_, index) =>
+    cluster.startWrite(1, insert("new", index, "v", 1), CONSISTENCY.quorum),
+  )
   const outcomes = await cluster.wait(Promise.allSettled(writes))
   expect(outcomes.filter(({ status }) => status === "fulfilled")).toEqual([])
 })
 
 test("an update of a counter that comes twice to its leader is made once", async () => {
   const cluster = await SimulatedCluster.start({ seed: 2, nodes: 4, schema: { keyspaces: [], nextTableId: 1000 } })
-  const run = (text: string, consistency: Consistency = CONSISTENCY.all) => cluster.wait(cluster.client(1).query(text, { consistency }))
+  const run = (text: string, consistency: Consistency = CONSISTENCY.all) =>
+    cluster.wait(cluster.client(1).query(text, { consistency }))
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   await run("CREATE TABLE ks.t (k text PRIMARY KEY, n counter)")
   const key = Array.from({ length: 100 }, (_, index) => `k${index}`).find((candidate) => {

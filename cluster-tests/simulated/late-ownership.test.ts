@@ -13,7 +13,11 @@ const LONG_MS = 600_000
 
 async function start(nodes: number, factor: number, column: string, settings = {}): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1,
+    nodes,
+    simulation: JOBS,
+    warned: () => undefined,
+    onError: () => undefined,
     configure: () => ({ tokensPerNode: 4, timeouts: { ...DEFAULT_TIMEOUTS, counterWriteMs: LONG_MS }, ...settings }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
@@ -101,10 +105,23 @@ test("a leader that goes on without an unreadable SSTable does not write over th
 
 async function localRows(cluster: SimulatedCluster, node: number): Promise<number> {
   let rows = 0
-  await cluster.wait(Promise.resolve().then(() => cluster.node(node).store.read({
-    table: cluster.table("ks", "t"), nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null,
-    reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
-  }, { partition() {}, rangeTombstone() {}, partitionEnd() {}, row: () => ++rows > 0 })))
+  await cluster.wait(
+    Promise.resolve().then(() =>
+      cluster.node(node).store.read(
+        {
+          table: cluster.table("ks", "t"),
+          nowSeconds: 0,
+          target: { kind: "range", range: FULL_RANGE },
+          slices: null,
+          reversed: false,
+          limit: NO_LIMIT,
+          perPartitionLimit: NO_LIMIT,
+          after: null,
+        },
+        { partition() {}, rangeTombstone() {}, partitionEnd() {}, row: () => ++rows > 0 },
+      ),
+    ),
+  )
   return rows
 }
 

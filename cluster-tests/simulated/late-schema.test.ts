@@ -23,7 +23,12 @@ async function cutOff(seed: number): Promise<SimulatedCluster> {
   return cluster
 }
 
-function ask(cluster: SimulatedCluster, node: number, text: string, options: ClientOptions = {}): Promise<ClientResult> {
+function ask(
+  cluster: SimulatedCluster,
+  node: number,
+  text: string,
+  options: ClientOptions = {},
+): Promise<ClientResult> {
   return cluster.wait(cluster.client(node).query(text, options))
 }
 const namesOf = ({ metadata }: ClientResult): string[] => (metadata?.columns ?? []).map(({ name }) => name)
@@ -48,7 +53,12 @@ test("what was made meanwhile is known, and what was changed is answered as it i
   const statements = [SELECT, "SELECT c FROM app.t", "INSERT INTO app.u (id) VALUES (1)", "USE other"]
   for (const [index, statement] of statements.entries()) {
     const cluster = await cutOff(3 + index)
-    for (const change of ["ALTER TABLE app.t ADD c int", "CREATE TABLE app.u (id int PRIMARY KEY)", KEYSPACE.replace("app", "other")]) await ask(cluster, 1, change)
+    for (const change of [
+      "ALTER TABLE app.t ADD c int",
+      "CREATE TABLE app.u (id int PRIMARY KEY)",
+      KEYSPACE.replace("app", "other"),
+    ])
+      await ask(cluster, 1, change)
     cluster.heal()
     const result = await ask(cluster, 3, statement, { consistency: CONSISTENCY.one })
     if (statement === SELECT) expect(namesOf(result)).toEqual(["id", "b", "c"])
@@ -111,7 +121,11 @@ class History {
   async #lag(): Promise<void> {
     this.#cluster.heal()
     const lagging = this.#node()
-    if (this.#random.below(3) > 0) this.#cluster.partition([lagging], this.#nodes.filter((node) => node !== lagging))
+    if (this.#random.below(3) > 0)
+      this.#cluster.partition(
+        [lagging],
+        this.#nodes.filter((node) => node !== lagging),
+      )
     await this.#cluster.sleep(this.#random.below(12_000))
     if (this.#random.below(2) === 0) this.#cluster.heal()
   }
@@ -150,7 +164,13 @@ class History {
     try {
       return await ask(this.#cluster, this.#node(), text)
     } catch (error) {
-      const codes: readonly number[] = [ERROR_CODE.unavailable, ERROR_CODE.readTimeout, ERROR_CODE.readFailure, ERROR_CODE.server, ERROR_CODE.overloaded]
+      const codes: readonly number[] = [
+        ERROR_CODE.unavailable,
+        ERROR_CODE.readTimeout,
+        ERROR_CODE.readFailure,
+        ERROR_CODE.server,
+        ERROR_CODE.overloaded,
+      ]
       if (error instanceof RequestError && codes.includes(error.code)) return null
       throw error
     }
@@ -161,14 +181,20 @@ class History {
   }
 }
 
-forSeeds("schema changes through nodes that lag", "cluster-tests/simulated/late-schema.test.ts", 10, async (_seed, environment) => {
-  const cluster = await environment.start({ schema: testSchema(1), inMemory: true })
-  await ask(cluster, 1, KEYSPACE.replace("3", String(environment.knobs.copies)))
-  await ask(cluster, 1, "CREATE TABLE app.t (id int PRIMARY KEY, b int)")
-  environment.begin(cluster)
-  const history = new History(cluster, environment.nodes)
-  for (let step = 0; step < 20; step++) await history.step()
-  await environment.settle(cluster, 20_000)
-  await history.step()
-  expect(history.told).toBeGreaterThan(0)
-}, { dataCenters: 1, copies: 3 })
+forSeeds(
+  "schema changes through nodes that lag",
+  "cluster-tests/simulated/late-schema.test.ts",
+  10,
+  async (_seed, environment) => {
+    const cluster = await environment.start({ schema: testSchema(1), inMemory: true })
+    await ask(cluster, 1, KEYSPACE.replace("3", String(environment.knobs.copies)))
+    await ask(cluster, 1, "CREATE TABLE app.t (id int PRIMARY KEY, b int)")
+    environment.begin(cluster)
+    const history = new History(cluster, environment.nodes)
+    for (let step = 0; step < 20; step++) await history.step()
+    await environment.settle(cluster, 20_000)
+    await history.step()
+    expect(history.told).toBeGreaterThan(0)
+  },
+  { dataCenters: 1, copies: 3 },
+)

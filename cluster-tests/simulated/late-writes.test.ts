@@ -18,7 +18,9 @@ class Setting {
   }
 
   static async start(seed: number): Promise<Setting> {
-    const setting = new Setting(await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } }))
+    const setting = new Setting(
+      await SimulatedCluster.start({ seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } }),
+    )
     await setting.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
     await setting.run("CREATE TABLE ks.t (k text, c int, s text STATIC, v text, l list<int>, PRIMARY KEY (k, c))")
     await setting.run("CREATE TABLE ks.kept (k text PRIMARY KEY, v text)")
@@ -37,7 +39,11 @@ class Setting {
   /** Truncates the table on nodes 1 and 2; node 3 hears of it some 200 ms after this has resolved. */
   async truncateWithout3(name: string): Promise<void> {
     for (const from of [1, 2]) this.link(SLOW, from, 3)
-    const [first, second, third] = [1, 2, 3].map((node) => this.cluster.node(node).metadata) as [MetadataService, MetadataService, MetadataService]
+    const [first, second, third] = [1, 2, 3].map((node) => this.cluster.node(node).metadata) as [
+      MetadataService,
+      MetadataService,
+      MetadataService,
+    ]
     const epoch = first.current().epoch + 1
     void first.propose({ kind: "truncate", table: this.cluster.table("ks", name).id })
     await this.cluster.simulation.run(() => second.current().epoch === epoch, { maxMs: 10_000 })
@@ -48,7 +54,8 @@ class Setting {
   async rows(table = "t"): Promise<number[]> {
     await this.cluster.sleep(30_000)
     const counts: number[] = []
-    for (const node of [1, 2, 3]) counts.push((await this.run(`SELECT * FROM ks.${table}`, CONSISTENCY.one, node)).rows.length)
+    for (const node of [1, 2, 3])
+      counts.push((await this.run(`SELECT * FROM ks.${table}`, CONSISTENCY.one, node)).rows.length)
     counts.push((await this.run(`SELECT * FROM ks.${table}`, CONSISTENCY.all)).rows.length)
     return counts
   }
@@ -88,7 +95,9 @@ describe("a row of before a TRUNCATE stays away", () => {
   test("when it comes as a hint, and the other table of its batch gets its part", async () => {
     const setting = await Setting.start(7)
     setting.link(DEAF)
-    await setting.run("BEGIN BATCH INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'before'); INSERT INTO ks.kept (k, v) VALUES ('k', 'v'); APPLY BATCH")
+    await setting.run(
+      "BEGIN BATCH INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'before'); INSERT INTO ks.kept (k, v) VALUES ('k', 'v'); APPLY BATCH",
+    )
     await setting.cluster.sleep(500)
     setting.link(null)
     await setting.run("TRUNCATE ks.t")
@@ -103,9 +112,19 @@ describe("a row of before a TRUNCATE stays away", () => {
     await setting.run("TRUNCATE ks.t")
     const { coordinator } = setting.cluster.node(1)
     // As batch-replay.ts does when it has not heard of the TRUNCATE yet. It counts as done: the batch leaves the log.
-    await setting.cluster.wait(new Promise<void>((resolve, reject) => {
-      coordinator.write("ks", insert("k", 1, "before", 1), 1, CONSISTENCY.quorum, "BATCH", { done: (error) => (error === null ? resolve() : reject(error)) }, epoch)
-    }))
+    await setting.cluster.wait(
+      new Promise<void>((resolve, reject) => {
+        coordinator.write(
+          "ks",
+          insert("k", 1, "before", 1),
+          1,
+          CONSISTENCY.quorum,
+          "BATCH",
+          { done: (error) => (error === null ? resolve() : reject(error)) },
+          epoch,
+        )
+      }),
+    )
     expect(await setting.rows()).toEqual([0, 0, 0, 0])
   })
 
@@ -117,7 +136,10 @@ describe("a row of before a TRUNCATE stays away", () => {
       setting.cluster.heal()
       await setting.cluster.sleep(5)
       // The answers come at once, the repair lags.
-      const reading = setting.cluster.client(1).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all }).catch(() => undefined)
+      const reading = setting.cluster
+        .client(1)
+        .query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all })
+        .catch(() => undefined)
       await setting.cluster.sleep(1)
       setting.link(LATE)
       await setting.run("TRUNCATE ks.t", CONSISTENCY.quorum, 2)
@@ -149,7 +171,11 @@ describe("through a node that has not heard of the TRUNCATE yet", () => {
   test("a write at a quorum is made anew, and stays", async () => {
     const setting = await behind(23, "t")
     const row = setting.cluster.client(3).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 2, 'after')")
-    const batch = setting.cluster.client(3).query("BEGIN BATCH INSERT INTO ks.t (k, c) VALUES ('a', 1); INSERT INTO ks.t (k, c) VALUES ('b', 1); APPLY BATCH")
+    const batch = setting.cluster
+      .client(3)
+      .query(
+        "BEGIN BATCH INSERT INTO ks.t (k, c) VALUES ('a', 1); INSERT INTO ks.t (k, c) VALUES ('b', 1); APPLY BATCH",
+      )
     await setting.cluster.wait(Promise.all([row, batch]))
     expect(await setting.rows()).toEqual([3, 3, 3, 3])
   })
@@ -164,7 +190,9 @@ describe("through a node that has not heard of the TRUNCATE yet", () => {
 
   test("an element of a list that is no more cannot be set", async () => {
     const setting = await behind(22, "t")
-    await expect(setting.run("UPDATE ks.t SET l[1] = 9 WHERE k = 'k' AND c = 1", CONSISTENCY.quorum, 3)).rejects.toThrow(/list/)
+    await expect(
+      setting.run("UPDATE ks.t SET l[1] = 9 WHERE k = 'k' AND c = 1", CONSISTENCY.quorum, 3),
+    ).rejects.toThrow(/list/)
     expect(await setting.rows()).toEqual([0, 0, 0, 0])
   })
 })

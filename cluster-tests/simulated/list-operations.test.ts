@@ -30,22 +30,25 @@ beforeAll(async () => {
 
 test("each operation of a statement sees the list that the earlier ones leave", async () => {
   const operation = fc.tuple(fc.constantFrom("set", "set", "delete", "subtract", "append"), fc.nat(100))
-  await fc.assert(fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 12 }), async (operations) => {
-    let model = upTo(30)
-    const where = await insert(model)
-    const texts = operations.map(([kind, drawn], step) => {
-      const index = drawn % model.length
-      const old = model[index]!
-      // Writes of one statement have one timestamp, so the greater value wins.
-      const value = 100 + step
-      if (kind === "set") model[index] = value
-      else model = kind === "append" ? [...model, value] : model.toSpliced(index, 1)
-      if (kind === "set" || kind === "delete") return `l[${index}] = ${kind === "set" ? value : null}`
-      return kind === "append" ? `l = l + [${value}]` : `l = l - [${old}]`
-    })
-    await query(`UPDATE ks.lists SET ${texts.join()} ${where}`)
-    expect(await listAt(where)).toEqual(model)
-  }), { numRuns: 60 })
+  await fc.assert(
+    fc.asyncProperty(fc.array(operation, { minLength: 1, maxLength: 12 }), async (operations) => {
+      let model = upTo(30)
+      const where = await insert(model)
+      const texts = operations.map(([kind, drawn], step) => {
+        const index = drawn % model.length
+        const old = model[index]!
+        // Writes of one statement have one timestamp, so the greater value wins.
+        const value = 100 + step
+        if (kind === "set") model[index] = value
+        else model = kind === "append" ? [...model, value] : model.toSpliced(index, 1)
+        if (kind === "set" || kind === "delete") return `l[${index}] = ${kind === "set" ? value : null}`
+        return kind === "append" ? `l = l + [${value}]` : `l = l - [${old}]`
+      })
+      await query(`UPDATE ks.lists SET ${texts.join()} ${where}`)
+      expect(await listAt(where)).toEqual(model)
+    }),
+    { numRuns: 60 },
+  )
 })
 
 test("a deletion that loses against a newer element does not shift later indexes", async () => {
@@ -58,8 +61,14 @@ test("a deletion that loses against a newer element does not shift later indexes
 test("a statement does not rebuild the list for each operation or condition", async () => {
   const where = await insert(upTo(200))
   const cells = vi.spyOn(ExistingRow.prototype, "cells")
-  const conditions = upTo(200).map((index) => `l[${index}] = ${index}`).join(" AND ")
-  await query(`UPDATE ks.lists SET ${upTo(200).map((index) => `l[${index}] = 0`).join()} ${where} IF ${conditions}`)
+  const conditions = upTo(200)
+    .map((index) => `l[${index}] = ${index}`)
+    .join(" AND ")
+  await query(
+    `UPDATE ks.lists SET ${upTo(200)
+      .map((index) => `l[${index}] = 0`)
+      .join()} ${where} IF ${conditions}`,
+  )
   const lists = new Set(cells.mock.results.map(({ value }) => value as unknown)).size
   cells.mockRestore()
   expect(lists).toBe(1)

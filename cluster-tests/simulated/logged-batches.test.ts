@@ -20,10 +20,17 @@ function batch(round: number): string {
 }
 
 /** Partitions that have a row of the round, as one node sees it. */
-async function found(cluster: Cluster, node: number, round: number, consistency: typeof CONSISTENCY.one | typeof CONSISTENCY.all = CONSISTENCY.one): Promise<number> {
+async function found(
+  cluster: Cluster,
+  node: number,
+  round: number,
+  consistency: typeof CONSISTENCY.one | typeof CONSISTENCY.all = CONSISTENCY.one,
+): Promise<number> {
   let count = 0
   for (const key of KEYS) {
-    const { rows } = await cluster.wait(cluster.client(node).query(`SELECT v FROM ks.t WHERE k = '${key}' AND c = ${round}`, { consistency }))
+    const { rows } = await cluster.wait(
+      cluster.client(node).query(`SELECT v FROM ks.t WHERE k = '${key}' AND c = ${round}`, { consistency }),
+    )
     count += rows.length
   }
   return count
@@ -31,7 +38,9 @@ async function found(cluster: Cluster, node: number, round: number, consistency:
 
 async function logged(cluster: Cluster, nodes: readonly number[] = NODES): Promise<number> {
   let count = 0
-  for (const node of nodes) if (cluster.isRunning(node)) count += (await cluster.wait(cluster.client(node).query("SELECT id FROM system.batches"))).rows.length
+  for (const node of nodes)
+    if (cluster.isRunning(node))
+      count += (await cluster.wait(cluster.client(node).query("SELECT id FROM system.batches"))).rows.length
   return count
 }
 
@@ -51,38 +60,46 @@ test.each([1, 3])("%i nodes: nobody walks through what finished batches have lef
     await cluster.wait(cluster.client(1).query(batch(round)))
     await cluster.sleep(1000)
   }
-  const looks = (): number => reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "batches").length
+  const looks = (): number =>
+    reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "batches").length
   expect(looks()).toBe(0)
   await cluster.wait(cluster.node(1).coordinator.batchReplay.replay())
   expect(looks()).toBe(1)
 })
 
-test.each(["runs on", "starts again", "cannot read its batches once"])("a batch that came long after the start is finished by a keeper that %s", async (what) => {
-  const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, schema: testSchema(1), onError: () => undefined })
-  await cluster.sleep(15_000)
-  const { store } = cluster.node(2)
-  const apply = store.apply.bind(store)
-  // The coordinator never hears that the batch is kept, and so writes nothing.
-  const applying = vi.spyOn(store, "apply").mockImplementation((...words) => {
-    if (words[1] === "batch") cluster.partition([1], [2])
-    return apply(...words)
-  })
-  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
-  applying.mockRestore()
-  if (what === "cannot read its batches once") vi.spyOn(store, "read").mockRejectedValueOnce(new DiskError("EIO", "batches", "read"))
-  if (what === "starts again") {
-    cluster.kill(2)
-    await cluster.restart(2)
-  }
-  // Looks come to nothing while the replicas of some partitions are away.
-  await cluster.sleep(30_000)
-  expect(await logged(cluster, [2])).toBe(1)
-  cluster.heal()
-  await cluster.sleep(30_000)
-  expect([await found(cluster, 1, 1), await logged(cluster, [2])]).toEqual([KEYS.length, 0])
-})
+test.each(["runs on", "starts again", "cannot read its batches once"])(
+  "a batch that came long after the start is finished by a keeper that %s",
+  async (what) => {
+    const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, schema: testSchema(1), onError: () => undefined })
+    await cluster.sleep(15_000)
+    const { store } = cluster.node(2)
+    const apply = store.apply.bind(store)
+    // The coordinator never hears that the batch is kept, and so writes nothing.
+    const applying = vi.spyOn(store, "apply").mockImplementation((...words) => {
+      if (words[1] === "batch") cluster.partition([1], [2])
+      return apply(...words)
+    })
+    await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ writeType: "BATCH_LOG" })
+    applying.mockRestore()
+    if (what === "cannot read its batches once")
+      vi.spyOn(store, "read").mockRejectedValueOnce(new DiskError("EIO", "batches", "read"))
+    if (what === "starts again") {
+      cluster.kill(2)
+      await cluster.restart(2)
+    }
+    // Looks come to nothing while the replicas of some partitions are away.
+    await cluster.sleep(30_000)
+    expect(await logged(cluster, [2])).toBe(1)
+    cluster.heal()
+    await cluster.sleep(30_000)
+    expect([await found(cluster, 1, 1), await logged(cluster, [2])]).toEqual([KEYS.length, 0])
+  },
+)
 
-test.each([["its row", 1], ["one of its mutations", 2]])("a node alone finishes a batch when the sync of %s has failed", async (_, failing) => {
+test.each([
+  ["its row", 1],
+  ["one of its mutations", 2],
+])("a node alone finishes a batch when the sync of %s has failed", async (_, failing) => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), onError: () => undefined })
   await cluster.sleep(15_000)
   const { store } = cluster.node(1)
@@ -109,7 +126,8 @@ test("batches that cannot be finished are read by their ids, and others are serv
     writes.count()
     throw new DiskError("ENOSPC", "log", "write")
   })
-  for (let round = 0; round < 200; round++) await expect(cluster.wait(cluster.client(1).query(batch(round)))).rejects.toBeInstanceOf(RequestError)
+  for (let round = 0; round < 200; round++)
+    await expect(cluster.wait(cluster.client(1).query(batch(round)))).rejects.toBeInstanceOf(RequestError)
   const read = vi.spyOn(store, "read")
   await cluster.sleep(30_000)
   expect(new Set(read.mock.calls.map(([{ target }]) => target.kind))).toEqual(new Set(["partition"]))
@@ -153,7 +171,11 @@ test("too few replicas: nothing is written, now or later", async () => {
   cluster.kill(2)
   cluster.kill(3)
   await cluster.sleep(5000)
-  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ code: 0x1000, required: 2, alive: 1 })
+  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({
+    code: 0x1000,
+    required: 2,
+    alive: 1,
+  })
   await cluster.restart(2)
   await cluster.sleep(30_000)
   expect(await found(cluster, 1, 1)).toBe(0)
@@ -162,49 +184,62 @@ test("too few replicas: nothing is written, now or later", async () => {
 test("nobody keeps it in time: the write type is BATCH_LOG", async () => {
   const cluster = await SimulatedCluster.start({ seed: 3, nodes: 3, schema: testSchema(3) })
   cluster.partition([1], [2, 3])
-  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({ code: 0x1100, writeType: "BATCH_LOG", received: 0, required: 2 })
+  await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({
+    code: 0x1100,
+    writeType: "BATCH_LOG",
+    received: 0,
+    required: 2,
+  })
   cluster.heal()
   await cluster.sleep(30_000)
   for (const node of NODES) expect(await found(cluster, node, 1)).toBe(0)
 })
 
-forSeeds("coordinators killed in the middle", "cluster-tests/simulated/logged-batches.test.ts", 6, async (_seed, environment) => {
-  const { nodes } = environment
-  const cluster = await environment.start({ schema: testSchema(environment.replication) })
-  environment.begin(cluster)
-  const { clock } = cluster.simulation
-  const random = cluster.simulation.random.child("run")
-  const rounds = 6
-  const acknowledged = new Set<number>()
-  for (let round = 0; round < rounds; round++) {
-    const node = nodes[round % nodes.length] as number
-    const answer = cluster.client(node).query(batch(round)).then(
-      () => {
-        acknowledged.add(round)
-      },
-      (error: unknown) => {
-        if (!(error instanceof RequestError)) throw error
-      },
-    )
-    await cluster.wait(Promise.race([answer, clock.sleep(random.float() * (random.below(3) === 0 ? 3000 : 30))]))
-    cluster.kill(node)
-    await cluster.sleep(random.float() * 1000)
-    await cluster.restart(node)
-    await cluster.sleep(1000)
-  }
-  await environment.settle(cluster, 60_000)
-  const { lostPerMille, linkStallMs, diskStallMs } = environment.knobs
-  const consistency = lostPerMille + linkStallMs + diskStallMs === 0 ? CONSISTENCY.one : CONSISTENCY.all
-  const whole: number[] = []
-  for (let round = 0; round < rounds; round++) {
-    const counts = new Set<number>()
-    for (const node of nodes) counts.add(await found(cluster, node, round, consistency))
-    expect([...counts], `round ${round}`).toHaveLength(1)
-    const [count] = [...counts]
-    if (acknowledged.has(round)) expect(count).toBe(KEYS.length)
-    else expect([0, KEYS.length]).toContain(count)
-    if (count === KEYS.length) whole.push(round)
-  }
-  expect(await logged(cluster, nodes)).toBe(0)
-  expect(whole.length).toBeGreaterThan(0)
-})
+forSeeds(
+  "coordinators killed in the middle",
+  "cluster-tests/simulated/logged-batches.test.ts",
+  6,
+  async (_seed, environment) => {
+    const { nodes } = environment
+    const cluster = await environment.start({ schema: testSchema(environment.replication) })
+    environment.begin(cluster)
+    const { clock } = cluster.simulation
+    const random = cluster.simulation.random.child("run")
+    const rounds = 6
+    const acknowledged = new Set<number>()
+    for (let round = 0; round < rounds; round++) {
+      const node = nodes[round % nodes.length] as number
+      const answer = cluster
+        .client(node)
+        .query(batch(round))
+        .then(
+          () => {
+            acknowledged.add(round)
+          },
+          (error: unknown) => {
+            if (!(error instanceof RequestError)) throw error
+          },
+        )
+      await cluster.wait(Promise.race([answer, clock.sleep(random.float() * (random.below(3) === 0 ? 3000 : 30))]))
+      cluster.kill(node)
+      await cluster.sleep(random.float() * 1000)
+      await cluster.restart(node)
+      await cluster.sleep(1000)
+    }
+    await environment.settle(cluster, 60_000)
+    const { lostPerMille, linkStallMs, diskStallMs } = environment.knobs
+    const consistency = lostPerMille + linkStallMs + diskStallMs === 0 ? CONSISTENCY.one : CONSISTENCY.all
+    const whole: number[] = []
+    for (let round = 0; round < rounds; round++) {
+      const counts = new Set<number>()
+      for (const node of nodes) counts.add(await found(cluster, node, round, consistency))
+      expect([...counts], `round ${round}`).toHaveLength(1)
+      const [count] = [...counts]
+      if (acknowledged.has(round)) expect(count).toBe(KEYS.length)
+      else expect([0, KEYS.length]).toContain(count)
+      if (count === KEYS.length) whole.push(round)
+    }
+    expect(await logged(cluster, nodes)).toBe(0)
+    expect(whole.length).toBeGreaterThan(0)
+  },
+)

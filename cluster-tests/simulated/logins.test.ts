@@ -6,15 +6,36 @@ import { openBinary } from "../../node/wiring/start-node.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 
-const SECURITY: SecuritySettings = { ...OPEN, hasLogins: true, hasPermissions: false, superuserPassword: "first", hashRounds: 4 }
+const SECURITY: SecuritySettings = {
+  ...OPEN,
+  hasLogins: true,
+  hasPermissions: false,
+  superuserPassword: "first",
+  hashRounds: 4,
+}
 
-function start(seed: number, security: Partial<SecuritySettings> = {}, warned?: (node: number, line: string) => void): Promise<SimulatedCluster> {
+function start(
+  seed: number,
+  security: Partial<SecuritySettings> = {},
+  warned?: (node: number, line: string) => void,
+): Promise<SimulatedCluster> {
   return SimulatedCluster.start({
-    seed, nodes: 3, inMemory: true, simulation: { bodies: { password } }, configure: () => ({ security: { ...SECURITY, ...security } }), ...(warned === undefined ? {} : { warned }),
+    seed,
+    nodes: 3,
+    inMemory: true,
+    simulation: { bodies: { password } },
+    configure: () => ({ security: { ...SECURITY, ...security } }),
+    ...(warned === undefined ? {} : { warned }),
   })
 }
 
-function logIn(cluster: SimulatedCluster, node: number, name: string, given: string, from = "10.0.0.99:40000"): Promise<string> {
+function logIn(
+  cluster: SimulatedCluster,
+  node: number,
+  name: string,
+  given: string,
+  from = "10.0.0.99:40000",
+): Promise<string> {
   return cluster.wait(cluster.node(node).parts.logins!.logIn(name, given, from))
 }
 
@@ -27,7 +48,9 @@ async function ask(cluster: SimulatedCluster, node: number, statement: string, r
 test("three nodes make one superuser, and it may log in on each", async () => {
   const cluster = await start(1)
   for (const node of [1, 2, 3]) expect(await logIn(cluster, node, "cassandra", "first")).toBe("cassandra")
-  await expect(logIn(cluster, 2, "cassandra", "cassandra")).rejects.toThrow("Provided username cassandra and/or password are incorrect")
+  await expect(logIn(cluster, 2, "cassandra", "cassandra")).rejects.toThrow(
+    "Provided username cassandra and/or password are incorrect",
+  )
 })
 
 test("a password that nobody gave is made up, and said once", async () => {
@@ -39,45 +62,60 @@ test("a password that nobody gave is made up, and said once", async () => {
   await expect(logIn(cluster, 3, "cassandra", "cassandra")).rejects.toThrow()
 })
 
-test.each([1, 2, 3])("roles are there without node %i, and what changed meanwhile counts there when it is back", async (gone) => {
-  const cluster = await start(10 + gone)
-  await ask(cluster, gone, "CREATE ROLE u WITH PASSWORD = 'old' AND LOGIN = true")
-  for (const node of [1, 2, 3]) expect(await logIn(cluster, node, "u", "old")).toBe("u")
-  cluster.kill(gone)
-  const others = [1, 2, 3].filter((node) => node !== gone)
-  for (const node of others) expect(await logIn(cluster, node, "u", "old")).toBe("u")
-  await ask(cluster, others[0]!, "ALTER ROLE u WITH PASSWORD = 'new'")
-  await cluster.restart(gone)
-  await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
-  for (const node of [1, 2, 3]) {
-    await expect(logIn(cluster, node, "u", "old"), `node ${node}`).rejects.toThrow()
-    expect(await logIn(cluster, node, "u", "new")).toBe("u")
-  }
-})
+test.each([1, 2, 3])(
+  "roles are there without node %i, and what changed meanwhile counts there when it is back",
+  async (gone) => {
+    const cluster = await start(10 + gone)
+    await ask(cluster, gone, "CREATE ROLE u WITH PASSWORD = 'old' AND LOGIN = true")
+    for (const node of [1, 2, 3]) expect(await logIn(cluster, node, "u", "old")).toBe("u")
+    cluster.kill(gone)
+    const others = [1, 2, 3].filter((node) => node !== gone)
+    for (const node of others) expect(await logIn(cluster, node, "u", "old")).toBe("u")
+    await ask(cluster, others[0]!, "ALTER ROLE u WITH PASSWORD = 'new'")
+    await cluster.restart(gone)
+    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+    for (const node of [1, 2, 3]) {
+      await expect(logIn(cluster, node, "u", "old"), `node ${node}`).rejects.toThrow()
+      expect(await logIn(cluster, node, "u", "new")).toBe("u")
+    }
+  },
+)
 
 test("two nodes that change roles at the same time lose nothing of either", async () => {
   const cluster = await start(20)
-  await cluster.wait(Promise.all([1, 2, 3].flatMap((node) => Array.from({ length: 5 }, (_, index) => {
-    const client = cluster.client(node)
-    Object.assign(client.state, { role: "cassandra" })
-    return client.query(`CREATE ROLE r${node}${index}`)
-  }))))
+  await cluster.wait(
+    Promise.all(
+      [1, 2, 3].flatMap((node) =>
+        Array.from({ length: 5 }, (_, index) => {
+          const client = cluster.client(node)
+          Object.assign(client.state, { role: "cassandra" })
+          return client.query(`CREATE ROLE r${node}${index}`)
+        }),
+      ),
+    ),
+  )
   expect(cluster.node(1).metadata.current().roles.roles).toHaveLength(16)
 })
 
 test("what is revoked on one node is refused on all, also to statements prepared before, alone and in batches", async () => {
   const cluster = await start(30, { hasPermissions: true })
   for (const statement of [
-    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}", "CREATE TABLE ks.t (k int PRIMARY KEY)", "CREATE ROLE u WITH LOGIN = true",
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    "CREATE TABLE ks.t (k int PRIMARY KEY)",
+    "CREATE ROLE u WITH LOGIN = true",
     "GRANT MODIFY ON ks.t TO u",
-  ]) await ask(cluster, 1, statement)
+  ])
+    await ask(cluster, 1, statement)
   const clients: { execute(): Promise<unknown>; batch(): Promise<unknown> }[] = []
   for (const node of [1, 2, 3]) {
     const client = cluster.client(node)
     Object.assign(client.state, { role: "u" })
     const { prepared } = await cluster.wait(client.prepare("INSERT INTO ks.t (k) VALUES (1)"))
     const entry = { query: null, preparedId: prepared!.id.toString("latin1"), values: boundValues([]) }
-    clients.push({ execute: () => cluster.wait(client.execute(prepared!.id)), batch: () => cluster.wait(client.batch("UNLOGGED", [entry])) })
+    clients.push({
+      execute: () => cluster.wait(client.execute(prepared!.id)),
+      batch: () => cluster.wait(client.batch("UNLOGGED", [entry])),
+    })
   }
   for (const { execute, batch } of clients) {
     await execute()
@@ -93,9 +131,14 @@ test("what is revoked on one node is refused on all, also to statements prepared
 test("a table made under the name of one that was dropped is nobody's but its maker's", async () => {
   const cluster = await start(31, { hasPermissions: true })
   for (const statement of [
-    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}", "CREATE ROLE u WITH LOGIN = true", "CREATE ROLE maker WITH LOGIN = true",
-    "GRANT CREATE ON KEYSPACE ks TO maker", "CREATE TABLE ks.t (k int PRIMARY KEY)", "GRANT SELECT ON ks.t TO u",
-  ]) await ask(cluster, 1, statement)
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
+    "CREATE ROLE u WITH LOGIN = true",
+    "CREATE ROLE maker WITH LOGIN = true",
+    "GRANT CREATE ON KEYSPACE ks TO maker",
+    "CREATE TABLE ks.t (k int PRIMARY KEY)",
+    "GRANT SELECT ON ks.t TO u",
+  ])
+    await ask(cluster, 1, statement)
   await ask(cluster, 2, "SELECT * FROM ks.t", "u")
   await ask(cluster, 3, "DROP TABLE ks.t")
   await ask(cluster, 2, "CREATE TABLE ks.t (k int PRIMARY KEY)", "maker")
@@ -113,21 +156,35 @@ test("who guesses passwords waits longer each time, many at once as well; other 
   expect(await logIn(cluster, 1, "cassandra", "first", "10.0.0.7:1")).toBe("cassandra")
   const logins = cluster.node(1).parts.logins!
   const begunMs = clock.monotonicMs()
-  const guesses = await cluster.wait(Promise.allSettled(Array.from({ length: 8 }, (_, index) => logins.logIn("cassandra", `guess ${index}`, `10.0.0.7:${index}`))))
+  const guesses = await cluster.wait(
+    Promise.allSettled(
+      Array.from({ length: 8 }, (_, index) => logins.logIn("cassandra", `guess ${index}`, `10.0.0.7:${index}`)),
+    ),
+  )
   expect(guesses.every(({ status }) => status === "rejected")).toBe(true)
   expect(clock.monotonicMs() - begunMs).toBeGreaterThan(12_000)
   const nowMs = clock.monotonicMs()
   expect(await logIn(cluster, 1, "app", "own", "10.0.0.7:10")).toBe("app")
   expect(await logIn(cluster, 1, "cassandra", "first", "10.0.0.8:1")).toBe("cassandra")
   expect(clock.monotonicMs() - nowMs).toBeLessThan(100)
-  const flood = await cluster.wait(Promise.allSettled(Array.from({ length: 300 }, (_, index) => logins.logIn("cassandra", "flood", `10.0.1.${index}:1`))))
-  expect(flood.filter((result) => result.status === "rejected" && (result.reason as Error).message === "Too many clients log in at once")).toHaveLength(100)
+  const flood = await cluster.wait(
+    Promise.allSettled(
+      Array.from({ length: 300 }, (_, index) => logins.logIn("cassandra", "flood", `10.0.1.${index}:1`)),
+    ),
+  )
+  expect(
+    flood.filter(
+      (result) =>
+        result.status === "rejected" && (result.reason as Error).message === "Too many clients log in at once",
+    ),
+  ).toHaveLength(100)
 })
 
 test("a password that bcrypt would shorten or confuse with others is refused; existing ones still log in", async () => {
   const cluster = await start(50)
   const refusals = [
-    ["é".repeat(37), "Password must not be longer than 72 bytes"], ["a\0a", "Password must not contain NUL"],
+    ["é".repeat(37), "Password must not be longer than 72 bytes"],
+    ["a\0a", "Password must not contain NUL"],
     ["caf\uFFFD", "Password must not contain U+FFFD"],
   ] as const
   await ask(cluster, 1, `CREATE ROLE u WITH LOGIN = true AND PASSWORD = '${"é".repeat(36)}'`)

@@ -10,13 +10,18 @@ test("names of more than 65,535 bytes are refused", async () => {
   const { ask, prepareWith } = await securedNode()
   await prepareWith("CREATE TYPE ks.p (a int)")
   for (const statement of [
-    "CREATE TABLE ks.t (k int PRIMARY KEY, NAME int)", "CREATE TYPE ks.NAME (a int)", "CREATE TYPE ks.q (NAME int)",
-    "ALTER TYPE ks.p ADD NAME int", "ALTER TYPE ks.p RENAME a TO NAME",
+    "CREATE TABLE ks.t (k int PRIMARY KEY, NAME int)",
+    "CREATE TYPE ks.NAME (a int)",
+    "CREATE TYPE ks.q (NAME int)",
+    "ALTER TYPE ks.p ADD NAME int",
+    "ALTER TYPE ks.p RENAME a TO NAME",
     "CREATE AGGREGATE ks.NAME (int) SFUNC f STYPE int",
     "CREATE FUNCTION ks.NAME () CALLED ON NULL INPUT RETURNS int LANGUAGE java AS 'return 1;'",
   ]) {
-    const outcome = await ask("cassandra", statement.replace(/\bNAME\b/, `"${NAME}"`))
-      .then(() => "accepted", ({ message }: Error) => message.slice(0, 100))
+    const outcome = await ask("cassandra", statement.replace(/\bNAME\b/, `"${NAME}"`)).then(
+      () => "accepted",
+      ({ message }: Error) => message.slice(0, 100),
+    )
     expect.soft(outcome, statement).toContain("name must not be more than 65535 bytes long (got 80000 bytes)")
   }
 })

@@ -25,7 +25,9 @@ function page({ cluster }: SecuredNode, on: number, query: string, pagingState: 
 
 /** Reads an int column one row at a time. `coordinatorOf` runs before each page. */
 async function pageThrough(
-  node: SecuredNode, query: string, coordinatorOf: (page: number) => number | Promise<number> = () => 1,
+  node: SecuredNode,
+  query: string,
+  coordinatorOf: (page: number) => number | Promise<number> = () => 1,
 ): Promise<{ values: number[]; states: Buffer[] }> {
   const [values, states]: [number[], Buffer[]] = [[], []]
   for (;;) {
@@ -39,13 +41,16 @@ async function pageThrough(
 test("paging states show neither a masked key nor its length", async () => {
   const node = await start()
   await node.prepareWith(
-    "CREATE INDEX ON ks.t (id)", "CREATE TABLE ks.teams (g int PRIMARY KEY, title text)",
+    "CREATE INDEX ON ks.t (id)",
+    "CREATE TABLE ks.teams (g int PRIMARY KEY, title text)",
     "INSERT INTO ks.teams (g, title) VALUES (0, 'red')",
     "CREATE MATERIALIZED VIEW ks.by_email AS SELECT * FROM ks.t PRIMARY KEY (email, g)",
     "CREATE MATERIALIZED VIEW ks.counts AS SELECT id, count(*) AS n FROM ks.t GROUP BY id",
     "CREATE MATERIALIZED VIEW ks.joined AS SELECT a.g, title, email, id FROM ks.teams a JOIN ks.t b ON a.g = b.g " +
       "PRIMARY KEY (g, email)",
-    "WAIT FOR VIEW ks.by_email", "WAIT FOR VIEW ks.counts", "WAIT FOR VIEW ks.joined",
+    "WAIT FOR VIEW ks.by_email",
+    "WAIT FOR VIEW ks.counts",
+    "WAIT FOR VIEW ks.joined",
   )
   const sources = ["t", "t WHERE g = 0", "t GROUP BY g, email", "by_email", "counts", "joined"]
   for (const [source, ids] of [...sources.map((each) => [each, IDS] as const), ["t WHERE id = 2", [2]] as const]) {
@@ -95,7 +100,8 @@ test("a query that pages through a rolling upgrade continues, and is sealed from
   await cluster.wait(metadata.propose({ kind: "roles", expected: metadata.current().rolesEpoch, patch }))
   await cluster.sleep(1000)
   const spies = [1, 2].map((each) =>
-    vi.spyOn(cluster.node(each).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!))
+    vi.spyOn(cluster.node(each).metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!),
+  )
   const { values, states } = await pageThrough(node, "SELECT id FROM ks.t", (index) => {
     if (index === 2) spies[0]!.mockRestore()
     return 1 + (index % 2)
@@ -135,7 +141,8 @@ test("paging needs no metadata majority after an upgrade, even if no masked read
 test("writetime() and ttl() tell neither the elements of a masked collection nor their number", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
-    "CREATE TYPE ks.pair (a int, b int)", "GRANT SELECT ON KEYSPACE ks TO u",
+    "CREATE TYPE ks.pair (a int, b int)",
+    "GRANT SELECT ON KEYSPACE ks TO u",
     "CREATE TABLE ks.c (k int PRIMARY KEY, s set<text> MASKED WITH DEFAULT, m map<int, int> MASKED WITH DEFAULT, " +
       "l list<int> MASKED WITH DEFAULT, p pair MASKED WITH DEFAULT, f frozen<set<text>> MASKED WITH DEFAULT)",
     "BEGIN BATCH USING TIMESTAMP 5 " +
@@ -145,7 +152,8 @@ test("writetime() and ttl() tell neither the elements of a masked collection nor
   const parts = ["s['vip']", "s['u'..'w']", "m[1]", "m[..1]", "p.a", "f['vip']", "f['u'..'w']"]
   const selectors = [
     ...["writetime", "ttl"].flatMap((name) => [...parts, "s", "l", "p"].map((part) => `${name}(${part})`)),
-    ...parts.map((part) => `maxwritetime(${part})`), ...parts,
+    ...parts.map((part) => `maxwritetime(${part})`),
+    ...parts,
   ]
   for (const selector of selectors) {
     const rowsOf = async (role: string): Promise<string[]> =>
@@ -159,7 +167,8 @@ test("writetime() and ttl() tell neither the elements of a masked collection nor
 test("grouping by a function of a masked column is a search of it", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
-    "CREATE TABLE ks.d (k int, born timestamp MASKED WITH DEFAULT, PRIMARY KEY (k, born))", "GRANT SELECT ON ks.d TO u",
+    "CREATE TABLE ks.d (k int, born timestamp MASKED WITH DEFAULT, PRIMARY KEY (k, born))",
+    "GRANT SELECT ON ks.d TO u",
   )
   const query = "SELECT count(*) FROM ks.d WHERE k = 1 GROUP BY k, floor(born, 100y, '1890-01-01')"
   await expect(ask("u", query)).rejects.toThrow("cannot query masked columns [born]")
@@ -168,7 +177,8 @@ test("grouping by a function of a masked column is a search of it", async () => 
 test("neither token() nor traces show tokens of a table with a masked partition key", async () => {
   const { cluster, ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
-    "CREATE TABLE ks.p (pin int MASKED WITH DEFAULT PRIMARY KEY, v int)", "CREATE INDEX ON ks.p (v)",
+    "CREATE TABLE ks.p (pin int MASKED WITH DEFAULT PRIMARY KEY, v int)",
+    "CREATE INDEX ON ks.p (v)",
     "GRANT SELECT ON ks.p TO u",
     ...IDS.map((id) => `INSERT INTO ks.p (pin, v) VALUES (${id}, 0)`),
   )

@@ -20,27 +20,46 @@ test("rebuild brings back what a node has lost, in the table and its view", asyn
   await operate(cluster, 2, "rebuild")
   expect(await contents()).toEqual(before)
   expect(await operate(cluster, 2, "netstats")).toMatchObject({ mode: "NORMAL" })
-  await expect(operate(cluster, 2, "rebuild", { datacenter: "nowhere" })).rejects.toThrow("Provided datacenter 'nowhere' is not a valid datacenter, available datacenters are: datacenter1")
+  await expect(operate(cluster, 2, "rebuild", { datacenter: "nowhere" })).rejects.toThrow(
+    "Provided datacenter 'nowhere' is not a valid datacenter, available datacenters are: datacenter1",
+  )
 })
 
 test("a node that dies for good while it joins stands in the way until it is assassinated", async () => {
   const cluster = await start(2, 1)
   cluster.startNode(4).catch(() => undefined)
   await cluster.simulation.run(() => cluster.state.move !== null)
-  await expect(operate(cluster, 1, "assassinate", { address: "10.0.0.2" })).rejects.toThrow("Endpoint still alive: /10.0.0.2:7000")
+  await expect(operate(cluster, 1, "assassinate", { address: "10.0.0.2" })).rejects.toThrow(
+    "Endpoint still alive: /10.0.0.2:7000",
+  )
   cluster.simulation.kill(4)
   await cluster.sleep(5000)
-  await expect(operate(cluster, 1, "cleanup")).rejects.toThrow("Node is involved in cluster membership changes. Not safe to run cleanup.")
+  await expect(operate(cluster, 1, "cleanup")).rejects.toThrow(
+    "Node is involved in cluster membership changes. Not safe to run cleanup.",
+  )
   await operate(cluster, 1, "assassinate", { address: "10.0.0.4" })
   await operate(cluster, 1, "assassinate", { address: "10.0.0.4" })
   await untilMembers(cluster, 3)
-  expect(cluster.state).toMatchObject({ move: null, nodes: [{ node: 1, state: "normal" }, { node: 2, state: "normal" }, { node: 3, state: "normal" }] })
+  expect(cluster.state).toMatchObject({
+    move: null,
+    nodes: [
+      { node: 1, state: "normal" },
+      { node: 2, state: "normal" },
+      { node: 3, state: "normal" },
+    ],
+  })
   await operate(cluster, 1, "cleanup")
   expect((await cluster.wait(cluster.client(1).query("SELECT k FROM ks.t"))).rows).toHaveLength(ROWS)
 })
 
 test("a node with one token moves to another, with its rows, and drivers hear of it", async () => {
-  const cluster = await startMembers({ seed: 5, nodes: 3, factor: 1, rows: ROWS, configure: () => ({ tokensPerNode: 1 }) })
+  const cluster = await startMembers({
+    seed: 5,
+    nodes: 3,
+    factor: 1,
+    rows: ROWS,
+    configure: () => ({ tokensPerNode: 1 }),
+  })
   const taken = cluster.state.nodes[0]?.tokens[0] ?? ""
   const token = String(BigInt(taken) + 1n)
   const events = vi.spyOn(cluster.node(1).parts.protocol, "broadcast")
@@ -55,12 +74,21 @@ test("a node with one token moves to another, with its rows, and drivers hear of
 })
 
 test("a node outside the ring coordinates, owns nothing and is missed by nobody, until it joins", async () => {
-  const cluster = await startMembers({ seed: 6, nodes: 2, factor: 2, configure: (node) => ({ joinRing: node < 3, tokensPerNode: 2 }) })
+  const cluster = await startMembers({
+    seed: 6,
+    nodes: 2,
+    factor: 2,
+    configure: (node) => ({ joinRing: node < 3, tokensPerNode: 2 }),
+  })
   const { ringEpoch } = cluster.state
   const events = vi.spyOn(cluster.node(1).parts.protocol, "broadcast")
   for (const node of [3, 4, 5]) await cluster.restart(node)
   await run(cluster, 3, "INSERT INTO ks.t (k, v) VALUES (0, 0) IF NOT EXISTS")
-  await run(cluster, 3, "BEGIN BATCH INSERT INTO ks.t (k, v) VALUES (1, 1); INSERT INTO ks.t (k, v) VALUES (2, 2); APPLY BATCH")
+  await run(
+    cluster,
+    3,
+    "BEGIN BATCH INSERT INTO ks.t (k, v) VALUES (1, 1); INSERT INTO ks.t (k, v) VALUES (2, 2); APPLY BATCH",
+  )
   await run(cluster, 3, "CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)")
   await run(cluster, 3, "UPDATE ks.counts SET n = n + 7 WHERE k = 1")
   expect(await run(cluster, 3, "SELECT cast(n AS int) FROM ks.counts")).toEqual(["7"])
@@ -77,12 +105,16 @@ test("a node outside the ring coordinates, owns nothing and is missed by nobody,
   expect(await cluster.contents(3, cluster.table("ks", "t"))).not.toHaveLength(0)
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.one)).toEqual(firstRows(3))
   await operate(cluster, 1, "removenode", { host: "10.0.0.4" })
-  expect(events.mock.calls.flat().filter((event) => "address" in event)).toMatchObject([{ change: "NEW_NODE", address: "10.0.0.3" }])
+  expect(events.mock.calls.flat().filter((event) => "address" in event)).toMatchObject([
+    { change: "NEW_NODE", address: "10.0.0.3" },
+  ])
 })
 
 test("a drained node serves no clients, has nothing in memory, and is drained once", async () => {
   const cluster = await start(3, 3)
-  await expect(operate(cluster, 3, "move", { token: "1" })).rejects.toThrow("This node has more than one token and cannot be moved thusly.")
+  await expect(operate(cluster, 3, "move", { token: "1" })).rejects.toThrow(
+    "This node has more than one token and cannot be moved thusly.",
+  )
   expect(await operate(cluster, 3, "drain")).toEqual({ isNew: true })
   expect(await operate(cluster, 3, "drain")).toEqual({ isNew: false })
   expect(await operate(cluster, 3, "netstats")).toMatchObject({ mode: "DRAINED" })

@@ -11,25 +11,45 @@ import { run as ingest } from "../../storage/jobs/ingest.ts"
 export const JOBS = { bodies: { flush, ingest, compact, digest } }
 
 /** The rows of the answer, whose columns are ints, as sorted lines. */
-export async function run(cluster: SimulatedCluster, node: number, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> {
+export async function run(
+  cluster: SimulatedCluster,
+  node: number,
+  text: string,
+  consistency: Consistency = CONSISTENCY.quorum,
+): Promise<string[]> {
   const { rows } = await cluster.wait(cluster.client(node).query(text, { consistency }))
   return rows.map((row) => row.map((value) => value?.readIntBE(0, value.length)).join(" ")).sort()
 }
 
-export function rowsOf(cluster: SimulatedCluster, node: number, table: string, consistency?: Consistency): Promise<string[]> {
+export function rowsOf(
+  cluster: SimulatedCluster,
+  node: number,
+  table: string,
+  consistency?: Consistency,
+): Promise<string[]> {
   return run(cluster, node, `SELECT k, v FROM ks.${table}`, consistency)
 }
 
 /** ks.t with the rows (k, k) below `rows`, and its view ks.by_v. */
 export async function createTables(cluster: SimulatedCluster, factor: number, rows = 0): Promise<void> {
-  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+  await run(
+    cluster,
+    1,
+    `CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
+  )
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int, pad text)")
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
   for (let k = 0; k < rows; k++) await run(cluster, 1, `INSERT INTO ks.t (k, v) VALUES (${k}, ${k})`)
   await cluster.sleep(2000)
 }
 
-export async function startMembers(options: ClusterOptions & { readonly factor: number; readonly rows?: number }): Promise<SimulatedCluster> {
+export async function startMembers(
+  options: ClusterOptions & { readonly factor: number; readonly rows?: number },
+): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({ simulation: JOBS, warned: () => undefined, ...options })
   await createTables(cluster, options.factor, options.rows)
   return cluster
@@ -42,13 +62,20 @@ export function firstRows(count: number): string[] {
 
 /** Lets time pass until nothing moves and there are so many members. */
 export async function untilMembers(cluster: SimulatedCluster, count: number): Promise<void> {
-  await cluster.simulation.run(() => cluster.state.move === null && cluster.state.nodes.length === count, { maxMs: 60_000 })
+  await cluster.simulation.run(() => cluster.state.move === null && cluster.state.nodes.length === count, {
+    maxMs: 60_000,
+  })
   // Until all have heard of it.
   await cluster.sleep(500)
 }
 
 /** As nodetool does, without letting time pass. */
-export async function startOperation(cluster: SimulatedCluster, node: number, verb: string, parameters: Record<string, string> = {}): Promise<Answer> {
+export async function startOperation(
+  cluster: SimulatedCluster,
+  node: number,
+  verb: string,
+  parameters: Record<string, string> = {},
+): Promise<Answer> {
   const operation = OPERATIONS[verb]
   if (operation === undefined) throw new Error(`no operation ${verb}`)
   return operation(operationParts(cluster.node(node).parts), new URLSearchParams(parameters))

@@ -32,10 +32,16 @@ export class MembershipChanges {
   }
 
   /** `keyspace`: whose replication is changed. */
-  static async start(environment: Environment, keyspace: string, config: Partial<NodeConfig> = {}): Promise<MembershipChanges> {
+  static async start(
+    environment: Environment,
+    keyspace: string,
+    config: Partial<NodeConfig> = {},
+  ): Promise<MembershipChanges> {
     const changes = new MembershipChanges(environment, keyspace)
     const configure = (machine: number): Partial<NodeConfig> => ({
-      ...config, tokensPerNode: environment.seed % 2 === 0 ? 1 : 3, seeds: [...changes.#machines].map(addressOf),
+      ...config,
+      tokensPerNode: environment.seed % 2 === 0 ? 1 : 3,
+      seeds: [...changes.#machines].map(addressOf),
       ...(changes.#emptied.has(machine) ? { replace: addressOf(machine), begin: false } : {}),
     })
     changes.cluster = await environment.start({ simulation: JOBS, warned: () => undefined, configure })
@@ -50,7 +56,8 @@ export class MembershipChanges {
   explained(error: unknown): unknown {
     const { move, voters, nodes } = this.cluster.state
     const members = nodes.map(({ node, state }) => `${node} ${state}`)
-    if (error instanceof Error) error.message += `\nafter ${this.done.join(", ")}: ${JSON.stringify({ move, voters, members })}`
+    if (error instanceof Error)
+      error.message += `\nafter ${this.done.join(", ")}: ${JSON.stringify({ move, voters, members })}`
     return error
   }
 
@@ -65,8 +72,12 @@ export class MembershipChanges {
     // Its writes and its votes must be on other disks as well.
     const mayBeLost = this.#copies > 1 && nodes.length >= 3 && voters.length >= 3
     const kind = pick(random, [
-      "join", "alter", ...(tokens.length === 1 ? ["move"] : []), ...(isSpare ? ["decommission"] : []),
-      ...(mayBeLost ? ["replace", "replace"] : []), ...(mayBeLost && isSpare ? ["removenode"] : []),
+      "join",
+      "alter",
+      ...(tokens.length === 1 ? ["move"] : []),
+      ...(isSpare ? ["decommission"] : []),
+      ...(mayBeLost ? ["replace", "replace"] : []),
+      ...(mayBeLost && isSpare ? ["removenode"] : []),
     ])
     this.done.push(`${kind} (machine ${machine})`)
     if (kind === "join") {
@@ -75,9 +86,15 @@ export class MembershipChanges {
     } else if (kind === "alter") await this.#alter(random)
     else if (kind === "move") {
       const token = String(BigInt(random.uint32() | 0) * 2n ** 32n + 1n)
-      await this.#until(() => member()?.tokens[0] === token, () => this.#command(machine, "move", { token }))
+      await this.#until(
+        () => member()?.tokens[0] === token,
+        () => this.#command(machine, "move", { token }),
+      )
     } else if (kind === "decommission") {
-      await this.#until(() => member() === undefined, () => this.#command(machine, "decommission", {}))
+      await this.#until(
+        () => member() === undefined,
+        () => this.#command(machine, "decommission", {}),
+      )
       await this.#until(() => cluster.state.move === null)
       this.#end(machine)
     } else {
@@ -85,21 +102,30 @@ export class MembershipChanges {
       cluster.simulation.disk(machine).removeTree(`node${machine}`)
       this.#emptied.add(machine)
       if (kind === "replace") this.#start(machine)
-      const remove = (): Promise<unknown> => this.#command(pick(random, [...this.#machines]), "removenode", { host: hostId })
+      const remove = (): Promise<unknown> =>
+        this.#command(pick(random, [...this.#machines]), "removenode", { host: hostId })
       await this.#until(() => member() === undefined, kind === "removenode" ? remove : undefined)
     }
     await this.#until(() => cluster.state.move === null)
   }
 
   /** `ends`: how nodes may end. A loss of power can take acknowledged writes from a log that is synced now and then. */
-  async trouble(random: Random, goesOn: () => boolean, ends: readonly ("kill" | "powerLoss")[] = ["kill"]): Promise<void> {
+  async trouble(
+    random: Random,
+    goesOn: () => boolean,
+    ends: readonly ("kill" | "powerLoss")[] = ["kill"],
+  ): Promise<void> {
     const { cluster } = this
     const { simulation } = cluster
     for (let left = FAULTS; left > 0 && goesOn(); left--) {
       await simulation.clock.sleep(random.float() * 1500)
       const machine = pick(random, [...this.#machines])
       this.faults++
-      if (random.below(2) === 0) cluster.partition([machine], [...this.#machines].filter((other) => other !== machine))
+      if (random.below(2) === 0)
+        cluster.partition(
+          [machine],
+          [...this.#machines].filter((other) => other !== machine),
+        )
       else if (simulation.isRunning(machine)) cluster[ends[left % ends.length] ?? "kill"](machine)
       await simulation.clock.sleep(random.float() * 2500)
       cluster.heal()
@@ -109,16 +135,21 @@ export class MembershipChanges {
 
   async #alter(random: Random): Promise<void> {
     const { cluster } = this
-    const sizes = [...Map.groupBy(cluster.state.nodes, ({ dataCenter }) => dataCenter).values()].map(({ length }) => length)
+    const sizes = [...Map.groupBy(cluster.state.nodes, ({ dataCenter }) => dataCenter).values()].map(
+      ({ length }) => length,
+    )
     this.#copies = 1 + random.below(Math.min(3, ...sizes))
     const text = this.#environment.replicationText.replaceAll(/'\d+'/g, `'${this.#copies}'`)
     let isAnswered = false
-    await this.#until(() => isAnswered, async () => {
-      const machine = pick(random, [...this.#machines])
-      if (!cluster.isRunning(machine)) return
-      await cluster.client(machine).query(`ALTER KEYSPACE ${this.#keyspace} WITH replication = ${text}`)
-      isAnswered = true
-    })
+    await this.#until(
+      () => isAnswered,
+      async () => {
+        const machine = pick(random, [...this.#machines])
+        if (!cluster.isRunning(machine)) return
+        await cluster.client(machine).query(`ALTER KEYSPACE ${this.#keyspace} WITH replication = ${text}`)
+        isAnswered = true
+      },
+    )
   }
 
   async #command(machine: number, verb: string, parameters: Record<string, string>): Promise<void> {

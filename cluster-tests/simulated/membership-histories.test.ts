@@ -5,7 +5,14 @@
 // 2. A scan at QUORUM finds every write that was acknowledged at QUORUM before it began, deletions among them.
 // 3. Every change ends. Then the view has the rows of its table.
 import { expect } from "vitest"
-import { CONSISTENCY, CasWriteUnknownError, type Consistency, RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import {
+  CONSISTENCY,
+  CasWriteUnknownError,
+  type Consistency,
+  RequestError,
+  WriteFailureError,
+  WriteTimeoutError,
+} from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type Operation, whyNotLinearizable } from "../../simulation/checkers/linearizability.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -48,7 +55,8 @@ class Clients {
     const text = `UPDATE ks.registers SET v = ${value}, had = had + {${value}} WHERE k = ${key} IF v = ${expected}`
     const answer = await this.#ask(text, pick(this.#random, [CONSISTENCY.any, CONSISTENCY.one, CONSISTENCY.quorum]))
     const isUnknown = answer === null || answer instanceof CasWriteUnknownError
-    const isCommit = (answer instanceof WriteTimeoutError || answer instanceof WriteFailureError) && answer.writeType === "SIMPLE"
+    const isCommit =
+      (answer instanceof WriteTimeoutError || answer instanceof WriteFailureError) && answer.writeType === "SIMPLE"
     if (answer instanceof RequestError && !isUnknown && !isCommit) return
     const row = answer === null || answer instanceof RequestError ? undefined : answer.rows[0]
     const isRefused = row?.[0]?.[0] === 0
@@ -57,7 +65,12 @@ class Clients {
       if (isRefused) return state.v === expected ? null : state
       return state.v === expected ? { v: value, all: [...state.all, value].sort((a, b) => a - b) } : null
     }
-    return this.histories[key]?.push({ calledMs, answeredMs: isUnknown ? Infinity : this.#nowMs, text: `${text}: ${!isRefused}`, apply })
+    return this.histories[key]?.push({
+      calledMs,
+      answeredMs: isUnknown ? Infinity : this.#nowMs,
+      text: `${text}: ${!isRefused}`,
+      apply,
+    })
   }
 
   async readSerially(key: number): Promise<boolean> {
@@ -76,7 +89,10 @@ class Clients {
     const [k, stamp, kind] = [this.#random.below(ROWS), ++this.#value, this.#random.below(6)]
     if (kind === 0) return void (await this.scan())
     const value = kind === 1 ? null : stamp
-    const change = value === null ? `DELETE FROM ks.t USING TIMESTAMP ${stamp}` : `UPDATE ks.t USING TIMESTAMP ${stamp} SET v = ${value}`
+    const change =
+      value === null
+        ? `DELETE FROM ks.t USING TIMESTAMP ${stamp}`
+        : `UPDATE ks.t USING TIMESTAMP ${stamp} SET v = ${value}`
     const answer = await this.#ask(`${change} WHERE k = ${k}`, CONSISTENCY.quorum)
     if (answer === null || answer instanceof RequestError) this.#allowed[k]?.push(value)
     else this.#allowed[k] = [value]
@@ -86,7 +102,8 @@ class Clients {
     const answer = await this.#ask("SELECT k, v FROM ks.t", CONSISTENCY.quorum)
     if (answer === null || answer instanceof RequestError) return false
     const found = new Map(answer.rows.map(([k, v]) => [k?.readInt32BE(0), v?.readInt32BE(0)]))
-    for (const [k, allowed] of this.#allowed.entries()) expect(allowed, `law 2: row ${k}`).toContain(found.get(k) ?? null)
+    for (const [k, allowed] of this.#allowed.entries())
+      expect(allowed, `law 2: row ${k}`).toContain(found.get(k) ?? null)
     return true
   }
 
@@ -98,47 +115,67 @@ class Clients {
   async #ask(text: string, consistency: Consistency): Promise<ClientResult | RequestError | null> {
     const serving = this.#cluster.running.filter(({ parts }) => parts.isReady)
     if (serving.length === 0) return new RequestError(0, "no node serves clients")
-    const answer = this.#cluster.client(pick(this.#random, serving).node).query(text, { consistency }).catch((error: unknown) => {
-      if (error instanceof RequestError) return error
-      throw error
-    })
+    const answer = this.#cluster
+      .client(pick(this.#random, serving).node)
+      .query(text, { consistency })
+      .catch((error: unknown) => {
+        if (error instanceof RequestError) return error
+        throw error
+      })
     return Promise.race([answer, this.#cluster.simulation.clock.sleep(PATIENCE_MS).then(() => null)])
   }
 }
 
-forSeeds("nothing is lost while members change", "cluster-tests/simulated/membership-histories.test.ts", 2, async (_seed, environment) => {
-  const changes = await MembershipChanges.start(environment, "ks")
-  const { cluster } = changes
-  const { clock, random } = cluster.simulation
-  await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
-  await run(cluster, 1, "CREATE TABLE ks.registers (k int PRIMARY KEY, v int, had set<int>)")
-  await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
-  environment.begin(cluster)
-  const clients = new Clients(cluster, random.child("clients"))
-  let isChanging = true
-  const repeat = async (turn: () => Promise<unknown>): Promise<void> => {
-    for (let left = MOST_TURNS; left > 0 && isChanging; left--) await turn().then(() => clock.sleep(random.float() * 300))
-  }
-  const operator = async (): Promise<void> => {
-    for (const name of ["first", "second"]) await clock.sleep(2000).then(() => changes.change(random.child(name)))
-    isChanging = false
-  }
-  try {
-    const turns = [() => clients.plain(), () => clients.conditional(), () => clients.conditional()]
-    await cluster.wait(Promise.all([operator(), changes.trouble(random.child("nemesis"), () => isChanging), ...turns.map(repeat)]))
-    environment.calm(cluster)
-    const isQuiet = (): boolean => cluster.running.every(({ views }) => views.pending + views.dirty.views.length === 0)
-    for (let left = 600; left > 0 && !(changes.isWhole && cluster.isWhole && isQuiet()); left--) await cluster.sleep(1000)
-    expect([changes.isWhole, cluster.isWhole, isQuiet()], "law 3").toEqual([true, true, true])
-    for (const key of KEYS) expect(await cluster.wait(clients.readSerially(key))).toBe(true)
-    for (const history of clients.histories) expect(whyNotLinearizable(history, { v: null, all: [] }), "law 1").toBeNull()
-    expect(await cluster.wait(clients.scan())).toBe(true)
-    // Hints that are still under way change both.
-    await cluster.sleep(3000)
-    const { node } = pick(random, cluster.running)
-    expect(await rowsOf(cluster, node, "by_v", CONSISTENCY.one), "law 3").toEqual(await rowsOf(cluster, node, "t", CONSISTENCY.all))
-  } catch (error) {
-    throw changes.explained(error)
-  }
-})
+forSeeds(
+  "nothing is lost while members change",
+  "cluster-tests/simulated/membership-histories.test.ts",
+  2,
+  async (_seed, environment) => {
+    const changes = await MembershipChanges.start(environment, "ks")
+    const { cluster } = changes
+    const { clock, random } = cluster.simulation
+    await run(cluster, 1, `CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`)
+    await run(cluster, 1, "CREATE TABLE ks.registers (k int PRIMARY KEY, v int, had set<int>)")
+    await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
+    await run(
+      cluster,
+      1,
+      "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+    )
+    environment.begin(cluster)
+    const clients = new Clients(cluster, random.child("clients"))
+    let isChanging = true
+    const repeat = async (turn: () => Promise<unknown>): Promise<void> => {
+      for (let left = MOST_TURNS; left > 0 && isChanging; left--)
+        await turn().then(() => clock.sleep(random.float() * 300))
+    }
+    const operator = async (): Promise<void> => {
+      for (const name of ["first", "second"]) await clock.sleep(2000).then(() => changes.change(random.child(name)))
+      isChanging = false
+    }
+    try {
+      const turns = [() => clients.plain(), () => clients.conditional(), () => clients.conditional()]
+      await cluster.wait(
+        Promise.all([operator(), changes.trouble(random.child("nemesis"), () => isChanging), ...turns.map(repeat)]),
+      )
+      environment.calm(cluster)
+      const isQuiet = (): boolean =>
+        cluster.running.every(({ views }) => views.pending + views.dirty.views.length === 0)
+      for (let left = 600; left > 0 && !(changes.isWhole && cluster.isWhole && isQuiet()); left--)
+        await cluster.sleep(1000)
+      expect([changes.isWhole, cluster.isWhole, isQuiet()], "law 3").toEqual([true, true, true])
+      for (const key of KEYS) expect(await cluster.wait(clients.readSerially(key))).toBe(true)
+      for (const history of clients.histories)
+        expect(whyNotLinearizable(history, { v: null, all: [] }), "law 1").toBeNull()
+      expect(await cluster.wait(clients.scan())).toBe(true)
+      // Hints that are still under way change both.
+      await cluster.sleep(3000)
+      const { node } = pick(random, cluster.running)
+      expect(await rowsOf(cluster, node, "by_v", CONSISTENCY.one), "law 3").toEqual(
+        await rowsOf(cluster, node, "t", CONSISTENCY.all),
+      )
+    } catch (error) {
+      throw changes.explained(error)
+    }
+  },
+)

@@ -22,7 +22,9 @@ describe("three nodes", () => {
   test.each([1, 2, 3])("go on without node %i, and it follows when it is back", async (gone) => {
     const cluster = await startThree(gone)
     cluster.kill(gone)
-    for (const node of [1, 2, 3]) if (node !== gone) await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))
+    for (const node of [1, 2, 3])
+      if (node !== gone)
+        await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))
     await cluster.restart(gone)
     await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
     expect([...cluster.node(gone).metadata.current().schema.keyspaces.get("ks")!.tables.keys()]).toHaveLength(3)
@@ -31,18 +33,24 @@ describe("three nodes", () => {
   test.each([100, 400])("change the schema over links that take %i ms, also without their leader", async (delayMs) => {
     const cluster = await startThree(delayMs)
     cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
-    for (const node of [1, 2]) expect((await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))).warnings).toEqual([])
+    for (const node of [1, 2])
+      expect(
+        (await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.by${node} (id int PRIMARY KEY)`))).warnings,
+      ).toEqual([])
     cluster.kill(1)
     await cluster.wait(cluster.client(3).query("DROP TABLE ks.t"))
   })
 
-  test.each([1, 2, 3, 4, 5, 6])("elect one at the first try when two canvass at once, over links that take 400 ms: seed %i", async (seed) => {
-    const cluster = await startThree(seed)
-    cluster.simulation.hub.conditions = { delayMinMs: 400, delayMaxMs: 400, dropRate: 0, duplicateRate: 0 }
-    await cluster.sleep(2000)
-    cluster.kill(1)
-    await cluster.simulation.run(() => cluster.running.some(({ metadata }) => metadata.isLeader), { maxMs: 6000 })
-  })
+  test.each([1, 2, 3, 4, 5, 6])(
+    "elect one at the first try when two canvass at once, over links that take 400 ms: seed %i",
+    async (seed) => {
+      const cluster = await startThree(seed)
+      cluster.simulation.hub.conditions = { delayMinMs: 400, delayMaxMs: 400, dropRate: 0, duplicateRate: 0 }
+      await cluster.sleep(2000)
+      cluster.kill(1)
+      await cluster.simulation.run(() => cluster.running.some(({ metadata }) => metadata.isLeader), { maxMs: 6000 })
+    },
+  )
 
   test.each([1500, 4000])("find a new leader on disks that take %i ms for a vote", async (lagMs) => {
     const cluster = await startThree(lagMs)
@@ -53,7 +61,8 @@ describe("three nodes", () => {
 
   test("take one for a full voter that has missed more changes than the others keep, while its own log was long", async () => {
     const cluster = await startThree(20)
-    const comment = (text: string): Promise<unknown> => cluster.wait(cluster.client(1).query(`ALTER TABLE ks.t WITH comment = '${text}'`))
+    const comment = (text: string): Promise<unknown> =>
+      cluster.wait(cluster.client(1).query(`ALTER TABLE ks.t WITH comment = '${text}'`))
     const longComments = async (count: number): Promise<void> => {
       for (let number = 0; number < count; number++) await comment(`${number}`.padEnd(100_000, "-"))
     }
@@ -69,23 +78,36 @@ describe("three nodes", () => {
     expect(cluster.node(3).metadata.current().schema.table("ks", "later")).not.toBeNull()
   })
 
-  test.each([1, 2, 3])("node %i alone refuses a TRUNCATE within two seconds, serves data, and nothing happens later", async (alone) => {
-    const cluster = await startThree(10 + alone)
-    await cluster.wait(cluster.client(alone).query("INSERT INTO ks.t (id) VALUES (1)", { consistency: CONSISTENCY.all }))
-    const others = [1, 2, 3].filter((node) => node !== alone)
-    cluster.partition([alone], others)
-    const startedMs = cluster.simulation.clock.monotonicMs()
-    await expect(cluster.wait(cluster.client(alone).query("CREATE TABLE ks.never (id int PRIMARY KEY)"))).rejects.toThrow(/need a majority of the 3 nodes that order them\. Not heard of: 10\.0\.0\.\d, 10\.0\.0\.\d\. Nothing has changed/)
-    expect(cluster.simulation.clock.monotonicMs() - startedMs).toBeLessThan(2000)
-    await expect(cluster.wait(cluster.client(alone).query("TRUNCATE ks.t"))).rejects.toThrow()
-    expect((await cluster.wait(cluster.client(alone).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.one }))).rows).toHaveLength(1)
-    await cluster.wait(cluster.client(others[0]!).query("CREATE TABLE ks.meanwhile (id int PRIMARY KEY)"))
-    cluster.heal()
-    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
-    await cluster.sleep(30_000)
-    expect((await cluster.wait(cluster.client(alone).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all }))).rows).toHaveLength(1)
-    expect([...cluster.state.schema.keyspaces[0]!.tables].map(({ name }) => name).sort()).toEqual(["meanwhile", "t"])
-  })
+  test.each([1, 2, 3])(
+    "node %i alone refuses a TRUNCATE within two seconds, serves data, and nothing happens later",
+    async (alone) => {
+      const cluster = await startThree(10 + alone)
+      await cluster.wait(
+        cluster.client(alone).query("INSERT INTO ks.t (id) VALUES (1)", { consistency: CONSISTENCY.all }),
+      )
+      const others = [1, 2, 3].filter((node) => node !== alone)
+      cluster.partition([alone], others)
+      const startedMs = cluster.simulation.clock.monotonicMs()
+      await expect(
+        cluster.wait(cluster.client(alone).query("CREATE TABLE ks.never (id int PRIMARY KEY)")),
+      ).rejects.toThrow(
+        /need a majority of the 3 nodes that order them\. Not heard of: 10\.0\.0\.\d, 10\.0\.0\.\d\. Nothing has changed/,
+      )
+      expect(cluster.simulation.clock.monotonicMs() - startedMs).toBeLessThan(2000)
+      await expect(cluster.wait(cluster.client(alone).query("TRUNCATE ks.t"))).rejects.toThrow()
+      expect(
+        (await cluster.wait(cluster.client(alone).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.one }))).rows,
+      ).toHaveLength(1)
+      await cluster.wait(cluster.client(others[0]!).query("CREATE TABLE ks.meanwhile (id int PRIMARY KEY)"))
+      cluster.heal()
+      await cluster.simulation.run(() => cluster.isWhole, { maxMs: 20_000 })
+      await cluster.sleep(30_000)
+      expect(
+        (await cluster.wait(cluster.client(alone).query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all }))).rows,
+      ).toHaveLength(1)
+      expect([...cluster.state.schema.keyspaces[0]!.tables].map(({ name }) => name).sort()).toEqual(["meanwhile", "t"])
+    },
+  )
 })
 
 /** One client that makes tables, and fills and empties one of its own. */
@@ -115,7 +137,8 @@ class Worker {
       const process = this.cluster.node(this.node)
       let isDone = false
       void this.#act(random.below(10)).then(() => (isDone = true))
-      while (!isDone && this.cluster.isRunning(this.node) && this.cluster.node(this.node) === process) await clock.sleep(10)
+      while (!isDone && this.cluster.isRunning(this.node) && this.cluster.node(this.node) === process)
+        await clock.sleep(10)
     }
   }
 
@@ -135,7 +158,8 @@ class Worker {
     } else if (kind < 3) await this.#truncate()
     else {
       this.rows.set(number, null)
-      if (this.#openTruncates > 0) this.besideTruncate.set(number, this.cluster.node(this.node).metadata.current().epoch)
+      if (this.#openTruncates > 0)
+        this.besideTruncate.set(number, this.cluster.node(this.node).metadata.current().epoch)
       const written = await this.#told(`INSERT INTO ks.own${this.node} (id) VALUES (${number})`)
       this.rows.set(number, written === true ? true : null)
     }
@@ -148,7 +172,8 @@ class Worker {
     const truncated = await this.#told(`TRUNCATE ks.own${this.node}`)
     this.#openTruncates--
     // A row of which nobody was told may still be on its way.
-    for (const [id, isThere] of before) this.rows.set(id, truncated === null || isThere === null ? null : isThere && !truncated)
+    for (const [id, isThere] of before)
+      this.rows.set(id, truncated === null || isThere === null ? null : isThere && !truncated)
   }
 
   /** True: made; false: refused, for good; null: neither is certain. */
@@ -164,42 +189,61 @@ class Worker {
   }
 }
 
-forSeeds("what is said about schema changes stays true", "cluster-tests/simulated/metadata.test.ts", 6, async (seed, environment: Environment) => {
-  const cluster = await environment.start({ inMemory: true, warned: () => undefined })
-  await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
-  for (const node of environment.nodes) await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.own${node} (id int PRIMARY KEY)`))
-  environment.begin(cluster)
-  const { simulation } = cluster
-  const { clock, random, hub } = simulation
-  const untilMs = clock.monotonicMs() + 40_000
-  const workers = environment.nodes.map((node) => new Worker(cluster, node))
-  const working = workers.map((worker) => worker.run(untilMs))
-  while (clock.monotonicMs() < untilMs) {
-    await cluster.sleep(500 + random.float() * 4000)
-    const node = environment.nodes[random.below(environment.nodes.length)] as number
-    const kind = random.below(6)
-    if (kind === 0) hub.partition([node], environment.nodes.filter((other) => other !== node))
-    else if (kind === 1) hub.partition(environment.nodes.filter((other) => other <= node), environment.nodes.filter((other) => other > node))
-    else if (kind === 2 && cluster.isRunning(node)) cluster.kill(node)
-    else if (kind === 3) hub.heal()
-    else for (const one of environment.nodes) if (!simulation.isRunning(one)) void cluster.startNode(one)
-  }
-  hub.heal()
-  for (const one of environment.nodes) if (!simulation.isRunning(one)) void cluster.startNode(one)
-  await simulation.run(() => environment.nodes.every((one) => cluster.isRunning(one)), { maxMs: 300_000 })
-  await environment.settle(cluster, 1000)
-  await cluster.wait(Promise.all(working))
-  await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
-  // Law 2.
-  for (const { metadata } of cluster.running) expect(metadata.current().schema.version).toBe(cluster.running[0]!.metadata.current().schema.version)
-  // Law 1.
-  const names = new Set(cluster.state.schema.keyspaces[0]!.tables.map(({ name }) => name))
-  for (const { node, tables, rows, besideTruncate } of workers) {
-    const { truncationEpoch } = cluster.table("ks", `own${node}`).descriptor
-    for (const [id, epoch] of besideTruncate) if (rows.get(id) === true && epoch < truncationEpoch) rows.set(id, null)
-    for (const [name, isThere] of tables) if (isThere !== null) expect(names.has(name), `${name}, seed ${seed}`).toBe(isThere)
-    const found = await cluster.wait(cluster.client(node).query(`SELECT id FROM ks.own${node}`, { consistency: CONSISTENCY.all, pageSize: 10_000 }))
-    const ids = new Set(found.rows.map(([id]) => id!.readInt32BE(0)))
-    for (const [id, isThere] of rows) if (isThere !== null) expect(ids.has(id), `row ${id} of own${node}, seed ${seed}`).toBe(isThere)
-  }
-})
+forSeeds(
+  "what is said about schema changes stays true",
+  "cluster-tests/simulated/metadata.test.ts",
+  6,
+  async (seed, environment: Environment) => {
+    const cluster = await environment.start({ inMemory: true, warned: () => undefined })
+    await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
+    for (const node of environment.nodes)
+      await cluster.wait(cluster.client(node).query(`CREATE TABLE ks.own${node} (id int PRIMARY KEY)`))
+    environment.begin(cluster)
+    const { simulation } = cluster
+    const { clock, random, hub } = simulation
+    const untilMs = clock.monotonicMs() + 40_000
+    const workers = environment.nodes.map((node) => new Worker(cluster, node))
+    const working = workers.map((worker) => worker.run(untilMs))
+    while (clock.monotonicMs() < untilMs) {
+      await cluster.sleep(500 + random.float() * 4000)
+      const node = environment.nodes[random.below(environment.nodes.length)] as number
+      const kind = random.below(6)
+      if (kind === 0)
+        hub.partition(
+          [node],
+          environment.nodes.filter((other) => other !== node),
+        )
+      else if (kind === 1)
+        hub.partition(
+          environment.nodes.filter((other) => other <= node),
+          environment.nodes.filter((other) => other > node),
+        )
+      else if (kind === 2 && cluster.isRunning(node)) cluster.kill(node)
+      else if (kind === 3) hub.heal()
+      else for (const one of environment.nodes) if (!simulation.isRunning(one)) void cluster.startNode(one)
+    }
+    hub.heal()
+    for (const one of environment.nodes) if (!simulation.isRunning(one)) void cluster.startNode(one)
+    await simulation.run(() => environment.nodes.every((one) => cluster.isRunning(one)), { maxMs: 300_000 })
+    await environment.settle(cluster, 1000)
+    await cluster.wait(Promise.all(working))
+    await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
+    // Law 2.
+    for (const { metadata } of cluster.running)
+      expect(metadata.current().schema.version).toBe(cluster.running[0]!.metadata.current().schema.version)
+    // Law 1.
+    const names = new Set(cluster.state.schema.keyspaces[0]!.tables.map(({ name }) => name))
+    for (const { node, tables, rows, besideTruncate } of workers) {
+      const { truncationEpoch } = cluster.table("ks", `own${node}`).descriptor
+      for (const [id, epoch] of besideTruncate) if (rows.get(id) === true && epoch < truncationEpoch) rows.set(id, null)
+      for (const [name, isThere] of tables)
+        if (isThere !== null) expect(names.has(name), `${name}, seed ${seed}`).toBe(isThere)
+      const found = await cluster.wait(
+        cluster.client(node).query(`SELECT id FROM ks.own${node}`, { consistency: CONSISTENCY.all, pageSize: 10_000 }),
+      )
+      const ids = new Set(found.rows.map(([id]) => id!.readInt32BE(0)))
+      for (const [id, isThere] of rows)
+        if (isThere !== null) expect(ids.has(id), `row ${id} of own${node}, seed ${seed}`).toBe(isThere)
+    }
+  },
+)

@@ -8,17 +8,24 @@ import { JOBS, firstRows, operate, rowsOf, run, startMembers, startOperation, un
 const ROWS = 16
 
 function start(
-  nodes: number, factor: number, configure: (node: number) => Partial<NodeConfig> = () => ({}),
+  nodes: number,
+  factor: number,
+  configure: (node: number) => Partial<NodeConfig> = () => ({}),
 ): Promise<SimulatedCluster> {
   return startMembers({
-    seed: 1, nodes, factor, rows: ROWS,
+    seed: 1,
+    nodes,
+    factor,
+    rows: ROWS,
     configure: (node) => ({ tokensPerNode: 2, autoSnapshot: true, ...configure(node) }),
   })
 }
 
 function alter(cluster: SimulatedCluster, factor: number): Promise<string[]> {
   return run(
-    cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
+    cluster,
+    1,
+    `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
   )
 }
 
@@ -30,8 +37,11 @@ function factorOf(cluster: SimulatedCluster): string | undefined {
 function hold(cluster: SimulatedCluster, step: "copy" | "switch" = "copy"): () => void {
   const spies = cluster.running.map(({ metadata, process: { clock } }) => {
     const propose = metadata.propose.bind(metadata)
-    return vi.spyOn(metadata, "propose").mockImplementation((change) =>
-      (change.kind === "nextStep" && change.from === step ? clock.sleep(100).then(() => 0) : propose(change)))
+    return vi
+      .spyOn(metadata, "propose")
+      .mockImplementation((change) =>
+        change.kind === "nextStep" && change.from === step ? clock.sleep(100).then(() => 0) : propose(change),
+      )
   })
   return () => spies.forEach((spy) => spy.mockRestore())
 }
@@ -115,15 +125,19 @@ test.each(MOVEMENTS)("%s keeps every write, and leaves no stale copy and no snap
 test("abortbootstrap ends a joining node that is alive with a clear message", async () => {
   const cluster = await start(3, 2)
   hold(cluster)
-  const joining = cluster.startNode(4).then(() => "it serves", (error: Error) => error.message)
+  const joining = cluster.startNode(4).then(
+    () => "it serves",
+    (error: Error) => error.message,
+  )
   await cluster.simulation.run(() => cluster.state.move?.done.includes(4) === true, { maxMs: 30_000 })
   await expect(operate(cluster, 1, "abortbootstrap")).rejects.toThrow("Either --node or --ip needs to be set")
   await expect(operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.2" })).rejects.toThrow(
     "since it is not bootstrapping",
   )
   await expect(operate(cluster, 1, "abortdecommission")).rejects.toThrow("No decommission is in progress")
-  expect(await operate(cluster, 2, "abortbootstrap", { node: cluster.state.nodes[3]!.hostId }))
-    .toEqual({ aborted: "bootstrap of 10.0.0.4" })
+  expect(await operate(cluster, 2, "abortbootstrap", { node: cluster.state.nodes[3]!.hostId })).toEqual({
+    aborted: "bootstrap of 10.0.0.4",
+  })
   expect(await cluster.wait(joining)).toContain("The bootstrap of this node was aborted")
   await untilMembers(cluster, 3)
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))
@@ -177,7 +191,11 @@ test("beside an older release, a decommission can be aborted and a replication c
 // Rows of a table with an index are streamed through the commit log, the others as SSTables.
 test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk is taken back, %s an index", async (index) => {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1,
+    nodes: 3,
+    simulation: JOBS,
+    warned: () => undefined,
+    onError: () => undefined,
     configure: () => ({ tokensPerNode: 2 }),
   })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -208,7 +226,12 @@ test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk is taken bac
 
 test("a movement is aborted although a node cannot store the metadata, and the others name that node", async () => {
   const cluster = await startMembers({
-    seed: 1, nodes: 3, factor: 1, rows: ROWS, onError: () => undefined, configure: () => ({ tokensPerNode: 2 }),
+    seed: 1,
+    nodes: 3,
+    factor: 1,
+    rows: ROWS,
+    onError: () => undefined,
+    configure: () => ({ tokensPerNode: 2 }),
   })
   const disk = cluster.simulation.disk(3)
   disk.capacityBytes = disk.usedBytes
@@ -227,10 +250,13 @@ test.each(["t", "paxos"])("a stream of %s that makes no progress shows its reaso
   const cluster = await start(2, 1)
   const { store } = cluster.node(2)
   const read = store.read.bind(store)
-  const damaged = vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    (command.table.name === name
-      ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
-      : read(command, sink)))
+  const damaged = vi
+    .spyOn(store, "read")
+    .mockImplementation((command, sink) =>
+      command.table.name === name
+        ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
+        : read(command, sink),
+    )
   await alter(cluster, 2)
   // A node that gains a range also reads its own Paxos state.
   const failing = name === "paxos" ? [1, 2] : [1]
@@ -241,9 +267,10 @@ test.each(["t", "paxos"])("a stream of %s that makes no progress shows its reaso
   damaged.mockRestore()
   await untilMembers(cluster, 2)
   vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    (command.table.name === name
+    command.table.name === name
       ? Promise.reject(Object.assign(new Error("damaged"), { name: "CorruptFileError" }))
-      : read(command, sink)))
+      : read(command, sink),
+  )
   await expect(operate(cluster, 1, "rebuild", { keyspace: "ks" })).rejects.toThrow(
     new RegExp(`^Error while rebuilding node: ${reason}`),
   )
@@ -253,14 +280,17 @@ test("nodes join after an abort although another one cannot clean up", async () 
   const cluster = await start(3, 1)
   const release = hold(cluster)
   await alter(cluster, 2)
-  const stuck = vi.spyOn(cluster.node(3).store.operations!, "cleanUp")
+  const stuck = vi
+    .spyOn(cluster.node(3).store.operations!, "cleanUp")
     .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
   await operate(cluster, 1, "abortmovement")
   release()
   await cluster.restart(4)
   await cluster.sleep(2000)
-  expect(await operate(cluster, 4, "netstats"))
-    .toMatchObject({ mode: "NORMAL", failures: ["10.0.0.3: Cleanup failed: full"] })
+  expect(await operate(cluster, 4, "netstats")).toMatchObject({
+    mode: "NORMAL",
+    failures: ["10.0.0.3: Cleanup failed: full"],
+  })
   await cluster.restart(5)
   stuck.mockRestore()
   await untilMembers(cluster, 5)
@@ -290,7 +320,8 @@ test("beside an older release, a node does not join during a cleanup", async () 
   const cluster = await start(3, 1)
   const release = hold(cluster)
   await alter(cluster, 2)
-  const stuck = vi.spyOn(cluster.node(3).store.operations!, "cleanUp")
+  const stuck = vi
+    .spyOn(cluster.node(3).store.operations!, "cleanUp")
     .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskFullError" }))
   await operate(cluster, 1, "abortmovement")
   release()
@@ -323,7 +354,11 @@ test.each([
   { first: { datacenter: "dc2" }, second: {} },
 ])("a rebuild $second does not resume an aborted rebuild $first", async ({ first, second }) => {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1,
+    nodes: 3,
+    simulation: JOBS,
+    warned: () => undefined,
+    onError: () => undefined,
     configure: (node) => ({ tokensPerNode: 2, dataCenter: node === 1 ? "dc1" : "dc2" }),
   })
   const replication = "{'class': 'NetworkTopologyStrategy', 'dc1': 1, 'dc2': 2}"
@@ -345,7 +380,10 @@ test.each([
   expect(await cluster.contents(3, table)).toEqual(await cluster.contents(1, table))
 })
 
-test.each([[2, 3], [3, 2]])("--replace works during ALTER KEYSPACE from %i to %i", async (from, to) => {
+test.each([
+  [2, 3],
+  [3, 2],
+])("--replace works during ALTER KEYSPACE from %i to %i", async (from, to) => {
   const cluster = await start(3, from, (node) => (node === 4 ? { replace: "10.0.0.3" } : {}))
   const { tokens } = cluster.state.nodes[2]!
   await kill(cluster, 3)
@@ -375,7 +413,10 @@ test("abortbootstrap of a replacement during ALTER KEYSPACE keeps the new replic
   const release = hold(cluster)
   await alter(cluster, 3)
   await kill(cluster, 4)
-  const joining = cluster.startNode(5).then(() => "it serves", (error: Error) => error.message)
+  const joining = cluster.startNode(5).then(
+    () => "it serves",
+    (error: Error) => error.message,
+  )
   await cluster.simulation.run(() => cluster.state.move?.done.includes(5) === true, { maxMs: 30_000 })
   const { aborted } = await operate(cluster, 1, "abortbootstrap", { ip: "10.0.0.5" })
   expect([aborted, factorOf(cluster)]).toEqual(["bootstrap of 10.0.0.5", "3"])
@@ -426,9 +467,11 @@ test("decommission, cleanup and a second ALTER KEYSPACE wait for a movement in p
   const release = hold(cluster)
   await alter(cluster, 2)
   const waiting = Promise.all([
-    startOperation(cluster, 4, "decommission"), startOperation(cluster, 2, "cleanup"),
+    startOperation(cluster, 4, "decommission"),
+    startOperation(cluster, 2, "cleanup"),
     startOperation(cluster, 3, "rebuild"),
-    cluster.client(1)
+    cluster
+      .client(1)
       .query("ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"),
   ])
   await cluster.sleep(1000)
@@ -448,7 +491,8 @@ test("cleanup after a lowered factor takes a snapshot first, and removes nothing
   const cluster = await start(3, 3, (node) => ({ autoSnapshot: node !== 3 }))
   await run(cluster, 1, "CREATE TABLE ks.scratch (k int PRIMARY KEY) WITH allow_auto_snapshot = false")
   await mark(cluster, 0, ROWS)
-  const failing = vi.spyOn(cluster.node(2).store.operations!, "snapshot")
+  const failing = vi
+    .spyOn(cluster.node(2).store.operations!, "snapshot")
     .mockRejectedValue(Object.assign(new Error("full"), { name: "DiskError" }))
   await alter(cluster, 1)
   await cluster.sleep(5000)
@@ -466,6 +510,7 @@ test("cleanup after a lowered factor takes a snapshot first, and removes nothing
   const tables: string[][] = []
   for (const node of [1, 2, 3, 4]) tables.push((await snapshotsOf(cluster, node)).map(({ table }) => table))
   expect(tables).toEqual([["t"], ["t"], [], []])
-  expect(await operate(cluster, 2, "import", { keyspace: "ks", table: "t", snapshot: name }))
-    .toMatchObject({ rows: ROWS })
+  expect(await operate(cluster, 2, "import", { keyspace: "ks", table: "t", snapshot: name })).toMatchObject({
+    rows: ROWS,
+  })
 })

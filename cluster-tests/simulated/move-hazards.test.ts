@@ -11,7 +11,12 @@ const ROWS = 12
 const KEYS = Array.from({ length: ROWS }, (_, k) => k)
 const FEW_TOKENS = (): Partial<NodeConfig> => ({ tokensPerNode: 2 })
 
-function start(nodes: number, factor: number, rows: number, configure: (node: number) => Partial<NodeConfig> = FEW_TOKENS): Promise<SimulatedCluster> {
+function start(
+  nodes: number,
+  factor: number,
+  rows: number,
+  configure: (node: number) => Partial<NodeConfig> = FEW_TOKENS,
+): Promise<SimulatedCluster> {
   return startMembers({ seed: 1, nodes, factor, rows, configure: (node) => ({ ...FEW_TOKENS(), ...configure(node) }) })
 }
 
@@ -41,12 +46,16 @@ test("a conditional update that is decided and not committed goes to the new own
   commits.mockRestore()
   await decommission(cluster, 3)
   expect(applied).not.toEqual([])
-  for (const k of applied) expect(await run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${k}`, CONSISTENCY.serial)).toEqual([k])
+  for (const k of applied)
+    expect(await run(cluster, 1, `SELECT v FROM ks.t WHERE k = ${k}`, CONSISTENCY.serial)).toEqual([k])
 })
 
 test("a write that waits at the old owner when the move begins is copied", async () => {
   const cluster = await start(3, 1, 0)
-  const { store, process: { clock } } = cluster.node(3)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(3)
   const apply = store.apply.bind(store)
   const slow = vi.spyOn(store, "apply").mockImplementation((mutation, ...rest) => {
     const own = Buffer.from(mutation)
@@ -116,10 +125,14 @@ test("hints for a node that is removed go to the new owners", async () => {
 test("an index that is made while its table is copied has all rows", async () => {
   const cluster = await start(3, 1, ROWS)
   await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
-  const { store, process: { clock } } = cluster.node(3)
+  const {
+    store,
+    process: { clock },
+  } = cluster.node(3)
   const read = store.read.bind(store)
   vi.spyOn(store, "read").mockImplementation((command, sink) =>
-    command.table.name === "t" ? clock.sleep(1500).then(() => read(command, sink)) : read(command, sink))
+    command.table.name === "t" ? clock.sleep(1500).then(() => read(command, sink)) : read(command, sink),
+  )
   await operate(cluster, 3, "decommission")
   await cluster.sleep(500)
   await run(cluster, 1, "CREATE INDEX ON ks.t (v)")
@@ -129,10 +142,15 @@ test("an index that is made while its table is copied has all rows", async () =>
 
 test("a scan that a whole move overtakes misses no row", async () => {
   const cluster = await start(2, 1, 40)
-  for (const { store, process: { clock } } of cluster.running) {
+  for (const {
+    store,
+    process: { clock },
+  } of cluster.running) {
     const read = store.read.bind(store)
     // The rows are found at once, and are late.
-    const slow = vi.spyOn(store, "read").mockImplementation((command, sink) => Promise.resolve(read(command, sink)).then(() => clock.sleep(5000)))
+    const slow = vi
+      .spyOn(store, "read")
+      .mockImplementation((command, sink) => Promise.resolve(read(command, sink)).then(() => clock.sleep(5000)))
     clock.after(20, () => slow.mockRestore())
   }
   const scan = cluster.client(1).query("SELECT k FROM ks.t")
@@ -159,7 +177,10 @@ test.each([1, 2])("node %i of two leaves, and the other one votes", async (node)
 
 test("a node that has left is not taken for a new one when it tells its addresses", async () => {
   const cluster = await start(3, 1, ROWS)
-  const { config, identity: { hostId } } = cluster.node(3).parts
+  const {
+    config,
+    identity: { hostId },
+  } = cluster.node(3).parts
   await decommission(cluster, 3)
   const asker = { config, hostId, network: cluster.node(2).parts.network, hasJoined: true }
   expect(await cluster.wait(askToJoin(asker, "10.0.0.1"))).toMatchObject({ kind: "refused" })

@@ -41,8 +41,18 @@ class Town {
 
   /** `place`: of each node; left out: each is on a rack of its own. */
   constructor(seed: number, place: (node: number) => Partial<NodeConfig> = () => ({})) {
-    const configure = (node: number): Partial<NodeConfig> => ({ replace: this.replaced.get(node) ?? "", begin: node === 1 && !this.replaced.has(1), ...place(node) })
-    this.cluster = new SimulatedCluster({ seed, nodes: 0, simulation: { bodies: { flush, ingest, compact } }, warned: () => undefined, configure })
+    const configure = (node: number): Partial<NodeConfig> => ({
+      replace: this.replaced.get(node) ?? "",
+      begin: node === 1 && !this.replaced.has(1),
+      ...place(node),
+    })
+    this.cluster = new SimulatedCluster({
+      seed,
+      nodes: 0,
+      simulation: { bodies: { flush, ingest, compact } },
+      warned: () => undefined,
+      configure,
+    })
   }
 
   async begin(nodes: number, factor: number, replication = simple(factor)): Promise<void> {
@@ -50,7 +60,10 @@ class Town {
     await this.cluster.wait(Promise.all(numbers.map((node) => this.cluster.startNode(node))))
     await this.ask(1, `CREATE KEYSPACE ks WITH replication = ${replication}`)
     await this.ask(1, "CREATE TABLE ks.t (id int PRIMARY KEY, v int)")
-    await this.ask(1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND id IS NOT NULL PRIMARY KEY (v, id)")
+    await this.ask(
+      1,
+      "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND id IS NOT NULL PRIMARY KEY (v, id)",
+    )
     await this.ask(1, "CREATE INDEX ON ks.t (v)")
     await this.ask(1, "CREATE TABLE ks.sums (id int PRIMARY KEY, n int)")
     await this.ask(1, "INSERT INTO ks.sums (id, n) VALUES (1, 0)")
@@ -98,11 +111,18 @@ class Town {
     const ids = [...this.written.keys()]
     const id = ids[random.below(ids.length)] as number
     const expected = this.written.get(id)
-    const found = await this.cluster.client(node).query("SELECT v FROM ks.t WHERE id = ?", { values: [int(id)] }).catch((error: unknown) => {
-      if (!(error instanceof RequestError)) throw error
-      return null
-    })
-    if (found !== null && this.written.get(id) === expected) expect(found.rows.map(([v]) => v?.readInt32BE(0)), `row ${id}`).toEqual([expected])
+    const found = await this.cluster
+      .client(node)
+      .query("SELECT v FROM ks.t WHERE id = ?", { values: [int(id)] })
+      .catch((error: unknown) => {
+        if (!(error instanceof RequestError)) throw error
+        return null
+      })
+    if (found !== null && this.written.get(id) === expected)
+      expect(
+        found.rows.map(([v]) => v?.readInt32BE(0)),
+        `row ${id}`,
+      ).toEqual([expected])
   }
 
   /** By a client that nobody waits for: it does not know what became of a request when its node dies. */
@@ -110,9 +130,13 @@ class Town {
     const client = this.cluster.client(node)
     this.#uncertain++
     try {
-      const { rows: [row] } = await client.query("SELECT n FROM ks.sums WHERE id = 1", { consistency: CONSISTENCY.serial })
+      const {
+        rows: [row],
+      } = await client.query("SELECT n FROM ks.sums WHERE id = 1", { consistency: CONSISTENCY.serial })
       const n = row?.[0]?.readInt32BE(0) ?? 0
-      const { rows: [answer] } = await client.query(`UPDATE ks.sums SET n = ${n + 1} WHERE id = 1 IF n = ${n}`)
+      const {
+        rows: [answer],
+      } = await client.query(`UPDATE ks.sums SET n = ${n + 1} WHERE id = 1 IF n = ${n}`)
       this.#uncertain--
       this.#raised += answer?.[0]?.[0] ?? 0
     } catch (error) {
@@ -121,22 +145,37 @@ class Town {
   }
 
   async settled(): Promise<void> {
-    const isSettled = (): boolean => this.cluster.isWhole && this.cluster.state.move === null && this.cluster.running.every(({ views }) => views.pending === 0)
+    const isSettled = (): boolean =>
+      this.cluster.isWhole &&
+      this.cluster.state.move === null &&
+      this.cluster.running.every(({ views }) => views.pending === 0)
     await this.cluster.simulation.run(isSettled, { maxMs: 600_000 })
   }
 
   /** Laws 2 and 3. */
   async check(): Promise<void> {
     await this.settled()
-    const { rows: [sum] } = await this.cluster.wait(this.cluster.client(this.cluster.running[0]!.node).query("SELECT n FROM ks.sums WHERE id = 1", { consistency: CONSISTENCY.serial }))
+    const {
+      rows: [sum],
+    } = await this.cluster.wait(
+      this.cluster
+        .client(this.cluster.running[0]!.node)
+        .query("SELECT n FROM ks.sums WHERE id = 1", { consistency: CONSISTENCY.serial }),
+    )
     const n = sum?.[0]?.readInt32BE(0) ?? 0
     expect(n).toBeGreaterThanOrEqual(this.#raised)
     expect(n).toBeLessThanOrEqual(this.#raised + this.#uncertain)
     const expected = [...this.written].map(([id, v]) => `${id} ${v}`).sort()
     for (const { node } of this.cluster.running) {
       for (const table of ["t", "by_v"]) {
-        const { rows } = await this.cluster.wait(this.cluster.client(node).query(`SELECT id, v FROM ks.${table}`, { consistency: CONSISTENCY.all, pageSize: 100_000 }))
-        const found = rows.map(([id, v]) => `${id?.readInt32BE(0)} ${v?.readInt32BE(0)}`).filter((row) => this.written.has(Number(row.split(" ")[0])))
+        const { rows } = await this.cluster.wait(
+          this.cluster
+            .client(node)
+            .query(`SELECT id, v FROM ks.${table}`, { consistency: CONSISTENCY.all, pageSize: 100_000 }),
+        )
+        const found = rows
+          .map(([id, v]) => `${id?.readInt32BE(0)} ${v?.readInt32BE(0)}`)
+          .filter((row) => this.written.has(Number(row.split(" ")[0])))
         expect(found.sort(), `${table} through node ${node}`).toEqual(expected)
       }
     }
@@ -149,17 +188,27 @@ class Town {
       const table = this.cluster.table("ks", name)
       const holders = new Map<string, number[]>()
       const tokens = new Map<string, Token>()
-      for (const { parts: { self: node }, store } of this.cluster.running) {
-        const sink = { rangeTombstone: () => undefined, row: () => true, partitionEnd: () => undefined, partition: (token: Token, key: Uint8Array) => {
-          const text = Buffer.from(key).toString("hex")
-          tokens.set(text, { high: token.high, low: token.low })
-          holders.set(text, [...(holders.get(text) ?? []), node])
-        } } as RowSink
+      for (const {
+        parts: { self: node },
+        store,
+      } of this.cluster.running) {
+        const sink = {
+          rangeTombstone: () => undefined,
+          row: () => true,
+          partitionEnd: () => undefined,
+          partition: (token: Token, key: Uint8Array) => {
+            const text = Buffer.from(key).toString("hex")
+            tokens.set(text, { high: token.high, low: token.low })
+            holders.set(text, [...(holders.get(text) ?? []), node])
+          },
+        } as RowSink
         const reading = store.read(wholeTable(table), sink)
         if (reading !== undefined) await this.cluster.wait(reading)
       }
       for (const [key, { high, low }] of tokens) {
-        expect([...new Set(holders.get(key))].sort(), `${name} ${key}`).toEqual([...snapshot.placement("ks", high, low).read].sort())
+        expect([...new Set(holders.get(key))].sort(), `${name} ${key}`).toEqual(
+          [...snapshot.placement("ks", high, low).read].sort(),
+        )
       }
     }
   }
@@ -171,7 +220,12 @@ class Town {
       const by = this.cluster.running.find((one) => one.node !== node)
       if (by !== undefined && !by.metadata.current().nodes.has(node)) return
       if (by?.metadata.current().move === null && this.cluster.isRunning(node)) {
-        await Promise.race([clock.sleep(5000), by.metadata.propose({ kind: "beginMove", move: { kind: "leave", node, replaced: 0 }, descriptor: null }).catch(() => undefined)])
+        await Promise.race([
+          clock.sleep(5000),
+          by.metadata
+            .propose({ kind: "beginMove", move: { kind: "leave", node, replaced: 0 }, descriptor: null })
+            .catch(() => undefined),
+        ])
       }
       await clock.sleep(50)
     }
@@ -179,7 +233,9 @@ class Town {
 
   async move(kind: MoveKind, node: number): Promise<void> {
     const by = this.cluster.running.find((one) => one.node !== node)!
-    await this.cluster.wait(by.metadata.propose({ kind: "beginMove", move: { kind, node, replaced: 0 }, descriptor: null }))
+    await this.cluster.wait(
+      by.metadata.propose({ kind: "beginMove", move: { kind, node, replaced: 0 }, descriptor: null }),
+    )
     await this.cluster.simulation.run(() => !by.metadata.current().nodes.has(node), { maxMs: 600_000 })
     if (this.cluster.isRunning(node)) this.cluster.kill(node)
   }
@@ -193,7 +249,12 @@ describe("under a client's load", () => {
     await town.cluster.restart(4)
     await town.cluster.wait(living)
     await town.check()
-    expect(town.cluster.state.nodes.map(({ node, state }) => `${node} ${state}`)).toEqual(["1 normal", "2 normal", "3 normal", "4 normal"])
+    expect(town.cluster.state.nodes.map(({ node, state }) => `${node} ${state}`)).toEqual([
+      "1 normal",
+      "2 normal",
+      "3 normal",
+      "4 normal",
+    ])
   })
 
   test("a node that dies while it joins goes on where it was", async () => {
@@ -202,12 +263,17 @@ describe("under a client's load", () => {
     const { cluster } = town
     cluster.startNode(4).catch(() => undefined)
     const { id } = cluster.table("ks", "sums")
-    const saved = (): unknown => (readStateFile(cluster.simulation.disk(4), "node4/copied") as { tables: Record<number, unknown> } | null)?.tables[id]
+    const saved = (): unknown =>
+      (readStateFile(cluster.simulation.disk(4), "node4/copied") as { tables: Record<number, unknown> } | null)?.tables[
+        id
+      ]
     await cluster.simulation.run(() => saved() !== undefined)
     cluster.simulation.kill(4)
     await cluster.restart(4)
     const { copies } = cluster.node(4).parts.mover
-    expect(copies.filter(({ keyspace }) => keyspace === "ks").map(({ table, rows }) => `${table} ${rows > 0}`)).toEqual(["sums false", "t true", "by_v true"])
+    expect(copies.filter(({ keyspace }) => keyspace === "ks").map(({ table, rows }) => `${table} ${rows > 0}`)).toEqual(
+      ["sums false", "t true", "by_v true"],
+    )
     await town.check()
   })
 
@@ -232,7 +298,11 @@ describe("under a client's load", () => {
     await town.cluster.restart(1)
     await town.cluster.wait(living)
     await town.check()
-    expect(town.cluster.state.nodes.map(({ node, listenAddress }) => `${node} ${listenAddress}`)).toEqual(["2 10.0.0.2", "3 10.0.0.3", "4 10.0.0.1"])
+    expect(town.cluster.state.nodes.map(({ node, listenAddress }) => `${node} ${listenAddress}`)).toEqual([
+      "2 10.0.0.2",
+      "3 10.0.0.3",
+      "4 10.0.0.1",
+    ])
   })
 
   test("a dead node is removed", async () => {
@@ -275,15 +345,21 @@ test("replication is not altered while a node joins, but after that", async () =
   cluster.startNode(4).catch(() => undefined)
   await cluster.simulation.run(() => cluster.state.move !== null)
   cluster.simulation.kill(4)
-  await expect(town.ask(1, alter)).rejects.toThrow("Cannot alter RF while some endpoints are not in normal state (no range movements): [/10.0.0.4:7000]")
+  await expect(town.ask(1, alter)).rejects.toThrow(
+    "Cannot alter RF while some endpoints are not in normal state (no range movements): [/10.0.0.4:7000]",
+  )
   await cluster.restart(4)
   await town.ask(1, alter)
   await town.check()
 })
 
 test("a keyspace moves from one data centre to two, and then to the other one alone; a node joins each", async () => {
-  const town = new Town(9, (node) => ({ dataCenter: node % 2 === 1 ? "east" : "west", rack: `rack${Math.ceil(node / 2) % 2}` }))
-  const across = (east: number, west: number): string => `{'class': 'NetworkTopologyStrategy', 'east': ${east}, 'west': ${west}}`
+  const town = new Town(9, (node) => ({
+    dataCenter: node % 2 === 1 ? "east" : "west",
+    rack: `rack${Math.ceil(node / 2) % 2}`,
+  }))
+  const across = (east: number, west: number): string =>
+    `{'class': 'NetworkTopologyStrategy', 'east': ${east}, 'west': ${west}}`
   await town.begin(4, 0, across(2, 0))
   const { cluster } = town
   for (const replication of [across(1, 2), across(0, 2)]) {
@@ -306,7 +382,11 @@ async function trouble({ cluster }: Town, machines: () => readonly number[], isD
     const node = nodes[random.below(nodes.length)] as number
     const kind = random.below(4)
     if (kind === 0 && cluster.isRunning(node)) cluster.kill(node)
-    else if (kind === 1) hub.partition([node], nodes.filter((other) => other !== node))
+    else if (kind === 1)
+      hub.partition(
+        [node],
+        nodes.filter((other) => other !== node),
+      )
     else {
       hub.heal()
       for (const one of nodes) if (!simulation.isRunning(one)) void cluster.startNode(one)
@@ -327,13 +407,15 @@ forSeeds("moves while nodes die and links are cut", "cluster-tests/simulated/mov
   let isDone = false
   const moves = async (): Promise<void> => {
     for (let left = 2; left > 0; left--) {
-      const leaving = machines.length > 3 && random.below(2) === 0 ? (machines[2 + random.below(machines.length - 2)] as number) : 0
+      const leaving =
+        machines.length > 3 && random.below(2) === 0 ? (machines[2 + random.below(machines.length - 2)] as number) : 0
       if (leaving === 0) {
         // Whoever has left does not come back with its old disk.
         const joining = ++newest
         machines.push(joining)
         void cluster.startNode(joining)
-        while (!cluster.running.some(({ metadata }) => metadata.current().nodes.get(joining)?.state === "normal")) await simulation.clock.sleep(50)
+        while (!cluster.running.some(({ metadata }) => metadata.current().nodes.get(joining)?.state === "normal"))
+          await simulation.clock.sleep(50)
       } else {
         await town.leave(leaving)
         machines.splice(machines.indexOf(leaving), 1)
@@ -342,7 +424,16 @@ forSeeds("moves while nodes die and links are cut", "cluster-tests/simulated/mov
     }
     isDone = true
   }
-  const living = Promise.all([town.live(1, 8000), town.live(2, 8000), moves(), trouble(town, () => machines, () => isDone)])
+  const living = Promise.all([
+    town.live(1, 8000),
+    town.live(2, 8000),
+    moves(),
+    trouble(
+      town,
+      () => machines,
+      () => isDone,
+    ),
+  ])
   await cluster.wait(living)
   await simulation.run(() => machines.every((one) => cluster.isRunning(one)), { maxMs: 600_000 })
   await town.check()

@@ -18,8 +18,10 @@ type Vector = readonly number[]
 type Below = (bound: number) => number
 
 /** Often the same: then more rows are equally near than are looked at. */
-const drawn = (below: Below): Vector => (below(3) === 0 ? [1, 1, 1] : Array.from({ length: DIMENSION }, () => below(7) - 3))
-const sum = (a: Vector, b: Vector, term: (x: number, y: number) => number): number => a.reduce((total, x, place) => total + term(x, b[place] as number), 0)
+const drawn = (below: Below): Vector =>
+  below(3) === 0 ? [1, 1, 1] : Array.from({ length: DIMENSION }, () => below(7) - 3)
+const sum = (a: Vector, b: Vector, term: (x: number, y: number) => number): number =>
+  a.reduce((total, x, place) => total + term(x, b[place] as number), 0)
 const dot = (a: Vector, b: Vector): number => sum(a, b, (x, y) => x * y)
 
 const SIMILARITIES: Readonly<Record<string, (a: Vector, b: Vector) => number | null>> = {
@@ -52,14 +54,24 @@ function vectorOf(hex: string): Vector {
 }
 
 forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 1, schema: { keyspaces: [], nextTableId: 1000 }, storeOptions: { rowsPerShare: 3 }, simulation: { bodies: { flush, compact } } })
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes: 1,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    storeOptions: { rowsPerShare: 3 },
+    simulation: { bodies: { flush, compact } },
+  })
   const random = cluster.simulation.random.child("statements")
   const below: Below = (bound) => random.below(bound)
   const query = (text: string): Promise<string[]> => everyPage(cluster, 1, text, CONSISTENCY.one, 0)
   const [name, similarity] = Object.entries(SIMILARITIES)[seed % 3] as [string, (typeof SIMILARITIES)[string]]
   await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
-  await query(`CREATE TABLE app.t (k int, c int, s int STATIC, a int, e vector<float, ${DIMENSION}>, PRIMARY KEY (k, c))`)
-  await query(`CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': '${name}'}`)
+  await query(
+    `CREATE TABLE app.t (k int, c int, s int STATIC, a int, e vector<float, ${DIMENSION}>, PRIMARY KEY (k, c))`,
+  )
+  await query(
+    `CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': '${name}'}`,
+  )
   let packed = 0
   const watch = (): void => {
     const { store } = cluster.node(1)
@@ -85,64 +97,101 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
     if (dot(wanted, wanted) === 0) continue
     if (below(3) === 0) {
       // Writes while vectors are packed or searched: they must be there for the next search.
-      const early = cluster.client(1).query(`SELECT k FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT 3`, { consistency: CONSISTENCY.one, pageSize: 0, pagingState: null })
+      const early = cluster.client(1).query(`SELECT k FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT 3`, {
+        consistency: CONSISTENCY.one,
+        pageSize: 0,
+        pagingState: null,
+      })
       for (let left = 1 + below(4); left > 0; left--) await query(randomWrite(below))
       await cluster.wait(early)
     }
     const all = (await query("SELECT k, c, s, e FROM app.t")).filter((row) => !row.endsWith("null"))
-    const sorted = all.map((row) => ({ row, near: similarity(wanted, vectorOf(row.split(" ")[3] as string)) })).filter(({ near }) => near !== null)
+    const sorted = all
+      .map((row) => ({ row, near: similarity(wanted, vectorOf(row.split(" ")[3] as string)) }))
+      .filter(({ near }) => near !== null)
     const limit = 1 + below(6)
-    const expected = sorted.toSorted((a, b) => (b.near as number) - (a.near as number)).slice(0, limit).map(({ row }) => row)
-    expect(await query(`SELECT k, c, s, e FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT ${limit}`), `step ${step}`).toEqual(expected)
+    const expected = sorted
+      .toSorted((a, b) => (b.near as number) - (a.near as number))
+      .slice(0, limit)
+      .map(({ row }) => row)
+    expect(
+      await query(`SELECT k, c, s, e FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT ${limit}`),
+      `step ${step}`,
+    ).toEqual(expected)
   }
   // Otherwise all rows were named, and nothing is shown.
   expect(packed).toBeGreaterThan(20)
 })
 
-forSeeds("several nodes name the nearest rows, also when their replicas differ, and nobody reads the table", FILE, 2, async (seed) => {
-  const cluster = await SimulatedCluster.start({
-    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
-    // A SELECT scans on if one command brings as many rows as it may, which the nearest rows never do in production.
-    sizes: { ...drawSizes(seed, "mixed"), selectCommandRows: DEFAULT_SIZES.selectCommandRows },
-  })
-  const random = cluster.simulation.random.child("statements")
-  const point = (): Vector => Array.from({ length: DIMENSION }, () => random.below(2001) - 1000)
-  const query = (text: string): Promise<string[]> => everyPage(cluster, 1 + random.below(3), text, CONSISTENCY.quorum, 0)
-  const factor = seed % 2 === 0 ? 1 : 3
-  await query(`CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
-  await query(`CREATE TABLE app.t (k int PRIMARY KEY, e vector<float, ${DIMENSION}>) WITH read_repair = 'NONE'`)
-  await query("CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}")
-  await cluster.sleep(5000)
-  let deaf = 0
-  const reads = [1, 2, 3].map((node) => {
-    const { store } = cluster.node(node)
-    const apply = store.apply.bind(store)
-    store.apply = (...words) => (node === deaf ? store.lastPosition() : apply(...words))
-    return vi.spyOn(store, "read")
-  })
-  const model = new Map<number, Vector>()
-  for (let step = 1; step <= 300; step++) {
-    const [key, vector, isDeletion] = [random.below(150), point(), random.below(6) === 0]
-    // One of three replicas loses the write.
-    deaf = factor === 1 ? 0 : 1 + random.below(3)
-    const write = isDeletion ? `DELETE FROM app.t USING TIMESTAMP ${step}` : `UPDATE app.t USING TIMESTAMP ${step} SET e = [${vector.join()}]`
-    await everyPage(cluster, 1, `${write} WHERE k = ${key}`, CONSISTENCY.all, 0)
-    deaf = 0
-    if (isDeletion) model.delete(key)
-    else model.set(key, vector)
-    if (step % 20 !== 0) continue
-    const wanted = point()
-    const distance = (other: Vector): number => sum(wanted, other, (x, y) => (x - y) ** 2)
-    const limit = 1 + random.below(25)
-    const found = await query(`SELECT e FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT ${limit}`)
-    expect(found.map(vectorOf).map(distance), `step ${step}`).toEqual([...model.values()].map(distance).toSorted((a, b) => a - b).slice(0, limit))
-  }
-  const kinds = reads.flatMap(({ mock }) => mock.calls).filter(([{ table }]) => table.name === "t").map(([{ target }]) => target.kind)
-  expect(new Set(kinds)).toEqual(new Set(["partition"]))
-  // What is written while there is no index is found with the next one.
-  await query("DROP INDEX app.t_e_idx")
-  await query("INSERT INTO app.t (k, e) VALUES (999, [5000, 0, 0])")
-  await query("CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}")
-  await cluster.sleep(5000)
-  expect((await query("SELECT e FROM app.t ORDER BY e ANN OF [5000, 0, 0] LIMIT 1")).map(vectorOf)).toEqual([[5000, 0, 0]])
-})
+forSeeds(
+  "several nodes name the nearest rows, also when their replicas differ, and nobody reads the table",
+  FILE,
+  2,
+  async (seed) => {
+    const cluster = await SimulatedCluster.start({
+      seed,
+      nodes: 3,
+      schema: { keyspaces: [], nextTableId: 1000 },
+      simulation: { bodies: { flush, compact } },
+      // A SELECT scans on if one command brings as many rows as it may, which the nearest rows never do in production.
+      sizes: { ...drawSizes(seed, "mixed"), selectCommandRows: DEFAULT_SIZES.selectCommandRows },
+    })
+    const random = cluster.simulation.random.child("statements")
+    const point = (): Vector => Array.from({ length: DIMENSION }, () => random.below(2001) - 1000)
+    const query = (text: string): Promise<string[]> =>
+      everyPage(cluster, 1 + random.below(3), text, CONSISTENCY.quorum, 0)
+    const factor = seed % 2 === 0 ? 1 : 3
+    await query(`CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+    await query(`CREATE TABLE app.t (k int PRIMARY KEY, e vector<float, ${DIMENSION}>) WITH read_repair = 'NONE'`)
+    await query(
+      "CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}",
+    )
+    await cluster.sleep(5000)
+    let deaf = 0
+    const reads = [1, 2, 3].map((node) => {
+      const { store } = cluster.node(node)
+      const apply = store.apply.bind(store)
+      store.apply = (...words) => (node === deaf ? store.lastPosition() : apply(...words))
+      return vi.spyOn(store, "read")
+    })
+    const model = new Map<number, Vector>()
+    for (let step = 1; step <= 300; step++) {
+      const [key, vector, isDeletion] = [random.below(150), point(), random.below(6) === 0]
+      // One of three replicas loses the write.
+      deaf = factor === 1 ? 0 : 1 + random.below(3)
+      const write = isDeletion
+        ? `DELETE FROM app.t USING TIMESTAMP ${step}`
+        : `UPDATE app.t USING TIMESTAMP ${step} SET e = [${vector.join()}]`
+      await everyPage(cluster, 1, `${write} WHERE k = ${key}`, CONSISTENCY.all, 0)
+      deaf = 0
+      if (isDeletion) model.delete(key)
+      else model.set(key, vector)
+      if (step % 20 !== 0) continue
+      const wanted = point()
+      const distance = (other: Vector): number => sum(wanted, other, (x, y) => (x - y) ** 2)
+      const limit = 1 + random.below(25)
+      const found = await query(`SELECT e FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT ${limit}`)
+      expect(found.map(vectorOf).map(distance), `step ${step}`).toEqual(
+        [...model.values()]
+          .map(distance)
+          .toSorted((a, b) => a - b)
+          .slice(0, limit),
+      )
+    }
+    const kinds = reads
+      .flatMap(({ mock }) => mock.calls)
+      .filter(([{ table }]) => table.name === "t")
+      .map(([{ target }]) => target.kind)
+    expect(new Set(kinds)).toEqual(new Set(["partition"]))
+    // What is written while there is no index is found with the next one.
+    await query("DROP INDEX app.t_e_idx")
+    await query("INSERT INTO app.t (k, e) VALUES (999, [5000, 0, 0])")
+    await query(
+      "CREATE CUSTOM INDEX ON app.t (e) USING 'StorageAttachedIndex' WITH OPTIONS = {'similarity_function': 'euclidean'}",
+    )
+    await cluster.sleep(5000)
+    expect((await query("SELECT e FROM app.t ORDER BY e ANN OF [5000, 0, 0] LIMIT 1")).map(vectorOf)).toEqual([
+      [5000, 0, 0],
+    ])
+  },
+)

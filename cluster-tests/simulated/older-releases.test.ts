@@ -33,8 +33,11 @@ test("a member that was downgraded is shut out until it is upgraded again", asyn
   await session.run(NEW_RULES)
   const { peerChecks, heartbeats } = cluster.node(1).parts
   const admits = peerChecks.admitsHeartbeat.bind(peerChecks)
-  const downgrade = vi.spyOn(peerChecks, "admitsHeartbeat").mockImplementation((message, stamp) =>
-    admits(message, message.from === 3 ? { ...stamp, level: FEATURE_LEVEL.none } : stamp))
+  const downgrade = vi
+    .spyOn(peerChecks, "admitsHeartbeat")
+    .mockImplementation((message, stamp) =>
+      admits(message, message.from === 3 ? { ...stamp, level: FEATURE_LEVEL.none } : stamp),
+    )
   await cluster.sleep(5000)
   expect([peerChecks.isAdmitted(3), heartbeats.isAlive(3)]).toEqual([false, false])
   expect(warnings.filter((line) => line.includes("materialized view k.g requires"))).toHaveLength(1)
@@ -73,7 +76,8 @@ test("a backup with such a view has a newer format, and is not restored beside a
   const { parts, metadata } = cluster.node(1)
   vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[1]!)
   const body = Buffer.from(JSON.stringify({ schema: schemaOf(), roles: metadata.current().roles }))
-  await expect(cluster.wait(runControl(parts, "restoretables", new URLSearchParams(), body)))
-    .rejects.toThrow("Restoring materialized view k.g requires every node to be upgraded")
+  await expect(cluster.wait(runControl(parts, "restoretables", new URLSearchParams(), body))).rejects.toThrow(
+    "Restoring materialized view k.g requires every node to be upgraded",
+  )
   expect(cluster.state.schema.keyspaces).toEqual([])
 })

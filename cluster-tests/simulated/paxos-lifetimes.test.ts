@@ -14,7 +14,11 @@ const { all, one, quorum, serial } = CONSISTENCY
 
 async function start(factor: number, graceSeconds = 10 * DAY, nodes = 3): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1,
+    nodes,
+    simulation: JOBS,
+    warned: () => undefined,
+    onError: () => undefined,
     configure: () => ({ tokensPerNode: 4 }),
   })
   const replication = `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
@@ -63,7 +67,11 @@ function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table 
 
 /** The keys for which `INSERT ... IF NOT EXISTS` is applied. `values` has the columns of the table behind the key. */
 async function insertAll(
-  cluster: SimulatedCluster, node: number, level: Consistency, into = "t (k, v)", values = "1",
+  cluster: SimulatedCluster,
+  node: number,
+  level: Consistency,
+  into = "t (k, v)",
+  values = "1",
 ): Promise<number[]> {
   const applied: number[] = []
   for (const k of KEYS) {
@@ -80,11 +88,12 @@ async function kill(cluster: SimulatedCluster, ...nodes: number[]): Promise<void
 
 /** Node 3 alone gets the commits of `insert`. It then loses ranges, cleans up, and gains them again. */
 async function commitAndRegain(
-  cluster: SimulatedCluster, table: string, insert: () => Promise<number[]>,
+  cluster: SimulatedCluster,
+  table: string,
+  insert: () => Promise<number[]>,
 ): Promise<void> {
-  const alter = (factor: number): Promise<string[]> => run(
-    cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
-  )
+  const alter = (factor: number): Promise<string[]> =>
+    run(cluster, 1, `ALTER KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
   await cluster.sleep(20_000)
   const restore = failCommits(cluster, [1, 2], table)
   expect(await insert()).toEqual(KEYS)
@@ -220,10 +229,15 @@ test("a commit that is stored with too long a TTL expires with its update, and i
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS", all)
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 864000")
   const { store, metadata, process } = cluster.node(1)
-  const stateAfter = (days: number) => loadState(
-    store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), Buffer.alloc(4),
-    Math.floor(process.clock.nowMicros() / 1e6) + days * DAY, 0,
-  )
+  const stateAfter = (days: number) =>
+    loadState(
+      store,
+      paxosTable(metadata.current().schema),
+      cluster.table("ks", "t"),
+      Buffer.alloc(4),
+      Math.floor(process.clock.nowMicros() / 1e6) + days * DAY,
+      0,
+    )
   const [before, after] = [(await stateAfter(9)).committed, (await stateAfter(11)).committed]
   expect([before, after].map((commit) => commit && tablesOf(commit.update).length)).toEqual([1, 0])
   expect(after?.ballot).toEqual(before?.ballot)
@@ -251,8 +265,12 @@ test("a future ballot is remembered until its time has passed", async () => {
   const { store, metadata, process } = cluster.node(1)
   await cluster.wait(cluster.client(1).query("UPDATE ks.t SET v = 1 WHERE k = 0 IF v = 0", { consistency: quorum }))
   const { promised } = await loadState(
-    store, paxosTable(metadata.current().schema), cluster.table("ks", "t"), Buffer.alloc(4),
-    Math.floor(process.clock.nowMicros() / 1e6) + 20 * DAY, 0,
+    store,
+    paxosTable(metadata.current().schema),
+    cluster.table("ks", "t"),
+    Buffer.alloc(4),
+    Math.floor(process.clock.nowMicros() / 1e6) + 20 * DAY,
+    0,
   )
   expect(promised?.micros).toBeGreaterThan(process.clock.nowMicros() + 29 * DAY * 1e6)
 })
@@ -296,7 +314,10 @@ test("a decided value is kept when two of five replicas are removed", async () =
   restore()
   for (const node of [1, 2]) await cluster.restart(node)
   await cluster.sleep(3000)
-  for (const [node, left] of [[4, 4], [5, 3]] as const) {
+  for (const [node, left] of [
+    [4, 4],
+    [5, 3],
+  ] as const) {
     await kill(cluster, node)
     await operate(cluster, 1, "removenode", { host: `10.0.0.${node}` })
     await untilMembers(cluster, left)

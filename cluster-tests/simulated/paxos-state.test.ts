@@ -4,7 +4,13 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { type AcceptorState, NO_STATE, type Proposal, prepare, propose } from "../../coordinator/paxos/acceptor.ts"
 import { isAfter, laterBallot } from "../../coordinator/paxos/ballot.ts"
-import { acceptMutation, commitMutation, loadState, paxosTable, promiseMutation } from "../../coordinator/paxos/paxos-table.ts"
+import {
+  acceptMutation,
+  commitMutation,
+  loadState,
+  paxosTable,
+  promiseMutation,
+} from "../../coordinator/paxos/paxos-table.ts"
 import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -27,27 +33,43 @@ test("promises, acceptances and commits in any order", async () => {
   const table = cluster.table("ks", "t")
   const paxos = paxosTable(schema)
   let partition = 0
-  const steps = fc.array(fc.tuple(fc.constantFrom("prepare", "propose", "commit"), fc.integer({ min: 1, max: 12 })), { maxLength: 12 })
-  fc.assert(fc.property(steps, (given) => {
-    const key = Buffer.from(`k${partition++}`)
-    let state = NO_STATE
-    for (const [kind, micros] of given) {
-      const ballot = { micros, node: 1 }
-      // Earlier builds stored none.
-      const lineage = micros % 2 === 0 ? [micros, 0] : []
-      const proposal: Proposal = { ballot, lineage, epoch: 5, update: insert(key.toString(), 1, `v${micros}`, micros) }
-      if (kind === "commit") {
-        state = committed(state, proposal)
-        store.apply(commitMutation(schema, table, key, proposal, NOW_SECONDS), "replica", null)
-        continue
+  const steps = fc.array(fc.tuple(fc.constantFrom("prepare", "propose", "commit"), fc.integer({ min: 1, max: 12 })), {
+    maxLength: 12,
+  })
+  fc.assert(
+    fc.property(steps, (given) => {
+      const key = Buffer.from(`k${partition++}`)
+      let state = NO_STATE
+      for (const [kind, micros] of given) {
+        const ballot = { micros, node: 1 }
+        // Earlier builds stored none.
+        const lineage = micros % 2 === 0 ? [micros, 0] : []
+        const proposal: Proposal = {
+          ballot,
+          lineage,
+          epoch: 5,
+          update: insert(key.toString(), 1, `v${micros}`, micros),
+        }
+        if (kind === "commit") {
+          state = committed(state, proposal)
+          store.apply(commitMutation(schema, table, key, proposal, NOW_SECONDS), "replica", null)
+          continue
+        }
+        const next = kind === "prepare" ? prepare(state, ballot).state : propose(state, proposal).state
+        if (next === state) continue
+        state = next
+        store.apply(
+          kind === "prepare"
+            ? promiseMutation(paxos, table, key, ballot, NOW_SECONDS)
+            : acceptMutation(paxos, table, key, proposal, NOW_SECONDS),
+          "replica",
+          null,
+        )
       }
-      const next = kind === "prepare" ? prepare(state, ballot).state : propose(state, proposal).state
-      if (next === state) continue
-      state = next
-      store.apply(kind === "prepare" ? promiseMutation(paxos, table, key, ballot, NOW_SECONDS) : acceptMutation(paxos, table, key, proposal, NOW_SECONDS), "replica", null)
-    }
-    expect(loadState(store, paxos, table, key, NOW_SECONDS, 0)).toEqual(state)
-    // Made before a TRUNCATE: the contents are void, the ballots still count.
-    expect(loadState(store, paxos, table, key, NOW_SECONDS, 6)).toEqual({ ...state, accepted: null, committed: null })
-  }), { numRuns: 200, seed: 3 })
+      expect(loadState(store, paxos, table, key, NOW_SECONDS, 0)).toEqual(state)
+      // Made before a TRUNCATE: the contents are void, the ballots still count.
+      expect(loadState(store, paxos, table, key, NOW_SECONDS, 6)).toEqual({ ...state, accepted: null, committed: null })
+    }),
+    { numRuns: 200, seed: 3 },
+  )
 })

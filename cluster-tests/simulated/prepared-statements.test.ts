@@ -5,9 +5,15 @@ import { testSchema } from "../../coordinator/testing.ts"
 import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
-import { type ClientOptions, type ClientResult, type SimulatedClient, boundValues } from "../../simulation/cluster/simulated-client.ts"
+import {
+  type ClientOptions,
+  type ClientResult,
+  type SimulatedClient,
+  boundValues,
+} from "../../simulation/cluster/simulated-client.ts"
 
-const VIEW = "CREATE MATERIALIZED VIEW app.v AS SELECT * FROM app.t WHERE id IS NOT NULL AND b IS NOT NULL PRIMARY KEY (b, id)"
+const VIEW =
+  "CREATE MATERIALIZED VIEW app.v AS SELECT * FROM app.t WHERE id IS NOT NULL AND b IS NOT NULL PRIMARY KEY (b, id)"
 const OTHER_TABLE = "CREATE TABLE app.u (id int PRIMARY KEY, b int)"
 const SCHEMA = [
   "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -47,10 +53,18 @@ class Statement {
   async execute(options: ClientOptions = {}): Promise<string> {
     const { version } = this.#client.state
     const resultMetadataId = version < 5 ? null : (this.#known?.resultMetadata?.id.toString("latin1") ?? null)
-    return this.#told(this.#client.execute(this.id, { skipMetadata: true, resultMetadataId, ...options }), options.skipMetadata ?? true)
+    return this.#told(
+      this.#client.execute(this.id, { skipMetadata: true, resultMetadataId, ...options }),
+      options.skipMetadata ?? true,
+    )
   }
   batch(values: readonly Buffer[]): Promise<string> {
-    return this.#told(this.#client.batch("LOGGED", [{ query: null, preparedId: this.id.toString("latin1"), values: boundValues(values) }]), true)
+    return this.#told(
+      this.#client.batch("LOGGED", [
+        { query: null, preparedId: this.id.toString("latin1"), values: boundValues(values) },
+      ]),
+      true,
+    )
   }
   get id(): Buffer {
     return this.#known?.id as Buffer
@@ -61,7 +75,9 @@ class Statement {
       const { kind, metadata, metadataChanged, rows } = await this.#cluster.wait(answer)
       if (kind !== "rows") return kind
       const columns = (skips && !metadataChanged ? this.#known?.resultMetadata : metadata)?.columns ?? []
-      return rows.map((row) => row.map((value, index) => `${columns[index]?.name}=${value?.readInt32BE(0) ?? "null"}`).join(" ")).join(", ")
+      return rows
+        .map((row) => row.map((value, index) => `${columns[index]?.name}=${value?.readInt32BE(0) ?? "null"}`).join(" "))
+        .join(", ")
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       return error.code === ERROR_CODE.unprepared ? "unprepared" : error.message
@@ -70,8 +86,11 @@ class Statement {
 }
 
 const STATEMENTS = {
-  t: "SELECT * FROM app.t WHERE id = 1", i: "INSERT INTO app.t (id, b) VALUES (1, 2)", v: "SELECT * FROM app.v",
-  u: "SELECT * FROM app.u", f: "SELECT app.f(b) FROM app.u",
+  t: "SELECT * FROM app.t WHERE id = 1",
+  i: "INSERT INTO app.t (id, b) VALUES (1, 2)",
+  v: "SELECT * FROM app.v",
+  u: "SELECT * FROM app.u",
+  f: "SELECT app.f(b) FROM app.u",
 }
 
 /** As Cassandra 5.0.6 does for each: the letters of the statements above that it forgets; and what brings the old state back for the next. */
@@ -84,7 +103,10 @@ const CHANGES: readonly (readonly [change: string, forgotten: string, undo?: str
   ["ALTER TABLE app.t WITH default_time_to_live = 7000", "ti"],
   ["CREATE INDEX ix ON app.t (c)", "ti"],
   ["DROP INDEX app.ix", "ti"],
-  ["CREATE MATERIALIZED VIEW app.w AS SELECT id, b, c FROM app.t WHERE id IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, id)", ""],
+  [
+    "CREATE MATERIALIZED VIEW app.w AS SELECT id, b, c FROM app.t WHERE id IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, id)",
+    "",
+  ],
   ["ALTER MATERIALIZED VIEW app.v WITH gc_grace_seconds = 5", "v"],
   ["DROP MATERIALIZED VIEW app.v", "v", VIEW],
   ["ALTER TYPE app.ty ADD z int", "tiv"],
@@ -93,7 +115,10 @@ const CHANGES: readonly (readonly [change: string, forgotten: string, undo?: str
   ["ALTER TABLE app.u ADD x int", "uf"],
   ["DROP TABLE app.u", "uf", OTHER_TABLE],
   ["CREATE TYPE app.other (a int)", ""],
-  ["CREATE OR REPLACE FUNCTION app.f (n int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return 7'", "f"],
+  [
+    "CREATE OR REPLACE FUNCTION app.f (n int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return 7'",
+    "f",
+  ],
   ["CREATE FUNCTION app.f (n text) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return 7'", "f"],
   ["CREATE FUNCTION app.g (n int) RETURNS NULL ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return 7'", ""],
   ["DROP KEYSPACE app", "tivuf"],
@@ -133,7 +158,10 @@ function clientOf(cluster: SimulatedCluster, version: number): SimulatedClient {
 describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
   test("read by the columns that there are, also when another client has prepared the statement again", async () => {
     const cluster = await started(2)
-    const [first, second] = [await new Statement(cluster, clientOf(cluster, version), SELECT).prepare(), await new Statement(cluster, clientOf(cluster, version), SELECT).prepare()]
+    const [first, second] = [
+      await new Statement(cluster, clientOf(cluster, version), SELECT).prepare(),
+      await new Statement(cluster, clientOf(cluster, version), SELECT).prepare(),
+    ]
     const byId = { values: [ONE] }
     expect(await second.execute(byId)).toBe(OLD)
     await cluster.wait(cluster.client(2).query("ALTER TABLE app.t ADD aa int"))
@@ -153,7 +181,10 @@ describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
   test("do not write values of types that the columns had", async () => {
     const cluster = await started(3)
     const insert = "INSERT INTO app.u (id, b) VALUES (?, ?)"
-    const [first, second] = [await new Statement(cluster, clientOf(cluster, version), insert).prepare(), await new Statement(cluster, clientOf(cluster, version), insert).prepare()]
+    const [first, second] = [
+      await new Statement(cluster, clientOf(cluster, version), insert).prepare(),
+      await new Statement(cluster, clientOf(cluster, version), insert).prepare(),
+    ]
     const values = [ONE, ONE]
     expect(await second.execute({ values })).toBe("void")
     await cluster.wait(cluster.client(2).query("DROP TABLE app.u"))
@@ -169,7 +200,10 @@ describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
 
 test("who prepares again learns nothing new when only options have changed, and nobody else has to", async () => {
   const cluster = await started(4)
-  const [first, second] = [await new Statement(cluster, cluster.client(1), SELECT).prepare(), await new Statement(cluster, cluster.client(1), SELECT).prepare()]
+  const [first, second] = [
+    await new Statement(cluster, cluster.client(1), SELECT).prepare(),
+    await new Statement(cluster, cluster.client(1), SELECT).prepare(),
+  ]
   await cluster.wait(cluster.client(2).query("ALTER TABLE app.t WITH gc_grace_seconds = 7000"))
   expect(await second.execute({ values: [ONE] })).toBe("unprepared")
   await first.prepare()
@@ -182,8 +216,10 @@ test("a client that prepares on one connection and executes on another is believ
   await cluster.wait(cluster.client(2).query("ALTER TABLE app.t ADD aa int"))
   const again = await new Statement(cluster, cluster.client(1), SELECT).prepare()
   const other = cluster.client(1)
-  const elsewhere = (): Promise<ClientResult> => cluster.wait(other.execute(again.id, { values: [ONE], skipMetadata: true }))
-  for (let attempt = 0; attempt < 3; attempt++) await expect(elsewhere()).rejects.toMatchObject({ code: ERROR_CODE.unprepared })
+  const elsewhere = (): Promise<ClientResult> =>
+    cluster.wait(other.execute(again.id, { values: [ONE], skipMetadata: true }))
+  for (let attempt = 0; attempt < 3; attempt++)
+    await expect(elsewhere()).rejects.toMatchObject({ code: ERROR_CODE.unprepared })
   await cluster.sleep(10_001)
   expect((await elsewhere()).rows).toHaveLength(1)
   // Each connection by itself.

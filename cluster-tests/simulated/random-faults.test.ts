@@ -39,7 +39,8 @@ class Newest implements RowSink {
   row(bytes: Uint8Array, from: number, to: number): boolean {
     const row = decodeRow(new ByteReader(bytes, from, to))
     const place = `${this.#key}/${decodeClustering(row.clustering)[0]?.readInt32BE(0)}`
-    for (const stamp of [row.marker, row.deletion, ...row.cells]) if (stamp !== null) this.#see(place, stamp.timestampLow)
+    for (const stamp of [row.marker, row.deletion, ...row.cells])
+      if (stamp !== null) this.#see(place, stamp.timestampLow)
     return true
   }
   partitionEnd(): void {}
@@ -109,7 +110,11 @@ class Run {
     const nowSeconds = Math.floor(this.cluster.simulation.clock.nowMicros() / 1e6)
     const kind = random.below(12)
     const mutation =
-      kind === 0 ? deletePartition(key, timestamp, nowSeconds) : kind <= 2 ? deleteRow(key, clustering, timestamp, nowSeconds) : insert(key, clustering, `v${timestamp}`, timestamp)
+      kind === 0
+        ? deletePartition(key, timestamp, nowSeconds)
+        : kind <= 2
+          ? deleteRow(key, clustering, timestamp, nowSeconds)
+          : insert(key, clustering, `v${timestamp}`, timestamp)
     const place = kind === 0 ? `${key}/` : `${key}/${clustering}`
     this.writes++
     if (!(await this.#succeeds(this.cluster.startWrite(node, mutation, consistency)))) return
@@ -122,11 +127,15 @@ class Run {
     const key = Buffer.from(KEYS[random.below(KEYS.length)] as string)
     const expected = [...this.quorum].filter(([place]) => place.startsWith(`${key.toString()}/`))
     const table = this.cluster.table("ks", "t")
-    const command: ReadCommand = { ...wholeTable(table, this.#nowSeconds()), target: { kind: "partition", token: tokenOf(key), key } }
+    const command: ReadCommand = {
+      ...wholeTable(table, this.#nowSeconds()),
+      target: { kind: "partition", token: tokenOf(key), key },
+    }
     const found = new Newest()
     this.reads++
     if (!(await this.#succeeds(this.cluster.startRead(node, command, CONSISTENCY.quorum, found)))) return
-    for (const [place, timestamp] of expected) expect(found.of(place), `law 1: ${place} read through node ${node}`).toBeGreaterThanOrEqual(timestamp)
+    for (const [place, timestamp] of expected)
+      expect(found.of(place), `law 1: ${place} read through node ${node}`).toBeGreaterThanOrEqual(timestamp)
   }
 
   #nowSeconds(): number {
@@ -153,7 +162,10 @@ class Run {
       const node = this.#aNode(random)
       switch (random.below(5)) {
         case 0:
-          this.cluster.partition([node], this.#environment.nodes.filter((other) => other !== node))
+          this.cluster.partition(
+            [node],
+            this.#environment.nodes.filter((other) => other !== node),
+          )
           break
         case 1:
         case 2:
@@ -181,7 +193,8 @@ class Run {
     const table = cluster.table("ks", "t")
     const found = new Newest()
     await cluster.read(1, wholeTable(table, this.#nowSeconds()), CONSISTENCY.all, found)
-    for (const [place, timestamp] of this.any) expect(found.of(place), `law 2: ${place}`).toBeGreaterThanOrEqual(timestamp)
+    for (const [place, timestamp] of this.any)
+      expect(found.of(place), `law 2: ${place}`).toBeGreaterThanOrEqual(timestamp)
     await cluster.converged("ks", "t", 0)
   }
 }

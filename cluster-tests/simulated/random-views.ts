@@ -28,10 +28,18 @@ interface Expression {
 export const VALUE_COUNT = 3
 
 export const COMPARISONS: Readonly<Record<string, (a: number, b: number) => boolean>> = {
-  "=": (a, b) => a === b, "<": (a, b) => a < b, "<=": (a, b) => a <= b, ">": (a, b) => a > b, ">=": (a, b) => a >= b,
+  "=": (a, b) => a === b,
+  "<": (a, b) => a < b,
+  "<=": (a, b) => a <= b,
+  ">": (a, b) => a > b,
+  ">=": (a, b) => a >= b,
 }
 const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
-  "+": (a, b) => a + b, "-": (a, b) => a - b, "*": (a, b) => a * b, "/": (a, b) => a / b, "%": (a, b) => a % b,
+  "+": (a, b) => a + b,
+  "-": (a, b) => a - b,
+  "*": (a, b) => a * b,
+  "/": (a, b) => a / b,
+  "%": (a, b) => a % b,
 }
 
 export function pick<T>(random: Random, from: readonly T[]): T {
@@ -47,10 +55,20 @@ export function randomTable(random: Random, name: string): Modelled {
   const columns = ["p", "q", "a", "b", "c"]
   const rowKey = columns.slice(0, pick(random, [1, 2, 2, 2, 3]))
   const key = keyOf(random, rowKey, Math.min(pick(random, [1, 1, 2]), rowKey.length))
-  return { name, columns, rowKey, ...key, create: tableText(name, { columns, ...key }), rows: (tables) => tables.get(name)! }
+  return {
+    name,
+    columns,
+    rowKey,
+    ...key,
+    create: tableText(name, { columns, ...key }),
+    rows: (tables) => tables.get(name)!,
+  }
 }
 
-export function tableText(name: string, { columns, keyText, orderText }: Pick<Modelled, "columns" | "keyText" | "orderText">): string {
+export function tableText(
+  name: string,
+  { columns, keyText, orderText }: Pick<Modelled, "columns" | "keyText" | "orderText">,
+): string {
   return `CREATE TABLE k.${name} (${columns.map((each) => `${each} int`).join(", ")}, ${keyText})${orderText}`
 }
 
@@ -62,7 +80,10 @@ export function randomView(random: Random, name: string, from: Modelled): Modell
   // Of two key columns with the same values, the first is the one that holds the row's key.
   const names = rowKey.map(({ text }) => `x${key.findIndex((each) => each.text === text)}`)
   const source = { text: `k.${from.name}`, filtered: from.columns, rows: from.rows }
-  return { ...viewOf(random, name, source, key, Math.min(pick(random, [1, 1, 2]), key.length), some(1 + random.below(4))), rowKey: names }
+  return {
+    ...viewOf(random, name, source, key, Math.min(pick(random, [1, 1, 2]), key.length), some(1 + random.below(4))),
+    rowKey: names,
+  }
 }
 
 export function randomJoin(random: Random, name: string, left: Modelled, right: Modelled): Modelled {
@@ -74,7 +95,9 @@ export function randomJoin(random: Random, name: string, left: Modelled, right: 
   const leftOn = shuffled(random, ofLeft(left.columns)).slice(0, rightOn.length)
   const clustering = (rowKey: string[], columns: string[], on: string[]): Expression[] => {
     const added = random.below(3) === 0 ? [expression(random, columns)] : []
-    return shuffled(random, [...rowKey.map(column), ...added.filter(({ text }) => !rowKey.includes(text))]).filter(({ text }) => !on.includes(text))
+    return shuffled(random, [...rowKey.map(column), ...added.filter(({ text }) => !rowKey.includes(text))]).filter(
+      ({ text }) => !on.includes(text),
+    )
   }
   const key = [
     ...leftOn.map(column),
@@ -87,12 +110,22 @@ export function randomJoin(random: Random, name: string, left: Modelled, right: 
   const source: Source = {
     text: `k.${left.name} l ${isOuter ? "LEFT " : ""}JOIN k.${right.name} r ON ${leftOn.map((each, at) => `${each} = ${rightOn[at]}`).join(" AND ")}`,
     filtered: isOuter ? ofLeft(left.columns) : all,
-    rows: (tables) => qualified(left.rows(tables), "l").flatMap((row) => {
-      const partners = qualified(right.rows(tables), "r").filter((other) => leftOn.every((each, at) => row[each] === other[rightOn[at]!]))
-      return isOuter && partners.length === 0 ? [row] : partners.map((other) => ({ ...row, ...other }))
-    }),
+    rows: (tables) =>
+      qualified(left.rows(tables), "l").flatMap((row) => {
+        const partners = qualified(right.rows(tables), "r").filter((other) =>
+          leftOn.every((each, at) => row[each] === other[rightOn[at]!]),
+        )
+        return isOuter && partners.length === 0 ? [row] : partners.map((other) => ({ ...row, ...other }))
+      }),
   }
-  return viewOf(random, name, source, key, leftOn.length, [0, 1, 2].map(() => expression(random, all)))
+  return viewOf(
+    random,
+    name,
+    source,
+    key,
+    leftOn.length,
+    [0, 1, 2].map(() => expression(random, all)),
+  )
 }
 
 interface Source {
@@ -102,7 +135,14 @@ interface Source {
   readonly rows: Modelled["rows"]
 }
 
-function viewOf(random: Random, name: string, source: Source, key: Expression[], partitionColumns: number, values: Expression[]): Modelled {
+function viewOf(
+  random: Random,
+  name: string,
+  source: Source,
+  key: Expression[],
+  partitionColumns: number,
+  values: Expression[],
+): Modelled {
   const selected = [...key, ...values]
   const columns = selected.map((_, index) => `x${index}`)
   const keyNames = columns.slice(0, key.length)
@@ -111,12 +151,17 @@ function viewOf(random: Random, name: string, source: Source, key: Expression[],
   const selection = selected.map(({ text }, index) => `${text} AS x${index}`).join(", ")
   const query = `SELECT ${selection} FROM ${source.text}${filter === null ? "" : ` WHERE ${filter.text}`}`
   return {
-    name, columns, rowKey: [], ...primaryKey,
+    name,
+    columns,
+    rowKey: [],
+    ...primaryKey,
     create: `CREATE MATERIALIZED VIEW IF NOT EXISTS k.${name} AS ${query} ${primaryKey.keyText}${primaryKey.orderText}`,
-    rows: (tables) => source.rows(tables)
-      .filter((row) => filter?.holds(row) ?? true)
-      .map((row): ModelRow => Object.fromEntries(selected.map((each, index) => [`x${index}`, each.of(row)])))
-      .filter((row) => keyNames.every((each) => row[each] !== null)),
+    rows: (tables) =>
+      source
+        .rows(tables)
+        .filter((row) => filter?.holds(row) ?? true)
+        .map((row): ModelRow => Object.fromEntries(selected.map((each, index) => [`x${index}`, each.of(row)])))
+        .filter((row) => keyNames.every((each) => row[each] !== null)),
   }
 }
 
@@ -146,11 +191,16 @@ function expression(random: Random, columns: readonly string[]): Expression {
 }
 
 /** `operators`: comparisons, IN or IS NOT NULL. */
-export function condition(random: Random, name: string, operators = [...Object.keys(COMPARISONS), "IN", "IS NOT NULL"]) {
+export function condition(
+  random: Random,
+  name: string,
+  operators = [...Object.keys(COMPARISONS), "IN", "IS NOT NULL"],
+) {
   const operator = pick(random, operators)
   const [first, second] = [random.below(VALUE_COUNT), random.below(VALUE_COUNT)]
   const compare = COMPARISONS[operator]
-  const accepts = (value: number): boolean => compare?.(value, first) ?? (operator !== "IN" || value === first || value === second)
+  const accepts = (value: number): boolean =>
+    compare?.(value, first) ?? (operator !== "IN" || value === first || value === second)
   return {
     text: `${name} ${operator}${compare !== undefined ? ` ${first}` : operator === "IN" ? ` (${first}, ${second})` : ""}`,
     holds: (row: ModelRow): boolean => typeof row[name] === "number" && accepts(row[name]),
@@ -161,14 +211,16 @@ export function condition(random: Random, name: string, operators = [...Object.k
 export function randomWrite(random: Random, table: Modelled, clock: number, ttlSeconds: number): string {
   const using = `USING TIMESTAMP ${1000 + clock - random.below(12)}`
   const ttl = random.below(5) === 0 ? ` AND TTL ${ttlSeconds}` : ""
-  const valueOf = (name: string): string => (!table.rowKey.includes(name) && random.below(8) === 0 ? "null" : String(random.below(VALUE_COUNT)))
+  const valueOf = (name: string): string =>
+    !table.rowKey.includes(name) && random.below(8) === 0 ? "null" : String(random.below(VALUE_COUNT))
   const equal = (names: readonly string[]): string[] => names.map((name) => `${name} = ${valueOf(name)}`)
   const kind = random.below(16)
   if (kind === 0) {
     const prefix = table.rowKey.slice(0, table.partitionKey.length + random.below(table.clustering.length + 2))
     return `DELETE FROM k.${table.name} ${using} WHERE ${equal(prefix).join(" AND ")}`
   }
-  if (kind < 8) return `INSERT INTO k.${table.name} (${table.columns.join(", ")}) VALUES (${table.columns.map(valueOf).join(", ")}) ${using}${ttl}`
+  if (kind < 8)
+    return `INSERT INTO k.${table.name} (${table.columns.join(", ")}) VALUES (${table.columns.map(valueOf).join(", ")}) ${using}${ttl}`
   const changed = shuffled(random, table.columns.slice(table.rowKey.length)).slice(0, 1 + random.below(2))
   return `UPDATE k.${table.name} ${using}${ttl} SET ${equal(changed).join(", ")} WHERE ${equal(table.rowKey).join(" AND ")}`
 }
@@ -177,16 +229,22 @@ export function randomWrite(random: Random, table: Modelled, clock: number, ttlS
 export function randomRead(random: Random, { partitionKey, clustering, columns }: Modelled, row: ModelRow): string {
   const kind = random.below(10)
   if (kind === 0) return `SELECT DISTINCT ${partitionKey.join(", ")} FROM $`
-  if (kind === 1) return `SELECT count(*), sum(${columns.at(-1)}) FROM $ GROUP BY ${[...partitionKey, ...clustering.slice(0, random.below(2))].join(", ")}`
+  if (kind === 1)
+    return `SELECT count(*), sum(${columns.at(-1)}) FROM $ GROUP BY ${[...partitionKey, ...clustering.slice(0, random.below(2))].join(", ")}`
   const valueOf = (name: string): number => row[name] ?? 0
-  const near = (name: string): string => (random.below(2) === 0 ? `${name} = ${valueOf(name)}` : `${name} IN (${valueOf(name)}, 0, 2)`)
+  const near = (name: string): string =>
+    random.below(2) === 0 ? `${name} = ${valueOf(name)}` : `${name} IN (${valueOf(name)}, 0, 2)`
   const isOrdered = kind < 5 && clustering.length > 0
   const where = kind < 8 ? partitionKey.map((name) => `${name} = ${valueOf(name)}`) : []
   const fixed = random.below(2) * random.below(clustering.length + 1)
   where.push(...clustering.slice(0, fixed).map(near))
-  for (const operators of [["<", "<="], [">", ">="]]) {
+  for (const operators of [
+    ["<", "<="],
+    [">", ">="],
+  ]) {
     const sliced = clustering.slice(fixed, fixed + 1 + random.below(4))
-    if (sliced.length > 0 && random.below(3) === 0) where.push(`(${sliced.join(", ")}) ${pick(random, operators)} (${sliced.map(valueOf).join(", ")})`)
+    if (sliced.length > 0 && random.below(3) === 0)
+      where.push(`(${sliced.join(", ")}) ${pick(random, operators)} (${sliced.map(valueOf).join(", ")})`)
   }
   if (random.below(5) === 0) where.push(`${columns.at(-1)} > 0`)
   return [

@@ -21,8 +21,11 @@ forSeeds("rows that exist throughout a read are returned once, whole and in orde
     `CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${Math.min(nodes, 2)}}`,
     `CREATE TABLE app.t (p int, c int, s int STATIC, v int, w int, a int, b int, pad text, PRIMARY KEY (p, c))
       WITH CLUSTERING ORDER BY (c DESC)`,
-    "CREATE INDEX ON app.t (v)", "CREATE INDEX ON app.t (w) USING 'sai'", "CREATE INDEX ON app.t (s)",
-  ]) await cluster.wait(send(text))
+    "CREATE INDEX ON app.t (v)",
+    "CREATE INDEX ON app.t (w) USING 'sai'",
+    "CREATE INDEX ON app.t (s)",
+  ])
+    await cluster.wait(send(text))
   await built(cluster, 3)
   const insert = (p: number, c: number, version: number): string => `INSERT INTO app.t (p, c, s, v, w, a, b, pad)
     VALUES (${p}, ${c}, 1, 1, ${1 + random.below(3)}, ${version}, ${version}, '${"x".repeat(random.below(3000))}')`
@@ -57,7 +60,10 @@ forSeeds("rows that exist throughout a read are returned once, whole and in orde
       const rows = await read(query, pageSize)
       expect(staying(rows), query).toEqual(expected[index])
       expect(new Set(rows.map((row) => row.slice(0, 17))).size, query).toBe(rows.length)
-      expect(rows.filter((row) => row.slice(18, 26) !== row.slice(27)), query).toEqual([])
+      expect(
+        rows.filter((row) => row.slice(18, 26) !== row.slice(27)),
+        query,
+      ).toEqual([])
     }
   }
   isReading = false

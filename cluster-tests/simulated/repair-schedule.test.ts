@@ -11,7 +11,11 @@ const ROUND_MS = 130_000
 
 async function start(): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 3, simulation: JOBS, warned: () => undefined, onError: () => undefined,
+    seed: 1,
+    nodes: 3,
+    simulation: JOBS,
+    warned: () => undefined,
+    onError: () => undefined,
     configure: () => ({ tokensPerNode: 1 }),
   })
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
@@ -33,7 +37,10 @@ async function passDays(cluster: SimulatedCluster, days: number): Promise<void> 
 /** Only `node` gets the deletions, and their hints are lost. */
 async function deleteOnlyOn(cluster: SimulatedCluster, node: number): Promise<void> {
   const hints = vi.spyOn(cluster.node(node).hints, "add").mockReturnValue(false)
-  cluster.partition([node], [1, 2, 3].filter((other) => other !== node))
+  cluster.partition(
+    [node],
+    [1, 2, 3].filter((other) => other !== node),
+  )
   for (let k = 0; k < KEYS; k++) await run(cluster, node, `DELETE FROM ks.t WHERE k = ${k}`, CONSISTENCY.one)
   await cluster.sleep(5000)
   hints.mockRestore()

@@ -81,13 +81,22 @@ class Town {
       if (random.below(10) === 0) cluster.heal()
       else if (random.below(8) === 0) {
         const alone = nodes[random.below(nodes.length)] as number
-        cluster.partition([alone], nodes.filter((node) => node !== alone))
+        cluster.partition(
+          [alone],
+          nodes.filter((node) => node !== alone),
+        )
       }
       const node = nodes[random.below(nodes.length)] as number
       if (random.below(6) === 0) await this.forgetHints(node)
-      const writing = cluster.client(node).query(statement(random, number), { consistency: CONSISTENCY.one }).then(() => undefined, (error: unknown) => {
-        if (!(error instanceof RequestError)) throw error
-      })
+      const writing = cluster
+        .client(node)
+        .query(statement(random, number), { consistency: CONSISTENCY.one })
+        .then(
+          () => undefined,
+          (error: unknown) => {
+            if (!(error instanceof RequestError)) throw error
+          },
+        )
       await cluster.wait(Promise.race([writing, clock.sleep(random.below(3) === 0 ? 3000 : 50)]))
     }
   }
@@ -116,8 +125,15 @@ class Town {
   /** Every node repairs the ranges of which it is the first replica; returns the number of mutations that took. */
   async repair(): Promise<number> {
     let mutations = 0
-    for (const { parts: { repairs } } of this.cluster.running) {
-      for (const session of repairs.sessions({ tables: TABLES.map((name) => this.cluster.table("ks", name)), isPrimary: true, range: null })) mutations += await this.cluster.wait(repairs.run(session, false))
+    for (const {
+      parts: { repairs },
+    } of this.cluster.running) {
+      for (const session of repairs.sessions({
+        tables: TABLES.map((name) => this.cluster.table("ks", name)),
+        isPrimary: true,
+        range: null,
+      }))
+        mutations += await this.cluster.wait(repairs.run(session, false))
     }
     return mutations
   }
@@ -138,7 +154,8 @@ class Town {
     const { nodes } = this.#environment
     const starter = cluster.running[random.below(cluster.running.length)]!.parts.repairs
     const work = async (): Promise<void> => {
-      for (const session of starter.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null })) await starter.run(session, random.below(2) === 0)
+      for (const session of starter.sessions({ tables: [cluster.table("ks", "t")], isPrimary: false, range: null }))
+        await starter.run(session, random.below(2) === 0)
     }
     const outcome = work().catch((error: unknown) => {
       if (!(error instanceof RepairError)) throw error
@@ -160,7 +177,8 @@ class Town {
   /** Flushes and purges on some nodes. */
   async purgeHere(isHere: (node: number) => boolean): Promise<void> {
     const tables = [...TABLES, "by_a"].map((name) => this.cluster.table("ks", name).id)
-    for (const { node, store } of this.cluster.running) if (isHere(node)) await this.cluster.wait(store.operations!.compact(tables))
+    for (const { node, store } of this.cluster.running)
+      if (isHere(node)) await this.cluster.wait(store.operations!.compact(tables))
   }
 }
 
@@ -172,12 +190,18 @@ function hex(bytes: Uint8Array | null): string {
 function visible(partitions: readonly ResponsePartition[], atSeconds: number): Map<string, string> {
   const found = new Map<string, string>()
   for (const { key, rows } of partitions) {
-    const shown = rows.map(({ bytes }) => {
-      const row = decodeRow(new ByteReader(bytes))
-      const cells = row.cells.filter(({ kind, expiresAt }) => kind === CELL_KIND.plain || (kind === CELL_KIND.expiring && expiresAt > atSeconds))
-      const isMarked = row.marker !== null && (row.marker.expiresAt === 0 || row.marker.expiresAt > atSeconds)
-      return cells.length === 0 && !isMarked ? "" : `${hex(row.clustering)} ${isMarked} ${cells.map(({ column, path, value }) => `${column}[${hex(path)}]=${hex(value)}`).join()}`
-    }).filter((row) => row !== "")
+    const shown = rows
+      .map(({ bytes }) => {
+        const row = decodeRow(new ByteReader(bytes))
+        const cells = row.cells.filter(
+          ({ kind, expiresAt }) => kind === CELL_KIND.plain || (kind === CELL_KIND.expiring && expiresAt > atSeconds),
+        )
+        const isMarked = row.marker !== null && (row.marker.expiresAt === 0 || row.marker.expiresAt > atSeconds)
+        return cells.length === 0 && !isMarked
+          ? ""
+          : `${hex(row.clustering)} ${isMarked} ${cells.map(({ column, path, value }) => `${column}[${hex(path)}]=${hex(value)}`).join()}`
+      })
+      .filter((row) => row !== "")
     if (shown.length > 0) found.set(key.toString("hex"), shown.join("\n"))
   }
   return found
@@ -187,8 +211,21 @@ async function expectEqual(town: Town, name: string, before: Map<number, Respons
   const { cluster } = town
   const table = cluster.table("ks", name)
   const atSeconds = Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
-  const merged = mergeAnswers(wholeTable(table, atSeconds), [...before].map(([node, partitions]) => ({ node, partitions })))
-  const together = visible(merged.partitions.map(({ token, key, deletion, tombstones, rows }) => ({ token, key, deletion, tombstones, live: 0, rows: rows.map(({ bytes, live, row }) => ({ bytes, live, isStatic: row.isStatic })) })), atSeconds)
+  const merged = mergeAnswers(
+    wholeTable(table, atSeconds),
+    [...before].map(([node, partitions]) => ({ node, partitions })),
+  )
+  const together = visible(
+    merged.partitions.map(({ token, key, deletion, tombstones, rows }) => ({
+      token,
+      key,
+      deletion,
+      tombstones,
+      live: 0,
+      rows: rows.map(({ bytes, live, row }) => ({ bytes, live, isStatic: row.isStatic })),
+    })),
+    atSeconds,
+  )
   const snapshot = cluster.running[0]!.metadata.current()
   for (const [node, partitions] of await town.contents(table)) {
     const own = visible(partitions, atSeconds)
@@ -203,12 +240,22 @@ async function expectEqual(town: Town, name: string, before: Map<number, Respons
 async function expectViewRight({ cluster }: Town): Promise<void> {
   await cluster.simulation.run(() => cluster.running.every(({ views }) => views.pending === 0), { maxMs: 120_000 })
   const rowsOf = async (node: number, table: string): Promise<string[]> => {
-    const { rows } = await cluster.wait(cluster.client(node).query(`SELECT k, c, a, b FROM ks.${table}`, { consistency: CONSISTENCY.one, pageSize: 10_000 }))
+    const { rows } = await cluster.wait(
+      cluster
+        .client(node)
+        .query(`SELECT k, c, a, b FROM ks.${table}`, { consistency: CONSISTENCY.one, pageSize: 10_000 }),
+    )
     // 1 and 1.0 are one row. Which is shown, the newest cell says, and the view does not have all of them.
     const plain = (value: Buffer): string => String(value.readInt8(4) / 10 ** value.readInt32BE(0))
-    return rows.filter(([, , a]) => a !== null).map((row) => row.map((value, index) => (value === null ? "" : index === 1 ? plain(value) : value.toString("hex"))).join(" ")).sort()
+    return rows
+      .filter(([, , a]) => a !== null)
+      .map((row) =>
+        row.map((value, index) => (value === null ? "" : index === 1 ? plain(value) : value.toString("hex"))).join(" "),
+      )
+      .sort()
   }
-  for (const { node } of cluster.running) expect(await rowsOf(node, "by_a"), `law 3: through node ${node}`).toEqual(await rowsOf(node, "t"))
+  for (const { node } of cluster.running)
+    expect(await rowsOf(node, "by_a"), `law 3: through node ${node}`).toEqual(await rowsOf(node, "t"))
 }
 
 async function allContents(town: Town, cluster: SimulatedCluster): Promise<Awaited<ReturnType<Town["contents"]>>[]> {
@@ -219,82 +266,107 @@ async function allContents(town: Town, cluster: SimulatedCluster): Promise<Await
 
 /** However little there is. Their digests are compared with those that the others make by a walk. */
 const evenNodesHashInJobs: NonNullable<ClusterOptions["ports"]> = (ports, { node }) => {
-  return node % 2 === 1 ? ports : { ...ports, openStore: (parts) => ports.openStore({ ...parts, options: { ...parts.options, digestJobFromBytes: 0 } }) }
+  return node % 2 === 1
+    ? ports
+    : {
+        ...ports,
+        openStore: (parts) => ports.openStore({ ...parts, options: { ...parts.options, digestJobFromBytes: 0 } }),
+      }
 }
 
-forSeeds("replicas are repaired", "cluster-tests/simulated/repair.test.ts", 3, async (_seed, environment) => {
-  // With scheduled repairs no replica would purge before it is repaired.
-  const configure = () => ({ autoRepair: false })
-  const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined, configure })
-  const town = new Town(cluster, environment)
-  await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
-  for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
-  environment.begin(cluster)
-  await town.write(WRITES)
-  for (const node of environment.nodes) await town.forgetHints(node)
-  await environment.settle(cluster, 10_000)
-  await town.purgeHere((node) => node % 2 === 0)
-  await town.repairAmongFaults()
-  await environment.settle(cluster, 10_000)
+forSeeds(
+  "replicas are repaired",
+  "cluster-tests/simulated/repair.test.ts",
+  3,
+  async (_seed, environment) => {
+    // With scheduled repairs no replica would purge before it is repaired.
+    const configure = () => ({ autoRepair: false })
+    const cluster = await environment.start({
+      simulation: JOBS,
+      ports: evenNodesHashInJobs,
+      warned: () => undefined,
+      configure,
+    })
+    const town = new Town(cluster, environment)
+    await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
+    for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
+    environment.begin(cluster)
+    await town.write(WRITES)
+    for (const node of environment.nodes) await town.forgetHints(node)
+    await environment.settle(cluster, 10_000)
+    await town.purgeHere((node) => node % 2 === 0)
+    await town.repairAmongFaults()
+    await environment.settle(cluster, 10_000)
 
-  const before = await allContents(town, cluster)
-  const mutations = await town.repair()
-  for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
-  await expectViewRight(town)
-  expect(await town.repair(), "law 2").toBe(0)
-
-  await cluster.sleep((GC_GRACE_SECONDS + 60) * 1000)
-  await town.purgeHere((node) => node % 2 === 1)
-  expect(await town.repair(), "law 2, after some have purged").toBe(0)
-  for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
-  await expectViewRight(town)
-
-  const [loser] = environment.nodes as [number]
-  await town.loseTable(loser)
-  expect(await town.repair(), "what one replica has lost comes from others").toBeGreaterThan(mutations === 0 ? 0 : 1)
-  for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
-  await expectViewRight(town)
-
-  await town.loseTable(loser)
-  await town.repairAmongFaults(true)
-  await environment.settle(cluster, 10_000)
-  await town.repair()
-  for (const [node, partitions] of await town.contents(cluster.table("ks", "t"))) expect(partitions, `law 4: node ${node}`).toEqual([])
-  await expectViewRight(town)
-}, { copies: 3, nodes: 4, repairEverySeconds: 0 })
-
-forSeeds("replicas repair themselves", "cluster-tests/simulated/repair.test.ts", 2, async (_seed, environment) => {
-  const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined })
-  const town = new Town(cluster, environment)
-  await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
-  for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
-  environment.begin(cluster)
-  await town.write(WRITES / 2)
-  for (const node of environment.nodes) await town.forgetHints(node)
-  // What is in hints alone comes now.
-  await environment.settle(cluster, 20_000)
-  const before = await allContents(town, cluster)
-  // Not before the others have all that the node has: its view would speak of rows that nobody knows.
-  for (const isLost of [false, true]) {
-    if (isLost) await town.loseTable(1)
-    await cluster.sleep(60_000)
+    const before = await allContents(town, cluster)
+    const mutations = await town.repair()
     for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
     await expectViewRight(town)
-  }
+    expect(await town.repair(), "law 2").toBe(0)
 
-  // What the last repair wrote is compared once more. Then nobody has written, and nothing is read.
-  await cluster.sleep(60_000)
-  let runs = 0
-  for (const { parts: { repairs } } of cluster.running) {
-    const run = repairs.run.bind(repairs)
-    repairs.run = (...words) => {
-      runs++
-      return run(...words)
+    await cluster.sleep((GC_GRACE_SECONDS + 60) * 1000)
+    await town.purgeHere((node) => node % 2 === 1)
+    expect(await town.repair(), "law 2, after some have purged").toBe(0)
+    for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
+    await expectViewRight(town)
+
+    const [loser] = environment.nodes as [number]
+    await town.loseTable(loser)
+    expect(await town.repair(), "what one replica has lost comes from others").toBeGreaterThan(mutations === 0 ? 0 : 1)
+    for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
+    await expectViewRight(town)
+
+    await town.loseTable(loser)
+    await town.repairAmongFaults(true)
+    await environment.settle(cluster, 10_000)
+    await town.repair()
+    for (const [node, partitions] of await town.contents(cluster.table("ks", "t")))
+      expect(partitions, `law 4: node ${node}`).toEqual([])
+    await expectViewRight(town)
+  },
+  { copies: 3, nodes: 4, repairEverySeconds: 0 },
+)
+
+forSeeds(
+  "replicas repair themselves",
+  "cluster-tests/simulated/repair.test.ts",
+  2,
+  async (_seed, environment) => {
+    const cluster = await environment.start({ simulation: JOBS, ports: evenNodesHashInJobs, warned: () => undefined })
+    const town = new Town(cluster, environment)
+    await cluster.wait(cluster.client(1).query(`CREATE KEYSPACE ks WITH replication = ${environment.replicationText}`))
+    for (const text of SCHEMA) await cluster.wait(cluster.client(1).query(text))
+    environment.begin(cluster)
+    await town.write(WRITES / 2)
+    for (const node of environment.nodes) await town.forgetHints(node)
+    // What is in hints alone comes now.
+    await environment.settle(cluster, 20_000)
+    const before = await allContents(town, cluster)
+    // Not before the others have all that the node has: its view would speak of rows that nobody knows.
+    for (const isLost of [false, true]) {
+      if (isLost) await town.loseTable(1)
+      await cluster.sleep(60_000)
+      for (const [index, name] of TABLES.entries()) await expectEqual(town, name, before[index]!)
+      await expectViewRight(town)
     }
-  }
-  await cluster.sleep(60_000)
-  expect(runs).toBe(0)
-  await cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, c) VALUES (1, 1)"))
-  await cluster.sleep(60_000)
-  expect(runs).toBeGreaterThan(0)
-}, { copies: 3, nodes: 3, repairEverySeconds: 5 })
+
+    // What the last repair wrote is compared once more. Then nobody has written, and nothing is read.
+    await cluster.sleep(60_000)
+    let runs = 0
+    for (const {
+      parts: { repairs },
+    } of cluster.running) {
+      const run = repairs.run.bind(repairs)
+      repairs.run = (...words) => {
+        runs++
+        return run(...words)
+      }
+    }
+    await cluster.sleep(60_000)
+    expect(runs).toBe(0)
+    await cluster.wait(cluster.client(1).query("INSERT INTO ks.t (k, c) VALUES (1, 1)"))
+    await cluster.sleep(60_000)
+    expect(runs).toBeGreaterThan(0)
+  },
+  { copies: 3, nodes: 3, repairEverySeconds: 5 },
+)

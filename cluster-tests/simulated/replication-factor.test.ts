@@ -21,8 +21,14 @@ function options(factor: number): string {
 }
 
 async function start(seed: number, factor: number): Promise<Setting> {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 4, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, ingest, compact } } })
-  const run: Setting["run"] = (text, consistency = CONSISTENCY.quorum, node = 1) => cluster.wait(cluster.client(node).query(text, { consistency }))
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes: 4,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, ingest, compact } },
+  })
+  const run: Setting["run"] = (text, consistency = CONSISTENCY.quorum, node = 1) =>
+    cluster.wait(cluster.client(node).query(text, { consistency }))
   const found: Setting["found"] = async (text, consistency) => {
     let count = 0
     for (let k = 0; k < ROWS; k++) count += (await run(text(k), consistency, (k % 4) + 1)).rows.length
@@ -31,14 +37,20 @@ async function start(seed: number, factor: number): Promise<Setting> {
   await run(`CREATE KEYSPACE ks WITH replication = ${options(factor)}`)
   await run("CREATE TABLE ks.t (k int PRIMARY KEY, a int, v text)")
   await run("CREATE INDEX ON ks.t (v)")
-  await run("CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND k IS NOT NULL PRIMARY KEY (a, k)")
+  await run(
+    "CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND k IS NOT NULL PRIMARY KEY (a, k)",
+  )
   await cluster.sleep(2000)
   for (let k = 0; k < ROWS; k++) await run(`INSERT INTO ks.t (k, a, v) VALUES (${k}, ${k}, 'v${k}')`)
   await cluster.sleep(2000)
   return { cluster, run, found }
 }
 
-test.each([[1, 3], [1, 2], [2, 3]])("from %i to %i: every row is found at every level, in the table, its index and its view", async (before, after) => {
+test.each([
+  [1, 3],
+  [1, 2],
+  [2, 3],
+])("from %i to %i: every row is found at every level, in the table, its index and its view", async (before, after) => {
   const { run, found } = await start(after * 10 + before, before)
   await run(`ALTER KEYSPACE ks WITH replication = ${options(after)}`)
   for (const level of [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]) {
@@ -53,7 +65,10 @@ test("writes since then are on the new replicas too, conditional updates see wha
   const { cluster, run, found } = await start(5, 1)
   await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)
   for (let k = 0; k < ROWS; k++) {
-    expect((await run(`INSERT INTO ks.t (k, v) VALUES (${k}, 'second') IF NOT EXISTS`, CONSISTENCY.quorum, (k % 4) + 1)).rows[0]?.[0]).toEqual(Buffer.from([0]))
+    expect(
+      (await run(`INSERT INTO ks.t (k, v) VALUES (${k}, 'second') IF NOT EXISTS`, CONSISTENCY.quorum, (k % 4) + 1))
+        .rows[0]?.[0],
+    ).toEqual(Buffer.from([0]))
     await run(`UPDATE ks.t SET v = 'new' WHERE k = ${k}`)
   }
   await cluster.sleep(2000)
@@ -66,26 +81,32 @@ test("writes since then are on the new replicas too, conditional updates see wha
   expect(await found((k) => `SELECT k FROM ks.t WHERE v = 'new' AND k = ${k} ALLOW FILTERING`)).toBe(ROWS)
 })
 
-test.each(["before", "after"])("rows that were deleted while a node was no replica stay away when it is one again: a view made %s that", async (when) => {
-  const { cluster, run } = await start(8, 3)
-  const makeView = (): Promise<ClientResult> => run("CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
-  await run(`ALTER KEYSPACE ks WITH replication = ${options(1)}`)
-  if (when === "before") await makeView()
-  for (let k = 0; k < ROWS; k++) await run(`DELETE FROM ks.t WHERE k = ${k}`)
-  await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)
-  if (when === "after") await makeView()
-  await cluster.sleep(10_000)
-  const rows = async (): Promise<number[]> => {
-    const found: number[] = []
-    for (const table of ["t", "by_a", "by_v"]) found.push((await run(`SELECT k FROM ks.${table}`)).rows.length)
-    return found
-  }
-  expect(await rows()).toEqual([0, 0, 0])
-  // What a new replica would tell of this row has the value of before.
-  for (let k = 0; k < ROWS; k++) await run(`UPDATE ks.t SET a = 7 WHERE k = ${k}`)
-  await cluster.sleep(5000)
-  expect(await rows()).toEqual([ROWS, ROWS, 0])
-})
+test.each(["before", "after"])(
+  "rows that were deleted while a node was no replica stay away when it is one again: a view made %s that",
+  async (when) => {
+    const { cluster, run } = await start(8, 3)
+    const makeView = (): Promise<ClientResult> =>
+      run(
+        "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+      )
+    await run(`ALTER KEYSPACE ks WITH replication = ${options(1)}`)
+    if (when === "before") await makeView()
+    for (let k = 0; k < ROWS; k++) await run(`DELETE FROM ks.t WHERE k = ${k}`)
+    await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)
+    if (when === "after") await makeView()
+    await cluster.sleep(10_000)
+    const rows = async (): Promise<number[]> => {
+      const found: number[] = []
+      for (const table of ["t", "by_a", "by_v"]) found.push((await run(`SELECT k FROM ks.${table}`)).rows.length)
+      return found
+    }
+    expect(await rows()).toEqual([0, 0, 0])
+    // What a new replica would tell of this row has the value of before.
+    for (let k = 0; k < ROWS; k++) await run(`UPDATE ks.t SET a = 7 WHERE k = ${k}`)
+    await cluster.sleep(5000)
+    expect(await rows()).toEqual([ROWS, ROWS, 0])
+  },
+)
 
 test("a new replica that is down stops no write; the old one does, since it is read", async () => {
   const { cluster, run } = await start(6, 1)
@@ -93,15 +114,22 @@ test("a new replica that is down stops no write; the old one does, since it is r
   cluster.kill(4)
   await cluster.sleep(5000)
   const refused: unknown[] = []
-  for (let k = 0; k < ROWS; k++) await run(`UPDATE ks.t SET v = 'w' WHERE k = ${k}`).catch((error: unknown) => refused.push(error))
+  for (let k = 0; k < ROWS; k++)
+    await run(`UPDATE ks.t SET v = 'w' WHERE k = ${k}`).catch((error: unknown) => refused.push(error))
   expect(refused.length).toBeGreaterThan(0)
   expect(refused.length).toBeLessThan(ROWS / 2)
   for (const error of refused) expect(error).toBeInstanceOf(UnavailableError)
 })
 
 test("a keyspace without tables, or without more nodes, has its new factor at once", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 7, nodes: 1, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, ingest, compact } } })
-  const run = (text: string): Promise<ClientResult> => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))
+  const cluster = await SimulatedCluster.start({
+    seed: 7,
+    nodes: 1,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, ingest, compact } },
+  })
+  const run = (text: string): Promise<ClientResult> =>
+    cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))
   await run(`CREATE KEYSPACE ks WITH replication = ${options(1)}`)
   await run("CREATE TABLE ks.t (k int PRIMARY KEY)")
   await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)

@@ -21,44 +21,61 @@ async function beats(cluster: SimulatedCluster): Promise<number[]> {
   return counts
 }
 
-const terms = (cluster: SimulatedCluster): string[] => cluster.running.map(({ metadata: { pulse } }) => `${pulse.term} of ${pulse.leader}`)
+const terms = (cluster: SimulatedCluster): string[] =>
+  cluster.running.map(({ metadata: { pulse } }) => `${pulse.term} of ${pulse.leader}`)
 
-test.each([1, 3])("%i nodes rest beside a client that says nothing; a statement to one wakes all, and they rest again", async (nodes) => {
-  const cluster = await resting(nodes, nodes)
-  expect(Math.max(...await beats(cluster))).toBeLessThanOrEqual(3)
-  await cluster.wait(cluster.client(1).query(ASKED))
-  expect(Math.min(...await beats(cluster))).toBeGreaterThanOrEqual(9)
-  await cluster.sleep(3000)
-  expect(Math.max(...await beats(cluster))).toBeLessThanOrEqual(3)
-})
+test.each([1, 3])(
+  "%i nodes rest beside a client that says nothing; a statement to one wakes all, and they rest again",
+  async (nodes) => {
+    const cluster = await resting(nodes, nodes)
+    expect(Math.max(...(await beats(cluster)))).toBeLessThanOrEqual(3)
+    await cluster.wait(cluster.client(1).query(ASKED))
+    expect(Math.min(...(await beats(cluster)))).toBeGreaterThanOrEqual(9)
+    await cluster.sleep(3000)
+    expect(Math.max(...(await beats(cluster)))).toBeLessThanOrEqual(3)
+  },
+)
 
 test("nobody rests while a node is down", async () => {
   const cluster = await resting(4)
   cluster.kill(3)
   await cluster.sleep(20_000)
-  expect(Math.min(...await beats(cluster))).toBeGreaterThanOrEqual(9)
+  expect(Math.min(...(await beats(cluster)))).toBeGreaterThanOrEqual(9)
 })
 
-test.each([1, 2, 3, 4, 5])("a leader that is cut off after a long rest is replaced and taken for down within four seconds: seed %i", async (seed) => {
-  const cluster = await resting(seed)
-  await cluster.sleep(120_000)
-  cluster.partition([1], [2, 3])
-  const others = [cluster.node(2), cluster.node(3)]
-  await cluster.simulation.run(() => others.some(({ metadata }) => metadata.isLeader) && others.every(({ liveness }) => !liveness.isAlive(1)), { maxMs: 4000 })
-})
+test.each([1, 2, 3, 4, 5])(
+  "a leader that is cut off after a long rest is replaced and taken for down within four seconds: seed %i",
+  async (seed) => {
+    const cluster = await resting(seed)
+    await cluster.sleep(120_000)
+    cluster.partition([1], [2, 3])
+    const others = [cluster.node(2), cluster.node(3)]
+    await cluster.simulation.run(
+      () => others.some(({ metadata }) => metadata.isLeader) && others.every(({ liveness }) => !liveness.isAlive(1)),
+      { maxMs: 4000 },
+    )
+  },
+)
 
-test.each([0, 100, 400, 600])("resting and waking change no leader and let no lease end, over links that take %i ms", async (delayMs) => {
-  const cluster = await resting(delayMs)
-  const before = terms(cluster)
-  cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
-  const { clock, random } = cluster.simulation
-  let doubts = 0
-  for (let round = 0; round < 40; round++) {
-    await cluster.sleep(2000 + random.below(6000))
-    await cluster.wait(cluster.client(1 + (round % 3)).query(ASKED))
-    // The lag has come all at once.
-    if (round === 1) clock.every(20, () => (doubts += cluster.running.filter(({ metadata }) => metadata.isInDoubt(clock.monotonicMs())).length))
-  }
-  expect(doubts).toBe(0)
-  expect(terms(cluster)).toEqual(before)
-})
+test.each([0, 100, 400, 600])(
+  "resting and waking change no leader and let no lease end, over links that take %i ms",
+  async (delayMs) => {
+    const cluster = await resting(delayMs)
+    const before = terms(cluster)
+    cluster.simulation.hub.conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
+    const { clock, random } = cluster.simulation
+    let doubts = 0
+    for (let round = 0; round < 40; round++) {
+      await cluster.sleep(2000 + random.below(6000))
+      await cluster.wait(cluster.client(1 + (round % 3)).query(ASKED))
+      // The lag has come all at once.
+      if (round === 1)
+        clock.every(
+          20,
+          () => (doubts += cluster.running.filter(({ metadata }) => metadata.isInDoubt(clock.monotonicMs())).length),
+        )
+    }
+    expect(doubts).toBe(0)
+    expect(terms(cluster)).toEqual(before)
+  },
+)

@@ -19,7 +19,8 @@ async function restored(seed: number, between: "a table" | "elections" = "a tabl
     await run(cluster, 1, "CREATE TABLE ks.orders (k int PRIMARY KEY, v int)")
     await run(cluster, 1, "INSERT INTO ks.orders (k, v) VALUES (1, 111)", CONSISTENCY.all)
   } else {
-    for (let left = 2; left > 0; left--) await cluster.wait(start(cluster.node(1).metadata.leader)).then(() => cluster.sleep(3000))
+    for (let left = 2; left > 0; left--)
+      await cluster.wait(start(cluster.node(1).metadata.leader)).then(() => cluster.sleep(3000))
   }
   await cluster.sleep(seed % 2 === 0 ? 20_000 : 1000)
   for (const [index, copy] of [copyDisk(cluster, 1), ...older].entries()) restoreDisk(cluster, index + 1, copy)
@@ -27,18 +28,23 @@ async function restored(seed: number, between: "a table" | "elections" = "a tabl
 }
 
 describe("copies of different moments", () => {
-  test.each(["a table", "elections"] as const)("with %s between them, a diverged log is refused by name and replaced on request", async (between) => {
-    const { cluster, start, log } = await restored(1, between)
-    await cluster.wait(Promise.all([start(2), start(3)]))
-    await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
-    await expect(cluster.wait(start(1))).rejects.toThrow(/diverged from that of 10\.0\.0\.[23]:7000.*--on-stale-data replace/)
-    await expect(cluster.wait(start(1, { onStaleData: "keep" }))).rejects.toThrow("diverged")
-    expect(log).toContain("2: 10.0.0.1:7000 is refused: its metadata log has diverged from this node's")
-    await cluster.wait(start(1, { onStaleData: "replace" }))
-    await untilMembers(cluster, 3)
-    expect(tablesOf(cluster, 1)).toEqual(["payments", "t"])
-    expect(await rowsOf(cluster, 1, "payments", CONSISTENCY.all)).toEqual([])
-  })
+  test.each(["a table", "elections"] as const)(
+    "with %s between them, a diverged log is refused by name and replaced on request",
+    async (between) => {
+      const { cluster, start, log } = await restored(1, between)
+      await cluster.wait(Promise.all([start(2), start(3)]))
+      await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
+      await expect(cluster.wait(start(1))).rejects.toThrow(
+        /diverged from that of 10\.0\.0\.[23]:7000.*--on-stale-data replace/,
+      )
+      await expect(cluster.wait(start(1, { onStaleData: "keep" }))).rejects.toThrow("diverged")
+      expect(log).toContain("2: 10.0.0.1:7000 is refused: its metadata log has diverged from this node's")
+      await cluster.wait(start(1, { onStaleData: "replace" }))
+      await untilMembers(cluster, 3)
+      expect(tablesOf(cluster, 1)).toEqual(["payments", "t"])
+      expect(await rowsOf(cluster, 1, "payments", CONSISTENCY.all)).toEqual([])
+    },
+  )
 
   test("a diverged node whose network comes up late never exchanges rows with the others", async () => {
     const { cluster, start } = await restored(1)
@@ -48,18 +54,25 @@ describe("copies of different moments", () => {
     await run(cluster, 1, "INSERT INTO ks.orders (k, v) VALUES (2, 222)", CONSISTENCY.one)
     cluster.heal()
     await cluster.sleep(130_000)
-    expect(cluster.running.map(({ node, parts }) => [node, parts.isBinaryOpen]).sort()).toEqual([[1, false], [2, true], [3, true]])
+    expect(cluster.running.map(({ node, parts }) => [node, parts.isBinaryOpen]).sort()).toEqual([
+      [1, false],
+      [2, true],
+      [3, true],
+    ])
     expect(await rowsOf(cluster, 2, "payments")).toEqual([])
   })
 
-  test.each([1, 2, 3, 4, 5, 6, 7, 8])("started together, all nodes go on with the newest schema (seed %i)", async (seed) => {
-    const { cluster, start } = await restored(seed)
-    await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
-    await cluster.sleep(5000)
-    await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
-    for (const node of [1, 2, 3]) expect(tablesOf(cluster, node)).toEqual(["orders", "payments", "t"])
-    expect(await rowsOf(cluster, 3, "orders", CONSISTENCY.all)).toEqual(["1 111"])
-  })
+  test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+    "started together, all nodes go on with the newest schema (seed %i)",
+    async (seed) => {
+      const { cluster, start } = await restored(seed)
+      await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
+      await cluster.sleep(5000)
+      await run(cluster, 2, "CREATE TABLE ks.payments (k int PRIMARY KEY, v int)")
+      for (const node of [1, 2, 3]) expect(tablesOf(cluster, node)).toEqual(["orders", "payments", "t"])
+      expect(await rowsOf(cluster, 3, "orders", CONSISTENCY.all)).toEqual(["1 111"])
+    },
+  )
 })
 
 describe("an old copy from when the node was the only voter elects itself, and", () => {
@@ -82,7 +95,11 @@ describe("an old copy from when the node was the only voter elects itself, and",
     return operated
   }
 
-  test.each([[2, false], [3, false], [3, true]])("is the one that stops serving (%i nodes, restarted: %s)", async (nodes, areRestarted) => {
+  test.each([
+    [2, false],
+    [3, false],
+    [3, true],
+  ])("is the one that stops serving (%i nodes, restarted: %s)", async (nodes, areRestarted) => {
     const { cluster } = await split(nodes, areRestarted)
     expect(cluster.running.filter(({ parts }) => !parts.isBinaryOpen).map(({ node }) => node)).toEqual([1])
   })
@@ -105,7 +122,10 @@ describe("a forced recovery", () => {
     for (const node of [1, 2]) cluster.kill(node)
     await cluster.sleep(5000)
     const plan = await recover(cluster, 3, [1, 2], true)
-    expect(plan).toMatchObject({ survivors: ["10.0.0.3:7000"], keyspaces: [{ keyspace: "ks", allData: 0, quorumWrites: expect.closeTo(1) }] })
+    expect(plan).toMatchObject({
+      survivors: ["10.0.0.3:7000"],
+      keyspaces: [{ keyspace: "ks", allData: 0, quorumWrites: expect.closeTo(1) }],
+    })
     await expect(run(cluster, 3, "CREATE TABLE ks.more (k int PRIMARY KEY)")).rejects.toThrow("majority")
     expect(await recover(cluster, 3, [1, 2])).toEqual({ ...plan, isDryRun: false })
     await recover(cluster, 3, [1, 2])
@@ -125,12 +145,19 @@ describe("a forced recovery", () => {
     await cluster.sleep(5000)
     cluster.partition([1, 2, 3], [4, 5])
     await cluster.sleep(10_000)
-    for (const name of ["a", "b", "c", "d", "e", "f", "g", "h"]) await run(cluster, 1, `CREATE TABLE ks.${name} (k int PRIMARY KEY)`)
+    for (const name of ["a", "b", "c", "d", "e", "f", "g", "h"])
+      await run(cluster, 1, `CREATE TABLE ks.${name} (k int PRIMARY KEY)`)
     await recover(cluster, 5, [1, 2, 3])
     await run(cluster, 4, "CREATE TABLE ks.ours (k int PRIMARY KEY)")
     cluster.heal()
     await cluster.sleep(15_000)
-    expect([1, 2, 3, 4, 5].map((node) => cluster.node(node).parts.admission.refusal?.why)).toEqual(["diverged", "diverged", "diverged", undefined, undefined])
+    expect([1, 2, 3, 4, 5].map((node) => cluster.node(node).parts.admission.refusal?.why)).toEqual([
+      "diverged",
+      "diverged",
+      "diverged",
+      undefined,
+      undefined,
+    ])
     expect([tablesOf(cluster, 4), tablesOf(cluster, 5), restarts]).toEqual([["ours", "t"], ["ours", "t"], []])
   })
 
@@ -141,7 +168,11 @@ describe("a forced recovery", () => {
     const lost = voters.filter((node) => node !== leader)
     for (const node of lost) cluster.kill(node)
     await cluster.sleep(15_000)
-    await recover(cluster, [1, 2, 3, 4].find((node) => !voters.includes(node))!, lost)
+    await recover(
+      cluster,
+      [1, 2, 3, 4].find((node) => !voters.includes(node))!,
+      lost,
+    )
     await run(cluster, leader, "CREATE TABLE ks.more (k int PRIMARY KEY)")
     expect(tablesOf(cluster, leader)).toEqual(["more", "t"])
   })

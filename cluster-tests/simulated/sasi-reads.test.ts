@@ -15,8 +15,12 @@ const FILE = "cluster-tests/simulated/sasi-reads.test.ts"
 const COLUMNS = "(k int, c text, s text STATIC, a text, b text, d text, n int, PRIMARY KEY (k, c))"
 const PACKAGE = "org.apache.cassandra.index.sasi.analyzer."
 const INDEXES = [
-  "(c) OPTIONS {'mode': 'CONTAINS'}", "(s)", "(a)", `(b) OPTIONS {'mode': 'CONTAINS', 'analyzer_class': '${PACKAGE}NonTokenizingAnalyzer', 'case_sensitive': 'false'}`,
-  `(d) OPTIONS {'mode': 'CONTAINS', 'analyzer_class': '${PACKAGE}DelimiterAnalyzer'}`, "(n) OPTIONS {'mode': 'SPARSE'}",
+  "(c) OPTIONS {'mode': 'CONTAINS'}",
+  "(s)",
+  "(a)",
+  `(b) OPTIONS {'mode': 'CONTAINS', 'analyzer_class': '${PACKAGE}NonTokenizingAnalyzer', 'case_sensitive': 'false'}`,
+  `(d) OPTIONS {'mode': 'CONTAINS', 'analyzer_class': '${PACKAGE}DelimiterAnalyzer'}`,
+  "(n) OPTIONS {'mode': 'SPARSE'}",
 ]
 
 interface Row {
@@ -33,7 +37,8 @@ interface Query {
 }
 type Below = (bound: number) => number
 
-const letters = (below: Below, least: number, most: number, from: string): string => Array.from({ length: least + below(most - least + 1) }, () => from[below(from.length)] ?? "").join("")
+const letters = (below: Below, least: number, most: number, from: string): string =>
+  Array.from({ length: least + below(most - least + 1) }, () => from[below(from.length)] ?? "").join("")
 
 /** One restriction, with what it says in JavaScript. */
 function randomQuery(below: Below): Query {
@@ -43,9 +48,16 @@ function randomQuery(below: Below): Query {
   const terms = (row: Row): readonly string[] => {
     const value = row[name]
     if (value === null) return []
-    return name === "d" ? value.split(",").filter((term) => term !== "") : name === "b" ? [value.toLowerCase()] : [value]
+    return name === "d"
+      ? value.split(",").filter((term) => term !== "")
+      : name === "b"
+        ? [value.toLowerCase()]
+        : [value]
   }
-  const some = (where: string, fits: (term: string) => boolean): Query => ({ where, fits: (row) => terms(row).some(fits) })
+  const some = (where: string, fits: (term: string) => boolean): Query => ({
+    where,
+    fits: (row) => terms(row).some(fits),
+  })
   const hasPrefixes = name !== "d"
   const hasParts = name === "c" || name === "b" || name === "d"
   const bound = below(6)
@@ -53,13 +65,21 @@ function randomQuery(below: Below): Query {
     case 0:
       return { where: `n > ${bound} AND n <= ${bound + 2}`, fits: ({ n }) => n !== null && n > bound && n <= bound + 2 }
     case 1:
-      return hasPrefixes ? some(`${name} = '${wanted}'`, (term) => term === folded) : { where: `n = ${bound}`, fits: ({ n }) => n === bound }
+      return hasPrefixes
+        ? some(`${name} = '${wanted}'`, (term) => term === folded)
+        : { where: `n = ${bound}`, fits: ({ n }) => n === bound }
     case 2:
-      return hasPrefixes ? some(`${name} LIKE '${wanted}%'`, (term) => term.startsWith(folded)) : some(`${name} LIKE '${wanted}'`, (term) => term === folded)
+      return hasPrefixes
+        ? some(`${name} LIKE '${wanted}%'`, (term) => term.startsWith(folded))
+        : some(`${name} LIKE '${wanted}'`, (term) => term === folded)
     case 3:
-      return hasParts ? some(`${name} LIKE '%${wanted}'`, (term) => term.endsWith(folded)) : some(`${name} LIKE '${wanted}'`, (term) => term === folded)
+      return hasParts
+        ? some(`${name} LIKE '%${wanted}'`, (term) => term.endsWith(folded))
+        : some(`${name} LIKE '${wanted}'`, (term) => term === folded)
     default:
-      return hasParts ? some(`${name} LIKE '%${wanted}%'`, (term) => term.includes(folded)) : some(`${name} LIKE '${wanted}%'`, (term) => term.startsWith(folded))
+      return hasParts
+        ? some(`${name} LIKE '%${wanted}%'`, (term) => term.includes(folded))
+        : some(`${name} LIKE '${wanted}%'`, (term) => term.startsWith(folded))
   }
 }
 
@@ -90,12 +110,16 @@ function rowOf(line: string): Row {
 
 forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, async (seed) => {
   const cluster = await SimulatedCluster.start({
-    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } },
+    seed,
+    nodes: 3,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("statements")
   const below: Below = (bound) => random.below(bound)
-  const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> => everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
+  const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> =>
+    everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
   await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await query(`CREATE TABLE app.t ${COLUMNS} WITH read_repair = 'NONE'`)
   await query(`CREATE TABLE app.u ${COLUMNS}`)
@@ -110,14 +134,18 @@ forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, asyn
     // A partition without rows has no clustering, and SASI indexes do not find it.
     const all = await query(`SELECT k, c, s, a, b, d, n FROM app.u${key === undefined ? "" : ` WHERE k = ${key}`}`)
     const expected = all.filter((line) => line.split(" ")[1] !== "null" && both.every((one) => one.fits(rowOf(line))))
-    expect(await query(`SELECT k, c, s, a, b, d, n FROM app.t WHERE ${where} ALLOW FILTERING`, level), where).toEqual(expected)
+    expect(await query(`SELECT k, c, s, a, b, d, n FROM app.t WHERE ${where} ALLOW FILTERING`, level), where).toEqual(
+      expected,
+    )
     if (expected.length > 0) found++
   }
   const waiting = [...INDEXES]
   for (let step = 0; step < 150; step++) {
     if (step % 8 === 0 && waiting.length > 0) {
       const [target = "", options] = (waiting.splice(below(waiting.length), 1)[0] ?? "").split(" OPTIONS ")
-      await query(`CREATE CUSTOM INDEX ON app.t ${target} USING '${SASI_CLASS}'${options === undefined ? "" : ` WITH OPTIONS = ${options}`}`)
+      await query(
+        `CREATE CUSTOM INDEX ON app.t ${target} USING '${SASI_CLASS}'${options === undefined ? "" : ` WITH OPTIONS = ${options}`}`,
+      )
     }
     const statement = randomWrite(below, 1000 + step - below(10))
     await query(statement.replaceAll("TABLE", "app.u"), CONSISTENCY.all)

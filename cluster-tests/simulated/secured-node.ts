@@ -16,11 +16,24 @@ export interface SecuredNode {
 }
 
 export async function securedNode(
-  settings: Partial<SecuritySettings> = {}, config: Partial<NodeConfig> = {}, options: Partial<ClusterOptions> = {},
+  settings: Partial<SecuritySettings> = {},
+  config: Partial<NodeConfig> = {},
+  options: Partial<ClusterOptions> = {},
 ): Promise<SecuredNode> {
-  const security = { ...OPEN, hasLogins: true, hasPermissions: true, superuserPassword: "first", hashRounds: 4, ...settings }
+  const security = {
+    ...OPEN,
+    hasLogins: true,
+    hasPermissions: true,
+    superuserPassword: "first",
+    hashRounds: 4,
+    ...settings,
+  }
   const cluster = await SimulatedCluster.start({
-    seed: 1, nodes: 1, simulation: { bodies: { password, flush, compact } }, configure: () => ({ ...config, security }), ...options,
+    seed: 1,
+    nodes: 1,
+    simulation: { bodies: { password, flush, compact } },
+    configure: () => ({ ...config, security }),
+    ...options,
   })
   const client: SecuredNode["client"] = (role, remote = "10.0.0.99:40000") => {
     const made = cluster.client(1)

@@ -6,7 +6,13 @@ import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment, type Knobs } from "../../simulation/cluster/environment.ts"
 
 /** `fixed`: knobs that the test cannot do without. */
-export function forSeeds(name: string, file: string, usual: number, run: (seed: number, environment: Environment) => Promise<void>, fixed: Partial<Knobs> = {}): void {
+export function forSeeds(
+  name: string,
+  file: string,
+  usual: number,
+  run: (seed: number, environment: Environment) => Promise<void>,
+  fixed: Partial<Knobs> = {},
+): void {
   const only = process.env["SIMULATION_SEED"]
   const count = Number(process.env["SIMULATION_SEEDS"] ?? usual)
   const first = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
@@ -20,7 +26,8 @@ export function forSeeds(name: string, file: string, usual: number, run: (seed: 
       try {
         await withAmbientStubs(() => run(seed, environment))
       } catch (error) {
-        if (error instanceof Error) error.message += `\nreplay: SIMULATION_SEED=${seed} npx vitest run ${file}\nto change a knob: SIMULATION_KNOBS="${environment.toString()}"`
+        if (error instanceof Error)
+          error.message += `\nreplay: SIMULATION_SEED=${seed} npx vitest run ${file}\nto change a knob: SIMULATION_KNOBS="${environment.toString()}"`
         throw error
       } finally {
         leftSeconds -= process.cpuUsage(before).user / 1e6

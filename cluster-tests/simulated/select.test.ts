@@ -19,36 +19,52 @@ const STATEMENTS = [
   "SELECT k, count(*), max(c) FROM app.t GROUP BY k",
 ]
 
-forSeeds("pages of any size give what no paging gives", "cluster-tests/simulated/select.test.ts", 3, async (_seed, environment) => {
-  const cluster = await environment.start({})
-  const random = cluster.simulation.random.child("statements")
-  const clients = environment.nodes.map((node) => cluster.client(node))
-  const run = (text: string, options: ClientOptions = {}): ReturnType<SimulatedClient["query"]> => cluster.wait((clients[random.below(clients.length)] as SimulatedClient).query(text, options))
-  await run(`CREATE KEYSPACE app WITH replication = ${environment.replicationText}`)
-  await run("CREATE TABLE app.t (k int, c int, s int STATIC, v int, w text, PRIMARY KEY (k, c))")
-  environment.begin(cluster)
-  for (let step = 0; step < 150; step++) await run(randomWrite((bound) => random.below(bound)), { consistency: CONSISTENCY.all })
+forSeeds(
+  "pages of any size give what no paging gives",
+  "cluster-tests/simulated/select.test.ts",
+  3,
+  async (_seed, environment) => {
+    const cluster = await environment.start({})
+    const random = cluster.simulation.random.child("statements")
+    const clients = environment.nodes.map((node) => cluster.client(node))
+    const run = (text: string, options: ClientOptions = {}): ReturnType<SimulatedClient["query"]> =>
+      cluster.wait((clients[random.below(clients.length)] as SimulatedClient).query(text, options))
+    await run(`CREATE KEYSPACE app WITH replication = ${environment.replicationText}`)
+    await run("CREATE TABLE app.t (k int, c int, s int STATIC, v int, w text, PRIMARY KEY (k, c))")
+    environment.begin(cluster)
+    for (let step = 0; step < 150; step++)
+      await run(
+        randomWrite((bound) => random.below(bound)),
+        { consistency: CONSISTENCY.all },
+      )
 
-  const page = async (text: string, pageSize: number, pagingState: Buffer | null, consistency: Consistency): Promise<{ rows: string[]; next: Buffer | null }> => {
-    const { rows, pagingState: next } = await run(text, { pageSize, pagingState, consistency })
-    return { rows: rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" ")), next }
-  }
-  for (const text of STATEMENTS) {
-    for (const consistency of [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]) {
-      const whole = (await page(text, 0, null, consistency)).rows
-      const pageSize = 1 + random.below(6)
-      const paged: string[] = []
-      let state: Buffer | null = null
-      do {
-        const { rows, next }: { rows: string[]; next: Buffer | null } = await page(text, pageSize, state, consistency)
-        expect(rows.length).toBeLessThanOrEqual(pageSize)
-        paged.push(...rows)
-        state = next
-      } while (state !== null)
-      expect(paged, `${text}, pages of ${pageSize}`).toEqual(whole)
+    const page = async (
+      text: string,
+      pageSize: number,
+      pagingState: Buffer | null,
+      consistency: Consistency,
+    ): Promise<{ rows: string[]; next: Buffer | null }> => {
+      const { rows, pagingState: next } = await run(text, { pageSize, pagingState, consistency })
+      return { rows: rows.map((row) => row.map((value) => value?.toString("hex") ?? "null").join(" ")), next }
     }
-  }
-}, PATIENT)
+    for (const text of STATEMENTS) {
+      for (const consistency of [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all]) {
+        const whole = (await page(text, 0, null, consistency)).rows
+        const pageSize = 1 + random.below(6)
+        const paged: string[] = []
+        let state: Buffer | null = null
+        do {
+          const { rows, next }: { rows: string[]; next: Buffer | null } = await page(text, pageSize, state, consistency)
+          expect(rows.length).toBeLessThanOrEqual(pageSize)
+          paged.push(...rows)
+          state = next
+        } while (state !== null)
+        expect(paged, `${text}, pages of ${pageSize}`).toEqual(whole)
+      }
+    }
+  },
+  PATIENT,
+)
 
 function randomWrite(below: (bound: number) => number): string {
   const k = below(5)

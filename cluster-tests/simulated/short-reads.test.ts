@@ -12,7 +12,16 @@ import type { Random } from "../../runtime/random.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { MemoryStore } from "../../simulation/cluster/memory-store.ts"
 import { forSeeds } from "./seeds.ts"
-import { RowTexts, clusteringOf, deletePartition, deleteRange, deleteRow, insert, insertStatic, testSchema } from "../../coordinator/testing.ts"
+import {
+  RowTexts,
+  clusteringOf,
+  deletePartition,
+  deleteRange,
+  deleteRow,
+  insert,
+  insertStatic,
+  testSchema,
+} from "../../coordinator/testing.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 
 const NOW_SECONDS = 1000
@@ -41,16 +50,29 @@ function randomMutation(random: Random, timestamp: number): Buffer {
 function randomSlices(random: Random): ClusteringSlice[] | null {
   if (random.below(3) > 0) return null
   const start = random.below(CLUSTERINGS)
-  return [{ start: clusteringOf(start), startInclusive: random.below(2) === 0, end: clusteringOf(start + 1 + random.below(4)), endInclusive: random.below(2) === 0 }]
+  return [
+    {
+      start: clusteringOf(start),
+      startInclusive: random.below(2) === 0,
+      end: clusteringOf(start + 1 + random.below(4)),
+      endInclusive: random.below(2) === 0,
+    },
+  ]
 }
 
 function randomCommand(random: Random, whole: ReadCommand, lastSeen: ReadCommand["after"]): ReadCommand {
   const key = Buffer.from(KEYS[random.below(KEYS.length)] as string)
   const isRange = random.below(2) === 0
   const target: ReadCommand["target"] = isRange ? whole.target : { kind: "partition", token: tokenOf(key), key }
-  const after = lastSeen !== null && random.below(2) === 0 && (isRange || Buffer.compare(lastSeen.key, key) === 0) ? lastSeen : null
+  const after =
+    lastSeen !== null && random.below(2) === 0 && (isRange || Buffer.compare(lastSeen.key, key) === 0) ? lastSeen : null
   return {
-    ...whole, target, after, slices: randomSlices(random), reversed: random.below(2) === 0, limit: random.below(3) === 0 ? NO_LIMIT : 1 + random.below(8),
+    ...whole,
+    target,
+    after,
+    slices: randomSlices(random),
+    reversed: random.below(2) === 0,
+    limit: random.below(3) === 0 ? NO_LIMIT : 1 + random.below(8),
     perPartitionLimit: random.below(2) === 0 ? NO_LIMIT : 1 + random.below(4),
   }
 }
@@ -80,7 +102,10 @@ async function read(store: MemoryStore, command: ReadCommand): Promise<string[]>
 
 forSeeds("limits over replicas that differ", "cluster-tests/simulated/short-reads.test.ts", 4, async (seed) => {
   const cluster = await SimulatedCluster.start({
-    seed, nodes: 3, schema: testSchema(3), inMemory: true,
+    seed,
+    nodes: 3,
+    schema: testSchema(3),
+    inMemory: true,
     sizes: drawSizes(seed, "mixed"),
   })
   const random = cluster.simulation.random.child("short reads")
@@ -94,7 +119,8 @@ forSeeds("limits over replicas that differ", "cluster-tests/simulated/short-read
       const mutation = randomMutation(random, ++timestamp)
       await reference.apply(mutation, "client", null)
       const holders = [1, 2, 3].filter(() => random.below(2) === 0)
-      for (const node of holders.length === 0 ? [1] : holders) await cluster.node(node).store.apply(mutation, "client", null)
+      for (const node of holders.length === 0 ? [1] : holders)
+        await cluster.node(node).store.apply(mutation, "client", null)
     }
     const command = randomCommand(random, whole, lastSeen)
     const found = new Result()

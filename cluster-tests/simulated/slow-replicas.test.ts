@@ -52,14 +52,26 @@ interface Load {
 }
 
 /** So many writes a second through each node in turn, for some seconds. */
-async function write(cluster: SimulatedCluster, load: Load, perSecond: number, seconds: number, perTick: () => void): Promise<void> {
+async function write(
+  cluster: SimulatedCluster,
+  load: Load,
+  perSecond: number,
+  seconds: number,
+  perTick: () => void,
+): Promise<void> {
   const first = load.written.size + load.refused.length + load.unanswered
   for (let tick = 0; tick < seconds * 20; tick++) {
     for (let index = 0; index < perSecond / 20; index++) {
       const key = first + (tick * perSecond) / 20 + index
       load.unanswered++
-      cluster.client((key % 3) + 1).query(`INSERT INTO ks.t (k, v) VALUES (${key}, '${VALUE}')`, { consistency: CONSISTENCY.quorum }).then(
-        () => load.written.add(key), (error: Error) => load.refused.push(error)).finally(() => load.unanswered--)
+      cluster
+        .client((key % 3) + 1)
+        .query(`INSERT INTO ks.t (k, v) VALUES (${key}, '${VALUE}')`, { consistency: CONSISTENCY.quorum })
+        .then(
+          () => load.written.add(key),
+          (error: Error) => load.refused.push(error),
+        )
+        .finally(() => load.unanswered--)
     }
     await cluster.sleep(50)
     perTick()
@@ -68,9 +80,15 @@ async function write(cluster: SimulatedCluster, load: Load, perSecond: number, s
 
 async function start(seed: number, commitlogSync: CommitLogSync): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({
-    seed, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, simulation: { bodies: { flush, compact } }, storeOptions: { memtableSpaceBytes: MEMTABLE_BYTES, commitlogSync }, warned: () => undefined,
+    seed,
+    nodes: 3,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    simulation: { bodies: { flush, compact } },
+    storeOptions: { memtableSpaceBytes: MEMTABLE_BYTES, commitlogSync },
+    warned: () => undefined,
   })
-  const run = (text: string): Promise<unknown> => cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))
+  const run = (text: string): Promise<unknown> =>
+    cluster.wait(cluster.client(1).query(text, { consistency: CONSISTENCY.quorum }))
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   await cluster.sleep(1000)
@@ -107,54 +125,82 @@ function slowLink(cluster: SimulatedCluster): () => void {
     hub.setConditions(SLOW, node, { ...CALM, delayMinMs: 100, delayMaxMs: 200 })
   }
   return () => {
-    for (const node of [1, 2]) for (const [from, to] of [[node, SLOW], [SLOW, node]] as const) hub.setConditions(from, to, null)
+    for (const node of [1, 2])
+      for (const [from, to] of [
+        [node, SLOW],
+        [SLOW, node],
+      ] as const)
+        hub.setConditions(from, to, null)
   }
 }
 
 test.each([
-  ["cannot flush", "periodic", hangJobs], ["has a disk that stalls", "batch", stallDisk], ["has a link that lags", "periodic", slowLink],
-] as const)("a replica that %s: what waits is bounded, everybody is answered, and nothing is missing afterwards", async (_how, commitlogSync, makeSlow) => {
-  const cluster = await start(3, commitlogSync)
-  const waiting = new Waiting()
-  waiting.watch(cluster, SLOW)
-  const load: Load = { written: new Set(), refused: [], unanswered: 0 }
-  const resume = makeSlow(cluster)
-  let mostBytes = 0
-  await write(cluster, load, 200, 12, () => {
-    for (const { parts } of cluster.running) mostBytes = Math.max(mostBytes, parts.waiting.bytes)
-  })
-  await cluster.sleep(3000)
-  expect(load.unanswered).toBe(0)
-  expect(load.refused.filter((error) => !(error instanceof RequestError))).toEqual([])
-  expect(load.written.size).toBeGreaterThan(1200)
-  // Longer than two seconds nobody waits for the answer. A write that is in the log waits for the disk, however long.
-  if (commitlogSync === "periodic") expect(waiting.longestMs).toBeLessThan(2100)
-  expect(waiting.bytes).toBeLessThan(HINT_BYTES)
-  resume()
-  await cluster.sleep(10_000)
-  await cluster.converged("ks", "t")
-  const { rows } = await cluster.wait(cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }))
-  const found = new Set(rows.map(([key]) => (key as Buffer).readInt32BE(0)))
-  expect([...load.written].filter((key) => !found.has(key))).toEqual([])
-  for (const { parts } of cluster.running) expect([parts.waiting.bytes, parts.waiting.count]).toEqual([0, 0])
-}, 120_000)
+  ["cannot flush", "periodic", hangJobs],
+  ["has a disk that stalls", "batch", stallDisk],
+  ["has a link that lags", "periodic", slowLink],
+] as const)(
+  "a replica that %s: what waits is bounded, everybody is answered, and nothing is missing afterwards",
+  async (_how, commitlogSync, makeSlow) => {
+    const cluster = await start(3, commitlogSync)
+    const waiting = new Waiting()
+    waiting.watch(cluster, SLOW)
+    const load: Load = { written: new Set(), refused: [], unanswered: 0 }
+    const resume = makeSlow(cluster)
+    let mostBytes = 0
+    await write(cluster, load, 200, 12, () => {
+      for (const { parts } of cluster.running) mostBytes = Math.max(mostBytes, parts.waiting.bytes)
+    })
+    await cluster.sleep(3000)
+    expect(load.unanswered).toBe(0)
+    expect(load.refused.filter((error) => !(error instanceof RequestError))).toEqual([])
+    expect(load.written.size).toBeGreaterThan(1200)
+    // Longer than two seconds nobody waits for the answer. A write that is in the log waits for the disk, however long.
+    if (commitlogSync === "periodic") expect(waiting.longestMs).toBeLessThan(2100)
+    expect(waiting.bytes).toBeLessThan(HINT_BYTES)
+    resume()
+    await cluster.sleep(10_000)
+    await cluster.converged("ks", "t")
+    const { rows } = await cluster.wait(
+      cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }),
+    )
+    const found = new Set(rows.map(([key]) => (key as Buffer).readInt32BE(0)))
+    expect([...load.written].filter((key) => !found.has(key))).toEqual([])
+    for (const { parts } of cluster.running) expect([parts.waiting.bytes, parts.waiting.count]).toEqual([0, 0])
+  },
+  120_000,
+)
 
 /** How long it takes in simulated time, and the error. */
-async function timed(cluster: SimulatedCluster, work: Promise<unknown>): Promise<{ readonly ms: number; readonly error: unknown }> {
+async function timed(
+  cluster: SimulatedCluster,
+  work: Promise<unknown>,
+): Promise<{ readonly ms: number; readonly error: unknown }> {
   const nowMs = (): number => cluster.simulation.scheduler.nowMicros / 1000
   const begunMs = nowMs()
-  const error = await cluster.wait(work.then(() => null, (reason: unknown) => reason))
+  const error = await cluster.wait(
+    work.then(
+      () => null,
+      (reason: unknown) => reason,
+    ),
+  )
   return { ms: nowMs() - begunMs, error }
 }
 
 test("a coordinator keeps a bounded number of bytes for a replica that does not answer: what is beyond is a hint at once, or refused", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 4, nodes: 3, schema: testSchema(3), configure: () => ({ maxUnansweredBytes: 8 * 21_000 }) })
+  const cluster = await SimulatedCluster.start({
+    seed: 4,
+    nodes: 3,
+    schema: testSchema(3),
+    configure: () => ({ maxUnansweredBytes: 8 * 21_000 }),
+  })
   const { hub } = cluster.simulation
   hub.setConditions(SLOW, 1, { ...CALM, dropRate: 1 })
   const value = "x".repeat(20_000)
-  const write = (key: string, consistency: Consistency): Promise<unknown> => cluster.startWrite(1, insert(key, 1, value, 1), consistency)
+  const write = (key: string, consistency: Consistency): Promise<unknown> =>
+    cluster.startWrite(1, insert(key, 1, value, 1), consistency)
   const hinted = (): number => cluster.node(1).hints.pendingBytes(SLOW)
-  for (let key = 0; key < 8; key++) expect((await timed(cluster, write(`k${key}`, CONSISTENCY.quorum))).error).toBe(null)
+  for (let key = 0; key < 8; key++)
+    expect((await timed(cluster, write(`k${key}`, CONSISTENCY.quorum))).error).toBe(null)
   expect(hinted()).toBe(0)
   expect((await timed(cluster, write("hinted", CONSISTENCY.quorum))).error).toBe(null)
   expect(hinted()).toBeGreaterThan(20_000)
@@ -165,30 +211,55 @@ test("a coordinator keeps a bounded number of bytes for a replica that does not 
   await cluster.sleep(10_000)
   expect((await timed(cluster, write("again", CONSISTENCY.all))).error).toBe(null)
   const content = await cluster.contents(SLOW, cluster.table("ks", "t"))
-  expect(["k0", "k7", "hinted", "refused", "again"].map((key) => content.includes(key))).toEqual([true, true, true, false, true])
+  expect(["k0", "k7", "hinted", "refused", "again"].map((key) => content.includes(key))).toEqual([
+    true,
+    true,
+    true,
+    false,
+    true,
+  ])
 })
 
 test("what is done in part is not refused: a conditional update, a batch and a counter become hints for replicas that have no time", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 6, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, configure: () => ({ maxUnansweredBytes: 3000 }) })
+  const cluster = await SimulatedCluster.start({
+    seed: 6,
+    nodes: 3,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    configure: () => ({ maxUnansweredBytes: 3000 }),
+  })
   const { hub } = cluster.simulation
-  const run = (text: string, consistency: Consistency = CONSISTENCY.all): Promise<unknown> => cluster.client(1).query(text, { consistency })
+  const run = (text: string, consistency: Consistency = CONSISTENCY.all): Promise<unknown> =>
+    cluster.client(1).query(text, { consistency })
   await cluster.wait(run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"))
   await cluster.wait(run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)"))
   await cluster.wait(run("CREATE TABLE ks.n (k int PRIMARY KEY, n counter)"))
   await cluster.sleep(1000)
   hub.setConditions(SLOW, 1, { ...CALM, dropRate: 1 })
-  for (let key = 0; key < 3; key++) await cluster.wait(run(`INSERT INTO ks.t (k, v) VALUES (${key}, 'a')`, CONSISTENCY.quorum))
+  for (let key = 0; key < 3; key++)
+    await cluster.wait(run(`INSERT INTO ks.t (k, v) VALUES (${key}, 'a')`, CONSISTENCY.quorum))
   expect((await timed(cluster, run("INSERT INTO ks.t (k, v) VALUES (4, 'a')"))).error).toBeInstanceOf(OverloadedError)
   const parts = [
-    "INSERT INTO ks.t (k, v) VALUES (5, 'a') IF NOT EXISTS", "UPDATE ks.n SET n = n + 1 WHERE k = 6",
+    "INSERT INTO ks.t (k, v) VALUES (5, 'a') IF NOT EXISTS",
+    "UPDATE ks.n SET n = n + 1 WHERE k = 6",
     "BEGIN UNLOGGED BATCH INSERT INTO ks.t (k, v) VALUES (7, 'a'); INSERT INTO ks.t (k, v) VALUES (8, 'a'); APPLY BATCH",
   ]
-  const outcomes = await cluster.wait(Promise.all(parts.map((text) => run(text).then(() => null, (error: unknown) => error))))
+  const outcomes = await cluster.wait(
+    Promise.all(
+      parts.map((text) =>
+        run(text).then(
+          () => null,
+          (error: unknown) => error,
+        ),
+      ),
+    ),
+  )
   for (const error of outcomes) expect(error).toBeInstanceOf(WriteTimeoutError)
   hub.setConditions(SLOW, 1, null)
   await cluster.sleep(10_000)
   for (const table of ["t", "n"]) await cluster.converged("ks", table)
-  const { rows } = await cluster.wait(cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }))
+  const { rows } = await cluster.wait(
+    cluster.client(SLOW).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }),
+  )
   expect(rows.map(([key]) => (key as Buffer).readInt32BE(0)).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 5, 7, 8])
 })
 
@@ -197,8 +268,11 @@ test("what the network does not take is an answer: a hint at once, another repli
   const { network } = cluster.node(1).process
   const send = network.send.bind(network)
   network.send = (to, lane, bytes) => (to !== SLOW || lane !== LANE.data) && send(to, lane, bytes)
-  const run = (text: string, consistency: Consistency): Promise<unknown> => cluster.client(1).query(text, { consistency })
-  expect(await timed(cluster, run("INSERT INTO ks.t (k, v) VALUES (1, 'a')", CONSISTENCY.quorum))).toMatchObject({ error: null })
+  const run = (text: string, consistency: Consistency): Promise<unknown> =>
+    cluster.client(1).query(text, { consistency })
+  expect(await timed(cluster, run("INSERT INTO ks.t (k, v) VALUES (1, 'a')", CONSISTENCY.quorum))).toMatchObject({
+    error: null,
+  })
   expect(cluster.node(1).hints.pendingBytes(SLOW)).toBeGreaterThan(0)
   const atAll = await timed(cluster, run("INSERT INTO ks.t (k, v) VALUES (2, 'a')", CONSISTENCY.all))
   expect(atAll.error).toBeInstanceOf(WriteTimeoutError)

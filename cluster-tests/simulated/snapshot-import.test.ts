@@ -10,12 +10,17 @@ const ROWS = 1000
 async function snapshotted(): Promise<{ cluster: SimulatedCluster; parts: OperationParts }> {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, simulation: { bodies: { flush } } })
   const client = cluster.client(1)
-  for (const statement of ["CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", "CREATE TABLE ks.t (k int PRIMARY KEY, v int)"]) {
+  for (const statement of [
+    "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "CREATE TABLE ks.t (k int PRIMARY KEY, v int)",
+  ]) {
     await cluster.wait(client.query(statement))
   }
   for (let k = 0; k < ROWS; k++) await cluster.wait(client.query(`INSERT INTO ks.t (k, v) VALUES (${k}, 1)`))
   const parts = operationParts(cluster.node(1).parts)
-  await cluster.wait(parts.storage.snapshot("s", [{ id: cluster.table("ks", "t").id, createStatement: null }], { isFlushed: true }))
+  await cluster.wait(
+    parts.storage.snapshot("s", [{ id: cluster.table("ks", "t").id, createStatement: null }], { isFlushed: true }),
+  )
   return { cluster, parts }
 }
 
@@ -53,7 +58,9 @@ test("one that a truncation overtakes is refused, and nothing of it stays", asyn
       }
     },
   })
-  await cluster.wait(expect(importing).rejects.toThrow("ks.t was truncated or dropped while the snapshot was being imported"))
+  await cluster.wait(
+    expect(importing).rejects.toThrow("ks.t was truncated or dropped while the snapshot was being imported"),
+  )
   await cluster.wait(Promise.resolve(truncation))
   expect(await keysIn(cluster)).toBe(0)
 })

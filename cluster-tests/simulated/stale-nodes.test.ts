@@ -24,7 +24,8 @@ async function withOldCopy(): Promise<Operated> {
 }
 
 async function purge(cluster: SimulatedCluster, ...nodes: number[]): Promise<void> {
-  for (const node of nodes) for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
+  for (const node of nodes)
+    for (const verb of ["flush", "compact"]) await operate(cluster, node, verb, { keyspace: "ks" })
 }
 
 async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> {
@@ -32,7 +33,8 @@ async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> 
   cluster.simulation.disk(node).capacityBytes = 0
   // The commit log has reserved room before.
   for (const size of [60_000, 1000, 10]) {
-    for (let k = 0; k < 100; k++) await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
+    for (let k = 0; k < 100; k++)
+      await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
   }
 }
 
@@ -47,12 +49,18 @@ test("an old copy whose network comes up late is refused, however long and often
   expect(cluster.node(3).parts.diskAge.own).toBeGreaterThan(cluster.node(2).parts.peerAges.heardOf(3)!.age)
   cluster.heal()
   await cluster.sleep(5000)
-  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([false, false, [3]])
+  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([
+    false,
+    false,
+    [3],
+  ])
   await cluster.wait(start(3))
   await untilMembers(cluster, 3)
   cluster.kill(2)
   await cluster.sleep(1000)
-  expect(await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 2) IF NOT EXISTS")).toEqual([expect.stringMatching(/^0 1 /)])
+  expect(await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 2) IF NOT EXISTS")).toEqual([
+    expect.stringMatching(/^0 1 /),
+  ])
 })
 
 test("an old copy is noticed after its peers have restarted", async () => {
@@ -76,7 +84,9 @@ test("a peer that is down still counts as upgraded after a restart", async () =>
 /** Node 3 is refused while it runs, and accepted again. */
 async function refuseAndAccept(cluster: SimulatedCluster): Promise<void> {
   const { admission } = cluster.node(3).parts
-  const refusal = vi.spyOn(admission, "refusal", "get").mockReturnValue({ why: "left", remedy: "wait", reason: "stale" })
+  const refusal = vi
+    .spyOn(admission, "refusal", "get")
+    .mockReturnValue({ why: "left", remedy: "wait", reason: "stale" })
   admission.onChange()
   await cluster.sleep(100)
   expect(cluster.node(3).parts.isReady).toBe(false)
@@ -111,7 +121,9 @@ test("late messages of a node's previous process do not make it look down or sta
   await cluster.wait(start(3))
   await cluster.simulation.run(() => cluster.isWhole)
   const untilMs = cluster.simulation.clock.monotonicMs() + 10_000
-  await cluster.simulation.run(() => !cluster.node(1).liveness.isAlive(3) || cluster.simulation.clock.monotonicMs() > untilMs)
+  await cluster.simulation.run(
+    () => !cluster.node(1).liveness.isAlive(3) || cluster.simulation.clock.monotonicMs() > untilMs,
+  )
   expect(cluster.node(1).liveness.isAlive(3)).toBe(true)
 })
 
@@ -132,7 +144,9 @@ test("a late heartbeat of a process that never served costs one exchange of hell
 test("an old copy does not serve while another node is down, unless the operator keeps it", async () => {
   const { cluster, start } = await withOldCopy()
   cluster.kill(2)
-  await expect(cluster.wait(start(3))).rejects.toThrow(/old copy: 10\.0\.0\.1:7000 .* other nodes are down.*--on-stale-data keep/)
+  await expect(cluster.wait(start(3))).rejects.toThrow(
+    /old copy: 10\.0\.0\.1:7000 .* other nodes are down.*--on-stale-data keep/,
+  )
   await cluster.wait(start(3, { onStaleData: "keep" }))
   await cluster.sleep(5000)
   await run(cluster, 3, "CREATE TABLE ks.more (k int PRIMARY KEY)")
@@ -182,7 +196,10 @@ test("a node that was cut off for longer than deletions are kept is refused with
 })
 
 test("a return that is too short for a repair does not end an absence; a repair does", async () => {
-  for (const [stayMs, members] of [[6000, [1, 2, 4]], [200_000, [1, 2, 3]]] as const) {
+  for (const [stayMs, members] of [
+    [6000, [1, 2, 4]],
+    [200_000, [1, 2, 3]],
+  ] as const) {
     const { cluster, start, passDays } = await startOperated()
     for (const days of [8, 3]) {
       cluster.kill(3)
@@ -205,7 +222,10 @@ test("a node that only one peer could not reach is not absent", async () => {
   for (let left = 20 * 86_400; left > 0; left -= 50) for (const { parts } of cluster.running) parts.attendance.tick(50)
   cluster.heal()
   await cluster.sleep(5000)
-  expect([cluster.isWhole, cluster.running.map(({ parts }) => parts.admission.refusal)]).toEqual([true, [null, null, null]])
+  expect([cluster.isWhole, cluster.running.map(({ parts }) => parts.admission.refusal)]).toEqual([
+    true,
+    [null, null, null],
+  ])
 })
 
 test("two nodes that count each other as absent do not refuse each other for ever", async () => {
@@ -313,7 +333,11 @@ test("a replica whose disk is full for longer than deletions are kept serves not
   await run(cluster, 1, "DELETE FROM ks.t WHERE k = 1")
   await passDays(11)
   await purge(cluster, 1, 2)
-  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([false, false, []])
+  expect([cluster.node(1).liveness.isAlive(3), cluster.node(3).parts.isBinaryOpen, restarts]).toEqual([
+    false,
+    false,
+    [],
+  ])
   cluster.simulation.disk(3).capacityBytes = null
   await cluster.sleep(130_000)
   expect([restarts, await rowsOf(cluster, 1, "t")]).toEqual([[3], []])

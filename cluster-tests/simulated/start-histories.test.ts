@@ -34,7 +34,12 @@ class History {
   readonly #refused = new Map<number, string>()
 
   constructor(seed: number) {
-    this.cluster = new SimulatedCluster({ seed, nodes: 0, metadataLagMs: seed % 3 === 0 ? 3000 : 50, configure: (node) => this.#configure(node) })
+    this.cluster = new SimulatedCluster({
+      seed,
+      nodes: 0,
+      metadataLagMs: seed % 3 === 0 ? 3000 : 50,
+      configure: (node) => this.#configure(node),
+    })
     this.random = this.cluster.simulation.random.child("history")
     this.nodes = Array.from({ length: 1 + this.random.below(7) }, (_, index) => index + 1)
     this.way = oneOf(this.random, ["launcher", "listed", "single", "selfish"] as const)
@@ -43,9 +48,19 @@ class History {
 
   #configure(node: number): Partial<NodeConfig> {
     const address = this.#addressOf(node)
-    const known = this.way === "single" ? [1] : this.way === "selfish" ? [node, ...this.nodes.filter((other) => other !== node)] : this.nodes
+    const known =
+      this.way === "single"
+        ? [1]
+        : this.way === "selfish"
+          ? [node, ...this.nodes.filter((other) => other !== node)]
+          : this.nodes
     const seeds = known.map((other) => this.#addressOf(other))
-    return { address, broadcastAddress: address, seeds, begin: this.way === "launcher" && node === 1 && !this.nodes.some((other) => this.hasData(other)) }
+    return {
+      address,
+      broadcastAddress: address,
+      seeds,
+      begin: this.way === "launcher" && node === 1 && !this.nodes.some((other) => this.hasData(other)),
+    }
   }
   #addressOf(node: number): string {
     return `10.0.0.${this.#places.get(node)}`
@@ -69,7 +84,8 @@ class History {
   }
 
   async startAll(withinMs: number): Promise<void> {
-    for (const node of this.nodes) this.cluster.simulation.clock.after(this.random.float() * withinMs, () => this.start(node))
+    for (const node of this.nodes)
+      this.cluster.simulation.clock.after(this.random.float() * withinMs, () => this.start(node))
     await this.cluster.sleep(withinMs + 1)
   }
 
@@ -82,7 +98,11 @@ class History {
       const kind = this.random.below(5)
       if (kind === 0) this.cluster.kill(node)
       else if (kind === 1) this.cluster.powerLoss(node)
-      else if (kind === 2) simulation.hub.partition([node], this.nodes.filter((other) => other !== node))
+      else if (kind === 2)
+        simulation.hub.partition(
+          [node],
+          this.nodes.filter((other) => other !== node),
+        )
       else if (kind === 3) simulation.hub.heal()
       else this.start(node)
       this.checkOne()
@@ -99,8 +119,11 @@ class History {
   /** Law 2: `nodes` are ready, know each other and agree. */
   async settled(nodes: readonly number[]): Promise<void> {
     for (const node of nodes) this.start(node)
-    const isFound = (node: number): boolean => this.cluster.running.length > 0 && this.cluster.state.nodes.some((one) => one.node === node && one.listenAddress === this.#addressOf(node))
-    const isSettled = (): boolean => nodes.every((node) => this.cluster.isRunning(node)) && this.cluster.isWhole && nodes.every(isFound)
+    const isFound = (node: number): boolean =>
+      this.cluster.running.length > 0 &&
+      this.cluster.state.nodes.some((one) => one.node === node && one.listenAddress === this.#addressOf(node))
+    const isSettled = (): boolean =>
+      nodes.every((node) => this.cluster.isRunning(node)) && this.cluster.isWhole && nodes.every(isFound)
     await this.until(isSettled)
     this.checkOne()
     expect(this.cluster.state.nodes.map(({ node }) => node)).toEqual(this.nodes)
@@ -110,15 +133,20 @@ class History {
     try {
       await this.cluster.simulation.run(condition, PATIENCE)
     } catch (error) {
-      throw new Error(`${this.way}, not settled: ${this.nodes.map((node) => this.#stateOf(node)).join("; ")}`, { cause: error })
+      throw new Error(`${this.way}, not settled: ${this.nodes.map((node) => this.#stateOf(node)).join("; ")}`, {
+        cause: error,
+      })
     }
   }
 
   #stateOf(node: number): string {
     const place = `${node} at ${this.#addressOf(node)}`
-    if (!this.cluster.isRunning(node)) return `${place}: ${this.#refused.get(node) ?? (this.cluster.simulation.isRunning(node) ? "starting" : "down")}`
+    if (!this.cluster.isRunning(node))
+      return `${place}: ${this.#refused.get(node) ?? (this.cluster.simulation.isRunning(node) ? "starting" : "down")}`
     const { metadata, liveness } = this.cluster.node(node)
-    const peers = [...metadata.current().nodes.values()].map((peer) => `${peer.node} ${peer.listenAddress}${liveness.isAlive(peer.node) ? "" : " down"}`)
+    const peers = [...metadata.current().nodes.values()].map(
+      (peer) => `${peer.node} ${peer.listenAddress}${liveness.isAlive(peer.node) ? "" : " down"}`,
+    )
     return `${place}: ready at epoch ${metadata.current().epoch}, knows ${peers.join(", ")}`
   }
 
@@ -137,7 +165,8 @@ class History {
   /** All nodes get new addresses, some of them those that others had. */
   moveAll(): void {
     const places = [...this.nodes, 11, 12, 13]
-    for (const node of this.nodes) this.#places.set(node, places.splice(this.random.below(places.length), 1)[0] as number)
+    for (const node of this.nodes)
+      this.#places.set(node, places.splice(this.random.below(places.length), 1)[0] as number)
   }
 
   /** The machine gets a new disk. */

@@ -8,7 +8,10 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 test("nodes that start together are one cluster, each with the number it wished for, and agree on the schema", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 5, schema: testSchema(3) })
   const { clusterName, nodes, schema } = cluster.state
-  expect([clusterName, nodes.map(({ node, listenAddress }) => `${node} ${listenAddress}`)]).toEqual(["simulated", [1, 2, 3, 4, 5].map((node) => `${node} 10.0.0.${node}`)])
+  expect([clusterName, nodes.map(({ node, listenAddress }) => `${node} ${listenAddress}`)]).toEqual([
+    "simulated",
+    [1, 2, 3, 4, 5].map((node) => `${node} 10.0.0.${node}`),
+  ])
   expect(new Set(nodes.flatMap(({ tokens }) => tokens)).size).toBe(5 * 16)
   for (const { parts, metadata } of cluster.running) {
     expect(parts.isReady).toBe(true)
@@ -27,24 +30,34 @@ test("nodes that start together do not wait for messages that were sent before t
 })
 
 test("all of it comes back from its seed", async () => {
-  const run = (seed: number): Promise<string> => withAmbientStubs(async () => {
-    const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
-    cluster.powerLoss(2)
-    await cluster.restart(2)
-    await cluster.sleep(1000)
-    return cluster.simulation.trace.hash()
-  })
+  const run = (seed: number): Promise<string> =>
+    withAmbientStubs(async () => {
+      const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
+      cluster.powerLoss(2)
+      await cluster.restart(2)
+      await cluster.sleep(1000)
+      return cluster.simulation.trace.hash()
+    })
   expect(await run(7)).toBe(await run(7))
   expect(await run(7)).not.toBe(await run(8))
 })
 
 test("a first seed that could not look up its own name when it started begins all the same", async () => {
   const { requestByAddress } = SimulatedNetwork.prototype
-  const names = vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (this: SimulatedNetwork, address, ...rest) {
+  const names = vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (
+    this: SimulatedNetwork,
+    address,
+    ...rest
+  ) {
     return requestByAddress.call(this, address.replace("node", "10.0.0."), ...rest)
   })
   onTestFinished(() => names.mockRestore())
-  const cluster = new SimulatedCluster({ seed: 1, nodes: 3, inMemory: true, configure: () => ({ begin: false, seeds: ["node1", "node2", "node3"] }) })
+  const cluster = new SimulatedCluster({
+    seed: 1,
+    nodes: 3,
+    inMemory: true,
+    configure: () => ({ begin: false, seeds: ["node1", "node2", "node3"] }),
+  })
   let ready = 0
   for (const node of [1, 2, 3]) void cluster.startNode(node).then(() => ready++)
   await cluster.sleep(10_000)

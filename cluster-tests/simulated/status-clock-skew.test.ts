@@ -8,10 +8,17 @@ import { JOBS } from "./members.ts"
 
 test("status warns about the live nodes whose clocks are off, and about no others", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 4, simulation: JOBS, warned: () => undefined })
-  const { parts, process: { clock } } = cluster.node(1)
+  const {
+    parts,
+    process: { clock },
+  } = cluster.node(1)
   const members = { ...operationParts(parts).members, clockSkew: parts.clockSkew }
   const warnings = (): string[] | null => statusText(membersOf(members, null)).match(/^Warning.*/gm)
-  for (const [node, seconds] of [[2, 0], [3, 90], [4, -30]] as const) {
+  for (const [node, seconds] of [
+    [2, 0],
+    [3, 90],
+    [4, -30],
+  ] as const) {
     cluster.node(node).process.clock.skewMicros = clock.skewMicros + seconds * 1e6
   }
   await cluster.sleep(5000)

@@ -4,7 +4,11 @@ import { operate, startMembers } from "./members.ts"
 
 test("a join that has streamed its data and waits for a stopped node says so in netstats and when it is aborted", async () => {
   const cluster = await startMembers({ seed: 1, nodes: 3, factor: 3, rows: 3, configure: () => ({ tokensPerNode: 2 }) })
-  await cluster.wait(cluster.client(1).query("CREATE KEYSPACE two WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"))
+  await cluster.wait(
+    cluster
+      .client(1)
+      .query("CREATE KEYSPACE two WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}"),
+  )
   cluster.kill(3)
   await cluster.sleep(5000)
   void cluster.startNode(4)

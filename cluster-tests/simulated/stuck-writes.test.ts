@@ -13,22 +13,33 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 const SEGMENT_BYTES = 64 * 1024
 
 function runner(cluster: SimulatedCluster): (statement: string, consistency?: Consistency) => Promise<ClientResult> {
-  return (statement, consistency = CONSISTENCY.quorum) => cluster.wait(cluster.client(1).query(statement, { consistency }))
+  return (statement, consistency = CONSISTENCY.quorum) =>
+    cluster.wait(cluster.client(1).query(statement, { consistency }))
 }
 
 test("a mutation above half a log segment is refused before anybody has it; one just below reaches every replica by every way", async () => {
-  const cluster = await SimulatedCluster.start({ seed: 3, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 }, storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES } })
+  const cluster = await SimulatedCluster.start({
+    seed: 3,
+    nodes: 3,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
+  })
   const run = runner(cluster)
   await run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run("CREATE TABLE ks.t (k int, c int, a int, v text, PRIMARY KEY (k, c))")
-  await run("CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (a, k, c)")
+  await run(
+    "CREATE MATERIALIZED VIEW ks.by_a AS SELECT * FROM ks.t WHERE a IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (a, k, c)",
+  )
   await cluster.sleep(2000)
-  const row = (k: number, c: number, size: number): string => `INSERT INTO ks.t (k, c, a, v) VALUES (${k}, ${c}, 1, '${"x".repeat(size)}')`
+  const row = (k: number, c: number, size: number): string =>
+    `INSERT INTO ks.t (k, c, a, v) VALUES (${k}, ${c}, 1, '${"x".repeat(size)}')`
   const tooLarge = /^Encountered an oversized mutation \(\d+\/32768\) for keyspace: ks\. Top keys are: t\.1$/
   await expect(run(row(1, 1, 40_000))).rejects.toThrow(tooLarge)
   await expect(run(`${row(1, 1, 40_000)} IF NOT EXISTS`)).rejects.toThrow(tooLarge)
   await expect(run(`BEGIN BATCH ${row(1, 1, 20_000)}; ${row(1, 2, 20_000)}; APPLY BATCH`)).rejects.toThrow(tooLarge)
-  await expect(run(`BEGIN UNLOGGED BATCH ${row(1, 1, 20_000)}; ${row(1, 2, 20_000)}; APPLY BATCH`)).rejects.toThrow(tooLarge)
+  await expect(run(`BEGIN UNLOGGED BATCH ${row(1, 1, 20_000)}; ${row(1, 2, 20_000)}; APPLY BATCH`)).rejects.toThrow(
+    tooLarge,
+  )
   expect((await run("SELECT * FROM ks.t")).rows).toEqual([])
 
   cluster.partition([1, 2], [3])
@@ -41,9 +52,17 @@ test("a mutation above half a log segment is refused before anybody has it; one 
   cluster.heal()
   await cluster.sleep(20_000)
   for (const { node, hints } of cluster.running) {
-    const { rows } = await cluster.wait(cluster.client(node).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }))
+    const { rows } = await cluster.wait(
+      cluster.client(node).query("SELECT k FROM ks.t", { consistency: CONSISTENCY.one }),
+    )
     expect(rows.map(([k]) => k?.readInt32BE(0)).toSorted(), `node ${node}`).toEqual([2, 3, 4, 4, 5, 6])
-    expect((await cluster.wait(cluster.client(node).query("SELECT k FROM ks.by_a WHERE a = 1", { consistency: CONSISTENCY.one }))).rows).toHaveLength(6)
+    expect(
+      (
+        await cluster.wait(
+          cluster.client(node).query("SELECT k FROM ks.by_a WHERE a = 1", { consistency: CONSISTENCY.one }),
+        )
+      ).rows,
+    ).toHaveLength(6)
     for (const peer of [1, 2, 3]) expect(hints.pendingBytes(peer)).toBe(0)
   }
 })
@@ -51,7 +70,13 @@ test("a mutation above half a log segment is refused before anybody has it; one 
 test("a hint file that cannot be read is disk_failure_policy's matter, and is read again later", async () => {
   const lines: string[] = []
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
-  const cluster = await SimulatedCluster.start({ seed: 4, nodes: 3, schema: testSchema(3), configure: () => ({ storage }), warned: (node, line) => lines.push(`${node}: ${line}`) })
+  const cluster = await SimulatedCluster.start({
+    seed: 4,
+    nodes: 3,
+    schema: testSchema(3),
+    configure: () => ({ storage }),
+    warned: (node, line) => lines.push(`${node}: ${line}`),
+  })
   const run = runner(cluster)
   cluster.partition([1, 2], [3])
   await cluster.sleep(5000)
@@ -60,7 +85,9 @@ test("a hint file that cannot be read is disk_failure_policy's matter, and is re
   for (let refused = 0; refused < 3; refused++) cluster.simulation.disk(1).failNext("readFile", "EIO", "hints")
   cluster.heal()
   await cluster.sleep(20_000)
-  expect(lines).toEqual(Array(3).fill("1: readFile node1/hints/3-00000001.hints: EIO. Disk failure policy is best_effort"))
+  expect(lines).toEqual(
+    Array(3).fill("1: readFile node1/hints/3-00000001.hints: EIO. Disk failure policy is best_effort"),
+  )
   await cluster.converged("ks", "t", 0)
 })
 
@@ -81,12 +108,18 @@ test("batches whose replicas are away hold up no others, however many they are",
   if (table === null) throw new Error("every release has system.batches")
   const madeMicros = cluster.simulation.clock.nowMicros() - 60e6
   for (const [index, key] of [...stuck, ...others].entries()) {
-    const batch = { id: ballotUuid({ micros: madeMicros + index, node: index }), epoch: metadata.current().epoch, mutations: [insert(key, 1, "from a batch", index + 1)] }
+    const batch = {
+      id: ballotUuid({ micros: madeMicros + index, node: index }),
+      epoch: metadata.current().epoch,
+      mutations: [insert(key, 1, "from a batch", index + 1)],
+    }
     await store.apply(batchMutation(table, batch), "client", null)
   }
   await cluster.sleep(15_000)
   const content = await cluster.contents(2, cluster.table("ks", "t"))
-  expect(others.filter((key) => !content.includes(Buffer.concat([Buffer.from([0, key.length]), Buffer.from(key)])))).toEqual([])
+  expect(
+    others.filter((key) => !content.includes(Buffer.concat([Buffer.from([0, key.length]), Buffer.from(key)]))),
+  ).toEqual([])
   await cluster.restart(3)
   await cluster.sleep(15_000)
   expect((await runner(cluster)("SELECT id FROM system.batches")).rows).toEqual([])
@@ -94,7 +127,12 @@ test("batches whose replicas are away hold up no others, however many they are",
 
 test("a read whose replica cannot be repaired, for its disk is full, fails as a read", async () => {
   const errors: string[] = []
-  const cluster = await SimulatedCluster.start({ seed: 5, nodes: 3, schema: testSchema(3), onError: (line) => errors.push(line) })
+  const cluster = await SimulatedCluster.start({
+    seed: 5,
+    nodes: 3,
+    schema: testSchema(3),
+    onError: (line) => errors.push(line),
+  })
   const run = runner(cluster)
   cluster.partition([1, 2], [3])
   await cluster.sleep(5000)

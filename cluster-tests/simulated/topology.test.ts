@@ -17,12 +17,22 @@ function inTwoCenters(): SchemaDescriptor {
 
 /** Nodes 1-3 in dc1, 4 and 5 in dc2. */
 function twoCenters(seed: number): Promise<SimulatedCluster> {
-  return SimulatedCluster.start({ seed, nodes: 5, schema: inTwoCenters(), inMemory: true, configure: (node) => ({ dataCenter: node <= 3 ? "dc1" : "dc2" }) })
+  return SimulatedCluster.start({
+    seed,
+    nodes: 5,
+    schema: inTwoCenters(),
+    inMemory: true,
+    configure: (node) => ({ dataCenter: node <= 3 ? "dc1" : "dc2" }),
+  })
 }
 
 async function read(cluster: SimulatedCluster, node: number, consistency: Consistency): Promise<string[]> {
   const key = Buffer.from("k")
-  const command: ReadCommand = { ...wholeTable(cluster.table("ks", "t")), target: { kind: "partition", token: tokenOf(key), key }, limit: NO_LIMIT }
+  const command: ReadCommand = {
+    ...wholeTable(cluster.table("ks", "t")),
+    target: { kind: "partition", token: tokenOf(key), key },
+    limit: NO_LIMIT,
+  }
   const sink = new RowTexts()
   await cluster.read(node, command, consistency, sink)
   return sink.rows
@@ -34,14 +44,23 @@ describe("two data centres", () => {
     const cluster = await twoCenters(1)
     cluster.partition([1, 2, 3], [4, 5])
     await cluster.sleep(5000)
-    for (const level of ["localQuorum", "localOne", "quorum", "three", "one"] as const) await cluster.write(1, mutation, CONSISTENCY[level])
-    await expect(cluster.write(1, mutation, CONSISTENCY.all)).rejects.toEqual(new UnavailableError(CONSISTENCY.all, 5, 3))
-    await expect(cluster.write(1, mutation, CONSISTENCY.eachQuorum)).rejects.toEqual(new UnavailableError(CONSISTENCY.eachQuorum, 2, 0))
-    await expect(cluster.write(4, mutation, CONSISTENCY.quorum)).rejects.toEqual(new UnavailableError(CONSISTENCY.quorum, 3, 2))
+    for (const level of ["localQuorum", "localOne", "quorum", "three", "one"] as const)
+      await cluster.write(1, mutation, CONSISTENCY[level])
+    await expect(cluster.write(1, mutation, CONSISTENCY.all)).rejects.toEqual(
+      new UnavailableError(CONSISTENCY.all, 5, 3),
+    )
+    await expect(cluster.write(1, mutation, CONSISTENCY.eachQuorum)).rejects.toEqual(
+      new UnavailableError(CONSISTENCY.eachQuorum, 2, 0),
+    )
+    await expect(cluster.write(4, mutation, CONSISTENCY.quorum)).rejects.toEqual(
+      new UnavailableError(CONSISTENCY.quorum, 3, 2),
+    )
     await cluster.write(4, mutation, CONSISTENCY.localQuorum)
     expect(await read(cluster, 1, CONSISTENCY.localQuorum)).toEqual(["k/1=v"])
     expect(await read(cluster, 4, CONSISTENCY.localQuorum)).toEqual(["k/1=v"])
-    await expect(read(cluster, 1, CONSISTENCY.eachQuorum)).rejects.toEqual(new UnavailableError(CONSISTENCY.eachQuorum, 2, 0))
+    await expect(read(cluster, 1, CONSISTENCY.eachQuorum)).rejects.toEqual(
+      new UnavailableError(CONSISTENCY.eachQuorum, 2, 0),
+    )
     cluster.heal()
     await cluster.converged("ks", "t")
   })
@@ -50,7 +69,9 @@ describe("two data centres", () => {
     const cluster = await twoCenters(2)
     // Not noticed yet: the replicas of the own data centre seem up and do not answer.
     cluster.partition([1, 4, 5], [2, 3])
-    await expect(cluster.write(1, mutation, CONSISTENCY.localQuorum)).rejects.toEqual(new WriteTimeoutError(CONSISTENCY.localQuorum, 1, 2, "SIMPLE"))
+    await expect(cluster.write(1, mutation, CONSISTENCY.localQuorum)).rejects.toEqual(
+      new WriteTimeoutError(CONSISTENCY.localQuorum, 1, 2, "SIMPLE"),
+    )
     await cluster.write(1, mutation, CONSISTENCY.three)
   })
 
@@ -59,7 +80,9 @@ describe("two data centres", () => {
     await cluster.write(1, mutation, CONSISTENCY.eachQuorum)
     expect(await read(cluster, 4, CONSISTENCY.eachQuorum)).toEqual(["k/1=v"])
     cluster.partition([1, 2, 3, 4], [5])
-    await expect(cluster.write(1, mutation, CONSISTENCY.eachQuorum)).rejects.toEqual(new WriteTimeoutError(CONSISTENCY.eachQuorum, 3, 4, "SIMPLE"))
+    await expect(cluster.write(1, mutation, CONSISTENCY.eachQuorum)).rejects.toEqual(
+      new WriteTimeoutError(CONSISTENCY.eachQuorum, 3, 4, "SIMPLE"),
+    )
   })
 })
 
@@ -80,8 +103,12 @@ describe("nodes that come and go", () => {
     expect(placement.read).not.toContain(3)
     cluster.kill(3)
     await cluster.sleep(100)
-    await expect(cluster.write(1, insert(pending, 1, "v", 1), CONSISTENCY.quorum)).rejects.toEqual(new UnavailableError(CONSISTENCY.quorum, 2, 1))
-    await cluster.write(1, insert(pending, 1, "v", 1), CONSISTENCY.one).catch((error: unknown) => expect(error).toBe(null))
+    await expect(cluster.write(1, insert(pending, 1, "v", 1), CONSISTENCY.quorum)).rejects.toEqual(
+      new UnavailableError(CONSISTENCY.quorum, 2, 1),
+    )
+    await cluster
+      .write(1, insert(pending, 1, "v", 1), CONSISTENCY.one)
+      .catch((error: unknown) => expect(error).toBe(null))
     await cluster.restart(3)
     await cluster.sleep(3000)
     expect((await cluster.contents(3, cluster.table("ks", "t"))).length).toBeGreaterThan(0)
@@ -91,7 +118,10 @@ describe("nodes that come and go", () => {
     const cluster = await SimulatedCluster.start({ seed: 5, nodes: 4, schema: testSchema(2), inMemory: true })
     for (let round = 0; round < 30; round++) {
       const leaving = descriptor(cluster, (round % 2) + 3)
-      void cluster.node(1).metadata.propose({ kind: "node", node: { ...leaving, state: leaving.state === "normal" ? "leaving" : "normal" } })
+      void cluster.node(1).metadata.propose({
+        kind: "node",
+        node: { ...leaving, state: leaving.state === "normal" ? "leaving" : "normal" },
+      })
       // Before anybody, or with only some, having followed.
       await cluster.sleep(cluster.simulation.random.float() * 100)
       const node = cluster.simulation.random.below(4) + 1

@@ -12,7 +12,12 @@ const ROWS = 5
 async function madeCluster(seed: number): Promise<SimulatedCluster> {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "ignore", commitFailurePolicy: "ignore" } as const
   // What the disk refuses is logged, and the node goes on.
-  const cluster = await SimulatedCluster.start({ seed, nodes: 1, configure: () => ({ storage }), warned: () => undefined })
+  const cluster = await SimulatedCluster.start({
+    seed,
+    nodes: 1,
+    configure: () => ({ storage }),
+    warned: () => undefined,
+  })
   const client = cluster.client(1)
   const statements = [
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -35,7 +40,9 @@ async function counts(cluster: SimulatedCluster): Promise<number[]> {
   const [index] = cluster.table("ks", "t").indexes
   let entries = 0
   const sink: RowSink = {
-    partition: () => undefined, rangeTombstone: () => undefined, partitionEnd: () => undefined,
+    partition: () => undefined,
+    rangeTombstone: () => undefined,
+    partitionEnd: () => undefined,
     row: (_bytes, _from, _to, live) => {
       if (live) entries++
       return true
@@ -53,7 +60,13 @@ async function crashedAt(operation: number, kind: "kill" | "powerLoss"): Promise
   const disk = cluster.simulation.disk(1)
   disk.crashAt(disk.operationCount + operation)
   let isDone = false
-  cluster.client(1).query("TRUNCATE ks.t").then(() => (isDone = true), () => undefined)
+  cluster
+    .client(1)
+    .query("TRUNCATE ks.t")
+    .then(
+      () => (isDone = true),
+      () => undefined,
+    )
   await cluster.simulation.run(() => isDone || disk.isCrashed)
   cluster[kind](1)
   await cluster.restart(1)
@@ -62,16 +75,18 @@ async function crashedAt(operation: number, kind: "kill" | "powerLoss"): Promise
   return isDone ? null : found
 }
 
-test.each(["kill", "powerLoss"] as const)("by %s", (kind) => withAmbientStubs(async () => {
-  const outcomes = new Map<number, number[]>()
-  for (let operation = 1; ; operation++) {
-    const found = await crashedAt(operation, kind)
-    if (found === null) break
-    outcomes.set(operation, found)
-  }
-  expect(outcomes.size).toBeGreaterThan(10)
-  expect([...outcomes].filter(([, found]) => new Set(found).size > 1)).toEqual([])
-}))
+test.each(["kill", "powerLoss"] as const)("by %s", (kind) =>
+  withAmbientStubs(async () => {
+    const outcomes = new Map<number, number[]>()
+    for (let operation = 1; ; operation++) {
+      const found = await crashedAt(operation, kind)
+      if (found === null) break
+      outcomes.set(operation, found)
+    }
+    expect(outcomes.size).toBeGreaterThan(10)
+    expect([...outcomes].filter(([, found]) => new Set(found).size > 1)).toEqual([])
+  }),
+)
 
 /** False: the TRUNCATE was done before so many operations. */
 async function refusedAt(number: number): Promise<boolean> {
@@ -82,20 +97,35 @@ async function refusedAt(number: number): Promise<boolean> {
     if (at === refused) throw new DiskError("EIO", path, kind)
   }
   const client = cluster.client(1)
-  const isTruncated = await cluster.wait(client.query("TRUNCATE ks.t").then(() => true, () => false))
+  const isTruncated = await cluster.wait(
+    client.query("TRUNCATE ks.t").then(
+      () => true,
+      () => false,
+    ),
+  )
   const isOver = disk.operationCount < refused
-  const isWritten = await cluster.wait(client.query("INSERT INTO ks.t (id, a, b) VALUES (100, 1, 2)").then(() => true, () => false))
+  const isWritten = await cluster.wait(
+    client.query("INSERT INTO ks.t (id, a, b) VALUES (100, 1, 2)").then(
+      () => true,
+      () => false,
+    ),
+  )
   cluster.kill(1)
   await cluster.restart(1)
   const { rows } = await cluster.wait(cluster.client(1).query("SELECT id FROM ks.t"))
   const ids = rows.map(([id]) => id?.readInt32BE(0))
   if (isWritten) expect(ids, `operation ${number} refused`).toContain(100)
-  if (isTruncated) expect(ids.filter((id) => id !== 100), `operation ${number} refused`).toEqual([])
+  if (isTruncated)
+    expect(
+      ids.filter((id) => id !== 100),
+      `operation ${number} refused`,
+    ).toEqual([])
   return !isOver
 }
 
-test("what is written after a TRUNCATE that the disk refused stays", () => withAmbientStubs(async () => {
-  let number = 1
-  while (await refusedAt(number)) number++
-  expect(number).toBeGreaterThan(10)
-}))
+test("what is written after a TRUNCATE that the disk refused stays", () =>
+  withAmbientStubs(async () => {
+    let number = 1
+    while (await refusedAt(number)) number++
+    expect(number).toBeGreaterThan(10)
+  }))

@@ -79,13 +79,17 @@ class Run {
   }
 
   async all(): Promise<void> {
-    await this.cluster.wait(this.#ask(1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"))
+    await this.cluster.wait(
+      this.#ask(1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"),
+    )
     await this.cluster.wait(this.#ask(1, CREATE))
     await this.cluster.wait(this.#ask(1, "CREATE TABLE ks.kept (k int PRIMARY KEY, v int)"))
     await this.cluster.wait(this.#ask(1, "CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)"))
     this.#endMs = this.nowMs + RUN_MS
     const clients = [1, 2, 3].map((client) => this.#client(this.#random.child(`client ${client}`)))
-    const truncations = ["a", "b", "c"].map((name) => this.#empty(this.#random.child(`truncations ${name}`), name === "a"))
+    const truncations = ["a", "b", "c"].map((name) =>
+      this.#empty(this.#random.child(`truncations ${name}`), name === "a"),
+    )
     await this.cluster.wait(Promise.all([...clients, ...truncations, this.#nemesis(this.#random.child("nemesis"))]))
   }
 
@@ -97,13 +101,16 @@ class Run {
 
   /** False when it failed, or its coordinator died with it. */
   #ask(node: number, statement: string, consistency: Consistency = CONSISTENCY.quorum): Promise<boolean> {
-    const outcome = this.cluster.client(node).query(statement, { consistency }).then(
-      () => true,
-      (error: unknown) => {
-        if (error instanceof RequestError) return false
-        throw error
-      },
-    )
+    const outcome = this.cluster
+      .client(node)
+      .query(statement, { consistency })
+      .then(
+        () => true,
+        (error: unknown) => {
+          if (error instanceof RequestError) return false
+          throw error
+        },
+      )
     return Promise.race([outcome, this.cluster.simulation.clock.sleep(PATIENCE_MS).then(() => false)])
   }
 
@@ -112,7 +119,12 @@ class Run {
     while (this.nowMs < this.#endMs) {
       await clock.sleep(random.float() * 100)
       const node = this.#pick(random)
-      if (node !== null) await Promise.all(Array.from({ length: 1 + random.below(3) }, () => (random.below(8) === 0 ? this.#count(node) : this.#write(node, random))))
+      if (node !== null)
+        await Promise.all(
+          Array.from({ length: 1 + random.below(3) }, () =>
+            random.below(8) === 0 ? this.#count(node) : this.#write(node, random),
+          ),
+        )
     }
   }
 
@@ -128,12 +140,22 @@ class Run {
     const kind = random.below(10)
     const hasTwin = kind === 5 || kind === 6
     const statement =
-      kind === 5 ? `BEGIN BATCH ${into("t", key)}; ${into("kept", key)}; APPLY BATCH`
-      : kind === 6 ? `BEGIN BATCH ${into("t", key)}; ${into("kept", key)}; ${into("kept", -key)}; APPLY BATCH`
-      : kind === 7 ? `${into("t", key)} IF NOT EXISTS`
-      : into("t", key)
+      kind === 5
+        ? `BEGIN BATCH ${into("t", key)}; ${into("kept", key)}; APPLY BATCH`
+        : kind === 6
+          ? `BEGIN BATCH ${into("t", key)}; ${into("kept", key)}; ${into("kept", -key)}; APPLY BATCH`
+          : kind === 7
+            ? `${into("t", key)} IF NOT EXISTS`
+            : into("t", key)
     const consistency = kind === 8 ? CONSISTENCY.one : kind === 9 ? CONSISTENCY.all : CONSISTENCY.quorum
-    const written: Written = { key, statement: `${statement} through node ${node}`, begunMs: this.nowMs, ackedMs: Infinity, isAtQuorum: kind !== 8, hasTwin }
+    const written: Written = {
+      key,
+      statement: `${statement} through node ${node}`,
+      begunMs: this.nowMs,
+      ackedMs: Infinity,
+      isAtQuorum: kind !== 8,
+      hasTwin,
+    }
     this.written.push(written)
     if (await this.#ask(node, statement, consistency)) written.ackedMs = this.nowMs
   }
@@ -146,9 +168,15 @@ class Run {
       const node = this.#pick(random)
       if (node === null) continue
       const kind = random.below(8)
-      const emptied: Emptied = { table: kind < 3 ? "counts" : "t", askedMs: this.nowMs, answeredMs: Infinity, isDone: false }
+      const emptied: Emptied = {
+        table: kind < 3 ? "counts" : "t",
+        askedMs: this.nowMs,
+        answeredMs: Infinity,
+        isDone: false,
+      }
       this.emptied.push(emptied)
-      emptied.isDone = kind < 6 || !mayDrop ? await this.#ask(node, `TRUNCATE ks.${emptied.table}`) : await this.#replace(random)
+      emptied.isDone =
+        kind < 6 || !mayDrop ? await this.#ask(node, `TRUNCATE ks.${emptied.table}`) : await this.#replace(random)
       if (!emptied.isDone) await clock.sleep(PATIENCE_MS)
       emptied.answeredMs = this.nowMs
     }
@@ -159,8 +187,12 @@ class Run {
    * again until it has happened, when what was asked before cannot happen any more.
    */
   async #replace(random: Random): Promise<boolean> {
-    const hasTable = (): boolean => this.cluster.state.schema.keyspaces.some(({ tables }) => tables.some(({ name }) => name === "t"))
-    for (const [statement, isThere] of [["DROP TABLE IF EXISTS ks.t", false], [CREATE.replace("TABLE", "TABLE IF NOT EXISTS"), true]] as const) {
+    const hasTable = (): boolean =>
+      this.cluster.state.schema.keyspaces.some(({ tables }) => tables.some(({ name }) => name === "t"))
+    for (const [statement, isThere] of [
+      ["DROP TABLE IF EXISTS ks.t", false],
+      [CREATE.replace("TABLE", "TABLE IF NOT EXISTS"), true],
+    ] as const) {
       for (;;) {
         const node = this.#pick(random)
         if (node !== null && (await this.#ask(node, statement)) && hasTable() === isThere) break
@@ -179,12 +211,16 @@ class Run {
       const lagMs = [50, 300, 1500][random.below(3)] as number
       switch (random.below(8)) {
         case 0:
-          this.cluster.partition([node], this.#nodes.filter((peer) => peer !== node))
+          this.cluster.partition(
+            [node],
+            this.#nodes.filter((peer) => peer !== node),
+          )
           break
         case 1:
         case 2:
           this.cluster.heal()
-          for (const from of this.#nodes) for (const to of this.#nodes) if (from !== to) hub.setConditions(from, to, null)
+          for (const from of this.#nodes)
+            for (const to of this.#nodes) if (from !== to) hub.setConditions(from, to, null)
           hub.conditions = CALM
           break
         case 3:
@@ -214,7 +250,8 @@ class Run {
   async check(): Promise<void> {
     const { cluster } = this
     cluster.heal()
-    for (const from of this.#nodes) for (const to of this.#nodes) if (from !== to) cluster.simulation.hub.setConditions(from, to, null)
+    for (const from of this.#nodes)
+      for (const to of this.#nodes) if (from !== to) cluster.simulation.hub.setConditions(from, to, null)
     cluster.simulation.hub.conditions = CALM
     await cluster.sleep(40_000)
     const t = cluster.table("ks", "t")
@@ -225,16 +262,26 @@ class Run {
       this.#expectEqual(table)
     }
     this.#expectGone(t)
-    this.#expectKept(t, this.written.filter((row) => row.isAtQuorum && this.#mustBeThere("t", row)))
-    this.#expectKept(kept, this.written.filter((row) => row.hasTwin && row.ackedMs < Infinity))
-    const { rows } = await cluster.wait(cluster.client(1).query("SELECT n FROM ks.counts WHERE k = 1", { consistency: CONSISTENCY.all }))
+    this.#expectKept(
+      t,
+      this.written.filter((row) => row.isAtQuorum && this.#mustBeThere("t", row)),
+    )
+    this.#expectKept(
+      kept,
+      this.written.filter((row) => row.hasTwin && row.ackedMs < Infinity),
+    )
+    const { rows } = await cluster.wait(
+      cluster.client(1).query("SELECT n FROM ks.counts WHERE k = 1", { consistency: CONSISTENCY.all }),
+    )
     const count = Number(rows[0]?.[0]?.readBigInt64BE() ?? 0n)
     expect(count, "law 5").toBeGreaterThanOrEqual(this.counted.filter((one) => this.#mustBeThere("counts", one)).length)
     expect(count, "law 5").toBeLessThanOrEqual(this.counted.filter((one) => !this.#mustBeGone("counts", one)).length)
   }
 
   #mustBeThere(table: Emptied["table"], { begunMs, ackedMs }: Pick<Written, "begunMs" | "ackedMs">): boolean {
-    return ackedMs < Infinity && this.emptied.every((emptied) => emptied.table !== table || emptied.answeredMs < begunMs)
+    return (
+      ackedMs < Infinity && this.emptied.every((emptied) => emptied.table !== table || emptied.answeredMs < begunMs)
+    )
   }
   #mustBeGone(table: Emptied["table"], { ackedMs }: Pick<Written, "ackedMs">): boolean {
     return this.emptied.some((emptied) => emptied.table === table && emptied.isDone && ackedMs < emptied.askedMs)
@@ -250,7 +297,10 @@ class Run {
     for (const node of this.#nodes) {
       const there = this.#keysOn(node, table)
       const back = this.written.filter(({ key, ackedMs }) => there.has(key) && this.#mustBeGone("t", { ackedMs }))
-      expect(back.map(({ statement, ackedMs }) => `${statement}, acknowledged at ${ackedMs}`), `law 1: rows that are back on node ${node}`).toEqual([])
+      expect(
+        back.map(({ statement, ackedMs }) => `${statement}, acknowledged at ${ackedMs}`),
+        `law 1: rows that are back on node ${node}`,
+      ).toEqual([])
     }
   }
 
@@ -264,7 +314,10 @@ class Run {
   #expectKept(table: TableSchema, rows: readonly Written[]): void {
     const found = new Map(this.#nodes.map((node) => [node, this.#keysOn(node, table)]))
     for (const { key, statement, begunMs } of rows) {
-      for (const owner of this.#owners(key)) expect(found.get(owner)?.has(key), `laws 2 and 4: ${statement}, begun at ${begunMs}, is on node ${owner}`).toBe(true)
+      for (const owner of this.#owners(key))
+        expect(found.get(owner)?.has(key), `laws 2 and 4: ${statement}, begun at ${begunMs}, is on node ${owner}`).toBe(
+          true,
+        )
     }
   }
 
@@ -274,7 +327,14 @@ class Run {
       bytes.writeInt32BE(key)
       const contents = this.#owners(key).map((node) => {
         const writer = new ResponseWriter()
-        expect(this.cluster.node(node).store.read({ ...wholeTable(table), target: { kind: "partition", token: tokenOf(bytes), key: bytes } }, writer)).toBeUndefined()
+        expect(
+          this.cluster
+            .node(node)
+            .store.read(
+              { ...wholeTable(table), target: { kind: "partition", token: tokenOf(bytes), key: bytes } },
+              writer,
+            ),
+        ).toBeUndefined()
         return writer.out.take().toString("hex")
       })
       for (const other of contents) expect(other, `law 3: the owners of ${key} in ${table.name}`).toBe(contents[0])
@@ -285,7 +345,10 @@ class Run {
 forSeeds("writes beside TRUNCATE and DROP", "cluster-tests/simulated/truncation.test.ts", 8, async (seed) => {
   const nodes = 3 + (seed % 3)
   const cluster = await SimulatedCluster.start({
-    seed, nodes, schema: { keyspaces: [], nextTableId: 1000 }, storeOptions: { commitlogSync: seed % 4 === 0 ? "batch" : "periodic" },
+    seed,
+    nodes,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    storeOptions: { commitlogSync: seed % 4 === 0 ? "batch" : "periodic" },
   })
   const run = new Run(cluster, nodes)
   await run.all()

@@ -5,13 +5,23 @@ import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts
 import type { ModelRow } from "./random-views.ts"
 
 /** All pages of the answer; through node 1 and at ALL unless the options say otherwise. */
-export async function intRows(cluster: SimulatedCluster, text: string, options: ClientOptions & { node?: number } = {}): Promise<ModelRow[]> {
+export async function intRows(
+  cluster: SimulatedCluster,
+  text: string,
+  options: ClientOptions & { node?: number } = {},
+): Promise<ModelRow[]> {
   const found: ModelRow[] = []
   let pagingState = options.pagingState ?? null
   for (let pages = 0; pages < 5000; pages++) {
-    const page = await cluster.wait(cluster.client(options.node ?? 1).query(text, { consistency: CONSISTENCY.all, ...options, pagingState }))
+    const page = await cluster.wait(
+      cluster.client(options.node ?? 1).query(text, { consistency: CONSISTENCY.all, ...options, pagingState }),
+    )
     for (const row of page.rows) {
-      found.push(Object.fromEntries(row.map((value, at) => [page.metadata!.columns[at]!.name, value?.readInt32BE(value.length - 4) ?? null])))
+      found.push(
+        Object.fromEntries(
+          row.map((value, at) => [page.metadata!.columns[at]!.name, value?.readInt32BE(value.length - 4) ?? null]),
+        ),
+      )
     }
     pagingState = page.pagingState
     if (pagingState === null) return found
@@ -26,12 +36,15 @@ export function sorted(rows: readonly ModelRow[]): string[] {
 
 /** All views are built, and no entry or hint is owed. */
 export function isDelivered(cluster: SimulatedCluster): boolean {
-  return cluster.isWhole && cluster.running.every(({ parts: { self }, views, hints, metadata }) => {
-    const { schemaDescriptor, viewBuilds } = metadata.current()
-    const all = schemaDescriptor.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view !== null)
-    const hasHints = cluster.running.some((peer) => hints.pendingBytes(peer.parts.self) > 0)
-    return views.pending === 0 && !hasHints && all.every(({ id }) => viewBuilds.get(id)?.get(self) === "SUCCESS")
-  })
+  return (
+    cluster.isWhole &&
+    cluster.running.every(({ parts: { self }, views, hints, metadata }) => {
+      const { schemaDescriptor, viewBuilds } = metadata.current()
+      const all = schemaDescriptor.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view !== null)
+      const hasHints = cluster.running.some((peer) => hints.pendingBytes(peer.parts.self) > 0)
+      return views.pending === 0 && !hasHints && all.every(({ id }) => viewBuilds.get(id)?.get(self) === "SUCCESS")
+    })
+  )
 }
 
 /** Lets time pass until that is so. */

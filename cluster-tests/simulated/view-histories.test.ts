@@ -10,17 +10,29 @@ function optionsOf(random: Random): HistoryOptions {
     .toSorted((a, b) => a.at - b.at)
     .slice(0, 1 + random.below(3))
     .map(({ shape }) => shape)
-  return { shapes, lateShapes: random.below(3) === 0 ? 1 : 0, runMs: 4000 + random.below(6000), clients: 1 + random.below(3), keyType: random.below(3) === 0 ? "decimal" : "text" }
+  return {
+    shapes,
+    lateShapes: random.below(3) === 0 ? 1 : 0,
+    runMs: 4000 + random.below(6000),
+    clients: 1 + random.below(3),
+    keyType: random.below(3) === 0 ? "decimal" : "text",
+  }
 }
 
-forSeeds("views after a random history", "cluster-tests/simulated/view-histories.test.ts", 6, async (seed, environment) => {
-  const history = await ViewHistory.start(environment, optionsOf(new SimulatedRandom(`history ${seed}`)))
-  await history.run()
-  try {
-    await history.check()
-  } catch (error) {
-    if (error instanceof Error && process.env["SIMULATION_SEED"] !== undefined) error.message += `\n${history.statements.join("\n")}`
-    throw error
-  }
-  expect(history.acknowledged).toBeGreaterThan(0)
-})
+forSeeds(
+  "views after a random history",
+  "cluster-tests/simulated/view-histories.test.ts",
+  6,
+  async (seed, environment) => {
+    const history = await ViewHistory.start(environment, optionsOf(new SimulatedRandom(`history ${seed}`)))
+    await history.run()
+    try {
+      await history.check()
+    } catch (error) {
+      if (error instanceof Error && process.env["SIMULATION_SEED"] !== undefined)
+        error.message += `\n${history.statements.join("\n")}`
+      throw error
+    }
+    expect(history.acknowledged).toBeGreaterThan(0)
+  },
+)

@@ -52,7 +52,11 @@ const VALUES = { b: ["'1'", "'2'"], c: ["'3'", "'4'"], f: ["'on'", "'off'"], u: 
 const LATER_SECONDS = [0, 1, 3, 10, 20, 35, 60, 1000]
 const PATIENCE_MS = 12_000
 const BODIES = { flush, compact }
-const STORE_OPTIONS: Partial<StoreOptions> = { commitlogSegmentBytes: 4096, commitlogSyncPeriodMs: 500, memtableSpaceBytes: 8 << 20 }
+const STORE_OPTIONS: Partial<StoreOptions> = {
+  commitlogSegmentBytes: 4096,
+  commitlogSyncPeriodMs: 500,
+  memtableSpaceBytes: 8 << 20,
+}
 
 function bytesOf(literal: string): Buffer {
   if (literal.startsWith("'")) return Buffer.from(literal.slice(1, -1))
@@ -76,12 +80,31 @@ interface NamedView {
   readonly descriptor: TableDescriptor
 }
 
-export function schemaOf(views: readonly NamedView[], replication: Parameters<typeof replicationOf>[0] = 3, keyType: KeyType = "text"): SchemaDescriptor {
-  return { keyspaces: [{ name: "k", durableWrites: true, types: [], replication: replicationOf(replication), tables: [baseDescriptor(keyType), ...views.map(({ descriptor }) => descriptor)] }], nextTableId: 1100 }
+export function schemaOf(
+  views: readonly NamedView[],
+  replication: Parameters<typeof replicationOf>[0] = 3,
+  keyType: KeyType = "text",
+): SchemaDescriptor {
+  return {
+    keyspaces: [
+      {
+        name: "k",
+        durableWrites: true,
+        types: [],
+        replication: replicationOf(replication),
+        tables: [baseDescriptor(keyType), ...views.map(({ descriptor }) => descriptor)],
+      },
+    ],
+    nextTableId: 1100,
+  }
 }
 
 export function namedViews(definitions: readonly ViewDefinition[], keyType: KeyType = "text"): NamedView[] {
-  return definitions.map((definition, index) => ({ name: `v${index}`, definition, descriptor: makeView(definition, 1001 + index, `v${index}`, keyType).descriptor }))
+  return definitions.map((definition, index) => ({
+    name: `v${index}`,
+    definition,
+    descriptor: makeView(definition, 1001 + index, `v${index}`, keyType).descriptor,
+  }))
 }
 
 export class ViewHistory {
@@ -96,7 +119,12 @@ export class ViewHistory {
   #endMs = 0
   #timestamp = 1000
 
-  private constructor(cluster: SimulatedCluster, environment: Environment, options: HistoryOptions, views: NamedView[]) {
+  private constructor(
+    cluster: SimulatedCluster,
+    environment: Environment,
+    options: HistoryOptions,
+    views: NamedView[],
+  ) {
     this.cluster = cluster
     this.#environment = environment
     this.#options = options
@@ -109,7 +137,12 @@ export class ViewHistory {
     const views = namedViews(options.shapes, options.keyType)
     const schema = schemaOf(views.slice(0, views.length - options.lateShapes), environment.replication, options.keyType)
     const configure = () => (environment.seed % 2 === 0 ? { maxOwedViewEntries: 4 } : {})
-    const cluster = await environment.start({ schema, simulation: { bodies: BODIES }, storeOptions: storeOptionsOf(environment.seed), configure })
+    const cluster = await environment.start({
+      schema,
+      simulation: { bodies: BODIES },
+      storeOptions: storeOptionsOf(environment.seed),
+      configure,
+    })
     environment.begin(cluster)
     return new ViewHistory(cluster, environment, options, views)
   }
@@ -117,8 +150,16 @@ export class ViewHistory {
   async run(): Promise<void> {
     const { clock } = this.cluster.simulation
     this.#endMs = clock.monotonicMs() + this.#options.runMs
-    const clients = Array.from({ length: this.#options.clients }, (_, client) => this.#client(this.#random.child(`client ${client}`)))
-    await this.cluster.wait(Promise.all([...clients, this.#nemesis(this.#random.child("nemesis")), this.#addViews(this.#random.child("views"))]))
+    const clients = Array.from({ length: this.#options.clients }, (_, client) =>
+      this.#client(this.#random.child(`client ${client}`)),
+    )
+    await this.cluster.wait(
+      Promise.all([
+        ...clients,
+        this.#nemesis(this.#random.child("nemesis")),
+        this.#addViews(this.#random.child("views")),
+      ]),
+    )
   }
 
   /** Heals everything and waits until all is delivered, then checks. */
@@ -135,12 +176,16 @@ export class ViewHistory {
   async #expectViews(node: number, base: TableSchema, repaired: readonly BaseRow[]): Promise<void> {
     const { cluster } = this
     const now = this.#nowSeconds()
-    expect((await readBase(cluster, node, base, now, CONSISTENCY.all)).map(({ key }) => key)).toEqual(repaired.map(({ key }) => key))
+    expect((await readBase(cluster, node, base, now, CONSISTENCY.all)).map(({ key }) => key)).toEqual(
+      repaired.map(({ key }) => key),
+    )
     for (const { name, definition } of this.#views) {
       const view = cluster.table("k", name)
       for (const later of LATER_SECONDS) {
         const shown = await readView(cluster, node, view, definition, now + later, CONSISTENCY.all)
-        expect(shown, `${name} ${JSON.stringify(definition)} through node ${node} in ${later} s`).toEqual(recompute(definition, repaired, now + later))
+        expect(shown, `${name} ${JSON.stringify(definition)} through node ${node} in ${later} s`).toEqual(
+          recompute(definition, repaired, now + later),
+        )
       }
     }
   }
@@ -152,12 +197,16 @@ export class ViewHistory {
       const token = tokenOf(key)
       const { read } = this.cluster.node(1).metadata.current().placement("k", token.high, token.low)
       const command = { ...wholeTable(base), target: { kind: "partition", token, key } } as const
-      const contents = await this.cluster.wait(Promise.all(read.map(async (node) => {
-        const writer = new ResponseWriter()
-        await this.cluster.node(node).store.read(command, writer)
-        const bytes = writer.out.take()
-        return (base.keyForms.clustering === null ? bytes : digestResponse(bytes, base)).toString("hex")
-      })))
+      const contents = await this.cluster.wait(
+        Promise.all(
+          read.map(async (node) => {
+            const writer = new ResponseWriter()
+            await this.cluster.node(node).store.read(command, writer)
+            const bytes = writer.out.take()
+            return (base.keyForms.clustering === null ? bytes : digestResponse(bytes, base)).toString("hex")
+          }),
+        ),
+      )
       for (const other of contents) expect(other, `the replicas of ${partition}`).toBe(contents[0])
     }
   }
@@ -185,7 +234,9 @@ export class ViewHistory {
       if (views.pending > 0) open.push(`node ${node} owes ${views.pending} entries`)
       for (const peer of this.#nodes) if (hints.pendingBytes(peer) > 0) open.push(`node ${node} has hints for ${peer}`)
       for (const { descriptor } of this.#views) {
-        const isBuilt = state.viewBuilds.some((build) => build.view === descriptor.id && build.node === node && build.status === "SUCCESS")
+        const isBuilt = state.viewBuilds.some(
+          (build) => build.view === descriptor.id && build.node === node && build.status === "SUCCESS",
+        )
         if (!isBuilt) open.push(`node ${node} has not built ${descriptor.name}`)
       }
     }
@@ -246,9 +297,16 @@ export class ViewHistory {
     await clock.sleep(random.float() * 3000)
     const index = random.below(last)
     const { name, definition } = this.#views[index] as NamedView
-    await this.#setViews(this.#views.filter((_, other) => other !== index), `drop ${name}`)
+    await this.#setViews(
+      this.#views.filter((_, other) => other !== index),
+      `drop ${name}`,
+    )
     await clock.sleep(random.float() * 1000)
-    this.#views[index] = { name, definition, descriptor: makeView(definition, 1051 + index, name, this.#options.keyType).descriptor }
+    this.#views[index] = {
+      name,
+      definition,
+      descriptor: makeView(definition, 1051 + index, name, this.#options.keyType).descriptor,
+    }
     await this.#setViews(this.#views, `again ${name}`)
   }
 
@@ -259,7 +317,11 @@ export class ViewHistory {
 
   #nemesis(random: Random): Promise<void> {
     const note = (line: string): void => void this.statements.push(line)
-    return runNemesis(this.cluster, this.#environment, random, { isOver: () => this.#isOver, truncated: "k.base", note })
+    return runNemesis(this.cluster, this.#environment, random, {
+      isOver: () => this.#isOver,
+      truncated: "k.base",
+      note,
+    })
   }
 
   get #values() {
@@ -309,7 +371,9 @@ export class ViewHistory {
       case 1:
         return `DELETE FROM k.base USING TIMESTAMP ${stamp} WHERE ${partition} AND q ${this.#pick(random, [">", ">=", "<", "<="])} ${clustering}`
       case 2:
-        return random.below(3) === 0 ? `DELETE FROM k.base USING TIMESTAMP ${stamp} WHERE ${partition}` : `DELETE a FROM k.base USING TIMESTAMP ${stamp} WHERE ${where}`
+        return random.below(3) === 0
+          ? `DELETE FROM k.base USING TIMESTAMP ${stamp} WHERE ${partition}`
+          : `DELETE a FROM k.base USING TIMESTAMP ${stamp} WHERE ${where}`
       case 3:
         return `DELETE ${this.#pick(random, ["a", "b", "c", "f", "u", "m", `m['${element}']`])} FROM k.base USING TIMESTAMP ${stamp} WHERE ${where}`
       case 4:

@@ -27,15 +27,24 @@ test("verify names each wrong row of each replica once; PRUNE takes the ghosts, 
   const findings = (progress["lines"] as string[]).map((line) => JSON.parse(line))
   expect(new Set(findings.map(({ replica, key }) => `${replica} ${key.a} ${key.p}`)).size).toBe(12)
   for (const { writetimes } of findings) expect(writetimes.base).toBeGreaterThan(writetimes.view ?? 0)
-  expect(findings.find(({ mismatch }) => mismatch === "stale")).toMatchObject({ view: { b: { value: 2 } }, base: { b: { value: 99 } } })
+  expect(findings.find(({ mismatch }) => mismatch === "stale")).toMatchObject({
+    view: { b: { value: 2 } },
+    base: { b: { value: 99 } },
+  })
   expect((await session.operate("progress", { job, ...(progress["known"] as object) }))["lines"]).toEqual([])
 
-  expect(await session.one("PRUNE MATERIALIZED VIEW k.v USING CONCURRENCY 2")).toMatchObject({ ...NOTHING_FOUND, ghost: 6 })
+  expect(await session.one("PRUNE MATERIALIZED VIEW k.v USING CONCURRENCY 2")).toMatchObject({
+    ...NOTHING_FOUND,
+    ghost: 6,
+  })
   expect(await session.status()).toMatchObject({ last_full_scrub: null })
   expect(await session.one(REPAIR)).toMatchObject({ ...NOTHING_FOUND, stale: 3, missing: 3 })
   for (const node of [1, 2, 3]) expect(await session.shown("v", ONE, node)).toEqual(await session.shown("t"))
   expect(await session.status()).toMatchObject({
-    mismatches_ghost: 6, mismatches_stale: 3, mismatches_missing: 3, last_full_scrub: expect.any(Number),
+    mismatches_ghost: 6,
+    mismatches_stale: 3,
+    mismatches_missing: 3,
+    last_full_scrub: expect.any(Number),
   })
   expect(session.metric(2, "mismatches_total"), "missing, ghost, stale, hiding").toEqual([1, 2, 1, 0])
 })
@@ -43,8 +52,12 @@ test("verify names each wrong row of each replica once; PRUNE takes the ghosts, 
 test("WHERE goes by the key of the view or of the base table", async () => {
   const session = await wrongView()
   const cases = {
-    "a = 1": { ghost: 3 }, "a = 1 AND p > 1": {}, "a IN (2, 9) AND p <= 2": { stale: 3, missing: 3 }, "p = 1": { ghost: 3, missing: 3 },
-    "token(a) >= token(2) AND token(a) <= token(2)": { stale: 3 }, "a IN ()": { checked: 0 },
+    "a = 1": { ghost: 3 },
+    "a = 1 AND p > 1": {},
+    "a IN (2, 9) AND p <= 2": { stale: 3, missing: 3 },
+    "p = 1": { ghost: 3, missing: 3 },
+    "token(a) >= token(2) AND token(a) <= token(2)": { stale: 3 },
+    "a IN ()": { checked: 0 },
   }
   for (const [where, found] of Object.entries(cases)) {
     expect(await session.one(`${REPAIR} WHERE ${where} DRY RUN`), where).toMatchObject({ ...NOTHING_FOUND, ...found })
@@ -58,13 +71,18 @@ test("WITH CHECK gives what the base says, and ghosts count for no limit", async
   const checked = await session.run("SELECT p, a, b FROM k.v WITH CHECK", ONE)
   expect(checked.warnings).toEqual(["Rows of the view differed from k.t: 2 left out, 1 corrected"])
   const expected = (await session.shown("t")).filter((row) => row !== "1 9 1")
-  expect(valuesOf(checked).map(({ p, a, b }) => `${p} ${a} ${b}`).toSorted()).toEqual(expected)
-  const keys = async (rest: string): Promise<unknown[]> => (await session.rows(`SELECT p FROM k.v ${rest} WITH CHECK`, ONE)).map(({ p }) => p)
+  expect(
+    valuesOf(checked)
+      .map(({ p, a, b }) => `${p} ${a} ${b}`)
+      .toSorted(),
+  ).toEqual(expected)
+  const keys = async (rest: string): Promise<unknown[]> =>
+    (await session.rows(`SELECT p FROM k.v ${rest} WITH CHECK`, ONE)).map(({ p }) => p)
   expect(await keys("WHERE a = 0 LIMIT 2")).toEqual([5, 10])
   expect(await keys("WHERE a = 1 ORDER BY p DESC")).toEqual([16, 11, 6])
   expect((await keys("PER PARTITION LIMIT 1")).toSorted()).toEqual([2, 3, 4, 5, 6])
   const paged = []
-  for (let pagingState: Buffer | null = null; paged.length === 0 || (pagingState !== null && paged.length < 100); ) {
+  for (let pagingState: Buffer | null = null; paged.length === 0 || (pagingState !== null && paged.length < 100);) {
     const page = await session.run("SELECT p, a, b FROM k.v WITH CHECK", { pageSize: 3, pagingState })
     paged.push(...page.rows)
     pagingState = page.pagingState
@@ -78,7 +96,11 @@ test("a job keeps its rate, pauses, goes on from its checkpoint after a loss of 
   await session.createView()
   await session.loseView(2)
   const { job_id: job } = await session.one(`${REPAIR} USING RATE 2 AND TIMEOUT 20s`)
-  expect(await session.job(job)).toMatchObject({ state: "running", rows_per_second: 2, remaining_seconds: expect.any(Number) })
+  expect(await session.job(job)).toMatchObject({
+    state: "running",
+    rows_per_second: 2,
+    remaining_seconds: expect.any(Number),
+  })
   await session.operate("pause", { job }, 3)
   await cluster.sleep(1000)
   const paused = await session.job(job)
@@ -137,7 +159,10 @@ test("a build warns its readers, resumes after a kill, and leaves a deferred vie
   cluster.kill(1)
   await cluster.restart(1)
   await cluster.sleep(1000)
-  expect(await session.job(job)).toMatchObject({ state: "running", progress_percent: expect.toSatisfy((percent) => percent > 40) })
+  expect(await session.job(job)).toMatchObject({
+    state: "running",
+    progress_percent: expect.toSatisfy((percent) => percent > 40),
+  })
   await session.run("WAIT FOR VIEW k.v")
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
@@ -161,7 +186,10 @@ test("looking takes SELECT on the base table, mending MODIFY too", async () => {
   await prepareWith("CREATE TABLE ks.t (p int PRIMARY KEY, a int)", BY_A.replaceAll("k.", "ks."))
   const looking = ["WAIT FOR VIEW ks.v", "REPAIR MATERIALIZED VIEW ks.v DRY RUN"]
   const mending = ["REPAIR", "PRUNE", "REFRESH"].map((verb) => `${verb} MATERIALIZED VIEW ks.v`)
-  for (const [permission, statements] of [["SELECT", looking], ["MODIFY", mending]] as const) {
+  for (const [permission, statements] of [
+    ["SELECT", looking],
+    ["MODIFY", mending],
+  ] as const) {
     for (const statement of statements) await expect(ask("u", statement)).rejects.toThrow(`no ${permission} permission`)
     await prepareWith(`GRANT ${permission} ON ks.t TO u`)
     for (const statement of statements) await ask("u", statement)
@@ -172,7 +200,9 @@ test("a view that is made immediate is not caught up while a row could not be se
   const session = await ViewSession.start(5)
   await session.createView("WITH refresh = 'on_demand'")
   await session.run("DELETE FROM k.t WHERE p = 0")
-  const changing = vi.spyOn(AgreedRows.prototype, "agreed").mockRejectedValue(new NotAgreedError("the base row changes"))
+  const changing = vi
+    .spyOn(AgreedRows.prototype, "agreed")
+    .mockRejectedValue(new NotAgreedError("the base row changes"))
   onTestFinished(() => changing.mockRestore())
   await session.run("ALTER MATERIALIZED VIEW k.v WITH refresh = 'immediate'")
   await session.cluster.sleep(30_000)

@@ -120,7 +120,10 @@ function randomWrite(random: SimulatedRandom): string {
   const append = update(`s = s + {${n}}`)
   const common = [append, append, update(`s = s - {${n}}`), update(`l = l + [${n}], b = ${n}`)]
   const rare = [
-    update(`a = ${n % 3}`), update(`s = {${n}}`), update(`a = ${n % 3}, l = [${n}] + l`), `DELETE FROM k.t ${where}`,
+    update(`a = ${n % 3}`),
+    update(`s = {${n}}`),
+    update(`a = ${n % 3}, l = [${n}] + l`),
+    `DELETE FROM k.t ${where}`,
     `BEGIN UNLOGGED BATCH ${append}; ${update(`a = ${n % 3}`)}; APPLY BATCH`,
   ]
   const choices = random.below(5) === 0 ? rare : common
@@ -142,7 +145,11 @@ forSeeds("views follow appends that are told as partial entries", FILE, 3, async
       if (draw === 0) {
         cluster[random.below(2) === 0 ? "kill" : "powerLoss"](node)
         await cluster.restart(node)
-      } else if (draw === 1) cluster.partition([node], [1, 2, 3].filter((other) => other !== node))
+      } else if (draw === 1)
+        cluster.partition(
+          [node],
+          [1, 2, 3].filter((other) => other !== node),
+        )
       else if (draw < 5) cluster.heal()
       else if (draw === 5) await operate(cluster, node, "flush")
       else if (draw === 6) session.send("TRUNCATE k.t").catch(() => undefined)

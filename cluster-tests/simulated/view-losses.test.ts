@@ -19,11 +19,20 @@ const ALL = CONSISTENCY.all
 
 function start(seed: number, replicationFactor = 3): Promise<SimulatedCluster> {
   return SimulatedCluster.start({
-    seed, nodes: 3, schema: schemaOf(namedViews([BY_A]), replicationFactor), simulation: { bodies: { flush, compact } }, storeOptions: { commitlogSegmentBytes: 400, commitlogSyncPeriodMs: 10_000 },
+    seed,
+    nodes: 3,
+    schema: schemaOf(namedViews([BY_A]), replicationFactor),
+    simulation: { bodies: { flush, compact } },
+    storeOptions: { commitlogSegmentBytes: 400, commitlogSyncPeriodMs: 10_000 },
   })
 }
 
-async function write(cluster: SimulatedCluster, node: number, statement: string, consistency: Consistency = ALL): Promise<void> {
+async function write(
+  cluster: SimulatedCluster,
+  node: number,
+  statement: string,
+  consistency: Consistency = ALL,
+): Promise<void> {
   await cluster.wait(cluster.client(node).query(statement, { consistency }))
 }
 
@@ -32,7 +41,10 @@ async function expectRight(cluster: SimulatedCluster): Promise<readonly string[]
   const base = await readBase(cluster, 1, cluster.table("k", "base"), 0, ALL)
   await cluster.sleep(5000)
   const expected = recompute(BY_A, base, 0)
-  for (const { node } of cluster.running) expect(await readView(cluster, node, cluster.table("k", "v0"), BY_A, 0, ALL), `through node ${node}`).toEqual(expected)
+  for (const { node } of cluster.running)
+    expect(await readView(cluster, node, cluster.table("k", "v0"), BY_A, 0, ALL), `through node ${node}`).toEqual(
+      expected,
+    )
   return expected
 }
 
@@ -44,7 +56,8 @@ function shownBy(cluster: SimulatedCluster, node: number): readonly string[] {
   return showEntries(view, BY_A, collector.live, 0)
 }
 
-const insert = (a: string, timestamp: number, p = "p"): string => `INSERT INTO k.base (p, q, a, b) VALUES ('${p}', 'q', '${a}', 'b') USING TIMESTAMP ${timestamp}`
+const insert = (a: string, timestamp: number, p = "p"): string =>
+  `INSERT INTO k.base (p, q, a, b) VALUES ('${p}', 'q', '${a}', 'b') USING TIMESTAMP ${timestamp}`
 
 describe("a base replica and the owner of an old key that is away", () => {
   function ownerOf(cluster: SimulatedCluster, key: Buffer): number {
@@ -52,10 +65,13 @@ describe("a base replica and the owner of an old key that is away", () => {
     return cluster.node(1).metadata.current().placement("k", token.high, token.low).write[0]!
   }
   /** One replica of everything: node 1 has the row, another node the old key. */
-  async function setting(seed: number): Promise<{ cluster: SimulatedCluster; p: string; old: string; next: string; away: number }> {
+  async function setting(
+    seed: number,
+  ): Promise<{ cluster: SimulatedCluster; p: string; old: string; next: string; away: number }> {
     const cluster = await start(seed, 1)
     const names = Array.from({ length: 100 }, (_, index) => `name${index}`)
-    const owned = (node: number, other: string): string => names.find((name) => name !== other && ownerOf(cluster, serializePartitionKey([Buffer.from(name)])) === node)!
+    const owned = (node: number, other: string): string =>
+      names.find((name) => name !== other && ownerOf(cluster, serializePartitionKey([Buffer.from(name)])) === node)!
     const [p, old] = [owned(1, ""), owned(2, "")]
     const next = owned(3, old)
     await write(cluster, 1, insert(old, 1, p))
@@ -95,7 +111,12 @@ describe("a base replica and the owner of an old key that is away", () => {
     const moved = await setting(3)
     const { cluster, p, next } = moved
     for (let round = 0; round < 3; round++) {
-      for (let count = 0; count < 8; count++) await write(cluster, 1, `UPDATE k.base USING TIMESTAMP ${10 + round} SET c = '${"c".repeat(40)}' WHERE p = '${p}' AND q = 'other${count}'`)
+      for (let count = 0; count < 8; count++)
+        await write(
+          cluster,
+          1,
+          `UPDATE k.base USING TIMESTAMP ${10 + round} SET c = '${"c".repeat(40)}' WHERE p = '${p}' AND q = 'other${count}'`,
+        )
       await flushed(cluster)
       if (round === 1) cluster.powerLoss(1)
       else cluster.kill(1)
@@ -198,11 +219,14 @@ test("a TRUNCATE voids what is owed, also by a node that was down meanwhile", as
 async function restartedWhileBuilding(seed: number): Promise<boolean> {
   const cluster = await start(seed)
   const definition = { keys: [], select: ["b"] } as const
-  for (let count = 0; count < 20; count++) await write(cluster, 1 + (count % 3), insert(`a${count}`, count, `p${count}`))
+  for (let count = 0; count < 20; count++)
+    await write(cluster, 1 + (count % 3), insert(`a${count}`, count, `p${count}`))
   await cluster.sleep(1000)
   void cluster.startSchema(schemaOf(namedViews([BY_A, definition])))
-  const built = (): number => cluster.state.viewBuilds.filter(({ view, status }) => view === 1002 && status === "SUCCESS").length
-  const knowsItself = (): boolean => cluster.running.some(({ node, metadata }) => metadata.current().viewBuilds.get(1002)?.get(node) === "SUCCESS")
+  const built = (): number =>
+    cluster.state.viewBuilds.filter(({ view, status }) => view === 1002 && status === "SUCCESS").length
+  const knowsItself = (): boolean =>
+    cluster.running.some(({ node, metadata }) => metadata.current().viewBuilds.get(1002)?.get(node) === "SUCCESS")
   await cluster.simulation.run(knowsItself)
   const isPartly = built() < 3
   for (const node of [1, 2, 3]) cluster.kill(node)
@@ -236,6 +260,11 @@ test("a view that is built has the rows that only some replicas have, without an
   })
   const definition = { keys: [], select: ["b"] } as const
   void cluster.startSchema(schemaOf(namedViews([BY_A, definition])))
-  await cluster.simulation.run(() => cluster.state.viewBuilds.filter(({ view, status }) => view === 1002 && status === "SUCCESS").length === 3, { maxMs: 60_000 })
-  expect(await readView(cluster, 1, cluster.table("k", "v1"), definition, 0, ALL)).toEqual(partitions.map((partition) => `q/${partition} | b=1`).toSorted())
+  await cluster.simulation.run(
+    () => cluster.state.viewBuilds.filter(({ view, status }) => view === 1002 && status === "SUCCESS").length === 3,
+    { maxMs: 60_000 },
+  )
+  expect(await readView(cluster, 1, cluster.table("k", "v1"), definition, 0, ALL)).toEqual(
+    partitions.map((partition) => `q/${partition} | b=1`).toSorted(),
+  )
 })

@@ -10,7 +10,12 @@ export interface NemesisOptions {
   readonly note: (line: string) => void
 }
 
-export async function runNemesis(cluster: SimulatedCluster, environment: Environment, random: Random, options: NemesisOptions): Promise<void> {
+export async function runNemesis(
+  cluster: SimulatedCluster,
+  environment: Environment,
+  random: Random,
+  options: NemesisOptions,
+): Promise<void> {
   const { isOver, truncated, note } = options
   const { clock, hub } = cluster.simulation
   const { usual, nodes } = environment
@@ -19,14 +24,32 @@ export async function runNemesis(cluster: SimulatedCluster, environment: Environ
     const node = nodes[random.below(nodes.length)] as number
     const kind = random.below(random.below(4) === 0 ? 10 : 9)
     note(`${Math.round(clock.monotonicMs())} fault ${kind} n${node}`)
-    if (kind === 0) cluster.partition([node], nodes.filter((other) => other !== node))
+    if (kind === 0)
+      cluster.partition(
+        [node],
+        nodes.filter((other) => other !== node),
+      )
     else if (kind <= 2) cluster.heal()
-    else if (kind === 3) hub.conditions = { delayMinMs: 0.1, delayMaxMs: usual.delayMaxMs + random.below(2) * 300, dropRate: random.below(3) * 0.1, duplicateRate: random.below(3) * 0.15 }
+    else if (kind === 3)
+      hub.conditions = {
+        delayMinMs: 0.1,
+        delayMaxMs: usual.delayMaxMs + random.below(2) * 300,
+        dropRate: random.below(3) * 0.1,
+        duplicateRate: random.below(3) * 0.15,
+      }
     else if (kind === 4) hub.conditions = usual
     else if (!cluster.isRunning(node)) continue
     // Nobody waits for these two: the process may die meanwhile, or some node be away.
-    else if (kind === 5) void cluster.node(node).store.flush().catch(() => undefined)
-    else if (kind === 9) void cluster.client(node).query(`TRUNCATE ${truncated}`).catch(() => undefined)
+    else if (kind === 5)
+      void cluster
+        .node(node)
+        .store.flush()
+        .catch(() => undefined)
+    else if (kind === 9)
+      void cluster
+        .client(node)
+        .query(`TRUNCATE ${truncated}`)
+        .catch(() => undefined)
     else {
       if (kind === 6) cluster.kill(node)
       else cluster.powerLoss(node)

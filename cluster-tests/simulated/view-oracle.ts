@@ -52,7 +52,9 @@ export class RowCollector implements RowSink {
     this.#table = table
   }
   partition(_token: unknown, key: Uint8Array, deletion: Deletion | null): void {
-    this.#key = partitionKeyValues(this.#table, Buffer.from(key)).map((value, index) => keyText(this.#table.partitionKey[index] as ColumnSchema, value))
+    this.#key = partitionKeyValues(this.#table, Buffer.from(key)).map((value, index) =>
+      keyText(this.#table.partitionKey[index] as ColumnSchema, value),
+    )
     this.#deletion = deletion
     this.#tombstones = []
   }
@@ -62,8 +64,14 @@ export class RowCollector implements RowSink {
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     const decoded = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     const clustering = decodeClustering(decoded.clustering)
-    const key = [...this.#key, ...this.#table.clustering.map((column, index) => keyText(column, clustering[index] as Buffer))]
-    const row = this.#table.kind === "view" ? decoded : mergeRows([decoded], coveringDeletion(this.#table, decoded.clustering, this.#deletion, this.#tombstones))
+    const key = [
+      ...this.#key,
+      ...this.#table.clustering.map((column, index) => keyText(column, clustering[index] as Buffer)),
+    ]
+    const row =
+      this.#table.kind === "view"
+        ? decoded
+        : mergeRows([decoded], coveringDeletion(this.#table, decoded.clustering, this.#deletion, this.#tombstones))
     if (row === null || row.isStatic) return true
     this.rows.push({ key, row })
     if (live) this.live.push({ key, row })
@@ -76,12 +84,22 @@ export class RowCollector implements RowSink {
 export function recompute(definition: ViewDefinition, base: readonly BaseRow[], nowSeconds: number): Shown {
   const shown: string[] = []
   for (const { key, row } of base) {
-    const value = (name: BaseColumn): string | null => (name === "p" ? (key[0] as string) : name === "q" ? (key[1] as string) : columnText(row, BASE_ID[name], nowSeconds))
-    const viewKey = (definition.keys.length > 0 ? [...definition.keys, "p", "q"] as const : ["q", "p"] as const).map(value)
+    const value = (name: BaseColumn): string | null =>
+      name === "p" ? (key[0] as string) : name === "q" ? (key[1] as string) : columnText(row, BASE_ID[name], nowSeconds)
+    const viewKey = (
+      definition.keys.length > 0 ? ([...definition.keys, "p", "q"] as const) : (["q", "p"] as const)
+    ).map(value)
     if (viewKey.includes(null)) continue
-    if (!(definition.filters ?? []).every(({ column, operator, value: operand }) => holds(value(column), operator, operand))) continue
+    if (
+      !(definition.filters ?? []).every(({ column, operator, value: operand }) =>
+        holds(value(column), operator, operand),
+      )
+    )
+      continue
     if (definition.keys.length === 0 && !isLive(row, nowSeconds)) continue
-    shown.push(`${viewKey.join("/")} | ${definition.select.map((name) => `${name}=${value(name) ?? "null"}`).join(" ")}`)
+    shown.push(
+      `${viewKey.join("/")} | ${definition.select.map((name) => `${name}=${value(name) ?? "null"}`).join(" ")}`,
+    )
   }
   return shown.toSorted()
 }
@@ -93,7 +111,12 @@ function holds(value: string | null, operator: string, operand: string): boolean
 }
 
 /** What readers see, from the entries that are live. */
-export function showEntries(view: TableSchema, definition: ViewDefinition, entries: readonly BaseRow[], nowSeconds: number): Shown {
+export function showEntries(
+  view: TableSchema,
+  definition: ViewDefinition,
+  entries: readonly BaseRow[],
+  nowSeconds: number,
+): Shown {
   return entries
     .map(({ key, row }) => {
       const values = definition.select.map((name) => {
@@ -106,14 +129,27 @@ export function showEntries(view: TableSchema, definition: ViewDefinition, entri
 }
 
 /** The view as a read through `node` shows it at the time. */
-export async function readView(cluster: SimulatedCluster, node: number, view: TableSchema, definition: ViewDefinition, nowSeconds: number, consistency: Consistency): Promise<Shown> {
+export async function readView(
+  cluster: SimulatedCluster,
+  node: number,
+  view: TableSchema,
+  definition: ViewDefinition,
+  nowSeconds: number,
+  consistency: Consistency,
+): Promise<Shown> {
   const collector = new RowCollector(view)
   await cluster.read(node, wholeTable(view, nowSeconds), consistency, collector)
   return showEntries(view, definition, collector.live, nowSeconds)
 }
 
 /** Every row of the table as a read through `node` merges it, dead cells included. Repairs the replicas it asks. */
-export async function readBase(cluster: SimulatedCluster, node: number, base: TableSchema, nowSeconds: number, consistency: Consistency): Promise<BaseRow[]> {
+export async function readBase(
+  cluster: SimulatedCluster,
+  node: number,
+  base: TableSchema,
+  nowSeconds: number,
+  consistency: Consistency,
+): Promise<BaseRow[]> {
   const collector = new RowCollector(base)
   await cluster.read(node, wholeTable(base, nowSeconds), consistency, collector)
   return collector.rows

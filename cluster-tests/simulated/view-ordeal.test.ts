@@ -29,19 +29,31 @@ type View = Pick<Modelled, "name" | "create" | "rows">
 
 const totals = { seeds: 0, changes: 0, faults: 0, rows: 0 }
 afterAll(() => {
-  if (totals.seeds >= 100) console.log(`reported: ${totals.seeds} seeds, ${totals.changes} changes of members, ${totals.faults} kills, losses of power and cuts, ${totals.rows} view rows verified`)
+  if (totals.seeds >= 100)
+    console.log(
+      `reported: ${totals.seeds} seeds, ${totals.changes} changes of members, ${totals.faults} kills, losses of power and cuts, ${totals.rows} view rows verified`,
+    )
 })
 
 function sums(name: string, table: Modelled): View {
   return {
-    name, create: `CREATE MATERIALIZED VIEW IF NOT EXISTS k.${name} AS SELECT b, count(*) AS n, sum(c) AS s FROM k.${table.name} GROUP BY b`,
-    rows: (tables) => [...Map.groupBy(table.rows(tables), ({ b = null }) => b)].filter(([b]) => b !== null)
-      .map(([b, rows]) => ({ b, n: rows.length, s: rows.reduce((sum, { c }) => sum + (c ?? 0), 0) })),
+    name,
+    create: `CREATE MATERIALIZED VIEW IF NOT EXISTS k.${name} AS SELECT b, count(*) AS n, sum(c) AS s FROM k.${table.name} GROUP BY b`,
+    rows: (tables) =>
+      [...Map.groupBy(table.rows(tables), ({ b = null }) => b)]
+        .filter(([b]) => b !== null)
+        .map(([b, rows]) => ({ b, n: rows.length, s: rows.reduce((sum, { c }) => sum + (c ?? 0), 0) })),
   }
 }
 
 /** `others`: statements that come among the writes. Nobody waits for an answer. */
-async function write(cluster: SimulatedCluster, random: Random, table: Modelled, from: number, others: string[]): Promise<void> {
+async function write(
+  cluster: SimulatedCluster,
+  random: Random,
+  table: Modelled,
+  from: number,
+  others: string[],
+): Promise<void> {
   const othersFrom = from + random.below(WRITES - 10)
   for (let count = from; count < from + WRITES; count++) {
     await cluster.simulation.clock.sleep(random.below(2) * random.float() * 300)
@@ -49,28 +61,45 @@ async function write(cluster: SimulatedCluster, random: Random, table: Modelled,
     if (serving.length === 0) continue
     const { node, store, metadata } = pick(random, serving)
     const stamp = count + (random.below(15) === 0 ? FUTURE : 0)
-    const text = (count >= othersFrom ? others.shift() : undefined) ?? randomWrite(random, table, stamp, pick(random, [2, LONG_TTL_SECONDS]))
+    const text =
+      (count >= othersFrom ? others.shift() : undefined) ??
+      randomWrite(random, table, stamp, pick(random, [2, LONG_TTL_SECONDS]))
     const consistency = pick(random, [CONSISTENCY.one, CONSISTENCY.quorum])
-    cluster.client(node).query(text, { consistency }).catch((error: unknown) => expect(error).toBeInstanceOf(RequestError))
+    cluster
+      .client(node)
+      .query(text, { consistency })
+      .catch((error: unknown) => expect(error).toBeInstanceOf(RequestError))
     const base = metadata.current().schema.table("k", table.name)
     if (base === null || random.below(8) > 0) continue
-    store.operations?.compact([pick(random, [base, ...base.views]).id]).catch((error: unknown) => expect(kindOfError(error)).toBe("expected"))
+    store.operations
+      ?.compact([pick(random, [base, ...base.views]).id])
+      .catch((error: unknown) => expect(kindOfError(error)).toBe("expected"))
   }
 }
 
 async function healed(changes: MembershipChanges): Promise<void> {
   const { cluster } = changes
-  const isHealed = (): boolean => changes.isWhole && isDelivered(cluster) && cluster.running.every(({ views }) => views.dirty.views.length === 0)
+  const isHealed = (): boolean =>
+    changes.isWhole && isDelivered(cluster) && cluster.running.every(({ views }) => views.dirty.views.length === 0)
   for (let passedMs = 0; !isHealed(); passedMs += 500) {
-    if (passedMs > HEALING_MS) expect.fail(`law 1: ${cluster.running.map(({ node, views }) => `${node} owes ${views.pending}, dirty [${views.dirty.views}]`).join("; ")}`)
+    if (passedMs > HEALING_MS)
+      expect.fail(
+        `law 1: ${cluster.running.map(({ node, views }) => `${node} owes ${views.pending}, dirty [${views.dirty.views}]`).join("; ")}`,
+      )
     await cluster.sleep(500)
   }
 }
 
-async function check(changes: MembershipChanges, random: Random, views: readonly View[], isPurged: boolean): Promise<void> {
+async function check(
+  changes: MembershipChanges,
+  random: Random,
+  views: readonly View[],
+  isPurged: boolean,
+): Promise<void> {
   const { cluster } = changes
   const { node } = pick(random, cluster.running)
-  const scrub = async (words: string) => valuesOf(await cluster.wait(cluster.client(node).query(`REPAIR MATERIALIZED VIEW k.${words}`)))[0]
+  const scrub = async (words: string) =>
+    valuesOf(await cluster.wait(cluster.client(node).query(`REPAIR MATERIALIZED VIEW k.${words}`)))[0]
   const base = (nowSeconds: number): Promise<ModelRow[]> => intRows(cluster, "SELECT * FROM k.t", { node, nowSeconds })
   const now = (): number => Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
   for (const { create } of views) await intRows(cluster, create, { node })
@@ -82,7 +111,11 @@ async function check(changes: MembershipChanges, random: Random, views: readonly
     const tables = new Map([["t", await base(nowSeconds)]])
     for (const view of views) {
       for (const through of cluster.running) {
-        const shown = await intRows(cluster, `SELECT * FROM k.${view.name}`, { node: through.node, nowSeconds, consistency: CONSISTENCY.one })
+        const shown = await intRows(cluster, `SELECT * FROM k.${view.name}`, {
+          node: through.node,
+          nowSeconds,
+          consistency: CONSISTENCY.one,
+        })
         expect(sorted(shown), `law 2: ${view.create} through node ${through.node}`).toEqual(sorted(view.rows(tables)))
         totals.rows += shown.length
       }
@@ -91,37 +124,56 @@ async function check(changes: MembershipChanges, random: Random, views: readonly
   expect(await scrub(`${pick(random, views).name} DRY RUN`), "law 3").toMatchObject(NOTHING_FOUND)
 }
 
-forSeeds("views under everything at once", "cluster-tests/simulated/view-ordeal.test.ts", 3, async (seed, environment) => {
-  const isPurged = seed % 3 === 0
-  // With scheduled repairs deletions would be kept for those that lack them.
-  const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true, autoRepair: !isPurged })
-  const { cluster } = changes
-  const { clock } = cluster.simulation
-  const random = cluster.simulation.random.child("views")
-  const table = randomTable(random, "t")
-  const drawn = (name: string): View => pick(random, [randomView(random, name, table), randomView(random, name, table), sums(name, table), randomJoin(random, name, table, table)])
-  const [early, late] = [drawn("early"), drawn("late")]
-  const schema = [`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`, table.create, early.create]
-  const hasty = ["TABLE k.t", "MATERIALIZED VIEW k.early"].map((what) => `ALTER ${what} WITH gc_grace_seconds = 2`)
-  for (const text of [...schema, ...(isPurged ? hasty : [])]) await intRows(cluster, text)
-  try {
-    if (isPurged) await cluster.wait(write(cluster, random, table, -WRITES / 2, []).then(() => clock.sleep(VIEW_PURGE_AFTER_SECONDS * 1000)))
-    environment.begin(cluster)
-    let isOver = false
-    const work = Promise.all([
-      write(cluster, random, table, 0, [late.create, "ALTER TABLE k.t ADD more int", "ALTER TABLE k.t DROP more"]),
-      seed % 4 === 1 ? null : clock.sleep(random.float() * 4000).then(() => changes.change(random.child("change"))),
-    ])
-    await cluster.wait(Promise.all([work.then(() => (isOver = true)), changes.trouble(random.child("nemesis"), () => !isOver, ["kill", "powerLoss"])]))
-    environment.calm(cluster)
-    // Requests that nobody waited for end in this time.
-    await cluster.sleep(12_000)
-    await healed(changes)
-    await check(changes, random, [early, late], isPurged)
-  } catch (error) {
-    throw changes.explained(error)
-  }
-  totals.seeds++
-  totals.changes += changes.done.length
-  totals.faults += changes.faults
-})
+forSeeds(
+  "views under everything at once",
+  "cluster-tests/simulated/view-ordeal.test.ts",
+  3,
+  async (seed, environment) => {
+    const isPurged = seed % 3 === 0
+    // With scheduled repairs deletions would be kept for those that lack them.
+    const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true, autoRepair: !isPurged })
+    const { cluster } = changes
+    const { clock } = cluster.simulation
+    const random = cluster.simulation.random.child("views")
+    const table = randomTable(random, "t")
+    const drawn = (name: string): View =>
+      pick(random, [
+        randomView(random, name, table),
+        randomView(random, name, table),
+        sums(name, table),
+        randomJoin(random, name, table, table),
+      ])
+    const [early, late] = [drawn("early"), drawn("late")]
+    const schema = [`CREATE KEYSPACE k WITH replication = ${environment.replicationText}`, table.create, early.create]
+    const hasty = ["TABLE k.t", "MATERIALIZED VIEW k.early"].map((what) => `ALTER ${what} WITH gc_grace_seconds = 2`)
+    for (const text of [...schema, ...(isPurged ? hasty : [])]) await intRows(cluster, text)
+    try {
+      if (isPurged)
+        await cluster.wait(
+          write(cluster, random, table, -WRITES / 2, []).then(() => clock.sleep(VIEW_PURGE_AFTER_SECONDS * 1000)),
+        )
+      environment.begin(cluster)
+      let isOver = false
+      const work = Promise.all([
+        write(cluster, random, table, 0, [late.create, "ALTER TABLE k.t ADD more int", "ALTER TABLE k.t DROP more"]),
+        seed % 4 === 1 ? null : clock.sleep(random.float() * 4000).then(() => changes.change(random.child("change"))),
+      ])
+      await cluster.wait(
+        Promise.all([
+          work.then(() => (isOver = true)),
+          changes.trouble(random.child("nemesis"), () => !isOver, ["kill", "powerLoss"]),
+        ]),
+      )
+      environment.calm(cluster)
+      // Requests that nobody waited for end in this time.
+      await cluster.sleep(12_000)
+      await healed(changes)
+      await check(changes, random, [early, late], isPurged)
+    } catch (error) {
+      throw changes.explained(error)
+    }
+    totals.seeds++
+    totals.changes += changes.done.length
+    totals.faults += changes.faults
+  },
+)

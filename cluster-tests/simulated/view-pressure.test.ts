@@ -16,11 +16,16 @@ test("a synchronous view has every kind of write when that returns", async () =>
     const p = 1
     const move = `UPDATE k.t SET a = ${p + 20} WHERE p = ${p}`
     for (const write of [
-      `INSERT INTO k.t (p, a) VALUES (${p}, ${p + 1})`, `UPDATE k.t SET a = ${p + 10} WHERE p = ${p} IF EXISTS`,
-      `BEGIN BATCH ${move}; UPDATE k.t SET a = ${p} WHERE p = 99; APPLY BATCH`, `DELETE FROM k.t WHERE p = ${p}`,
+      `INSERT INTO k.t (p, a) VALUES (${p}, ${p + 1})`,
+      `UPDATE k.t SET a = ${p + 10} WHERE p = ${p} IF EXISTS`,
+      `BEGIN BATCH ${move}; UPDATE k.t SET a = ${p} WHERE p = 99; APPLY BATCH`,
+      `DELETE FROM k.t WHERE p = ${p}`,
     ]) {
       await session.run(write, {}, node)
-      expect(session.cluster.running.map(({ parts }) => parts.views.pending), write).toEqual([0, 0, 0])
+      expect(
+        session.cluster.running.map(({ parts }) => parts.views.pending),
+        write,
+      ).toEqual([0, 0, 0])
       expect(await session.shown("v"), write).toEqual(await session.shown("t"))
     }
   }
@@ -31,7 +36,8 @@ test("a write fails when a synchronous view does not reach its level, and the vi
   await session.createView(SYNCHRONOUS)
   const feed = session.starve(3)
   await session.run("UPDATE k.t SET a = 1 WHERE p = 1", QUORUM)
-  for (const node of [1, 3]) await expect(session.run("UPDATE k.t SET a = 2 WHERE p = 1", {}, node)).rejects.toMatchObject({ writeType: "VIEW" })
+  for (const node of [1, 3])
+    await expect(session.run("UPDATE k.t SET a = 2 WHERE p = 1", {}, node)).rejects.toMatchObject({ writeType: "VIEW" })
   await session.run("ALTER MATERIALIZED VIEW k.v WITH synchronous_updates = false")
   await session.run("UPDATE k.t SET b = 2 WHERE p = 1")
   await expect(session.run("WAIT FOR VIEW k.v USING TIMEOUT 1s")).rejects.toThrow("owes updates")
@@ -60,16 +66,21 @@ test("writes under a slow view are throttled, then refused, on every node; other
   }
   const times: number[] = []
   const fill = async (): Promise<void> => {
-    for (let p = 0; p < 200; p++, await session.cluster.sleep(50)) times.push(await timed(`UPDATE k.t SET a = 1 WHERE p = ${p}`))
+    for (let p = 0; p < 200; p++, await session.cluster.sleep(50))
+      times.push(await timed(`UPDATE k.t SET a = 1 WHERE p = ${p}`))
   }
   await expect(fill()).rejects.toThrow(OverloadedError)
   expect([times[0]! < 50, times.at(-1)! > 400]).toEqual([true, true])
-  for (const write of ["INSERT INTO k.t (p, a) VALUES (-1, 1) IF NOT EXISTS", "BEGIN BATCH DELETE FROM k.t WHERE p = 1 APPLY BATCH"]) {
+  for (const write of [
+    "INSERT INTO k.t (p, a) VALUES (-1, 1) IF NOT EXISTS",
+    "BEGIN BATCH DELETE FROM k.t WHERE p = 1 APPLY BATCH",
+  ]) {
     await expect(timed(write)).rejects.toThrow(OverloadedError)
   }
   expect(await timed("INSERT INTO k.plain (p) VALUES (1)")).toBeLessThan(50)
   const backlog = ["backlog_bytes", "oldest_obligation_age_seconds"]
-  for (const name of [...backlog, "pressure_ratio"]) expect(session.metric(1, name)?.[0], name).toBeGreaterThanOrEqual(1)
+  for (const name of [...backlog, "pressure_ratio"])
+    expect(session.metric(1, name)?.[0], name).toBeGreaterThanOrEqual(1)
   expect(session.metric(3, "throttled_writes_total")?.[0]).toBeGreaterThan(0)
   expect(session.metric(3, "refused_writes_total")).toEqual([3])
   feed()
@@ -79,7 +90,8 @@ test("writes under a slow view are throttled, then refused, on every node; other
   // An owner that is down makes no pressure.
   session.cluster.kill(3)
   await session.cluster.sleep(3000)
-  for (let p = 0; p < 80; p++, await session.cluster.sleep(20)) await session.run(`UPDATE k.t SET a = 2 WHERE p = ${p}`, QUORUM)
+  for (let p = 0; p < 80; p++, await session.cluster.sleep(20))
+    await session.run(`UPDATE k.t SET a = 2 WHERE p = ${p}`, QUORUM)
 })
 
 test("a row whose key moves 1,000 times a second holds up neither synchronous writes nor WAIT FOR VIEW", async () => {
@@ -103,5 +115,6 @@ test("50 views on one table", async () => {
   for (let p = 0; p < 5; p++) await session.run(`UPDATE k.t SET a = 7 WHERE p = ${p}`)
   await session.run("WAIT FOR VIEW k.v49")
   expect(await session.one("REPAIR MATERIALIZED VIEW k.v49 DRY RUN")).toMatchObject(NOTHING_FOUND)
-  for (const name of names) expect(await session.one(`SELECT count(*), min(a) AS a FROM ${name}`)).toEqual({ count: 5, a: 7 })
+  for (const name of names)
+    expect(await session.one(`SELECT count(*), min(a) AS a FROM ${name}`)).toEqual({ count: 5, a: 7 })
 })

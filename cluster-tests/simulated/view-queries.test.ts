@@ -8,7 +8,17 @@ import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
 import { run as flush } from "../../storage/jobs/flush.ts"
-import { type ModelRow, type Modelled, pick, randomJoin, randomRead, randomTable, randomView, randomWrite, tableText } from "./random-views.ts"
+import {
+  type ModelRow,
+  type Modelled,
+  pick,
+  randomJoin,
+  randomRead,
+  randomTable,
+  randomView,
+  randomWrite,
+  tableText,
+} from "./random-views.ts"
 import { forSeeds } from "./seeds.ts"
 import { delivered, intRows, sorted } from "./view-answers.ts"
 import { runNemesis } from "./view-nemesis.ts"
@@ -25,18 +35,22 @@ forSeeds("computed columns and views on views equal their queries", FILE, 1, (_,
     const parent = randomView(random, "v0", table!)
     const child = randomView(random, "v1", parent)
     return [parent, child, randomView(random, "v2", pick(random, [table!, child]))]
-  }))
+  }),
+)
 
 forSeeds("joins equal their queries", FILE, 1, (_, environment) =>
   runHistory(environment, ["t", "u"], (random, tables) =>
-    ["v0", "v1", "v2"].map((name) => randomJoin(random, name, pick(random, tables), pick(random, tables)))))
+    ["v0", "v1", "v2"].map((name) => randomJoin(random, name, pick(random, tables), pick(random, tables))),
+  ),
+)
 
 forSeeds("joins of full tables are read as tables are", FILE, 1, async (seed) => {
   const { cluster } = await ViewSession.start(0, { seed, nodes: 1 }, 1)
   const random = cluster.simulation.random.child("views")
   const tables = ["u", "w"].map((name) => randomTable(random, name))
   for (const { create } of tables) await intRows(cluster, create)
-  for (let count = 0; count < 120; count++) await intRows(cluster, randomWrite(random, pick(random, tables), count, TTL_SECONDS))
+  for (let count = 0; count < 120; count++)
+    await intRows(cluster, randomWrite(random, pick(random, tables), count, TTL_SECONDS))
   const rows = new Map<string, ModelRow[]>()
   for (const { name } of tables) rows.set(name, await intRows(cluster, `SELECT * FROM k.${name}`))
   for (let index = 0; index < 4; index++) {
@@ -49,13 +63,17 @@ forSeeds("joins of full tables are read as tables are", FILE, 1, async (seed) =>
 
 test("a side of a join may have more rows in a partition than one read brings", async () => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
-  const insert = (p: number): Promise<unknown> => session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, 0, ${p < 2 ? 0 : 1})`)
+  const insert = (p: number): Promise<unknown> =>
+    session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, 0, ${p < 2 ? 0 : 1})`)
   await session.cluster.wait(Promise.all(Array.from({ length: 1001 }, (_, p) => insert(p))))
   for (const [left, right] of ["ab", "ba"]) {
     const join = `k.t x JOIN k.t y ON x.${left} = y.${right} PRIMARY KEY (x.${left}, x.p, q)`
     await session.run(`CREATE MATERIALIZED VIEW k.${left} AS SELECT y.p AS q FROM ${join}`)
     await session.run(`WAIT FOR VIEW k.${left}`)
-    expect(await session.one(`SELECT count(*), sum(p + q) AS sum FROM k.${left}`)).toEqual({ count: 2002, sum: 1001 * 1001 })
+    expect(await session.one(`SELECT count(*), sum(p + q) AS sum FROM k.${left}`)).toEqual({
+      count: 2002,
+      sum: 1001 * 1001,
+    })
   }
 })
 
@@ -74,7 +92,9 @@ test("a side of a join is read in pages that are bounded in bytes", async () => 
 test("waiting, status and repair cover the hidden side of a join, and computed keys", async () => {
   const session = await ViewSession.start(10)
   await session.run("CREATE TABLE k.u (id int PRIMARY KEY)")
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT b * 2 AS twice FROM k.u JOIN k.t ON id = a PRIMARY KEY (id, twice, p)")
+  await session.run(
+    "CREATE MATERIALIZED VIEW k.v AS SELECT b * 2 AS twice FROM k.u JOIN k.t ON id = a PRIMARY KEY (id, twice, p)",
+  )
   await session.run("INSERT INTO k.u (id) VALUES (1)")
   await session.run("WAIT FOR VIEW k.v")
   const feed = session.starve(3)
@@ -85,12 +105,23 @@ test("waiting, status and repair cover the hidden side of a join, and computed k
   await session.run("WAIT FOR VIEW k.v")
   await session.writeUntold("UPDATE k.t SET b = 50 WHERE p = 1")
   expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 2")).toMatchObject(NOTHING_FOUND)
-  expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 1")).toMatchObject({ ...NOTHING_FOUND, ghost: 3, missing: 3 })
+  expect(await session.one("REPAIR MATERIALIZED VIEW k.v WHERE id = 1")).toMatchObject({
+    ...NOTHING_FOUND,
+    ghost: 3,
+    missing: 3,
+  })
   expect(await session.rows("SELECT * FROM k.v")).toEqual([{ id: 1, twice: 100, p: 1 }])
 })
 
-async function runHistory(environment: Environment, names: string[], viewsOf: (random: Random, tables: Modelled[]) => Modelled[]): Promise<void> {
-  const cluster = await environment.start({ simulation: { bodies: { flush, compact } }, configure: () => ({ hasViewExtensions: true }) })
+async function runHistory(
+  environment: Environment,
+  names: string[],
+  viewsOf: (random: Random, tables: Modelled[]) => Modelled[],
+): Promise<void> {
+  const cluster = await environment.start({
+    simulation: { bodies: { flush, compact } },
+    configure: () => ({ hasViewExtensions: true }),
+  })
   const random = cluster.simulation.random.child("views")
   const tables = names.map((name) => randomTable(random, name))
   const views = viewsOf(random, tables)
@@ -105,7 +136,10 @@ async function runHistory(environment: Environment, names: string[], viewsOf: (r
   const send = (text: string): void => {
     if (cluster.running.length === 0) return
     const consistency = pick(random, [CONSISTENCY.one, CONSISTENCY.quorum])
-    cluster.client(pick(random, cluster.running).node).query(text, { consistency }).catch((error: unknown) => expect(error).toBeInstanceOf(RequestError))
+    cluster
+      .client(pick(random, cluster.running).node)
+      .query(text, { consistency })
+      .catch((error: unknown) => expect(error).toBeInstanceOf(RequestError))
   }
   const writes = async (): Promise<void> => {
     for (let count = 0; !isOver(); count++) {
@@ -115,7 +149,12 @@ async function runHistory(environment: Environment, names: string[], viewsOf: (r
     }
   }
   const truncated = `k.${pick(random, names)}`
-  await cluster.wait(Promise.all([writes(), runNemesis(cluster, environment, random.child("nemesis"), { isOver, truncated, note: () => undefined })]))
+  await cluster.wait(
+    Promise.all([
+      writes(),
+      runNemesis(cluster, environment, random.child("nemesis"), { isOver, truncated, note: () => undefined }),
+    ]),
+  )
   // Requests that nobody waited for end in this time.
   await environment.settle(cluster, 12_000)
   await intRows(cluster, late.create)
@@ -128,7 +167,11 @@ async function runHistory(environment: Environment, names: string[], viewsOf: (r
     for (const name of names) rows.set(name, await intRows(cluster, `SELECT * FROM k.${name}`, { nowSeconds }))
     await delivered(cluster)
     for (const view of views) {
-      const options = { nowSeconds, node: pick(random, environment.nodes), consistency: pick(random, [CONSISTENCY.one, CONSISTENCY.all]) }
+      const options = {
+        nowSeconds,
+        node: pick(random, environment.nodes),
+        consistency: pick(random, [CONSISTENCY.one, CONSISTENCY.all]),
+      }
       const shown = await intRows(cluster, `SELECT * FROM k.${view.name}`, options)
       expect(sorted(shown), `${view.create} in ${laterSeconds} s`).toEqual(sorted(view.rows(rows)))
       if (laterSeconds === 0) await expectReadLikeTable(cluster, random, view, shown)
@@ -137,7 +180,13 @@ async function runHistory(environment: Environment, names: string[], viewsOf: (r
   expect(await scrub(cluster, pick(random, views).name, false)).toMatchObject(NOTHING_FOUND)
 }
 
-async function expectReadLikeTable(cluster: SimulatedCluster, random: Random, view: Modelled, rows: readonly ModelRow[], reads = 5): Promise<void> {
+async function expectReadLikeTable(
+  cluster: SimulatedCluster,
+  random: Random,
+  view: Modelled,
+  rows: readonly ModelRow[],
+  reads = 5,
+): Promise<void> {
   if (rows.length === 0) return
   const twin = `${view.name}_twin`
   await intRows(cluster, tableText(twin, view))
@@ -145,7 +194,10 @@ async function expectReadLikeTable(cluster: SimulatedCluster, random: Random, vi
   for (let count = 0; count < reads; count++) {
     const read = randomRead(random, view, pick(random, rows))
     const pageSize = pick(random, [1, 2, 3, 7, 100])
-    const shown = await intRows(cluster, read.replace("$", `k.${view.name}`), { pageSize, consistency: CONSISTENCY.quorum })
+    const shown = await intRows(cluster, read.replace("$", `k.${view.name}`), {
+      pageSize,
+      consistency: CONSISTENCY.quorum,
+    })
     const expected = await intRows(cluster, read.replace("$", `k.${twin}`), { consistency: CONSISTENCY.one })
     expect(shown, `${view.create}\n${read}, in pages of ${pageSize}`).toEqual(expected)
   }

@@ -23,17 +23,22 @@ interface Session {
 
 async function session(seed: number): Promise<Session> {
   const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
-  const texts = (rows: readonly (readonly (Buffer | null)[])[]): string[] => rows.map((row) => row.map((value) => (value === null ? "null" : value.readIntBE(value.length - 4, 4))).join("/"))
+  const texts = (rows: readonly (readonly (Buffer | null)[])[]): string[] =>
+    rows.map((row) => row.map((value) => (value === null ? "null" : value.readIntBE(value.length - 4, 4))).join("/"))
   const opened: Session = {
     cluster,
-    run: async (text, consistency = CONSISTENCY.all, node = 1) => void (await cluster.wait(cluster.client(node).query(text, { consistency }))),
-    ints: async (text, consistency, node) => texts((await cluster.wait(cluster.client(node).query(text, { consistency }))).rows),
+    run: async (text, consistency = CONSISTENCY.all, node = 1) =>
+      void (await cluster.wait(cluster.client(node).query(text, { consistency }))),
+    ints: async (text, consistency, node) =>
+      texts((await cluster.wait(cluster.client(node).query(text, { consistency }))).rows),
     async pages(text, pageSize, consistency) {
       const pages: string[][] = []
       let pagingState: Buffer | null = null
       do {
         const client = cluster.client(1 + (pages.length % 3))
-        const page: Awaited<ReturnType<typeof client.query>> = await cluster.wait(client.query(text, { consistency, pageSize, pagingState }))
+        const page: Awaited<ReturnType<typeof client.query>> = await cluster.wait(
+          client.query(text, { consistency, pageSize, pagingState }),
+        )
         pages.push(texts(page.rows))
         pagingState = page.pagingState
       } while (pagingState !== null)
@@ -61,7 +66,9 @@ test("hidden entries count for no limit", async () => {
   for (const consistency of LEVELS) {
     for (const node of [1, 2, 3]) {
       expect(await ints("SELECT c FROM app.by_a WHERE a = 1 LIMIT 4", consistency, node)).toEqual(["0", "3", "6", "9"])
-      expect(await ints("SELECT c FROM app.by_a WHERE a = 1 ORDER BY k DESC, c DESC LIMIT 3", consistency, node)).toEqual(["27", "24", "21"])
+      expect(
+        await ints("SELECT c FROM app.by_a WHERE a = 1 ORDER BY k DESC, c DESC LIMIT 3", consistency, node),
+      ).toEqual(["27", "24", "21"])
       expect(await ints("SELECT c FROM app.by_a PER PARTITION LIMIT 2", consistency, node)).toHaveLength(4)
       expect(await ints("SELECT c FROM app.by_c LIMIT 20", consistency, node)).toHaveLength(20)
       expect(await ints("SELECT count(*) FROM app.by_a WHERE a = 1", consistency, node)).toEqual(["10"])
@@ -95,7 +102,9 @@ test("an owner that was away hides nothing at QUORUM and ALL, and shows nothing 
   cluster.heal()
   await cluster.simulation.run(() => cluster.isWhole)
   expect(before).toBe(0)
-  for (const node of [1, 2, 3]) expect(await ints("SELECT c FROM app.by_a WHERE a = 1 LIMIT 3", CONSISTENCY.all, node)).toEqual(["8", "9", "100"])
+  for (const node of [1, 2, 3])
+    expect(await ints("SELECT c FROM app.by_a WHERE a = 1 LIMIT 3", CONSISTENCY.all, node)).toEqual(["8", "9", "100"])
   await cluster.sleep(10_000)
-  for (const node of [1, 2, 3]) expect(await ints("SELECT c FROM app.by_a WHERE a = 1", CONSISTENCY.one, node)).toEqual(["8", "9", "100"])
+  for (const node of [1, 2, 3])
+    expect(await ints("SELECT c FROM app.by_a WHERE a = 1", CONSISTENCY.one, node)).toEqual(["8", "9", "100"])
 })

@@ -27,9 +27,12 @@ async function startMixed(): Promise<Mixed> {
   const options = { seed: 1, nodes: 3, simulation: JOBS, configure, warned: () => undefined }
   const cluster = await SimulatedCluster.start(options)
   const spies = cluster.running.map(({ metadata }) =>
-    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null))
-  const keyspaces = OLD_SCHEMA.keyspaces.map((keyspace) =>
-    ({ ...keyspace, replication: { ...keyspace.replication, replication_factor: "3" } }))
+    vi.spyOn(metadata, "outdatedMember").mockReturnValue(cluster.state.nodes[2] ?? null),
+  )
+  const keyspaces = OLD_SCHEMA.keyspaces.map((keyspace) => ({
+    ...keyspace,
+    replication: { ...keyspace.replication, replication_factor: "3" },
+  }))
   await cluster.wait(cluster.startSchema({ ...OLD_SCHEMA, keyspaces }))
   await cluster.sleep(3000)
   const session = new ViewSession(cluster)
@@ -60,8 +63,9 @@ test("beside an old node, views keep their rules and new ones that need the curr
   const create = (definition: string): Promise<unknown> => session.run(`CREATE MATERIALIZED VIEW ks.v AS ${definition}`)
   const refusal = `requires every node to be upgraded: ${cluster.state.nodes[2]?.listenAddress}`
   await expect(create("SELECT count(*) FROM ks.orders GROUP BY price")).rejects.toThrow(refusal)
-  await expect(create("SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL GROUP BY shop"))
-    .rejects.toThrow(refusal)
+  await expect(create("SELECT count(*) FROM ks.orders WHERE shipped IS NOT NULL GROUP BY shop")).rejects.toThrow(
+    refusal,
+  )
   await expect(create("SELECT id AS i FROM ks.orders WHERE tags IS NOT NULL PRIMARY KEY (i)")).rejects.toThrow(refusal)
   await expect(create("SELECT * FROM ks.sent PRIMARY KEY (id, shop)")).rejects.toThrow(refusal)
   await create("SELECT count(*) FROM ks.orders GROUP BY shop, price")
@@ -75,8 +79,9 @@ test("only affected views are rebuilt, and DESCRIBE prints statements that make 
   upgrade()
   await cluster.sleep(5000)
   await expectAnswers(cluster, "after")
-  const kept = OLD_SCHEMA.keyspaces[0]?.tables.filter(({ id, name, view }) =>
-    view !== null && cluster.table("ks", name).id === id)
+  const kept = OLD_SCHEMA.keyspaces[0]?.tables.filter(
+    ({ id, name, view }) => view !== null && cluster.table("ks", name).id === id,
+  )
   expect(kept?.map(({ name }) => name)).toEqual(UNAFFECTED_VIEWS)
   expect(described()).toEqual(before)
   const sandbox = new SchemaSandbox()
@@ -106,13 +111,15 @@ test("each read shows the old rows or the new ones, also when the leader is kill
   const readers = [1, 2, 3].filter((node) => node !== leader)
   const read = async (rounds: number): Promise<void> => {
     for (let round = 0; round < rounds; round++) {
-      await Promise.all(Object.entries(OUTDATED_ANSWERS).map(async ([query, { before, after }]) => {
-        const client = cluster.client(readers[round % 2] as number)
-        const { rows, warnings } = await client.query(query, { consistency: CONSISTENCY.quorum })
-        const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
-        expect([before, after], query).toContainEqual(lines)
-        expect(warnings.filter((warning) => warning.includes("being built"))).toEqual([])
-      }))
+      await Promise.all(
+        Object.entries(OUTDATED_ANSWERS).map(async ([query, { before, after }]) => {
+          const client = cluster.client(readers[round % 2] as number)
+          const { rows, warnings } = await client.query(query, { consistency: CONSISTENCY.quorum })
+          const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
+          expect([before, after], query).toContainEqual(lines)
+          expect(warnings.filter((warning) => warning.includes("being built"))).toEqual([])
+        }),
+      )
       await cluster.simulation.clock.sleep(40)
     }
   }
@@ -156,22 +163,23 @@ test("DROP, ALTER, TRUNCATE and writes during a rebuild take effect", async () =
   expect(await session.rows("SELECT view_name FROM system_schema.views WHERE keyspace_name = 'ks'")).toHaveLength(9)
 })
 
-test.each([
-  "SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.matched", "SELECT id FROM ks.sent",
-])("a paged read that began before the switch ends with the rows from before: %s", async (query) => {
-  const { cluster, session, upgrade } = await startMixed()
-  let page = await session.run(query, { pageSize: 1 })
-  const rows = [...page.rows]
-  upgrade()
-  await cluster.sleep(5000)
-  expect(page.pagingState).not.toBeNull()
-  while (page.pagingState !== null) {
-    page = await session.run(query, { pageSize: 1, pagingState: page.pagingState }, 2)
-    for (const row of page.rows) rows.push(row)
-  }
-  const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
-  expect(lines).toEqual(OUTDATED_ANSWERS[query]?.before)
-})
+test.each(["SELECT cast(n AS int) FROM ks.per_price", "SELECT id, tier FROM ks.matched", "SELECT id FROM ks.sent"])(
+  "a paged read that began before the switch ends with the rows from before: %s",
+  async (query) => {
+    const { cluster, session, upgrade } = await startMixed()
+    let page = await session.run(query, { pageSize: 1 })
+    const rows = [...page.rows]
+    upgrade()
+    await cluster.sleep(5000)
+    expect(page.pagingState).not.toBeNull()
+    while (page.pagingState !== null) {
+      page = await session.run(query, { pageSize: 1, pagingState: page.pagingState }, 2)
+      for (const row of page.rows) rows.push(row)
+    }
+    const lines = rows.map((row) => row.map((value) => value?.readInt32BE()).join(" ")).sort()
+    expect(lines).toEqual(OUTDATED_ANSWERS[query]?.before)
+  },
+)
 
 test("a view that is given an option that Cassandra lacks begins to apply IS NOT NULL", async () => {
   const { cluster, session, upgrade } = await startMixed()
@@ -221,14 +229,19 @@ test("a stored condition on a static column stays in the definition, and is logg
   const { metadata } = cluster.node(1)
   const { schemaEpoch, schemaDescriptor } = metadata.current()
   const withOption = (table: TableDescriptor): TableDescriptor =>
-    (table.view === null ? table : { ...table, view: { ...table.view, maintenance: maintenanceOf(table) } })
+    table.view === null ? table : { ...table, view: { ...table.view, maintenance: maintenanceOf(table) } }
   const keyspaces = schemaDescriptor.keyspaces.map((each) => ({ ...each, tables: each.tables.map(withOption) }))
   const schema = { ...schemaDescriptor, keyspaces }
   await cluster.wait(metadata.propose({ kind: "schema", expected: schemaEpoch, schema }))
   await cluster.sleep(3000)
   expect(cluster.table("k", "v").view?.whereClause).toBe(where)
   const log = vi.fn<(line: string) => void>()
-  new ViewRebuilds({ metadata, clock: cluster.simulation.clock, log, isLeader: () => true, reportBug: () => undefined })
-    .follow(metadata.current())
+  new ViewRebuilds({
+    metadata,
+    clock: cluster.simulation.clock,
+    log,
+    isLeader: () => true,
+    reportBug: () => undefined,
+  }).follow(metadata.current())
   expect(log.mock.calls).toEqual([[expect.stringContaining("k.v ignores IS NOT NULL on static column s")]])
 })

@@ -39,8 +39,16 @@ async function expectEachRowOnce(session: ViewSession, view: string): Promise<vo
   for (const node of [1, 2, 3]) {
     const rows = await session.rows(`SELECT * FROM k.${view}`, ONE, node)
     const where = `${view} on node ${node}`
-    if (view === "counts") expect(rows.reduce((sum, { n }) => sum + Number(n), 0), where).toBe(ROWS)
-    else expect(rows.map(({ p }) => Number(p)).toSorted((a, b) => a - b), where).toEqual(ALL_ROWS)
+    if (view === "counts")
+      expect(
+        rows.reduce((sum, { n }) => sum + Number(n), 0),
+        where,
+      ).toBe(ROWS)
+    else
+      expect(
+        rows.map(({ p }) => Number(p)).toSorted((a, b) => a - b),
+        where,
+      ).toEqual(ALL_ROWS)
   }
 }
 

@@ -20,7 +20,12 @@ test("writes leave the view alone; REFRESH compares what was written, COMPLETE e
   await session.cluster.sleep(5000)
   expect(await session.shown("v")).toEqual(before)
   expect((await session.status())["staleness_bound_ms"]).toBeGreaterThan(5000)
-  expect(await session.one(REFRESH)).toMatchObject({ ...NOTHING_FOUND, ghost: 6, missing: 3, checked: expect.toSatisfy((count) => count <= 12) })
+  expect(await session.one(REFRESH)).toMatchObject({
+    ...NOTHING_FOUND,
+    ghost: 6,
+    missing: 3,
+    checked: expect.toSatisfy((count) => count <= 12),
+  })
   expect(await session.shown("v")).toEqual(await session.shown("t"))
   await session.loseView(2)
   expect(await session.one(REFRESH)).toMatchObject({ checked: 0 })
@@ -37,7 +42,9 @@ test("writes leave the view alone; REFRESH compares what was written, COMPLETE e
 
 test("aggregates and computed keys are refreshed, over a TRUNCATE too; a DROP ends the job", async () => {
   const session = await ViewSession.start(10)
-  await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n, sum(b) AS total FROM k.t GROUP BY a ${ON_DEMAND} AND build = 'deferred'`)
+  await session.run(
+    `CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n, sum(b) AS total FROM k.t GROUP BY a ${ON_DEMAND} AND build = 'deferred'`,
+  )
   await session.run(`CREATE MATERIALIZED VIEW k.w AS SELECT p, a + b AS s FROM k.t PRIMARY KEY (s, p) ${ON_DEMAND}`)
   const group = (): Promise<unknown> => session.rows("SELECT n, total FROM k.v WHERE a = 1")
   await session.run("INSERT INTO k.t (p, a, b) VALUES (50, 1, 100) USING TTL 5")
@@ -76,7 +83,10 @@ test("rows expire, and are purged, as of the last refresh", async () => {
   await session.cluster.sleep(200_000)
   await operate(session.cluster, 1, "compact")
   expect(await session.shown("v")).toEqual(["1 1 1", "2 2 2"])
-  expect(await session.run("SELECT * FROM k.v WHERE a = 1", ONE)).toMatchObject({ rows: { length: 1 }, warnings: [expect.stringContaining("is stale")] })
+  expect(await session.run("SELECT * FROM k.v WHERE a = 1", ONE)).toMatchObject({
+    rows: { length: 1 },
+    warnings: [expect.stringContaining("is stale")],
+  })
   await session.run(REFRESH)
   expect(await session.run("SELECT * FROM k.v")).toMatchObject({ rows: [], warnings: [] })
 })
@@ -100,30 +110,41 @@ test("a schedule goes on under another leader, and waits for a replica that is a
   expect(cluster.state.viewJobs?.jobs).toHaveLength(2)
 })
 
-forSeeds("refreshes beside writes and crashes miss nothing", "cluster-tests/simulated/view-refresh.test.ts", 2, async (seed) => {
-  const random = new SimulatedRandom(`refresh ${seed}`)
-  const session = await ViewSession.start(10, { seed }, 1 + random.below(3))
-  const { cluster } = session
-  await session.run(`${BY_A} ${ON_DEMAND}${random.below(2) === 0 ? "" : " AND build = 'deferred'"}`)
-  const attempt = (text: string): void => void session.send(text, ONE, 1 + random.below(3)).catch(() => undefined)
-  for (let round = 0; round < 4; round++) {
-    const mode = random.below(4) === 0 ? "immediate" : "on_demand"
-    await session.run(`ALTER MATERIALIZED VIEW k.v WITH refresh = '${mode}'`)
-    for (let step = 0; step < 25; step++, await cluster.sleep(random.below(60))) {
-      const [draw, where, node] = [random.below(50), `WHERE p = ${random.below(30)}`, 1 + random.below(3)]
-      if (draw === 0) {
-        cluster[random.below(2) === 0 ? "kill" : "powerLoss"](node)
-        await cluster.restart(node)
-      } else if (draw === 1) cluster.partition([node], [1, 2, 3].filter((other) => other !== node))
-      else if (draw < 8) attempt(REFRESH)
-      else if (draw < 15) attempt(`DELETE FROM k.t ${where}`)
-      else attempt(`UPDATE k.t SET ${draw % 3 === 0 ? "b" : "a"} = ${draw % 7 === 0 ? null : random.below(3)} ${where}`)
+forSeeds(
+  "refreshes beside writes and crashes miss nothing",
+  "cluster-tests/simulated/view-refresh.test.ts",
+  2,
+  async (seed) => {
+    const random = new SimulatedRandom(`refresh ${seed}`)
+    const session = await ViewSession.start(10, { seed }, 1 + random.below(3))
+    const { cluster } = session
+    await session.run(`${BY_A} ${ON_DEMAND}${random.below(2) === 0 ? "" : " AND build = 'deferred'"}`)
+    const attempt = (text: string): void => void session.send(text, ONE, 1 + random.below(3)).catch(() => undefined)
+    for (let round = 0; round < 4; round++) {
+      const mode = random.below(4) === 0 ? "immediate" : "on_demand"
+      await session.run(`ALTER MATERIALIZED VIEW k.v WITH refresh = '${mode}'`)
+      for (let step = 0; step < 25; step++, await cluster.sleep(random.below(60))) {
+        const [draw, where, node] = [random.below(50), `WHERE p = ${random.below(30)}`, 1 + random.below(3)]
+        if (draw === 0) {
+          cluster[random.below(2) === 0 ? "kill" : "powerLoss"](node)
+          await cluster.restart(node)
+        } else if (draw === 1)
+          cluster.partition(
+            [node],
+            [1, 2, 3].filter((other) => other !== node),
+          )
+        else if (draw < 8) attempt(REFRESH)
+        else if (draw < 15) attempt(`DELETE FROM k.t ${where}`)
+        else
+          attempt(`UPDATE k.t SET ${draw % 3 === 0 ? "b" : "a"} = ${draw % 7 === 0 ? null : random.below(3)} ${where}`)
+      }
+      cluster.heal()
+      // Hints are writes, too.
+      await cluster.sleep(15_000)
+      expect(await session.one(REFRESH)).toMatchObject({ state: "done" })
+      const expected = await session.shown("t")
+      for (const node of [1, 2, 3])
+        expect(await session.shown("v", ONE, node), `round ${round}, ${mode}`).toEqual(expected)
     }
-    cluster.heal()
-    // Hints are writes, too.
-    await cluster.sleep(15_000)
-    expect(await session.one(REFRESH)).toMatchObject({ state: "done" })
-    const expected = await session.shown("t")
-    for (const node of [1, 2, 3]) expect(await session.shown("v", ONE, node), `round ${round}, ${mode}`).toEqual(expected)
-  }
-})
+  },
+)

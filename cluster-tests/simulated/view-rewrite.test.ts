@@ -14,56 +14,81 @@ const OPERATORS = [...Object.keys(COMPARISONS), "IN"]
 
 async function start(seed: number, nodes: number): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({ seed, nodes, configure: () => ({ hasViewExtensions: true }) })
-  await intRows(cluster, `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`)
+  await intRows(
+    cluster,
+    `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${nodes}}`,
+  )
   return cluster
 }
 
 function groupsOf(rows: readonly ModelRow[], groupBy: readonly string[]): ModelRow[] {
-  const groups = groupBy.length === 0 ? [rows] : [...Map.groupBy(rows, (row) => String(groupBy.map((name) => row[name]))).values()]
+  const groups =
+    groupBy.length === 0 ? [rows] : [...Map.groupBy(rows, (row) => String(groupBy.map((name) => row[name]))).values()]
   return groups.map((group) => ({ n: group.length, s: group.reduce((sum, row) => sum + (row["c"] ?? 0), 0) }))
 }
 
-forSeeds("rewritten queries answer as the table would", "cluster-tests/simulated/view-rewrite.test.ts", 1, async (seed) => {
-  const cluster = await start(seed, 1)
-  const random = cluster.simulation.random.child("rewrite")
-  const table = randomTable(random, "t")
-  await intRows(cluster, table.create)
-  const views = [0, 1, 2, 3, 4, 5].map((index) => {
-    const [filtered, ...others] = shuffled(random, table.columns)
-    return { name: `v${index}`, hasGroups: index % 2 === 0, key: others.slice(0, 1 + random.below(2)), filtered: filtered!, filter: condition(random, filtered!, OPERATORS) }
-  })
-  for (const { name, hasGroups, key, filtered, filter } of views) {
-    const whole = [...new Set([...key, ...table.rowKey])]
-    const selection = hasGroups ? "count(*), sum(c)" : [...new Set([...whole, "c", pick(random, ["c", filtered])])].map((each) => `${each} AS x${each}`).join()
-    const rest = hasGroups ? `GROUP BY ${key.join()}` : `PRIMARY KEY (x${whole.join(", x")})`
-    await intRows(cluster, `CREATE MATERIALIZED VIEW k.${name} AS SELECT ${selection} FROM k.t WHERE ${filter.text} ${rest} WITH query_rewrite = true`)
-  }
-  for (let count = 0; count < 60; count++) await intRows(cluster, randomWrite(random, table, count, 100_000))
-  await delivered(cluster)
-  const rows = await intRows(cluster, "SELECT * FROM k.t")
-  let answered = 0
-  for (let count = 0; count < (answered > 30 ? 150 : 3000); count++) {
-    // Near to what one of the views can answer.
-    const { hasGroups, key, filtered, filter } = pick(random, views)
-    const where = [
-      condition(random, key[0]!, ["=", "IN"]),
-      ...[...key.slice(1).map((name) => condition(random, name, OPERATORS)), pick(random, [filter, condition(random, filtered, OPERATORS)])]
-        .filter(() => random.below(6) > 0),
-    ]
-    const groupBy = hasGroups ? key.filter(() => random.below(4) > 0) : []
-    const text = `SELECT ${hasGroups ? "count(*) AS n, sum(c) AS s" : "p, c"} FROM k.t WHERE ${where.map((each) => each.text).join(" AND ")}` +
-      (groupBy.length === 0 ? "" : ` GROUP BY ${groupBy.join()}`)
-    const shown = await intRows(cluster, text, { ...ONE, pageSize: 2 }).catch((error: Error) => {
-      expect(error.message).toMatch(/ALLOW FILTERING|Group by|cannot be restricted/)
-      return null
+forSeeds(
+  "rewritten queries answer as the table would",
+  "cluster-tests/simulated/view-rewrite.test.ts",
+  1,
+  async (seed) => {
+    const cluster = await start(seed, 1)
+    const random = cluster.simulation.random.child("rewrite")
+    const table = randomTable(random, "t")
+    await intRows(cluster, table.create)
+    const views = [0, 1, 2, 3, 4, 5].map((index) => {
+      const [filtered, ...others] = shuffled(random, table.columns)
+      return {
+        name: `v${index}`,
+        hasGroups: index % 2 === 0,
+        key: others.slice(0, 1 + random.below(2)),
+        filtered: filtered!,
+        filter: condition(random, filtered!, OPERATORS),
+      }
     })
-    if (shown === null) continue
-    answered++
-    const found = rows.filter((row) => where.every(({ holds }) => holds(row)))
-    expect(sorted(shown), text).toEqual(sorted(hasGroups ? groupsOf(found, groupBy) : found.map(({ p, c }) => ({ p: p!, c: c ?? null }))))
-  }
-  expect(answered).toBeGreaterThan(30)
-})
+    for (const { name, hasGroups, key, filtered, filter } of views) {
+      const whole = [...new Set([...key, ...table.rowKey])]
+      const selection = hasGroups
+        ? "count(*), sum(c)"
+        : [...new Set([...whole, "c", pick(random, ["c", filtered])])].map((each) => `${each} AS x${each}`).join()
+      const rest = hasGroups ? `GROUP BY ${key.join()}` : `PRIMARY KEY (x${whole.join(", x")})`
+      await intRows(
+        cluster,
+        `CREATE MATERIALIZED VIEW k.${name} AS SELECT ${selection} FROM k.t WHERE ${filter.text} ${rest} WITH query_rewrite = true`,
+      )
+    }
+    for (let count = 0; count < 60; count++) await intRows(cluster, randomWrite(random, table, count, 100_000))
+    await delivered(cluster)
+    const rows = await intRows(cluster, "SELECT * FROM k.t")
+    let answered = 0
+    for (let count = 0; count < (answered > 30 ? 150 : 3000); count++) {
+      // Near to what one of the views can answer.
+      const { hasGroups, key, filtered, filter } = pick(random, views)
+      const where = [
+        condition(random, key[0]!, ["=", "IN"]),
+        ...[
+          ...key.slice(1).map((name) => condition(random, name, OPERATORS)),
+          pick(random, [filter, condition(random, filtered, OPERATORS)]),
+        ].filter(() => random.below(6) > 0),
+      ]
+      const groupBy = hasGroups ? key.filter(() => random.below(4) > 0) : []
+      const text =
+        `SELECT ${hasGroups ? "count(*) AS n, sum(c) AS s" : "p, c"} FROM k.t WHERE ${where.map((each) => each.text).join(" AND ")}` +
+        (groupBy.length === 0 ? "" : ` GROUP BY ${groupBy.join()}`)
+      const shown = await intRows(cluster, text, { ...ONE, pageSize: 2 }).catch((error: Error) => {
+        expect(error.message).toMatch(/ALLOW FILTERING|Group by|cannot be restricted/)
+        return null
+      })
+      if (shown === null) continue
+      answered++
+      const found = rows.filter((row) => where.every(({ holds }) => holds(row)))
+      expect(sorted(shown), text).toEqual(
+        sorted(hasGroups ? groupsOf(found, groupBy) : found.map(({ p, c }) => ({ p: p!, c: c ?? null }))),
+      )
+    }
+    expect(answered).toBeGreaterThan(30)
+  },
+)
 
 test("each request decides by its values, level and page and by the view's state, and the trace tells", async () => {
   const cluster = await start(1, 3)
@@ -72,18 +97,29 @@ test("each request decides by its values, level and page and by the view's state
   for (let id = 0; id < 8; id++) await intRows(cluster, `INSERT INTO k.t (id, a) VALUES (${id}, ${id % 2})`)
   const { prepared } = await cluster.wait(client.prepare("SELECT id FROM k.t WHERE a = ? ALLOW FILTERING"))
   const ask = async (a: number, options: ClientOptions = {}): Promise<ClientResult & { told: string }> => {
-    const result = await cluster.wait(client.execute(prepared!.id, { ...ONE, values: [Buffer.from([0, 0, 0, a])], traced: true, ...options }))
+    const result = await cluster.wait(
+      client.execute(prepared!.id, { ...ONE, values: [Buffer.from([0, 0, 0, a])], traced: true, ...options }),
+    )
     await cluster.sleep(500)
     const events = `SELECT activity FROM system_traces.events WHERE session_id = ${formatUuid(result.tracingId!)}`
     const { rows } = await cluster.wait(client.query(events, ONE))
-    return { ...result, told: rows.map(String).filter((line) => /aterialized view/.test(line)).join() }
+    return {
+      ...result,
+      told: rows
+        .map(String)
+        .filter((line) => /aterialized view/.test(line))
+        .join(),
+    }
   }
   const USED = "Query rewritten to read materialized view k.v"
   const alter = (options: string): Promise<unknown> => intRows(cluster, `ALTER MATERIALIZED VIEW k.v WITH ${options}`)
 
   cluster.kill(3)
   await cluster.sleep(2000)
-  await intRows(cluster, "CREATE MATERIALIZED VIEW k.v AS SELECT id AS x, a AS y FROM k.t WHERE a > 0 PRIMARY KEY (y, x)")
+  await intRows(
+    cluster,
+    "CREATE MATERIALIZED VIEW k.v AS SELECT id AS x, a AS y FROM k.t WHERE a > 0 PRIMARY KEY (y, x)",
+  )
   expect((await ask(1)).told).toBe("")
   await alter("query_rewrite = true")
   const ofTable = await ask(1, { pageSize: 3 })
@@ -92,7 +128,10 @@ test("each request decides by its values, level and page and by the view's state
   await delivered(cluster)
   const ofView = await ask(1, { pageSize: 3 })
   expect([ofView.told, ofView.metadata]).toEqual([USED, prepared!.resultMetadata])
-  for (const [first, told] of [[ofTable, /first page/], [ofView, USED]] as const) {
+  for (const [first, told] of [
+    [ofTable, /first page/],
+    [ofView, USED],
+  ] as const) {
     const rest = await ask(1, { pagingState: first.pagingState })
     expect(rest.told).toMatch(told)
     expect([...first.rows, ...rest.rows].map(([id]) => id!.readInt32BE()).sort()).toEqual([1, 3, 5, 7])

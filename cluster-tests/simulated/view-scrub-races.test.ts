@@ -19,7 +19,10 @@ import { kindOfError } from "../../runtime/bugs.ts"
 import { scrub } from "./view-session.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 
-const SHAPES: readonly ViewDefinition[] = [{ keys: ["a"], select: ["b"] }, { keys: [], select: ["b"] }]
+const SHAPES: readonly ViewDefinition[] = [
+  { keys: ["a"], select: ["b"] },
+  { keys: [], select: ["b"] },
+]
 const NODES = [1, 2, 3]
 const GC_GRACE_SECONDS = 60
 const RUN_MS = 240_000
@@ -29,7 +32,8 @@ const ROWS = 24
 
 /** Tombstones may be purged while the test runs. */
 function hasty({ keyspaces, nextTableId }: SchemaDescriptor): SchemaDescriptor {
-  const tables = (all: SchemaDescriptor["keyspaces"][number]["tables"]) => all.map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: GC_GRACE_SECONDS } }))
+  const tables = (all: SchemaDescriptor["keyspaces"][number]["tables"]) =>
+    all.map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: GC_GRACE_SECONDS } }))
   return { nextTableId, keyspaces: keyspaces.map((keyspace) => ({ ...keyspace, tables: tables(keyspace.tables) })) }
 }
 
@@ -50,7 +54,14 @@ class Race {
     const { clock } = this.cluster.simulation
     this.#endMs = clock.monotonicMs() + RUN_MS
     const calmMs = clock.monotonicMs() + CALM_MS
-    await this.cluster.wait(Promise.all([this.#writes(this.#random.child("writes")), this.#scrubs(), this.#nemesis(this.#random.child("nemesis"), calmMs), this.#housekeeping(this.#random.child("files"))]))
+    await this.cluster.wait(
+      Promise.all([
+        this.#writes(this.#random.child("writes")),
+        this.#scrubs(),
+        this.#nemesis(this.#random.child("nemesis"), calmMs),
+        this.#housekeeping(this.#random.child("files")),
+      ]),
+    )
   }
 
   get #isOver(): boolean {
@@ -67,10 +78,19 @@ class Race {
       const where = `p = 'p${row % 5}' AND q = 'q${row}'`
       const ttl = random.below(3) === 0 ? ` USING TTL ${1 + random.below(120)}` : ""
       const a = random.below(8) === 0 ? "null" : `'${"xyz"[random.below(3)]}'`
-      const statement = random.below(4) === 0 ? `DELETE FROM k.base WHERE ${where}` : `UPDATE k.base${ttl} SET a = ${a}, b = '${random.below(100)}' WHERE ${where}`
-      const done = this.cluster.client(node).query(statement, { consistency: CONSISTENCY.quorum }).then(() => void this.acknowledged++, (error: unknown) => {
-        if (!(error instanceof RequestError)) throw error
-      })
+      const statement =
+        random.below(4) === 0
+          ? `DELETE FROM k.base WHERE ${where}`
+          : `UPDATE k.base${ttl} SET a = ${a}, b = '${random.below(100)}' WHERE ${where}`
+      const done = this.cluster
+        .client(node)
+        .query(statement, { consistency: CONSISTENCY.quorum })
+        .then(
+          () => void this.acknowledged++,
+          (error: unknown) => {
+            if (!(error instanceof RequestError)) throw error
+          },
+        )
       await Promise.race([done, clock.sleep(10_000)])
     }
   }
@@ -104,7 +124,9 @@ class Race {
   async #ask<T>(question: (jobs: ViewJobs) => Promise<T>): Promise<T | null> {
     const [node] = this.cluster.running
     if (node === undefined) return null
-    const answer = question(node.parts.viewJobs).catch((error: unknown) => (kindOfError(error) === "expected" ? null : Promise.reject(error)))
+    const answer = question(node.parts.viewJobs).catch((error: unknown) =>
+      kindOfError(error) === "expected" ? null : Promise.reject(error),
+    )
     return Promise.race([answer, this.cluster.simulation.clock.sleep(20_000).then(() => null)])
   }
 
@@ -119,7 +141,13 @@ class Race {
       await clock.sleep(random.float() * 20_000)
       const node = NODES[random.below(3)] as number
       const kind = random.below(4)
-      if (kind === 0) hub.conditions = { delayMinMs: 0.1, delayMaxMs: 1 + random.below(2) * 300, dropRate: random.below(3) * 0.05, duplicateRate: random.below(3) * 0.1 }
+      if (kind === 0)
+        hub.conditions = {
+          delayMinMs: 0.1,
+          delayMaxMs: 1 + random.below(2) * 300,
+          dropRate: random.below(3) * 0.05,
+          duplicateRate: random.below(3) * 0.1,
+        }
       else if (cluster.isRunning(node)) {
         if (kind === 1) cluster.kill(node)
         else cluster.powerLoss(node)
@@ -153,11 +181,17 @@ function addGarbage(cluster: SimulatedCluster, random: Random): Set<string> {
     wrong.add(`q${row}`)
     const stamp = BigInt(Math.floor(cluster.simulation.clock.nowMicros())) + BigInt(random.below(2)) * 1_000_000_000n
     const told = rowView(`p${row % 5}`, baseRow(`q${row}`, 1, { a: "xyz"[random.below(3)] as string, b: "wrong" }))
-    const cells = told.row.cells.map((cell) => ({ ...cell, timestampHigh: Number(stamp >> 32n), timestampLow: Number(stamp & 0xffffffffn) }))
+    const cells = told.row.cells.map((cell) => ({
+      ...cell,
+      timestampHigh: Number(stamp >> 32n),
+      timestampLow: Number(stamp & 0xffffffffn),
+    }))
     const view = cluster.table("k", `v${random.below(2)}`)
     for (const viewKey of keysToNotify(base, view, null, told, told)) {
       const entry = projectEntry(base, view, { ...told, row: { ...told.row, cells } }, viewKey)
-      void cluster.node(1 + random.below(3)).store.apply(mutationOf({ view, key: viewPartitionKey(view, viewKey) }, entry), "client", null)
+      void cluster
+        .node(1 + random.below(3))
+        .store.apply(mutationOf({ view, key: viewPartitionKey(view, viewKey) }, entry), "client", null)
     }
   }
   return wrong
@@ -177,25 +211,40 @@ async function expectRight(cluster: SimulatedCluster, but: ReadonlySet<string>):
       for (const second of [nowSeconds(), nowSeconds() + 50, nowSeconds() + 1000]) {
         const collector = new RowCollector(view)
         void cluster.node(node).store.read(wholeTable(view, second), collector)
-        expect(showEntries(view, definition, collector.live, second).filter(isMeant), `v${index} on node ${node}`).toEqual(recompute(definition, base, second).filter(isMeant))
+        expect(
+          showEntries(view, definition, collector.live, second).filter(isMeant),
+          `v${index} on node ${node}`,
+        ).toEqual(recompute(definition, base, second).filter(isMeant))
       }
     }
   }
 }
 
-forSeeds("a scrub beside everything else changes nothing that is right", "cluster-tests/simulated/view-scrub-races.test.ts", 2, async (seed) => {
-  const schema = hasty(schemaOf(namedViews(SHAPES), 3))
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema, simulation: { bodies: { flush, compact } }, storeOptions: { commitlogSyncPeriodMs: 2000 }, warned: () => undefined })
-  const race = new Race(cluster)
-  const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()
-  await race.run()
-  await cluster.sleep(70_000)
-  // What is written all the time is not replaced before it has rested.
-  await expectRight(cluster, wrong)
-  expect(race.scrubs).toBeGreaterThan(5)
-  expect(race.acknowledged).toBeGreaterThan(100)
-  if (wrong.size === 0) return
-  expect(race.held).toBeGreaterThan(0)
-  for (const [index] of SHAPES.entries()) await race.scrubToEnd(`v${index}`)
-  await expectRight(cluster, new Set())
-})
+forSeeds(
+  "a scrub beside everything else changes nothing that is right",
+  "cluster-tests/simulated/view-scrub-races.test.ts",
+  2,
+  async (seed) => {
+    const schema = hasty(schemaOf(namedViews(SHAPES), 3))
+    const cluster = await SimulatedCluster.start({
+      seed,
+      nodes: 3,
+      schema,
+      simulation: { bodies: { flush, compact } },
+      storeOptions: { commitlogSyncPeriodMs: 2000 },
+      warned: () => undefined,
+    })
+    const race = new Race(cluster)
+    const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()
+    await race.run()
+    await cluster.sleep(70_000)
+    // What is written all the time is not replaced before it has rested.
+    await expectRight(cluster, wrong)
+    expect(race.scrubs).toBeGreaterThan(5)
+    expect(race.acknowledged).toBeGreaterThan(100)
+    if (wrong.size === 0) return
+    expect(race.held).toBeGreaterThan(0)
+    for (const [index] of SHAPES.entries()) await race.scrubToEnd(`v${index}`)
+    await expectRight(cluster, new Set())
+  },
+)

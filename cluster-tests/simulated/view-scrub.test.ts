@@ -30,7 +30,10 @@ const STAMP = 1000
 
 function start(seed: number, shapes: readonly ViewDefinition[], replicationFactor = 3): Promise<SimulatedCluster> {
   return SimulatedCluster.start({
-    seed, nodes: 3, schema: schemaOf(namedViews(shapes), replicationFactor), simulation: { bodies: { flush, compact } },
+    seed,
+    nodes: 3,
+    schema: schemaOf(namedViews(shapes), replicationFactor),
+    simulation: { bodies: { flush, compact } },
     // `shownBy` reads a view in one turn.
     sizes: { ...drawSizes(seed, "mixed"), rowsPerShare: DEFAULT_SIZES.rowsPerShare },
   })
@@ -45,7 +48,13 @@ function nowSeconds(cluster: SimulatedCluster): number {
 }
 
 /** What one node's own entries show. */
-function shownBy(cluster: SimulatedCluster, node: number, definition: ViewDefinition, name = "v0", second = nowSeconds(cluster)): readonly string[] {
+function shownBy(
+  cluster: SimulatedCluster,
+  node: number,
+  definition: ViewDefinition,
+  name = "v0",
+  second = nowSeconds(cluster),
+): readonly string[] {
   const view = cluster.table("k", name)
   const collector = new RowCollector(view)
   void cluster.node(node).store.read(wholeTable(view, second), collector)
@@ -53,7 +62,11 @@ function shownBy(cluster: SimulatedCluster, node: number, definition: ViewDefini
 }
 
 /** Every node shows exactly the rows that it owns, now and later. */
-async function expectEqualAtOne(cluster: SimulatedCluster, shapes: readonly ViewDefinition[], when: string): Promise<void> {
+async function expectEqualAtOne(
+  cluster: SimulatedCluster,
+  shapes: readonly ViewDefinition[],
+  when: string,
+): Promise<void> {
   const base = await readBase(cluster, 1, cluster.table("k", "base"), nowSeconds(cluster), CONSISTENCY.all)
   for (const [index, definition] of shapes.entries()) {
     for (const node of NODES) {
@@ -65,7 +78,10 @@ async function expectEqualAtOne(cluster: SimulatedCluster, shapes: readonly View
           return cluster.node(1).metadata.current().placement("k", high, low).read.includes(node)
         }
         const owned = recompute(definition, base, second).filter(isOwned)
-        expect(shownBy(cluster, node, definition, `v${index}`, second).filter(isOwned), `${when}: v${index} ${JSON.stringify(definition)} on node ${node} in ${later} s`).toEqual(owned)
+        expect(
+          shownBy(cluster, node, definition, `v${index}`, second).filter(isOwned),
+          `${when}: v${index} ${JSON.stringify(definition)} on node ${node} in ${later} s`,
+        ).toEqual(owned)
       }
     }
   }
@@ -73,7 +89,11 @@ async function expectEqualAtOne(cluster: SimulatedCluster, shapes: readonly View
 
 test("a view table that is lost on one node is made again", async () => {
   const cluster = await start(1, [BY_A])
-  for (let count = 0; count < 10; count++) await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a${count % 3}', 'b') USING TIMESTAMP 10`)
+  for (let count = 0; count < 10; count++)
+    await write(
+      cluster,
+      `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a${count % 3}', 'b') USING TIMESTAMP 10`,
+    )
   await cluster.sleep(2000)
   const expected = shownBy(cluster, 1, BY_A)
   expect(expected).toHaveLength(10)
@@ -89,7 +109,8 @@ test("a view table that is lost on one node is made again", async () => {
 
 test("the scrub that nobody asked for lets others be served after every few rows that lie on the node itself", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: schemaOf(namedViews([BY_A]), 1) })
-  for (let count = 0; count < 100; count++) await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
+  for (let count = 0; count < 100; count++)
+    await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
   const { store, process } = cluster.node(1)
   const read = store.read.bind(store)
   const reads = new TurnCounts(process.clock)
@@ -117,13 +138,28 @@ function statement(random: Random): string {
 /** A row that the base never had, older or newer than what it has. */
 function inventedRow(random: Random): Row {
   const stamp = (): number => STAMP - 20 + random.below(60)
-  const row = baseRow(`q${random.below(2)}`, 0, { a: pick(random, ["x", "y", "z"]), b: "9", f: pick(random, ["on", "off"]), u: "9" })
-  const cells = row.cells.filter(() => random.below(5) > 0).map((cell) => {
-    const kind = pick(random, [CELL_KIND.plain, CELL_KIND.plain, CELL_KIND.expiring, CELL_KIND.tombstone])
-    const isDead = kind === CELL_KIND.tombstone
-    return { ...cell, kind, timestampLow: stamp(), expiresAt: kind === CELL_KIND.plain ? 0 : 1_800_000_000 + random.below(1000), ttlSeconds: kind === CELL_KIND.expiring ? 5000 : 0, value: isDead ? null : cell.value }
+  const row = baseRow(`q${random.below(2)}`, 0, {
+    a: pick(random, ["x", "y", "z"]),
+    b: "9",
+    f: pick(random, ["on", "off"]),
+    u: "9",
   })
-  const deletion = random.below(5) === 0 ? { timestampHigh: 0, timestampLow: stamp(), localDeletionTime: 2_000_000_000 } : null
+  const cells = row.cells
+    .filter(() => random.below(5) > 0)
+    .map((cell) => {
+      const kind = pick(random, [CELL_KIND.plain, CELL_KIND.plain, CELL_KIND.expiring, CELL_KIND.tombstone])
+      const isDead = kind === CELL_KIND.tombstone
+      return {
+        ...cell,
+        kind,
+        timestampLow: stamp(),
+        expiresAt: kind === CELL_KIND.plain ? 0 : 1_800_000_000 + random.below(1000),
+        ttlSeconds: kind === CELL_KIND.expiring ? 5000 : 0,
+        value: isDead ? null : cell.value,
+      }
+    })
+  const deletion =
+    random.below(5) === 0 ? { timestampHigh: 0, timestampLow: stamp(), localDeletionTime: 2_000_000_000 } : null
   return { ...row, cells, deletion }
 }
 
@@ -137,30 +173,52 @@ async function corrupt(cluster: SimulatedCluster, random: Random, base: TableSch
     const told = rowView(`p${random.below(3)}`, inventedRow(random))
     const other = rowView("", inventedRow(random))
     // Masks, too: at keys that the row is not at.
-    for (const viewKey of keysToNotify(base, view, null, { ...other, key: told.key, row: { ...other.row, clustering: told.row.clustering } }, told)) {
-      void store.apply(mutationOf({ view, key: viewPartitionKey(view, viewKey) }, projectEntry(base, view, told, viewKey)), "client", null)
+    for (const viewKey of keysToNotify(
+      base,
+      view,
+      null,
+      { ...other, key: told.key, row: { ...other.row, clustering: told.row.clustering } },
+      told,
+    )) {
+      void store.apply(
+        mutationOf({ view, key: viewPartitionKey(view, viewKey) }, projectEntry(base, view, told, viewKey)),
+        "client",
+        null,
+      )
     }
   }
 }
 
-forSeeds("any wrong view becomes right on every node", "cluster-tests/simulated/view-scrub.test.ts", 6, async (seed) => {
-  const random = new SimulatedRandom(`scrub ${seed}`)
-  const shapes = [pick(random, SHAPES), pick(random, SHAPES)]
-  const cluster = await start(seed, shapes, 1 + random.below(3))
-  const base = cluster.table("k", "base")
-  for (let count = 0; count < 25; count++) await write(cluster, statement(random))
-  await cluster.sleep(3000)
-  await expectEqualAtOne(cluster, shapes, "before")
-  const views = shapes.map((_, index) => cluster.table("k", `v${index}`))
-  for (const view of views) for (let count = 0; count < 4; count++) await corrupt(cluster, random, base, view)
-  for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject({ state: "done" })
-  await expectEqualAtOne(cluster, shapes, "scrubbed")
-  // A scrub of what is right finds nothing and writes nothing.
-  const before = await Promise.all(NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))))
-  for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject(NOTHING_FOUND)
-  expect(await Promise.all(NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))))).toEqual(before)
-  // Nothing is left that would hide what is written later.
-  for (let count = 0; count < 25; count++) await write(cluster, statement(random).replace(/TIMESTAMP \d+/, `TIMESTAMP ${STAMP + 20 + count}`))
-  await cluster.sleep(3000)
-  await expectEqualAtOne(cluster, shapes, "written again")
-})
+forSeeds(
+  "any wrong view becomes right on every node",
+  "cluster-tests/simulated/view-scrub.test.ts",
+  6,
+  async (seed) => {
+    const random = new SimulatedRandom(`scrub ${seed}`)
+    const shapes = [pick(random, SHAPES), pick(random, SHAPES)]
+    const cluster = await start(seed, shapes, 1 + random.below(3))
+    const base = cluster.table("k", "base")
+    for (let count = 0; count < 25; count++) await write(cluster, statement(random))
+    await cluster.sleep(3000)
+    await expectEqualAtOne(cluster, shapes, "before")
+    const views = shapes.map((_, index) => cluster.table("k", `v${index}`))
+    for (const view of views) for (let count = 0; count < 4; count++) await corrupt(cluster, random, base, view)
+    for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject({ state: "done" })
+    await expectEqualAtOne(cluster, shapes, "scrubbed")
+    // A scrub of what is right finds nothing and writes nothing.
+    const before = await Promise.all(
+      NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))),
+    )
+    for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject(NOTHING_FOUND)
+    expect(
+      await Promise.all(
+        NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))),
+      ),
+    ).toEqual(before)
+    // Nothing is left that would hide what is written later.
+    for (let count = 0; count < 25; count++)
+      await write(cluster, statement(random).replace(/TIMESTAMP \d+/, `TIMESTAMP ${STAMP + 20 + count}`))
+    await cluster.sleep(3000)
+    await expectEqualAtOne(cluster, shapes, "written again")
+  },
+)

@@ -30,11 +30,20 @@ export class ViewSession {
 
   /** Three nodes and k.t with the rows (p, a = p % 5, b = p). */
   static async start(rows: number, options: Partial<ClusterOptions> = {}, factor = 3): Promise<ViewSession> {
-    const configure: ClusterOptions["configure"] = (node) => ({ hasViewExtensions: true, tokensPerNode: 2, ...options.configure?.(node) })
-    const session = new ViewSession(await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, ...options, configure }))
-    await session.run(`CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`)
+    const configure: ClusterOptions["configure"] = (node) => ({
+      hasViewExtensions: true,
+      tokensPerNode: 2,
+      ...options.configure?.(node),
+    })
+    const session = new ViewSession(
+      await SimulatedCluster.start({ seed: 1, nodes: 3, simulation: JOBS, ...options, configure }),
+    )
+    await session.run(
+      `CREATE KEYSPACE k WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${factor}}`,
+    )
     await session.run("CREATE TABLE k.t (p int PRIMARY KEY, a int, b int)")
-    const insert = (p: number): Promise<unknown> => session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, ${p % 5}, ${p})`)
+    const insert = (p: number): Promise<unknown> =>
+      session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, ${p % 5}, ${p})`)
     await session.cluster.wait(Promise.all(Array.from({ length: rows }, (_, p) => insert(p))))
     return session
   }
@@ -61,23 +70,35 @@ export class ViewSession {
   /** "p a b" of each row, sorted. */
   async shown(table: "t" | "v", options: ClientOptions = {}, node = this.#first): Promise<string[]> {
     const rows = await this.rows(`SELECT p, a, b FROM k.${table}`, options, node)
-    return rows.filter(({ a }) => a !== null).map(({ p, a, b }) => `${p} ${a} ${b}`).toSorted()
+    return rows
+      .filter(({ a }) => a !== null)
+      .map(({ p, a, b }) => `${p} ${a} ${b}`)
+      .toSorted()
   }
   status(): Promise<Values> {
     return this.one("SELECT * FROM system_views.view_status WHERE keyspace_name = 'k' AND view_name = 'v'")
   }
   /** The samples of `belvedere_view_NAME` on a node. */
   metric(node: number, name: string): number[] | undefined {
-    const found = viewStatusFamilies(this.cluster.node(node).parts.system).find((family) => family.name === `belvedere_view_${name}`)
+    const found = viewStatusFamilies(this.cluster.node(node).parts.system).find(
+      (family) => family.name === `belvedere_view_${name}`,
+    )
     return found === undefined ? undefined : Array.from(found.samples, ({ value }) => value)
   }
   job(id: unknown): Promise<Values> {
-    return this.one(`SELECT * FROM system_views.view_jobs WHERE keyspace_name = 'k' AND view_name = 'v' AND job_id = '${id}'`)
+    return this.one(
+      `SELECT * FROM system_views.view_jobs WHERE keyspace_name = 'k' AND view_name = 'v' AND job_id = '${id}'`,
+    )
   }
 
   /** As `belvedere view VERB` asks a node. */
   operate(verb: string, parameters: Values, node = this.#first): Promise<Answer> {
-    return operate(this.cluster, node, `view${verb}`, Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, String(value)])))
+    return operate(
+      this.cluster,
+      node,
+      `view${verb}`,
+      Object.fromEntries(Object.entries(parameters).map(([name, value]) => [name, String(value)])),
+    )
   }
 
   /** Writes to the base table on every node without telling any view. */
@@ -88,14 +109,22 @@ export class ViewSession {
     const functions = { nowMicros: () => now, randomBytes: (count: number) => Buffer.alloc(count) }
     const plan = compileStatement(text, cluster.node(1).metadata.current().schema, null, functions).plan as WritePlan
     const writer = new MutationWriter(256)
-    plan.encode(boundValues([]), { writer, timestampHigh: Math.floor(now / 2 ** 32), timestampLow: now % 2 ** 32, nowSeconds: Math.floor(now / 1e6) })
-    for (const { store } of cluster.running) await cluster.wait(Promise.resolve(store.apply(writer.out.view(), "client", null)))
+    plan.encode(boundValues([]), {
+      writer,
+      timestampHigh: Math.floor(now / 2 ** 32),
+      timestampLow: now % 2 ** 32,
+      nowSeconds: Math.floor(now / 1e6),
+    })
+    for (const { store } of cluster.running)
+      await cluster.wait(Promise.resolve(store.apply(writer.out.view(), "client", null)))
   }
 
   /** The node stays up and takes writes, but no entries of views reach it. Returns what ends this. */
   starve(node: number): () => void {
     let isStarved = true
-    for (const { parts: { network } } of this.cluster.running) {
+    for (const {
+      parts: { network },
+    } of this.cluster.running) {
       const send = network.send.bind(network)
       network.send = (to, lane, bytes) => (isStarved && to === node && bytes[0] === VERB.view) || send(to, lane, bytes)
     }
@@ -129,9 +158,13 @@ export class ViewSession {
 
 /** 64-bit integers come as numbers. */
 export function valuesOf({ metadata, rows }: ClientResult): Values[] {
-  return rows.map((row) => Object.fromEntries(metadata!.columns.map(({ name, type }, index) => {
-    const bytes = row[index] ?? null
-    const value = bytes === null ? null : decodeValue(type, bytes)
-    return [name, typeof value === "bigint" ? Number(value) : value]
-  })))
+  return rows.map((row) =>
+    Object.fromEntries(
+      metadata!.columns.map(({ name, type }, index) => {
+        const bytes = row[index] ?? null
+        const value = bytes === null ? null : decodeValue(type, bytes)
+        return [name, typeof value === "bigint" ? Number(value) : value]
+      }),
+    ),
+  )
 }

@@ -11,7 +11,9 @@ const ONE = { consistency: CONSISTENCY.one }
 
 /** Pauses the job before it exists, so that none of it is done. */
 async function pauseAhead({ cluster }: ViewSession, id: string): Promise<void> {
-  await cluster.wait(cluster.node(1).metadata.propose({ kind: "viewJob", step: "control", id, control: { isPaused: true } }))
+  await cluster.wait(
+    cluster.node(1).metadata.propose({ kind: "viewJob", step: "control", id, control: { isPaused: true } }),
+  )
 }
 
 test("builds and jobs do not wait for a node without tokens", async () => {
@@ -82,7 +84,11 @@ test("a restored view on demand is read as of the restore, not of its creation",
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, configure: () => ({ hasViewExtensions: true }) })
   const session = new ViewSession(cluster)
   const restore = async (step: string): Promise<unknown> =>
-    RESTORE_CONTROLS[step]!(cluster.node(1).parts, new URLSearchParams(), Buffer.from(JSON.stringify({ schema, roles })))
+    RESTORE_CONTROLS[step]!(
+      cluster.node(1).parts,
+      new URLSearchParams(),
+      Buffer.from(JSON.stringify({ schema, roles })),
+    )
   await cluster.wait(restore("restoretables"))
   await session.run("INSERT INTO k.t (p, a, b) VALUES (1, 1, 1) USING TTL 5")
   await session.run("INSERT INTO k.t (p, a, b) VALUES (2, 2, 2)")

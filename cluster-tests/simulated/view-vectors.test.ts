@@ -33,7 +33,10 @@ interface Case {
 }
 
 function shuffled<T>(items: readonly T[], random: Random): T[] {
-  return items.map((item) => ({ item, at: random.float() })).toSorted((a, b) => a.at - b.at).map(({ item }) => item)
+  return items
+    .map((item) => ({ item, at: random.float() }))
+    .toSorted((a, b) => a.at - b.at)
+    .map(({ item }) => item)
 }
 
 function literal(value: string | number | null): string {
@@ -41,14 +44,19 @@ function literal(value: string | number | null): string {
 }
 
 /** `secondsLeft`: until second 0 of the vectors. */
-function statementOf({ ts, at = 0, ttl, insert = false, set = {}, del = [], deleteRow = false }: VectorMutation, partition: string, secondsLeft: number): string {
+function statementOf(
+  { ts, at = 0, ttl, insert = false, set = {}, del = [], deleteRow = false }: VectorMutation,
+  partition: string,
+  secondsLeft: number,
+): string {
   const where = `p = '${partition}' AND q = 'q'`
   if (deleteRow) return `DELETE FROM k.base USING TIMESTAMP ${ts} WHERE ${where}`
   const using = `USING TIMESTAMP ${ts}${ttl === undefined ? "" : ` AND TTL ${secondsLeft + at + ttl}`}`
   const values = new Map<string, string>(Object.entries(set).map(([name, value]) => [name, literal(value)]))
   if (!insert && values.size === 0) return `DELETE ${del.join(", ")} FROM k.base USING TIMESTAMP ${ts} WHERE ${where}`
   for (const name of del) values.set(name, "null")
-  if (insert) return `INSERT INTO k.base (${["p", "q", ...values.keys()].join(", ")}) VALUES (${[`'${partition}'`, "'q'", ...values.values()].join(", ")}) ${using}`
+  if (insert)
+    return `INSERT INTO k.base (${["p", "q", ...values.keys()].join(", ")}) VALUES (${[`'${partition}'`, "'q'", ...values.values()].join(", ")}) ${using}`
   return `UPDATE k.base ${using} SET ${[...values].map(([name, value]) => `${name} = ${value}`).join(", ")} WHERE ${where}`
 }
 
@@ -73,7 +81,7 @@ class Run {
   async #writeCase({ order, partition }: Case, random: Random): Promise<void> {
     const { clock } = this.cluster.simulation
     for (const mutation of order) {
-      for (let isWritten = false; !isWritten; ) {
+      for (let isWritten = false; !isWritten;) {
         await clock.sleep(random.float() * 500)
         const consistency = [CONSISTENCY.one, CONSISTENCY.quorum, CONSISTENCY.all][random.below(3)]!
         const statement = statementOf(mutation, partition, this.#zeroSeconds - this.#nowSeconds())
@@ -103,20 +111,36 @@ class Run {
     }
   }
 
-  async #checkView(node: number, cases: readonly Case[], base: Awaited<ReturnType<typeof readBase>>, second: number): Promise<void> {
+  async #checkView(
+    node: number,
+    cases: readonly Case[],
+    base: Awaited<ReturnType<typeof readBase>>,
+    second: number,
+  ): Promise<void> {
     const { definition, view } = cases[0]!.vector
     const now = this.#zeroSeconds + second
-    const shown = await readView(this.cluster, node, this.cluster.table("k", view.toLowerCase()), definition, now, CONSISTENCY.all)
+    const shown = await readView(
+      this.cluster,
+      node,
+      this.cluster.table("k", view.toLowerCase()),
+      definition,
+      now,
+      CONSISTENCY.all,
+    )
     expect(shown, `${view} through node ${node} at second ${second}`).toEqual(recompute(definition, base, now))
     for (const { vector, partition, order } of cases) {
       const expected = vector.expected.find(([instant]) => instant === second)
       if (expected === undefined) continue
       const lines = Object.entries(expected[1]).map(([key, values]) => {
-        const viewKey = definition.keys.length > 0 ? [...(JSON.parse(key) as string[]), partition, "q"] : ["q", partition]
+        const viewKey =
+          definition.keys.length > 0 ? [...(JSON.parse(key) as string[]), partition, "q"] : ["q", partition]
         return `${viewKey.join("/")} | ${definition.select.map((name) => `${name}=${values[name] ?? "null"}`).join(" ")}`
       })
       const own = shown.filter((line) => line.split(" | ")[0]!.split("/").includes(partition))
-      expect(own, `${vector.name}, in the order ${JSON.stringify(order)}, through node ${node} at second ${second}`).toEqual(lines)
+      expect(
+        own,
+        `${vector.name}, in the order ${JSON.stringify(order)}, through node ${node} at second ${second}`,
+      ).toEqual(lines)
     }
   }
 
@@ -125,21 +149,35 @@ class Run {
   }
 }
 
-forSeeds("golden vectors as statements through three nodes", "cluster-tests/simulated/view-vectors.test.ts", 2, async (seed, environment) => {
-  const cluster = await environment.start({ configure: () => ({ hasViewExtensions: true }) })
-  for (const statement of schemaWith(environment.replicationText)) await cluster.wait(cluster.client(1).query(statement))
-  // The oracle reads columns by the ids of its own table: they must be the ones that CREATE TABLE gives.
-  const expected = resolveTable(BASE_DESCRIPTOR).columns.filter(({ name }) => name !== "m")
-  expect(cluster.table("k", "base").columns.map(({ name, id }) => [name, id])).toEqual(expected.map(({ name, id }) => [name, id]))
-  const random = cluster.simulation.random.child("orders")
-  const cases = VECTORS.flatMap((vector, index) =>
-    Array.from({ length: ORDERS }, (_, order): Case => ({ vector, order: order === 0 ? vector.mutations : shuffled(vector.mutations, random), partition: `v${index}-${order}` })),
-  )
-  const run = new Run(cluster, environment.nodes)
-  environment.begin(cluster)
-  if (seed % 2 === 0) cluster.simulation.hub.conditions = { delayMinMs: 0.1, delayMaxMs: 200, dropRate: 0.05, duplicateRate: 0.1 }
-  await run.write(cases)
-  await environment.settle(cluster, 30_000)
-  await run.check(cases)
-  // Expiry is told by the coordinator's clock, and the vectors count seconds.
-}, { skewMs: 0 })
+forSeeds(
+  "golden vectors as statements through three nodes",
+  "cluster-tests/simulated/view-vectors.test.ts",
+  2,
+  async (seed, environment) => {
+    const cluster = await environment.start({ configure: () => ({ hasViewExtensions: true }) })
+    for (const statement of schemaWith(environment.replicationText))
+      await cluster.wait(cluster.client(1).query(statement))
+    // The oracle reads columns by the ids of its own table: they must be the ones that CREATE TABLE gives.
+    const expected = resolveTable(BASE_DESCRIPTOR).columns.filter(({ name }) => name !== "m")
+    expect(cluster.table("k", "base").columns.map(({ name, id }) => [name, id])).toEqual(
+      expected.map(({ name, id }) => [name, id]),
+    )
+    const random = cluster.simulation.random.child("orders")
+    const cases = VECTORS.flatMap((vector, index) =>
+      Array.from({ length: ORDERS }, (_, order): Case => ({
+        vector,
+        order: order === 0 ? vector.mutations : shuffled(vector.mutations, random),
+        partition: `v${index}-${order}`,
+      })),
+    )
+    const run = new Run(cluster, environment.nodes)
+    environment.begin(cluster)
+    if (seed % 2 === 0)
+      cluster.simulation.hub.conditions = { delayMinMs: 0.1, delayMaxMs: 200, dropRate: 0.05, duplicateRate: 0.1 }
+    await run.write(cases)
+    await environment.settle(cluster, 30_000)
+    await run.check(cases)
+    // Expiry is told by the coordinator's clock, and the vectors count seconds.
+  },
+  { skewMs: 0 },
+)

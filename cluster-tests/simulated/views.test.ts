@@ -38,14 +38,19 @@ function sorted(all: readonly (number | null)[][]): string[] {
 async function expectViewsToBeRight(cluster: SimulatedCluster, nodes: readonly number[] = NODES): Promise<void> {
   for (const node of nodes) {
     const base = await rows(cluster, node, "SELECT k, c, a, b FROM app.base")
-    expect(sorted(await rows(cluster, node, "SELECT k, c, a, b FROM app.by_a")), `by_a through node ${node}`).toEqual(sorted(base.filter(([, , a]) => a !== null)))
-    expect(sorted(await rows(cluster, node, "SELECT k, c, b FROM app.by_c")), `by_c through node ${node}`).toEqual(sorted(base.map(([k, c, , b]) => [k, c, b] as (number | null)[])))
+    expect(sorted(await rows(cluster, node, "SELECT k, c, a, b FROM app.by_a")), `by_a through node ${node}`).toEqual(
+      sorted(base.filter(([, , a]) => a !== null)),
+    )
+    expect(sorted(await rows(cluster, node, "SELECT k, c, b FROM app.by_c")), `by_c through node ${node}`).toEqual(
+      sorted(base.map(([k, c, , b]) => [k, c, b] as (number | null)[])),
+    )
   }
 }
 
 async function start(seed: number, inMemory: boolean): Promise<SimulatedCluster> {
   const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory })
-  for (const statement of schemaWith("{'class': 'SimpleStrategy', 'replication_factor': 3}")) await cluster.wait(cluster.client(1).query(statement))
+  for (const statement of schemaWith("{'class': 'SimpleStrategy', 'replication_factor': 3}"))
+    await cluster.wait(cluster.client(1).query(statement))
   return cluster
 }
 
@@ -80,8 +85,17 @@ test("without faults a view row moves with its key", async () => {
 
 test("a view made on a table that holds data is built from it", async () => {
   const cluster = await start(2, false)
-  for (let c = 0; c < 20; c++) await cluster.wait(cluster.client(1).query(`INSERT INTO app.base (k, c, a, b) VALUES (${c % 3}, ${c}, ${c % 4}, ${c})`))
-  await cluster.wait(cluster.client(2).query("CREATE MATERIALIZED VIEW app.by_b AS SELECT * FROM app.base WHERE b IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (b, k, c)"))
+  for (let c = 0; c < 20; c++)
+    await cluster.wait(
+      cluster.client(1).query(`INSERT INTO app.base (k, c, a, b) VALUES (${c % 3}, ${c}, ${c % 4}, ${c})`),
+    )
+  await cluster.wait(
+    cluster
+      .client(2)
+      .query(
+        "CREATE MATERIALIZED VIEW app.by_b AS SELECT * FROM app.base WHERE b IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (b, k, c)",
+      ),
+  )
   await cluster.sleep(10_000)
   expect(await rows(cluster, 3, "SELECT b FROM app.by_b")).toHaveLength(20)
 })
@@ -94,14 +108,25 @@ describe("a view's table takes no part in what keeps tables alike (views.md, sec
     writer.begin(int(7), 0, 4)
     writer.beginUpdate(view.id)
     const deletion = { timestampHigh: 0x7fffffff, timestampLow: 0, localDeletionTime: 2_000_000_000 }
-    writer.row({ isStatic: false, clustering: encodeClustering([int(1), int(1)]), marker: null, deletion, complexDeletions: [], cells: [] })
+    writer.row({
+      isStatic: false,
+      clustering: encodeClustering([int(1), int(1)]),
+      marker: null,
+      deletion,
+      complexDeletions: [],
+      cells: [],
+    })
     writer.endUpdate()
     return Buffer.from(writer.end())
   }
 
   test("a read at ALL that finds entries different merges them and repairs nobody", async () => {
     const cluster = await start(3, false)
-    await cluster.wait(cluster.client(1).query("INSERT INTO app.base (k, c, a, b) VALUES (1, 1, 7, 5)", { consistency: CONSISTENCY.all }))
+    await cluster.wait(
+      cluster
+        .client(1)
+        .query("INSERT INTO app.base (k, c, a, b) VALUES (1, 1, 7, 5)", { consistency: CONSISTENCY.all }),
+    )
     await cluster.sleep(2000)
     const view = cluster.table("app", "by_a")
     await cluster.node(2).store.apply(entryDeletion(view), "client", null)
@@ -119,7 +144,9 @@ describe("a view's table takes no part in what keeps tables alike (views.md, sec
     const { coordinator, hints } = cluster.node(1)
     await cluster.wait(
       new Promise<void>((resolve, reject) => {
-        coordinator.write("app", entryDeletion(cluster.table("app", "by_a")), 1, CONSISTENCY.two, "VIEW", { done: (error) => (error === null ? resolve() : reject(error)) })
+        coordinator.write("app", entryDeletion(cluster.table("app", "by_a")), 1, CONSISTENCY.two, "VIEW", {
+          done: (error) => (error === null ? resolve() : reject(error)),
+        })
       }),
     )
     expect(hints.pendingBytes(3)).toBe(0)
@@ -131,7 +158,8 @@ describe("a view's table takes no part in what keeps tables alike (views.md, sec
 forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async (seed, environment) => {
   const { nodes, usual } = environment
   const cluster = await environment.start({ schema: testSchema(1), inMemory: seed % 4 === 0 })
-  for (const statement of schemaWith(environment.replicationText)) await cluster.wait(cluster.client(1).query(statement))
+  for (const statement of schemaWith(environment.replicationText))
+    await cluster.wait(cluster.client(1).query(statement))
   environment.begin(cluster)
   const random = cluster.simulation.random.child("views")
   const { clock, hub } = cluster.simulation
@@ -161,9 +189,19 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
       await clock.sleep(own.float() * 3000)
       const node = nodes[own.below(nodes.length)] as number
       const kind = own.below(4)
-      if (kind === 0) cluster.partition([node], nodes.filter((other) => other !== node))
+      if (kind === 0)
+        cluster.partition(
+          [node],
+          nodes.filter((other) => other !== node),
+        )
       else if (kind === 1) cluster.heal()
-      else if (kind === 2) hub.conditions = { ...usual, delayMaxMs: own.below(2) * 100 + usual.delayMaxMs, dropRate: own.below(2) * 0.1, duplicateRate: own.below(2) * 0.1 }
+      else if (kind === 2)
+        hub.conditions = {
+          ...usual,
+          delayMaxMs: own.below(2) * 100 + usual.delayMaxMs,
+          dropRate: own.below(2) * 0.1,
+          duplicateRate: own.below(2) * 0.1,
+        }
       else if (cluster.isRunning(node)) {
         // Without power a node forgets what it acknowledged and had not synced; it may not have told a view of it.
         if (own.below(2) === 0) cluster.kill(node)
@@ -173,7 +211,13 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
       }
     }
   }
-  await cluster.wait(Promise.all([client(random.child("1")), client(random.child("2")), nemesis(random.child("nemesis")).then(() => cluster.heal())]))
+  await cluster.wait(
+    Promise.all([
+      client(random.child("1")),
+      client(random.child("2")),
+      nemesis(random.child("nemesis")).then(() => cluster.heal()),
+    ]),
+  )
   await environment.settle(cluster, 30_000)
   // Read repair of the base gives every replica every write; the views must follow by themselves.
   await rows(cluster, 1, "SELECT * FROM app.base")

@@ -28,17 +28,28 @@ class Session {
   }
 }
 
-test.for([1, 2, 3, 4, 5])("the later of a plain write and a conditional update stays, whatever the nodes' clocks say: seed %d", async (seed) => {
-  const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: true })
-  const random = cluster.simulation.random.child("writes")
-  for (const { process } of cluster.running) process.clock.skewMicros = random.below(MOST_SKEW_MICROS)
-  const session = new Session(cluster, random)
-  for (let turn = 0; turn < TURNS; turn++) {
-    const isDeleted = random.below(3) === 0
-    await session.ask(isDeleted ? "DELETE FROM ks.t WHERE k = 'k' AND c = 1" : `INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'plain ${turn}')`)
-    expect(await session.value(), `turn ${turn}`).toBe(isDeleted ? null : `plain ${turn}`)
-    const { rows } = await session.ask(isDeleted ? `INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'if ${turn}') IF NOT EXISTS` : `UPDATE ks.t SET v = 'if ${turn}' WHERE k = 'k' AND c = 1 IF v = 'plain ${turn}'`)
-    expect(rows[0]?.[0]?.[0], `applied in turn ${turn}`).toBe(1)
-    expect(await session.value(), `turn ${turn}`).toBe(`if ${turn}`)
-  }
-})
+test.for([1, 2, 3, 4, 5])(
+  "the later of a plain write and a conditional update stays, whatever the nodes' clocks say: seed %d",
+  async (seed) => {
+    const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: true })
+    const random = cluster.simulation.random.child("writes")
+    for (const { process } of cluster.running) process.clock.skewMicros = random.below(MOST_SKEW_MICROS)
+    const session = new Session(cluster, random)
+    for (let turn = 0; turn < TURNS; turn++) {
+      const isDeleted = random.below(3) === 0
+      await session.ask(
+        isDeleted
+          ? "DELETE FROM ks.t WHERE k = 'k' AND c = 1"
+          : `INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'plain ${turn}')`,
+      )
+      expect(await session.value(), `turn ${turn}`).toBe(isDeleted ? null : `plain ${turn}`)
+      const { rows } = await session.ask(
+        isDeleted
+          ? `INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'if ${turn}') IF NOT EXISTS`
+          : `UPDATE ks.t SET v = 'if ${turn}' WHERE k = 'k' AND c = 1 IF v = 'plain ${turn}'`,
+      )
+      expect(rows[0]?.[0]?.[0], `applied in turn ${turn}`).toBe(1)
+      expect(await session.value(), `turn ${turn}`).toBe(`if ${turn}`)
+    }
+  },
+)

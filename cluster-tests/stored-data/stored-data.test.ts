@@ -30,9 +30,16 @@ async function open(commit: string, afterMs: number): Promise<SimulatedCluster> 
 function install(commit: string, afterMs: number): SimulatedCluster {
   const { files, writtenAtMs } = storedDataOf(commit)
   const cluster = new SimulatedCluster({
-    seed: 1, nodes: 2, simulation: JOBS, warned: () => undefined,
-    configure: (node) =>
-      ({ clusterName: "Test Cluster", rack: "rack1", broadcastAddress: `127.0.0.${node}`, seeds: ["127.0.0.1:7000"] }),
+    seed: 1,
+    nodes: 2,
+    simulation: JOBS,
+    warned: () => undefined,
+    configure: (node) => ({
+      clusterName: "Test Cluster",
+      rack: "rack1",
+      broadcastAddress: `127.0.0.${node}`,
+      seeds: ["127.0.0.1:7000"],
+    }),
     ports: (ports, { clock }) => {
       clock.skewMicros = (writtenAtMs + afterMs) * 1000 - SIMULATION_START_MICROS
       return ports
@@ -139,8 +146,10 @@ describe("views that 2aff1fc derived under the earlier rules", () => {
     const cluster = await startCluster({ nodes: 1 })
     onTestFinished(() => cluster.stop())
     const backup = `${unpack("2aff1fc-views")}/backup`
-    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", backup))
-      .toMatchObject({ code: 0, error: "" })
+    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", backup)).toMatchObject({
+      code: 0,
+      error: "",
+    })
     const client = await cluster.client(1)
     await client.execute("WAIT FOR VIEW ks.sent_per_shop")
     for (const [query, { after }] of Object.entries(OUTDATED_ANSWERS)) {
@@ -189,15 +198,17 @@ describe("what only 2aff1fc writes", () => {
   test("the change log is read", async () => {
     const changes: Change[] = []
     for await (const change of readChanges(`${unpack()}/node1`)) changes.push(change)
-    expect(changes)
-      .toMatchObject([{ table: "captured", operation: "insert", key: { k: 1 }, cells: [{ column: "v", value: 7 }] }])
+    expect(changes).toMatchObject([
+      { table: "captured", operation: "insert", key: { k: 1 }, cells: [{ column: "v", value: 7 }] },
+    ])
   })
 
   test("the backup is restored", async () => {
     const cluster = await startCluster({ nodes: 1 })
     onTestFinished(() => cluster.stop())
-    expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", `${unpack()}/backup`))
-      .toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified ks.by_v") })
+    expect(
+      await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", "1", `${unpack()}/backup`),
+    ).toMatchObject({ code: 0, error: "", out: expect.stringContaining("Built and verified ks.by_v") })
     const client = await cluster.client(1)
     const select = async (text: string): Promise<string[]> =>
       (await client.execute(`SELECT ${text}`)).rows.map((row) => row.values().join(" ")).sort()

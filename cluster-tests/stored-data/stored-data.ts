@@ -20,7 +20,8 @@ interface Archive {
 
 /** Without lock files, which name a process. */
 export function packDirectory(directory: string, writtenAtMs: number): Buffer {
-  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" }).sort()
+  const paths = readdirSync(directory, { recursive: true, encoding: "utf8" })
+    .sort()
     .filter((path) => statSync(`${directory}/${path}`).isFile() && !/[/.]lock$/.test(path))
   const files = Object.fromEntries(paths.map((path) => [path, readFileSync(`${directory}/${path}`, "base64")]))
   return gzipSync(JSON.stringify({ writtenAtMs, files } satisfies Archive), { level: 9 })

@@ -48,7 +48,8 @@ async function startNode(node: number): Promise<void> {
   const words = ["--data", `node${node}`, "--address", address, "--admin-address", address, "--seeds", "127.0.0.1:7000"]
   const more = isBasic ? [] : ["--commitlog-segment-size", "1"]
   const child = spawn(process.execPath, [launcher, "node", ...words, "--no-auto-snapshot", ...more], {
-    cwd: directory, stdio: ["ignore", "ignore", "inherit"],
+    cwd: directory,
+    stdio: ["ignore", "ignore", "inherit"],
   })
   nodes.push(child)
   while ((await fetch(`http://${address}:7199/ready`).catch(() => null))?.ok !== true) {
@@ -85,7 +86,8 @@ async function writeViews(): Promise<void> {
 
 async function writeVectors(): Promise<void> {
   const type = "vector<frozen<set<int>>, 1>"
-  await run("all",
+  await run(
+    "all",
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     `CREATE TABLE ks.t (k ${type}, c ${type}, v int, PRIMARY KEY (k, c))`,
     "CREATE MATERIALIZED VIEW ks.by_c AS SELECT * FROM ks.t WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)",
@@ -95,11 +97,12 @@ async function writeVectors(): Promise<void> {
 }
 
 async function writeOnBoth(): Promise<void> {
-  await run("all",
+  await run(
+    "all",
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
     "CREATE TABLE ks.t (k int, c int, v int, PRIMARY KEY (k, c))",
-    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL "
-      + "PRIMARY KEY (v, k, c)",
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL " +
+      "PRIMARY KEY (v, k, c)",
     "CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)",
     "CREATE TABLE ks.locks (k int PRIMARY KEY, v int)",
     "UPDATE ks.t SET v = 1 WHERE k IN (1, 2, 3) AND c IN (1, 2, 3)",
@@ -112,12 +115,14 @@ async function writeOnBoth(): Promise<void> {
 }
 
 async function writeLaterFormats(): Promise<void> {
-  await run("all",
+  await run(
+    "all",
     "CREATE TABLE ks.captured (k int PRIMARY KEY, v int) WITH cdc = true",
     "INSERT INTO ks.captured (k, v) VALUES (1, 7)",
   )
   belvedere("backup", "backup")
-  await run("all",
+  await run(
+    "all",
     "CREATE KEYSPACE thin WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
     "CREATE TABLE thin.many (k int PRIMARY KEY)",
     "CREATE KEYSPACE gone WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}",
@@ -143,12 +148,13 @@ async function writeManyPartitions(): Promise<void> {
 }
 
 async function writeOnFirst(): Promise<void> {
-  await run("one",
+  await run(
+    "one",
     "UPDATE ks.t SET v = 2 WHERE k = 1 AND c = 2",
     "DELETE FROM ks.t WHERE k = 1 AND c = 3",
     "INSERT INTO ks.t (k, c, v) VALUES (4, 1, 4) USING TTL 86400",
-    "BEGIN UNLOGGED BATCH UPDATE ks.t SET v = 5 WHERE k = 5 AND c = 1; "
-      + "UPDATE ks.locks SET v = 5 WHERE k = 5; APPLY BATCH",
+    "BEGIN UNLOGGED BATCH UPDATE ks.t SET v = 5 WHERE k = 5 AND c = 1; " +
+      "UPDATE ks.locks SET v = 5 WHERE k = 5; APPLY BATCH",
     "UPDATE ks.counts SET n = n + 10 WHERE k = 1",
   )
 }

@@ -24,20 +24,30 @@ const CALLS: readonly (readonly [verbs: string, parameters: Record<string, strin
   ["gettimeout", { type: "read" }],
   ["viewjobs describecluster gossipinfo failuredetector proxyhistograms version info tpstats clientstats", {}],
   ["statusbinary gettraceprobability voters moveprogress netstats compactionstats compactionhistory", {}],
-  ["getcompactionthroughput getlogginglevels statusgossip statushandoff listpendinghints getbatchlogreplaythrottle", {}],
+  [
+    "getcompactionthroughput getlogginglevels statusgossip statushandoff listpendinghints getbatchlogreplaythrottle",
+    {},
+  ],
 ]
 
 export async function operationLines(): Promise<string[]> {
   const { cluster } = await startOperated()
-  await run(cluster, 1, "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)")
+  await run(
+    cluster,
+    1,
+    "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.t WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+  )
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)")
   await cluster.sleep(10_000)
   const lines = Object.keys({ ...OPERATIONS, ...CONTROLS }).map((verb) => `route POST /operations/${verb}`)
   for (const [verbs, parameters] of CALLS) {
     for (const verb of verbs.split(" ")) {
-      const response = verb in OPERATIONS
-        ? await operate(cluster, 1, verb, parameters)
-        : await cluster.wait(runControl(cluster.node(1).parts, verb, new URLSearchParams(parameters), Buffer.alloc(0)))
+      const response =
+        verb in OPERATIONS
+          ? await operate(cluster, 1, verb, parameters)
+          : await cluster.wait(
+              runControl(cluster.node(1).parts, verb, new URLSearchParams(parameters), Buffer.alloc(0)),
+            )
       lines.push(...fieldLines(`route POST /operations/${verb}`, JSON.parse(JSON.stringify(response))))
     }
   }

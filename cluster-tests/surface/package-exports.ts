@@ -5,7 +5,7 @@ import { parseSync } from "rolldown/utils"
 
 const ROOT = dirname(dirname(import.meta.dirname))
 /** Files whose exported types reach users through an entry point. */
-const TYPE_FILES = { "belvedere": "simulation/public-types.ts", "belvedere/cdc": "node/cdc/change.ts" }
+const TYPE_FILES = { belvedere: "simulation/public-types.ts", "belvedere/cdc": "node/cdc/change.ts" }
 
 interface SyntaxNode {
   readonly type?: string
@@ -15,10 +15,12 @@ interface SyntaxNode {
 }
 
 export async function packageLines(): Promise<string[]> {
-  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as
-    Record<"scripts" | "bin", object> & { exports: Record<string, { default?: string }> }
-  const lines = (["scripts", "bin", "exports"] as const)
-    .flatMap((field) => Object.keys(manifest[field]).map((name) => `package.json ${field} ${name}`))
+  const manifest = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as Record<"scripts" | "bin", object> & {
+    exports: Record<string, { default?: string }>
+  }
+  const lines = (["scripts", "bin", "exports"] as const).flatMap((field) =>
+    Object.keys(manifest[field]).map((name) => `package.json ${field} ${name}`),
+  )
   for (const [path, target] of Object.entries(manifest.exports)) {
     if (target.default === undefined) continue
     const module = join("belvedere", path)

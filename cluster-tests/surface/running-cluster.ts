@@ -32,14 +32,19 @@ export async function runningClusterLines(): Promise<string[]> {
   await fetchJson("POST", `${ADMIN}/operations/setactivitylog?count=100`)
   return [
     ...fieldLines("output belvedere start --json", cluster.report),
-    ...await withClient(`${FIRST_ADDRESS}:9042`, schemaLines),
-    ...await routeLines("route", ADMIN, {}, [
-      "GET /ready", "GET /health", "GET /activity", "GET /watch", "GET /replicas?table=ks.t&key=1",
-      "PUT /faults {}", "POST /fault?restore=all",
-    ]),
-    ...await controlLines(data.path),
-    ...await metricLines(),
-    ...await dumpLines(),
+    ...(await withClient(`${FIRST_ADDRESS}:9042`, schemaLines)),
+    ...(await routeLines("route", ADMIN, {}, [
+      "GET /ready",
+      "GET /health",
+      "GET /activity",
+      "GET /watch",
+      "GET /replicas?table=ks.t&key=1",
+      "PUT /faults {}",
+      "POST /fault?restore=all",
+    ])),
+    ...(await controlLines(data.path)),
+    ...(await metricLines()),
+    ...(await dumpLines()),
   ]
 }
 
@@ -68,7 +73,12 @@ async function fetchJson(method: string, url: string, init: RequestInit = {}): P
 }
 
 /** Each request is "METHOD PATH", optionally followed by a body without spaces. */
-async function routeLines(kind: string, base: string, headers: Record<string, string>, requests: string[]): Promise<string[]> {
+async function routeLines(
+  kind: string,
+  base: string,
+  headers: Record<string, string>,
+  requests: string[],
+): Promise<string[]> {
   const lines: string[] = []
   for (const request of requests) {
     const [method, path, body = null] = request.split(" ") as [string, string, string?]
@@ -83,9 +93,13 @@ async function controlLines(directory: string): Promise<string[]> {
   const place = JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8")) as { url: string; token: string }
   return [
     ...fieldLines("file cluster.json", place),
-    ...await routeLines("control route", place.url, { authorization: `Bearer ${place.token}` }, [
-      "GET /nodes", "GET /logs?after=0", "GET /copies?table=ks.t&key=1", 'POST /faults ["delay","1ms"]', "GET /faults",
-    ]),
+    ...(await routeLines("control route", place.url, { authorization: `Bearer ${place.token}` }, [
+      "GET /nodes",
+      "GET /logs?after=0",
+      "GET /copies?table=ks.t&key=1",
+      'POST /faults ["delay","1ms"]',
+      "GET /faults",
+    ])),
   ]
 }
 
@@ -97,12 +111,18 @@ async function metricLines(): Promise<string[]> {
   const families = Array.from(text.matchAll(/^# TYPE (\S+) (\S+)$/gm), ([, name, type]) => `metric ${name} ${type}`)
   const labels = Array.from(text.matchAll(/^(\w+)\{(.*)\} /gm)).flatMap(([, name, pairs]) =>
     Array.from(pairs!.matchAll(/(\w+)="/g), ([, label]) => label!).map((label) =>
-      (/^cassandra_(cluster|datacenter|rack|node)$/.test(label) ? `metric * label ${label}` : `metric ${name} label ${label}`)))
+      /^cassandra_(cluster|datacenter|rack|node)$/.test(label)
+        ? `metric * label ${label}`
+        : `metric ${name} label ${label}`,
+    ),
+  )
   return [...families, ...labels]
 }
 
 async function dumpLines(): Promise<string[]> {
-  const verified = (await fetchJson("POST", `${ADMIN}/operations/verify?keyspace=ks&table=t`)) as { files: { path: string }[] }
+  const verified = (await fetchJson("POST", `${ADMIN}/operations/verify?keyspace=ks&table=t`)) as {
+    files: { path: string }[]
+  }
   const dump: unknown = JSON.parse((await belvedere("sstabledump", verified.files[0]!.path)).out)
   return [...fieldLines("route POST /operations/verify", verified), ...fieldLines("output belvedere sstabledump", dump)]
 }

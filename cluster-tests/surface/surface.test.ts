@@ -12,19 +12,32 @@ import { runningClusterLines } from "./running-cluster.ts"
 const GOLDEN = join(import.meta.dirname, "public-surface.txt")
 
 function recordedLines(): Set<string> {
-  return new Set(readFileSync(GOLDEN, "utf8").split("\n").filter((line) => line !== ""))
+  return new Set(
+    readFileSync(GOLDEN, "utf8")
+      .split("\n")
+      .filter((line) => line !== ""),
+  )
 }
 
 test("every recorded name still exists, and every new name is recorded", async () => {
   const current = new Set([
-    ...await commandLines(), ...await packageLines(), ...await operationLines(), ...await runningClusterLines(),
+    ...(await commandLines()),
+    ...(await packageLines()),
+    ...(await operationLines()),
+    ...(await runningClusterLines()),
   ])
   if (process.env["UPDATE_GOLDENS"] === "1") {
     writeFileSync(GOLDEN, `${[...new Set([...recordedLines(), ...current])].sort().join("\n")}\n`)
   }
   const recorded = recordedLines()
-  expect([...recorded].filter((line) => !current.has(line)), "removed or renamed").toEqual([])
-  expect([...current].filter((line) => !recorded.has(line)), "new: run with UPDATE_GOLDENS=1").toEqual([])
+  expect(
+    [...recorded].filter((line) => !current.has(line)),
+    "removed or renamed",
+  ).toEqual([])
+  expect(
+    [...current].filter((line) => !recorded.has(line)),
+    "new: run with UPDATE_GOLDENS=1",
+  ).toEqual([])
 })
 
 test("no line that was ever committed has been deleted from the file", () => {

@@ -10,7 +10,12 @@
 // A batch is made at one metadata epoch, which row and mutations carry. When a TRUNCATE has made a part of it void before the
 // client has its answer, the whole batch is made anew.
 import {
-  CONSISTENCY, type Consistency, type RequestError, UnavailableError, WriteFailureError, WriteTimeoutError,
+  CONSISTENCY,
+  type Consistency,
+  type RequestError,
+  UnavailableError,
+  WriteFailureError,
+  WriteTimeoutError,
 } from "../../cql/errors.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { Epoch, TableSchema } from "../../data/schema.ts"
@@ -50,7 +55,13 @@ export class BatchLog {
   readonly #open = new Set<string>()
   readonly replay: BatchReplay
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, writes: WritePath, coordinator: Coordinator, kept: KeptBatches) {
+  constructor(
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    writes: WritePath,
+    coordinator: Coordinator,
+    kept: KeptBatches,
+  ) {
     this.#deps = deps
     this.#view = view
     this.#writes = writes
@@ -90,7 +101,11 @@ export class BatchLog {
     const { tracing } = this.#deps.router
     const { trace } = tracing
     trace?.event("Determining replicas for atomic batch")
-    const batch: LoggedBatch = { id: this.#ids.next(), epoch: madeAt, mutations: parts.flatMap(({ bytes }) => split(bytes)) }
+    const batch: LoggedBatch = {
+      id: this.#ids.next(),
+      epoch: madeAt,
+      mutations: parts.flatMap(({ bytes }) => split(bytes)),
+    }
     const keepers = this.#keepers()
     const name = batch.id.toString("latin1")
     this.#open.add(name)
@@ -116,7 +131,8 @@ export class BatchLog {
         }
         const group = new GroupCompletion(parts.length, written)
         tracing.run(trace, () => {
-          for (const { keyspace, bytes, count } of parts) this.#coordinator.write(keyspace, bytes, count, consistency, "BATCH", group, madeAt)
+          for (const { keyspace, bytes, count } of parts)
+            this.#coordinator.write(keyspace, bytes, count, consistency, "BATCH", group, madeAt)
         })
       },
     }
@@ -125,7 +141,10 @@ export class BatchLog {
 
   #isVoided({ epoch, mutations }: LoggedBatch): boolean {
     const snapshot = this.#view.snapshot()
-    return snapshot.epoch > epoch && mutations.some((mutation) => tablesOf(mutation).some((table) => isVoid(table, epoch, snapshot)))
+    return (
+      snapshot.epoch > epoch &&
+      mutations.some((mutation) => tablesOf(mutation).some((table) => isVoid(table, epoch, snapshot)))
+    )
   }
 
   #hasUnknownTable({ mutations }: LoggedBatch): boolean {
@@ -135,7 +154,13 @@ export class BatchLog {
 
   /** There may be another table of that name by now: the client must not think that it has the batch. */
   #droppedError(consistency: Consistency): WriteFailureError {
-    return new WriteFailureError(consistency, 0, 1, [{ address: this.#view.addressOf(this.#view.self), code: FAILURE.incompatibleSchema }], "BATCH")
+    return new WriteFailureError(
+      consistency,
+      0,
+      1,
+      [{ address: this.#view.addressOf(this.#view.self), code: FAILURE.incompatibleSchema }],
+      "BATCH",
+    )
   }
 
   #table(): TableSchema {
@@ -149,14 +174,22 @@ export class BatchLog {
     const view = this.#view
     const { nodes } = view.snapshot()
     const own = nodes.get(view.self)
-    const others = [...nodes.values()].filter(({ node, state, tokens }) =>
-      node !== view.self && state === "normal" && tokens.length > 0 && view.isAlive(node) && view.isInOwnDataCenter(node))
+    const others = [...nodes.values()].filter(
+      ({ node, state, tokens }) =>
+        node !== view.self &&
+        state === "normal" &&
+        tokens.length > 0 &&
+        view.isAlive(node) &&
+        view.isInOwnDataCenter(node),
+    )
     if (others.length === 0) return [view.self]
     const shift = this.#deps.random.below(others.length)
     const turned = [...others.slice(shift), ...others.slice(0, shift)]
     const elsewhere = turned.filter(({ rack }) => rack !== own?.rack)
     const first = elsewhere[0] ?? turned[0]
-    const second = elsewhere.find(({ rack, node }) => node !== first?.node && rack !== first?.rack) ?? [...elsewhere, ...turned].find(({ node }) => node !== first?.node)
+    const second =
+      elsewhere.find(({ rack, node }) => node !== first?.node && rack !== first?.rack) ??
+      [...elsewhere, ...turned].find(({ node }) => node !== first?.node)
     return [first, second].flatMap((chosen) => (chosen === undefined ? [] : [chosen.node])).slice(0, COPIES)
   }
 
@@ -169,13 +202,15 @@ export class BatchLog {
 
   /** If removal fails, the batch is replayed. Replay is idempotent. */
   #remove(id: Buffer, nodes: readonly NodeId[]): void {
-    this.#deliver(removalMutation(this.#table(), id, this.#deps.clock.nowMicros()), nodes, { done: (error) => reportUnexpected(error, this.#deps.reportBug, "a batch that is done") })
+    this.#deliver(removalMutation(this.#table(), id, this.#deps.clock.nowMicros()), nodes, {
+      done: (error) => reportUnexpected(error, this.#deps.reportBug, "a batch that is done"),
+    })
   }
 }
 
 function split(bytes: Buffer): Buffer[] {
   const mutations: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = mutationSizeAt(bytes, at)
     mutations.push(bytes.subarray(at, at + size))
     at += size

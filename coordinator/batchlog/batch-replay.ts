@@ -52,8 +52,12 @@ export class BatchReplay {
 
   /** `isAtWork`: this node is the batch's coordinator, and not done with it. `remove`: from this node's log. */
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, writes: WritePath, kept: KeptBatches,
-    isAtWork: (id: Buffer) => boolean, remove: (id: Buffer) => void,
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    writes: WritePath,
+    kept: KeptBatches,
+    isAtWork: (id: Buffer) => boolean,
+    remove: (id: Buffer) => void,
   ) {
     this.#deps = deps
     this.#view = view
@@ -109,7 +113,7 @@ export class BatchReplay {
 
   async *#pagesOf(table: TableSchema, ids: readonly Buffer[]): AsyncGenerator<BatchSink> {
     const { batchLogPage, batchLogPageBytes } = this.#deps.sizes
-    for (let next = 0; next < ids.length && !this.#stopped; ) {
+    for (let next = 0; next < ids.length && !this.#stopped;) {
       const page = new BatchSink(table, (id) => this.#kept.seen(id), batchLogPageBytes)
       for (const end = Math.min(ids.length, next + batchLogPage); next < end && !page.isFull; next++) {
         await this.#deps.store.read(batchCommand(table, ids[next] as Buffer), page)
@@ -140,7 +144,10 @@ export class BatchReplay {
   #pace({ mutations }: LoggedBatch): Promise<void> {
     const { clock } = this.#deps
     const waitMs = Math.max(0, this.#nextMs - clock.monotonicMs())
-    this.#nextMs = clock.monotonicMs() + waitMs + (1000 * mutations.reduce((sum, { length }) => sum + length, 0)) / this.bytesPerSecond
+    this.#nextMs =
+      clock.monotonicMs() +
+      waitMs +
+      (1000 * mutations.reduce((sum, { length }) => sum + length, 0)) / this.bytesPerSecond
     return clock.sleep(waitMs)
   }
 
@@ -165,23 +172,29 @@ export class BatchReplay {
     if (this.#writes.unavailable(keyspace, kept, CONSISTENCY.quorum) === null) {
       const writtenAtSeconds = this.#kept.writtenAtMicros(id) / 1e6
       const isWritten = await this.#succeeds((completion) =>
-        this.#writes.replay(keyspace, kept, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds))
+        this.#writes.replay(keyspace, kept, CONSISTENCY.quorum, "BATCH", completion, epoch, writtenAtSeconds),
+      )
       return isWritten ? "done" : "failed"
     }
     // No hints: the batch itself is kept for the replicas that are down.
     const { write } = snapshot.placement(keyspace, mutationTokenHigh(kept), mutationTokenLow(kept))
-    const sent = write.filter((node) => this.#view.isAlive(node)).map((node) =>
-      this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, kept, epoch, node, completion)))
+    const sent = write
+      .filter((node) => this.#view.isAlive(node))
+      .map((node) =>
+        this.#succeeds((completion) => this.#writes.deliver(VERB.write, keyspace, kept, epoch, node, completion)),
+      )
     return (await Promise.all(sent)).includes(false) ? "failed" : "at live replicas"
   }
 
   #succeeds(start: (completion: Completion) => void): Promise<boolean> {
-    return new Promise((resolve) => start({
-      done: (error) => {
-        reportUnexpected(error, this.#deps.reportBug, DOING)
-        resolve(error === null)
-      },
-    }))
+    return new Promise((resolve) =>
+      start({
+        done: (error) => {
+          reportUnexpected(error, this.#deps.reportBug, DOING)
+          resolve(error === null)
+        },
+      }),
+    )
   }
 
   /** Changes whenever a batch might reach other replicas than before. */

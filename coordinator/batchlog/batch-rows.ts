@@ -29,15 +29,32 @@ function columnId(table: TableSchema, name: string): number {
 export function batchMutation(table: TableSchema, batch: LoggedBatch): Buffer {
   const { micros } = ballotOfUuid(batch.id)
   const cell = (column: string, path: Buffer | null, value: Buffer): Cell => ({
-    column: columnId(table, column), path, kind: CELL_KIND.plain, timestampHigh: highOf(micros), timestampLow: lowOf(micros), ttlSeconds: 0, expiresAt: 0, value,
+    column: columnId(table, column),
+    path,
+    kind: CELL_KIND.plain,
+    timestampHigh: highOf(micros),
+    timestampLow: lowOf(micros),
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value,
   })
   const version = Buffer.alloc(4)
   version.writeInt32BE(batch.epoch)
-  const cells = [...batch.mutations.map((mutation, index) => cell("mutations", elementPath(batch.id, index), mutation)), cell("version", null, version)]
+  const cells = [
+    ...batch.mutations.map((mutation, index) => cell("mutations", elementPath(batch.id, index), mutation)),
+    cell("version", null, version),
+  ]
   const writer = new MutationWriter(256)
   writer.begin(batch.id, 0, batch.id.length)
   writer.beginUpdate(table.id)
-  writer.row({ isStatic: false, clustering: Buffer.alloc(0), marker: null, deletion: null, complexDeletions: [], cells: cells.toSorted((a, b) => a.column - b.column) })
+  writer.row({
+    isStatic: false,
+    clustering: Buffer.alloc(0),
+    marker: null,
+    deletion: null,
+    complexDeletions: [],
+    cells: cells.toSorted((a, b) => a.column - b.column),
+  })
   writer.endUpdate()
   return Buffer.from(writer.end())
 }
@@ -56,20 +73,36 @@ export function removalMutation(table: TableSchema, id: Buffer, nowMicros: numbe
   const writer = new MutationWriter(64)
   writer.begin(id, 0, id.length)
   writer.beginUpdate(table.id)
-  writer.partitionDeletion({ timestampHigh: highOf(micros), timestampLow: lowOf(micros), localDeletionTime: Math.floor(micros / 1_000_000) })
+  writer.partitionDeletion({
+    timestampHigh: highOf(micros),
+    timestampLow: lowOf(micros),
+    localDeletionTime: Math.floor(micros / 1_000_000),
+  })
   writer.endUpdate()
   return Buffer.from(writer.end())
 }
 
 export function isRemoval(mutation: Buffer): boolean {
   let removes = false
-  visitMutation(new ByteReader(mutation), { update: (_, deletion) => void (removes = deletion !== null), item: () => undefined })
+  visitMutation(new ByteReader(mutation), {
+    update: (_, deletion) => void (removes = deletion !== null),
+    item: () => undefined,
+  })
   return removes
 }
 
 /** The batches this node keeps behind a position, up to `limit` of them. */
 export function batchesCommand(table: TableSchema, limit: number, after: ReadCommand["after"]): ReadCommand {
-  return { table, nowSeconds: 0, target: { kind: "range", range: FULL_RANGE }, slices: null, reversed: false, limit, perPartitionLimit: NO_LIMIT, after }
+  return {
+    table,
+    nowSeconds: 0,
+    target: { kind: "range", range: FULL_RANGE },
+    slices: null,
+    reversed: false,
+    limit,
+    perPartitionLimit: NO_LIMIT,
+    after,
+  }
 }
 
 export function batchCommand(table: TableSchema, id: Buffer): ReadCommand {
@@ -108,7 +141,10 @@ export class BatchSink implements RowSink {
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (live) this.count++
     const { cells } = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
-    const values = (column: number): Buffer[] => cells.filter((cell) => cell.column === column && cell.value !== null).map(({ value }) => Buffer.from(value as Uint8Array))
+    const values = (column: number): Buffer[] =>
+      cells
+        .filter((cell) => cell.column === column && cell.value !== null)
+        .map(({ value }) => Buffer.from(value as Uint8Array))
     const version = values(this.#version)[0]
     if (version === undefined) return true
     this.batches.push({ id: this.#id, epoch: version.readInt32BE(0), mutations: values(this.#mutations) })

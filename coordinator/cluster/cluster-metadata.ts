@@ -65,7 +65,13 @@ export interface Snapshot {
   /** Writes stamped with an earlier epoch are void. 0: never truncated. */
   truncationEpoch(table: number): Epoch
   /** Every range of the ring in token order with its placement. */
-  ranges(keyspace: string): readonly { readonly startHigh: number; readonly startLow: number; readonly endHigh: number; readonly endLow: number; readonly placement: Placement }[]
+  ranges(keyspace: string): readonly {
+    readonly startHigh: number
+    readonly startLow: number
+    readonly endHigh: number
+    readonly endLow: number
+    readonly placement: Placement
+  }[]
 }
 
 export type Unsubscribe = () => void

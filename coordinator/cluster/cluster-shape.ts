@@ -11,5 +11,7 @@ export function clusterShape(snapshot: Snapshot): ClusterShape {
     centre.names.add(rack)
     dataCenters.set(dataCenter, centre)
   }
-  return { dataCenters: new Map([...dataCenters].map(([name, { nodes, names }]) => [name, { nodes, racks: names.size }])) }
+  return {
+    dataCenters: new Map([...dataCenters].map(([name, { nodes, names }]) => [name, { nodes, racks: names.size }])),
+  }
 }

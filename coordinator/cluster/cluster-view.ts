@@ -40,7 +40,10 @@ export class ClusterView {
    * Null when of every range of the keyspace a quorum of the replicas is among `nodes`: then no quorum read misses what these know.
    * Else what is needed and what there is of the first range that falls short.
    */
-  quorumMissing(keyspace: string, isAmong: (node: NodeId) => boolean): { readonly required: number; readonly found: number } | null {
+  quorumMissing(
+    keyspace: string,
+    isAmong: (node: NodeId) => boolean,
+  ): { readonly required: number; readonly found: number } | null {
     for (const { placement } of this.snapshot().ranges(keyspace)) {
       // Of those there are: a new cluster may have fewer nodes than replicas.
       const required = quorum(placement.read.length)

@@ -8,8 +8,16 @@ const twoCenters = parseReplication({ class: "NetworkTopologyStrategy", dc1: "3"
 
 describe("acknowledgements needed", () => {
   test.each([
-    ["any", [1, 1, 1], 1], ["one", [1, 1, 1], 1], ["localOne", [1, 1, 1], 1], ["two", [2, 2, 2], 2], ["three", [3, 3, 3], 3],
-    ["quorum", [1, 2, 3], 3], ["serial", [1, 2, 3], 3], ["all", [1, 3, 5], 5], ["localQuorum", [1, 2, 3], 2], ["localSerial", [1, 2, 3], 2],
+    ["any", [1, 1, 1], 1],
+    ["one", [1, 1, 1], 1],
+    ["localOne", [1, 1, 1], 1],
+    ["two", [2, 2, 2], 2],
+    ["three", [3, 3, 3], 3],
+    ["quorum", [1, 2, 3], 3],
+    ["serial", [1, 2, 3], 3],
+    ["all", [1, 3, 5], 5],
+    ["localQuorum", [1, 2, 3], 2],
+    ["localSerial", [1, 2, 3], 2],
     ["eachQuorum", [1, 2, 3], 4],
   ] as const)("%s", (name, ofSimple, ofTwoCenters) => {
     expect([1, 3, 5].map((factor) => blockFor(CONSISTENCY[name], simple(factor), "dc1"))).toEqual(ofSimple)
@@ -23,7 +31,11 @@ describe("acknowledgements needed", () => {
 
 test("which levels count only the own data centre, and which count each", () => {
   const names = Object.keys(CONSISTENCY) as (keyof typeof CONSISTENCY)[]
-  expect(names.filter((name) => isDataCenterLocal(CONSISTENCY[name]))).toEqual(["localQuorum", "localSerial", "localOne"])
+  expect(names.filter((name) => isDataCenterLocal(CONSISTENCY[name]))).toEqual([
+    "localQuorum",
+    "localSerial",
+    "localOne",
+  ])
   expect(names.filter((name) => isEachQuorum(CONSISTENCY[name], twoCenters))).toEqual(["eachQuorum"])
   expect(isEachQuorum(CONSISTENCY.eachQuorum, simple(3))).toBe(false)
 })
@@ -31,7 +43,9 @@ test("which levels count only the own data centre, and which count each", () => 
 test("levels that make no sense are refused in Cassandra's words", () => {
   expect(() => validateForRead(CONSISTENCY.any)).toThrow("ANY ConsistencyLevel is only supported for writes")
   expect(() => validateForWrite(CONSISTENCY.serial)).toThrow("You must use conditional updates for serializable writes")
-  expect(() => validateForWrite(CONSISTENCY.localSerial)).toThrow("You must use conditional updates for serializable writes")
+  expect(() => validateForWrite(CONSISTENCY.localSerial)).toThrow(
+    "You must use conditional updates for serializable writes",
+  )
   validateForRead(CONSISTENCY.eachQuorum)
   validateForWrite(CONSISTENCY.any)
 })

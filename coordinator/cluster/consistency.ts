@@ -45,7 +45,11 @@ export function quorumsByDataCenter(replication: Replication): Map<string, numbe
 
 /** Only replicas of the coordinator's own data centre count. */
 export function isDataCenterLocal(consistency: Consistency): boolean {
-  return consistency === CONSISTENCY.localOne || consistency === CONSISTENCY.localQuorum || consistency === CONSISTENCY.localSerial
+  return (
+    consistency === CONSISTENCY.localOne ||
+    consistency === CONSISTENCY.localQuorum ||
+    consistency === CONSISTENCY.localSerial
+  )
 }
 
 /** True when every data centre needs a quorum of its own. */
@@ -55,7 +59,8 @@ export function isEachQuorum(consistency: Consistency, replication: Replication)
 
 /** Throws InvalidRequestError with Cassandra's words. */
 export function validateForRead(consistency: Consistency): void {
-  if (consistency === CONSISTENCY.any) throw new InvalidRequestError("ANY ConsistencyLevel is only supported for writes")
+  if (consistency === CONSISTENCY.any)
+    throw new InvalidRequestError("ANY ConsistencyLevel is only supported for writes")
 }
 
 /** Throws InvalidRequestError with Cassandra's words. */
@@ -71,13 +76,15 @@ export function isSerial(consistency: Consistency): boolean {
 
 /** Throws InvalidRequestError with Cassandra's words. */
 export function validateForCounters(consistency: Consistency, table: string): void {
-  if (consistency === CONSISTENCY.any) throw new InvalidRequestError(`Consistency level ANY is not yet supported for counter table ${table}`)
+  if (consistency === CONSISTENCY.any)
+    throw new InvalidRequestError(`Consistency level ANY is not yet supported for counter table ${table}`)
   if (isSerial(consistency)) throw new InvalidRequestError("Counter operations are inherently non-serializable")
 }
 
 /** The level at which a conditional update is decided. Throws InvalidRequestError with Cassandra's words. */
 export function validateForCas(consistency: Consistency): void {
-  if (!isSerial(consistency)) throw new InvalidRequestError("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")
+  if (!isSerial(consistency))
+    throw new InvalidRequestError("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")
 }
 
 /** The level at which its write must be kept. Throws InvalidRequestError with Cassandra's words. */
@@ -100,6 +107,10 @@ export function outsideQuorum(factor: number): number {
 export function weakensQuorums(former: Replication, next: Replication, dataCenters: readonly string[]): boolean {
   const weakens = (replicas: number, from: number, to: number): boolean =>
     Math.min(replicas - 1, outsideQuorum(from)) > outsideQuorum(to)
-  return weakens(dataCenters.length, former.factor, next.factor) || [...next.dataCenters].some(([name, factor]) =>
-    weakens(dataCenters.filter((one) => one === name).length, former.dataCenters.get(name) ?? 0, factor))
+  return (
+    weakens(dataCenters.length, former.factor, next.factor) ||
+    [...next.dataCenters].some(([name, factor]) =>
+      weakens(dataCenters.filter((one) => one === name).length, former.dataCenters.get(name) ?? 0, factor),
+    )
+  )
 }

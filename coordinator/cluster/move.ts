@@ -35,7 +35,11 @@ export interface Move {
 export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
 export type MoveChange =
-  | { readonly kind: "beginMove"; readonly move: Pick<Move, "kind" | "node" | "replaced">; /** Who comes, or what it is to be. */ readonly descriptor: NodeDescriptor | null }
+  | {
+      readonly kind: "beginMove"
+      readonly move: Pick<Move, "kind" | "node" | "replaced">
+      /** Who comes, or what it is to be. */ readonly descriptor: NodeDescriptor | null
+    }
   /** The node is done with the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
   /** On to what comes after `from`. */

@@ -25,7 +25,8 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
   if (move === null || move.epoch !== change.move) throw new StaleSchemaError("another move goes on, or none")
   switch (change.kind) {
     case "stepDone":
-      if (move.step !== change.step || move.done.includes(change.node)) throw new StaleSchemaError("the move has gone on")
+      if (move.step !== change.step || move.done.includes(change.node))
+        throw new StaleSchemaError("the move has gone on")
       return { move: { ...move, done: [...move.done, change.node] } }
     case "nextStep":
       if (move.step !== change.from) throw new StaleSchemaError("the move has gone on")
@@ -50,10 +51,18 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
 /** Moves that an earlier release began say so by their kind alone. */
 export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: number): boolean {
   const member = nodes.get(node)
-  return member === undefined || member.lost !== undefined || (member.state === "leaving" && (move?.kind === "replace" || move?.kind === "remove"))
+  return (
+    member === undefined ||
+    member.lost !== undefined ||
+    (member.state === "leaving" && (move?.kind === "replace" || move?.kind === "remove"))
+  )
 }
 
-function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beginMove" }, epoch: Epoch): Partial<Ownership> {
+function begin(
+  state: Ownership,
+  { move, descriptor }: MoveChange & { kind: "beginMove" },
+  epoch: Epoch,
+): Partial<Ownership> {
   const { kind } = move
   const subject = kind === "join" || kind === "replication" ? 0 : kind === "replace" ? move.replaced : move.node
   const old = state.nodes.find(({ node }) => node === subject)
@@ -73,7 +82,8 @@ function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beg
     if (others.some(({ node, hostId }) => node === descriptor.node || hostId === descriptor.hostId)) {
       throw new StaleSchemaError(`node ${descriptor.node} is a member`)
     }
-    if (others.some(({ tokens }) => tokens.some((token) => descriptor.tokens.includes(token)))) throw new StaleSchemaError("a token is taken")
+    if (others.some(({ tokens }) => tokens.some((token) => descriptor.tokens.includes(token))))
+      throw new StaleSchemaError("a token is taken")
     if (kind !== "tokens") nodes.push({ ...descriptor, state: "joining", epoch })
   }
   // This move takes over the cleanup of one that has not ended, and with it the snapshots that are due.
@@ -84,7 +94,10 @@ function begin(state: Ownership, { move, descriptor }: MoveChange & { kind: "beg
 
 /** The copy begins again, since the future owners have changed. */
 function replaceInMove(
-  state: Ownership, move: Move, { replaced, descriptor }: MoveChange & { kind: "replaceInMove" }, epoch: Epoch,
+  state: Ownership,
+  move: Move,
+  { replaced, descriptor }: MoveChange & { kind: "replaceInMove" },
+  epoch: Epoch,
 ): Partial<Ownership> {
   if (move.kind !== "replication" || move.step !== "copy") throw new StaleSchemaError("the move has gone on")
   const dead = state.nodes.find(({ node, state: own }) => node === replaced && own !== "joining")
@@ -108,7 +121,11 @@ export function checkNobodyLost({ nodes }: Ownership): void {
   if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} is yet to be removed or replaced`)
 }
 
-function giveUp(state: Ownership, { node: number, fate }: MoveChange & { kind: "giveUp" }, epoch: Epoch): Partial<Ownership> {
+function giveUp(
+  state: Ownership,
+  { node: number, fate }: MoveChange & { kind: "giveUp" },
+  epoch: Epoch,
+): Partial<Ownership> {
   const { move } = state
   const marked = (more: Partial<NodeDescriptor>): NodeDescriptor[] =>
     state.nodes.map((node) => (node.node === number ? { ...node, ...more, lost: fate, epoch } : node))
@@ -120,7 +137,8 @@ function giveUp(state: Ownership, { node: number, fate }: MoveChange & { kind: "
   }
   // Nobody waits for the lost one's copy any more, so no live owner may give a range up to it.
   if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: beginning(move, epoch) }
-  const isPointless = move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
+  const isPointless =
+    move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
   return isPointless ? abandon({ move, nodes }, move, epoch) : { nodes }
 }
 
@@ -149,7 +167,8 @@ function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplic
   if (move.step === "copy") return { move: atStep(move, "switch", since) }
   if (move.step === "clean") return { move: null }
   // The old owners own nothing more.
-  const nodes = state.nodes.filter((node) => node.state !== "leaving")
+  const nodes = state.nodes
+    .filter((node) => node.state !== "leaving")
     .map(({ nextTokens, ...node }): NodeDescriptor => ({ ...node, state: "normal", tokens: nextTokens ?? node.tokens }))
   const cleaning = { ...atStep(move, "clean", since), ...(dropped === undefined ? {} : { dropped }) }
   return { move: cleaning, nodes, readReplications: {} }
@@ -165,11 +184,13 @@ function abandon(state: Ownership, move: Move, since: Epoch): Partial<Ownership>
 function abort(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
   // A node whose removal is aborted stays lost, since no move has waited for it. The leader must not remove it again.
   const nodes = formerOwners(state).map((node): NodeDescriptor =>
-    (move.kind === "remove" && node.node === move.node ? { ...node, lost: "replace", epoch: since } : node))
+    move.kind === "remove" && node.node === move.node ? { ...node, lost: "replace", epoch: since } : node,
+  )
   return { move: { ...atStep(move, "clean", since), isAborted: true }, nodes, readReplications: {} }
 }
 
 function formerOwners({ nodes }: Ownership): NodeDescriptor[] {
-  return nodes.filter((node) => node.state !== "joining")
+  return nodes
+    .filter((node) => node.state !== "joining")
     .map(({ nextTokens: _, ...node }): NodeDescriptor => ({ ...node, state: "normal" }))
 }

@@ -10,8 +10,10 @@ import { type MetadataState, applyChange, buildSnapshot } from "./snapshot.ts"
  */
 export function takesPendingRange(state: MetadataState, before: Snapshot, change: Change): boolean {
   const after = buildSnapshot(applyChange(state, change), [], before)
-  return state.schema.keyspaces.some(({ name }) => before.ranges(name).some(({ placement, endHigh, endLow }) => {
-    const { write } = after.placement(name, endHigh, endLow)
-    return placement.pending.some((node) => !isLost(after, node) && !write.includes(node))
-  }))
+  return state.schema.keyspaces.some(({ name }) =>
+    before.ranges(name).some(({ placement, endHigh, endLow }) => {
+      const { write } = after.placement(name, endHigh, endLow)
+      return placement.pending.some((node) => !isLost(after, node) && !write.includes(node))
+    }),
+  )
 }

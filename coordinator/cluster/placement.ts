@@ -63,11 +63,19 @@ export class TokenRing {
    * `replications`: by keyspace. `ringEpoch`: of the last change of any node's tokens, state or place. `isSwitched`: tomorrow's owners are read.
    * `ofSameNodes`: an earlier one, whose rings are taken over where they fit.
    */
-  constructor(nodes: Iterable<NodeDescriptor>, replications: ReadonlyMap<string, Replication>, ringEpoch: Epoch, isSwitched = false, ofSameNodes: TokenRing | null = null) {
+  constructor(
+    nodes: Iterable<NodeDescriptor>,
+    replications: ReadonlyMap<string, Replication>,
+    ringEpoch: Epoch,
+    isSwitched = false,
+    ofSameNodes: TokenRing | null = null,
+  ) {
     const earlier = ofSameNodes === null ? null : ofSameNodes.#shared
     let owned: Owned[] | null = null
     for (const [keyspace, replication] of replications) {
-      const options = [replication, replication.readers].map((one) => one && [one.kind, one.factor, [...one.dataCenters].sort(), one.since])
+      const options = [replication, replication.readers].map(
+        (one) => one && [one.kind, one.factor, [...one.dataCenters].sort(), one.since],
+      )
       const signature = JSON.stringify([ringEpoch, isSwitched, options])
       let ring = this.#shared.get(signature) ?? earlier?.get(signature)
       if (ring === undefined) {
@@ -107,8 +115,11 @@ export class TokenRing {
     return placements.map((placement, index) => {
       const before = index === 0 ? count - 1 : index - 1
       return {
-        startHigh: high[before] as number, startLow: low[before] as number,
-        endHigh: high[index] as number, endLow: low[index] as number, placement,
+        startHigh: high[before] as number,
+        startLow: low[before] as number,
+        endHigh: high[index] as number,
+        endLow: low[index] as number,
+        placement,
       }
     })
   }
@@ -126,7 +137,12 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
     for (const text of new Set([...tokens, ...nextTokens])) {
       const token = parseToken(text)
       assert(token !== null, `node ${node.node} has a token ${text}`)
-      owned.push({ ...token, node, isNow: state !== "joining" && tokens.includes(text), isLater: state !== "leaving" && nextTokens.includes(text) })
+      owned.push({
+        ...token,
+        node,
+        isNow: state !== "joining" && tokens.includes(text),
+        isLater: state !== "leaving" && nextTokens.includes(text),
+      })
     }
   }
   // Two nodes with one token cannot be told apart by the ring; the node's number decides, on every node alike.
@@ -141,7 +157,9 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
   const placements: Placement[] = []
   const interned = new Map<string, Placement>()
   // Two nodes have the same tokens while one takes the other's place.
-  const tokens = owned.filter(({ high, low }, index) => owned[index - 1]?.high !== high || owned[index - 1]?.low !== low)
+  const tokens = owned.filter(
+    ({ high, low }, index) => owned[index - 1]?.high !== high || owned[index - 1]?.low !== low,
+  )
   for (const { high, low } of tokens) {
     const read = replicasOf(readRing, high, low, readers ?? replication)
     const owners = moving ? replicasOf(otherRing, high, low, replication) : read
@@ -162,19 +180,32 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
   // its smaller quorums could miss a write.
   if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) {
     const dataCenters = new Map(owned.map(({ node }) => [node.node, node.dataCenter]))
-    const isWeakened = [...interned.values()]
-      .some(({ read }) => weakensQuorums(readers, replication, read.map((node) => dataCenters.get(node) ?? "")))
+    const isWeakened = [...interned.values()].some(({ read }) =>
+      weakensQuorums(
+        readers,
+        replication,
+        read.map((node) => dataCenters.get(node) ?? ""),
+      ),
+    )
     if (!isWeakened) return buildRing(owned, { ...replication, readers: null }, since, false)
   }
-  return { replication, high: Int32Array.from(tokens, ({ high }) => high), low: Uint32Array.from(tokens, ({ low }) => low), placements, only: first }
+  return {
+    replication,
+    high: Int32Array.from(tokens, ({ high }) => high),
+    low: Uint32Array.from(tokens, ({ low }) => low),
+    placements,
+    only: first,
+  }
 }
 
 /** The replicas of the range that holds the token, in ring order. */
 function replicasOf(ring: readonly Owned[], high: number, low: number, replication: Replication): number[] {
   let first = ring.findIndex((owner) => compareInt64(owner.high, owner.low, high, low) >= 0)
   if (first < 0) first = 0
-  const walk = replication.kind === "simple" ? new SimpleWalk(replication.factor) : new NetworkTopologyWalk(ring, replication)
-  for (let step = 0; step < ring.length && !walk.done; step++) walk.visit((ring[(first + step) % ring.length] as Owned).node)
+  const walk =
+    replication.kind === "simple" ? new SimpleWalk(replication.factor) : new NetworkTopologyWalk(ring, replication)
+  for (let step = 0; step < ring.length && !walk.done; step++)
+    walk.visit((ring[(first + step) % ring.length] as Owned).node)
   return walk.replicas
 }
 

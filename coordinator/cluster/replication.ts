@@ -18,16 +18,32 @@ export interface Replication {
   readonly readers: Replication | null
 }
 
-export const LOCAL_REPLICATION: Replication = { kind: "local", factor: 1, dataCenters: new Map(), since: 0, readers: null }
+export const LOCAL_REPLICATION: Replication = {
+  kind: "local",
+  factor: 1,
+  dataCenters: new Map(),
+  since: 0,
+  readers: null,
+}
 
 /** As in system_schema.keyspaces. */
 export type ReplicationOptions = Readonly<Record<string, string>>
 
 /** REQUIRES: options as in system_schema.keyspaces, checked when the keyspace was made. An unknown class counts as local. */
-export function parseReplication(options: ReplicationOptions, since: Epoch, readers: Replication | null = null): Replication {
+export function parseReplication(
+  options: ReplicationOptions,
+  since: Epoch,
+  readers: Replication | null = null,
+): Replication {
   const strategy = (options["class"] ?? "").split(".").at(-1)
   if (strategy === "SimpleStrategy") {
-    return { kind: "simple", factor: Number(options["replication_factor"] ?? "1"), dataCenters: new Map(), since, readers }
+    return {
+      kind: "simple",
+      factor: Number(options["replication_factor"] ?? "1"),
+      dataCenters: new Map(),
+      since,
+      readers,
+    }
   }
   if (strategy !== "NetworkTopologyStrategy") return { ...LOCAL_REPLICATION, since }
   const dataCenters = new Map<string, number>()

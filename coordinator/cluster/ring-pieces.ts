@@ -15,7 +15,11 @@ export interface RingPiece {
  * REQUIRES: a command for a range. `ring`: every range of the ring in token order. Neighbours with the same live
  * replicas become one piece; what lies before `after` is left out.
  */
-export function ringPieces(command: Pick<ReadCommand, "target" | "after">, ring: readonly PlacedRange[], isAlive: (node: NodeId) => boolean): RingPiece[] {
+export function ringPieces(
+  command: Pick<ReadCommand, "target" | "after">,
+  ring: readonly PlacedRange[],
+  isAlive: (node: NodeId) => boolean,
+): RingPiece[] {
   const { target, after } = command
   const wanted = target.kind === "range" ? unwrap(target.range) : []
   const pieces: RingPiece[] = []
@@ -27,7 +31,10 @@ export function ringPieces(command: Pick<ReadCommand, "target" | "after">, ring:
       if (compareTokens(start, end) >= 0) continue
       // The partition that was seen last may have more rows, and others may share its token.
       if (after !== null && compareInt64(after.token.high, after.token.low, end.high, end.low) > 0) continue
-      const live = placed.placement.read.filter(isAlive).sort((a, b) => a - b).join()
+      const live = placed.placement.read
+        .filter(isAlive)
+        .sort((a, b) => a - b)
+        .join()
       const before = pieces.at(-1)
       if (before !== undefined && last === live && equalTokens(before.range.end, start)) {
         pieces[pieces.length - 1] = { range: { start: before.range.start, end }, placement: before.placement }

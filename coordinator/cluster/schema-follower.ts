@@ -10,7 +10,8 @@ import type { VoidedTables } from "./voided-tables.ts"
 export function storedTables(snapshot: Snapshot): TableSchema[] {
   const tables: TableSchema[] = []
   for (const keyspace of snapshot.schema.keyspaces.values()) {
-    for (const table of keyspace.tables.values()) if (table.kind !== "virtual") pushAll(tables, [table, ...table.indexes.map((index) => index.table)])
+    for (const table of keyspace.tables.values())
+      if (table.kind !== "virtual") pushAll(tables, [table, ...table.indexes.map((index) => index.table)])
   }
   return tables
 }
@@ -19,9 +20,17 @@ export function storedTables(snapshot: Snapshot): TableSchema[] {
  * Throws away what `next` truncates, and then makes `next` durable. Tables and their views lose their data one after the other: a node that
  * dies between them does it again at its next start, since `next` is committed. From the first on until the epoch counts nobody writes to them.
  */
-export async function truncateFirst(store: LocalStore, voided: VoidedTables, next: Snapshot, previous: Snapshot, persist: () => Promise<void>): Promise<void> {
+export async function truncateFirst(
+  store: LocalStore,
+  voided: VoidedTables,
+  next: Snapshot,
+  previous: Snapshot,
+  persist: () => Promise<void>,
+): Promise<void> {
   // One that is new in `next` has nothing to lose.
-  const tables = storedTables(next).filter(({ id }) => previous.schema.tableById(id) !== null && next.truncationEpoch(id) > previous.truncationEpoch(id))
+  const tables = storedTables(next).filter(
+    ({ id }) => previous.schema.tableById(id) !== null && next.truncationEpoch(id) > previous.truncationEpoch(id),
+  )
   if (tables.length === 0) return persist()
   const ids = tables.map(({ id }) => id)
   voided.begin(next.epoch, ids)

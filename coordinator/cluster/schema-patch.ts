@@ -8,7 +8,9 @@ export interface SchemaPatch {
   readonly keyspaces: readonly (string | KeyspacePatch)[]
 }
 
-export type KeyspacePatch = Omit<KeyspaceDescriptor, "tables"> & { readonly tables: readonly (TableId | TableDescriptor)[] }
+export type KeyspacePatch = Omit<KeyspaceDescriptor, "tables"> & {
+  readonly tables: readonly (TableId | TableDescriptor)[]
+}
 
 export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): SchemaPatch {
   const keyspaces = after.keyspaces.map((keyspace): string | KeyspacePatch => {
@@ -20,7 +22,10 @@ export function schemaPatch(before: SchemaDescriptor, after: SchemaDescriptor): 
   return { nextTableId: after.nextTableId, keyspaces }
 }
 
-function tablePatches(before: readonly TableDescriptor[], after: readonly TableDescriptor[]): (TableId | TableDescriptor)[] {
+function tablePatches(
+  before: readonly TableDescriptor[],
+  after: readonly TableDescriptor[],
+): (TableId | TableDescriptor)[] {
   const old = new Map(before.map((table) => [table.id, table]))
   return after.map((table) => (isSame(old.get(table.id), table) ? table.id : table))
 }

@@ -6,31 +6,83 @@ import { StaleSchemaError } from "./cluster-metadata.ts"
 import { type MetadataState, applyChange, buildSnapshot, emptyState, voidsData } from "./snapshot.ts"
 
 function table(id: number, name: string, baseTable: number | null = null): TableDescriptor {
-  const column = { id: 0, name: "k", type: { kind: "native", name: "int" }, kind: "partition_key", position: 0, reversed: false, hidden: null } as const
+  const column = {
+    id: 0,
+    name: "k",
+    type: { kind: "native", name: "int" },
+    kind: "partition_key",
+    position: 0,
+    reversed: false,
+    hidden: null,
+  } as const
   const view =
     baseTable === null
       ? null
-      : { baseTable, includeAllColumns: true, whereClause: "", keyColumns: [0], newKeyColumns: [], selected: [], context: [], virtual: [], witness: 1, filters: [] }
+      : {
+          baseTable,
+          includeAllColumns: true,
+          whereClause: "",
+          keyColumns: [0],
+          newKeyColumns: [],
+          selected: [],
+          context: [],
+          virtual: [],
+          witness: 1,
+          filters: [],
+        }
   return {
-    id, uuid: `uuid-${id}`, keyspace: "ks", name, columns: [column], nextColumnId: 2, droppedColumns: [], options: DEFAULT_TABLE_OPTIONS, view, epoch: 0, truncationEpoch: 0,
+    id,
+    uuid: `uuid-${id}`,
+    keyspace: "ks",
+    name,
+    columns: [column],
+    nextColumnId: 2,
+    droppedColumns: [],
+    options: DEFAULT_TABLE_OPTIONS,
+    view,
+    epoch: 0,
+    truncationEpoch: 0,
   }
 }
 function schema(tables: TableDescriptor[], factor = "1"): SchemaDescriptor {
-  const keyspace: KeyspaceDescriptor = { name: "ks", durableWrites: true, replication: { class: "SimpleStrategy", replication_factor: factor }, tables, types: [] }
+  const keyspace: KeyspaceDescriptor = {
+    name: "ks",
+    durableWrites: true,
+    replication: { class: "SimpleStrategy", replication_factor: factor },
+    tables,
+    types: [],
+  }
   return { keyspaces: [keyspace], nextTableId: 1100 }
 }
 function node(number: number, part: Partial<NodeDescriptor> = {}): NodeDescriptor {
   return {
-    node: number, hostId: `host-${number}`, state: "normal", dataCenter: "dc", rack: "r", listenAddress: `10.0.0.${number}`, listenPort: 1, nativeAddress: "", nativePort: 1,
-    releaseVersion: "", tokens: [String(number * 100)], epoch: 0, ...part,
+    node: number,
+    hostId: `host-${number}`,
+    state: "normal",
+    dataCenter: "dc",
+    rack: "r",
+    listenAddress: `10.0.0.${number}`,
+    listenPort: 1,
+    nativeAddress: "",
+    nativePort: 1,
+    releaseVersion: "",
+    tokens: [String(number * 100)],
+    epoch: 0,
+    ...part,
   }
 }
 function tableOf(state: MetadataState, id: number): TableDescriptor {
-  return state.schema.keyspaces.flatMap(({ tables }) => tables).find((candidate) => candidate.id === id) as TableDescriptor
+  return state.schema.keyspaces
+    .flatMap(({ tables }) => tables)
+    .find((candidate) => candidate.id === id) as TableDescriptor
 }
 
 describe("schema changes", () => {
-  const first = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a"), table(1001, "b")]) })
+  const first = applyChange(emptyState("c"), {
+    kind: "schema",
+    expected: 0,
+    schema: schema([table(1000, "a"), table(1001, "b")]),
+  })
 
   test("stamp the tables that changed, and only those", () => {
     const changed = { ...tableOf(first, 1000), options: { ...DEFAULT_TABLE_OPTIONS, comment: "new" } }
@@ -39,28 +91,53 @@ describe("schema changes", () => {
     expect([tableOf(second, 1000).epoch, tableOf(second, 1001).epoch]).toEqual([2, 1])
   })
   test("do not trust the stamps they are given", () => {
-    const second = applyChange(first, { kind: "schema", expected: 1, schema: schema([table(1000, "a"), table(1001, "b")]) })
+    const second = applyChange(first, {
+      kind: "schema",
+      expected: 1,
+      schema: schema([table(1000, "a"), table(1001, "b")]),
+    })
     expect([tableOf(second, 1000).epoch, tableOf(second, 1000).truncationEpoch]).toEqual([1, 1])
   })
   test("are refused when somebody else was faster", () => {
     expect(() => applyChange(first, { kind: "schema", expected: 0, schema: schema([]) })).toThrow(StaleSchemaError)
   })
   test("a view that comes or goes stamps its base table, so that no replica derives without knowing", () => {
-    const withView = applyChange(first, { kind: "schema", expected: 1, schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]) })
+    const withView = applyChange(first, {
+      kind: "schema",
+      expected: 1,
+      schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]),
+    })
     expect([1000, 1001, 1002].map((id) => tableOf(withView, id).epoch)).toEqual([2, 1, 2])
-    const without = applyChange(withView, { kind: "schema", expected: 2, schema: schema([table(1000, "a"), table(1001, "b")]) })
+    const without = applyChange(withView, {
+      kind: "schema",
+      expected: 2,
+      schema: schema([table(1000, "a"), table(1001, "b")]),
+    })
     expect([1000, 1001].map((id) => tableOf(without, id).epoch)).toEqual([3, 1])
   })
   test("forget the builds of views that are gone", () => {
-    const withView = applyChange(first, { kind: "schema", expected: 1, schema: schema([table(1000, "a"), table(1002, "v", 1000)]) })
-    const built = applyChange(applyChange(withView, { kind: "viewBuild", view: 1002, node: 1, status: "STARTED" }), { kind: "viewBuild", view: 1002, node: 1, status: "SUCCESS" })
+    const withView = applyChange(first, {
+      kind: "schema",
+      expected: 1,
+      schema: schema([table(1000, "a"), table(1002, "v", 1000)]),
+    })
+    const built = applyChange(applyChange(withView, { kind: "viewBuild", view: 1002, node: 1, status: "STARTED" }), {
+      kind: "viewBuild",
+      view: 1002,
+      node: 1,
+      status: "SUCCESS",
+    })
     expect(built.viewBuilds).toEqual([{ view: 1002, node: 1, status: "SUCCESS" }])
     expect(applyChange(built, { kind: "schema", expected: 2, schema: schema([]) }).viewBuilds).toEqual([])
   })
 })
 
 describe("truncation", () => {
-  const first = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]) })
+  const first = applyChange(emptyState("c"), {
+    kind: "schema",
+    expected: 0,
+    schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]),
+  })
   test("raises the table's and its views' epoch, not the schema's", () => {
     const second = applyChange(first, { kind: "truncate", table: 1000 })
     expect([1000, 1001, 1002].map((id) => tableOf(second, id).truncationEpoch)).toEqual([2, 1, 2])
@@ -68,18 +145,28 @@ describe("truncation", () => {
   })
   test("of a system table is kept beside the schema", () => {
     const snapshot = buildSnapshot(applyChange(first, { kind: "truncate", table: 110 }), [], null)
-    expect([snapshot.truncationEpoch(110), snapshot.truncationEpoch(111), snapshot.truncationEpoch(1000)]).toEqual([2, 0, 1])
+    expect([snapshot.truncationEpoch(110), snapshot.truncationEpoch(111), snapshot.truncationEpoch(1000)]).toEqual([
+      2, 0, 1,
+    ])
   })
   test("voids data, also in a state that came from another node as JSON", () => {
     const far = (state: MetadataState): MetadataState => JSON.parse(JSON.stringify(state)) as MetadataState
     const system = applyChange(first, { kind: "truncate", table: 110 })
     const user = applyChange(first, { kind: "truncate", table: 1000 })
-    expect([first, system, user].map((next) => [voidsData(first, next), voidsData(first, far(next))])).toEqual([[false, false], [true, true], [true, true]])
+    expect([first, system, user].map((next) => [voidsData(first, next), voidsData(first, far(next))])).toEqual([
+      [false, false],
+      [true, true],
+      [true, true],
+    ])
     expect(voidsData(system, far(applyChange(system, { kind: "node", node: node(1) })))).toBe(false)
   })
   test("survives a later change of the schema that was derived before it", () => {
     const truncated = applyChange(first, { kind: "truncate", table: 1000 })
-    const third = applyChange(truncated, { kind: "schema", expected: 1, schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]) })
+    const third = applyChange(truncated, {
+      kind: "schema",
+      expected: 1,
+      schema: schema([table(1000, "a"), table(1001, "b"), table(1002, "v", 1000)]),
+    })
     expect(tableOf(third, 1000).truncationEpoch).toBe(2)
   })
 })
@@ -98,7 +185,13 @@ describe("nodes", () => {
   test("placement follows ring and keyspace: `since` is the later of both", () => {
     let state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a")]) })
     for (const number of [1, 2]) state = applyChange(state, { kind: "node", node: node(number) })
-    expect(buildSnapshot(state, [], null).placement("ks", 0, 50)).toEqual({ read: [1], write: [1], pending: [], next: [1], since: 3 })
+    expect(buildSnapshot(state, [], null).placement("ks", 0, 50)).toEqual({
+      read: [1],
+      write: [1],
+      pending: [],
+      next: [1],
+      since: 3,
+    })
     state = applyChange(state, { kind: "schema", expected: 1, schema: schema([table(1000, "a")], "2") })
     const snapshot = buildSnapshot(state, [], null)
     expect(snapshot.placement("ks", 0, 50)).toEqual({ read: [1], write: [1, 2], pending: [2], next: [1, 2], since: 4 })

@@ -2,7 +2,15 @@
 // entries of the metadata log in the same order and hold equal states.
 import { evaluatorOf } from "../../cql/select/computation.ts"
 import { maxOf } from "../../data/arrays.ts"
-import type { Epoch, KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
+import type {
+  Epoch,
+  KeyspaceDescriptor,
+  KeyspaceSchema,
+  Schema,
+  SchemaDescriptor,
+  TableDescriptor,
+  TableId,
+} from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import { NO_ROLES, type RolesDescriptor, patchRoles } from "../../data/roles.ts"
 import { rolesAfterSchema } from "../../cql/permissions/resources.ts"
@@ -13,7 +21,16 @@ import { applyMove, beginning, checkNobodyLost } from "./moves.ts"
 import { type PlacedRange, TokenRing } from "./placement.ts"
 import { type Replication, type ReplicationOptions, parseReplication } from "./replication.ts"
 import { patchSchema } from "./schema-patch.ts"
-import { type JobStep, NO_VIEW_JOBS, type ViewJobsState, applyJobStep, followViews, isBuilt, schemaAfterStep, viewsOf } from "./view-jobs.ts"
+import {
+  type JobStep,
+  NO_VIEW_JOBS,
+  type ViewJobsState,
+  applyJobStep,
+  followViews,
+  isBuilt,
+  schemaAfterStep,
+  viewsOf,
+} from "./view-jobs.ts"
 
 /** JSON: what the metadata log's snapshot file and a follower's catch-up carry. */
 export interface MetadataState extends Ownership {
@@ -62,8 +79,21 @@ export interface ViewBuild {
 
 export function emptyState(clusterName: string, clusterId = ""): MetadataState {
   return {
-    clusterName, clusterId, epoch: 0, schemaEpoch: 0, ringEpoch: 0, schema: { keyspaces: [], nextTableId: 1000 },
-    replicationEpochs: {}, nodes: [], lastNode: 0, move: null, viewBuilds: [], systemTruncations: {}, term: 0, voters: [], proposers: {},
+    clusterName,
+    clusterId,
+    epoch: 0,
+    schemaEpoch: 0,
+    ringEpoch: 0,
+    schema: { keyspaces: [], nextTableId: 1000 },
+    replicationEpochs: {},
+    nodes: [],
+    lastNode: 0,
+    move: null,
+    viewBuilds: [],
+    systemTruncations: {},
+    term: 0,
+    voters: [],
+    proposers: {},
   }
 }
 
@@ -77,7 +107,10 @@ function withViewsFollowed(before: MetadataState, after: MetadataState): Metadat
   if (after.schema === before.schema && after.viewBuilds === before.viewBuilds) return after
   const views = viewsOf(after.schema)
   // A node may report a build that was cancelled meanwhile.
-  const state = { ...after, viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true) }
+  const state = {
+    ...after,
+    viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true),
+  }
   const viewJobs = followViews(state.viewJobs ?? NO_VIEW_JOBS, before.schema, state)
   return viewJobs === NO_VIEW_JOBS ? state : { ...state, viewJobs }
 }
@@ -98,13 +131,21 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     case "schemaPatch":
       // Before it is patched: a patch fits only what it was made from.
       checkSchemaEpoch(state, change.expected)
-      return withOwner(state, applySchema(state, change.expected, patchSchema(state.schema, change.patch), epoch), change.owner)
+      return withOwner(
+        state,
+        applySchema(state, change.expected, patchSchema(state.schema, change.patch), epoch),
+        change.owner,
+      )
     case "node":
       return applyNode(state, change.node, epoch)
     case "addresses": {
       const { hostId, listenAddress, listenPort, nativeAddress, nativePort } = change.node
       const moved = { listenAddress, listenPort, nativeAddress, nativePort, epoch }
-      return { ...state, epoch, nodes: state.nodes.map((node) => (node.hostId === hostId ? { ...node, ...moved } : node)) }
+      return {
+        ...state,
+        epoch,
+        nodes: state.nodes.map((node) => (node.hostId === hostId ? { ...node, ...moved } : node)),
+      }
     }
     case "remove":
       return applyRemove(state, change.node, epoch)
@@ -125,17 +166,24 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     case "truncate":
       return applyTruncate(state, change.table, epoch)
     case "roles":
-      if (change.expected !== (state.rolesEpoch ?? 0)) throw new StaleSchemaError(`the roles have changed at epoch ${state.rolesEpoch}, expected ${change.expected}`)
+      if (change.expected !== (state.rolesEpoch ?? 0))
+        throw new StaleSchemaError(`the roles have changed at epoch ${state.rolesEpoch}, expected ${change.expected}`)
       return { ...state, epoch, roles: patchRoles(state.roles ?? NO_ROLES, change.patch), rolesEpoch: epoch }
     case "viewJob":
       return applyViewJob(state, change, epoch)
     case "viewBuild": {
       const others = state.viewBuilds.filter(({ view, node }) => view !== change.view || node !== change.node)
-      return { ...state, epoch, viewBuilds: [...others, { view: change.view, node: change.node, status: change.status }] }
+      return {
+        ...state,
+        epoch,
+        viewBuilds: [...others, { view: change.view, node: change.node, status: change.status }],
+      }
     }
     default:
       // To pass over it would leave this node with another state than the others.
-      throw new Error(`the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`)
+      throw new Error(
+        `the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`,
+      )
   }
 }
 
@@ -143,8 +191,10 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
 function formerReplication(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
   const former = new Map(Object.entries(state.readReplications ?? {}))
   if (former.size === 0) return {}
-  const keyspaces = state.schema.keyspaces.map((keyspace) =>
-    ({ ...keyspace, replication: former.get(keyspace.name) ?? keyspace.replication }))
+  const keyspaces = state.schema.keyspaces.map((keyspace) => ({
+    ...keyspace,
+    replication: former.get(keyspace.name) ?? keyspace.replication,
+  }))
   const schema = { ...state.schema, keyspaces }
   return { schema, schemaEpoch: epoch, replicationEpochs: replicationEpochs(state, schema, epoch) }
 }
@@ -158,7 +208,8 @@ function buildsOfMembers(state: MetadataState, members: readonly number[]): View
 }
 
 function checkSchemaEpoch({ schemaEpoch }: MetadataState, expected: Epoch): void {
-  if (expected !== schemaEpoch) throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${expected}`)
+  if (expected !== schemaEpoch)
+    throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${expected}`)
 }
 
 function withOwner(before: MetadataState, after: MetadataState, owner: string | null = null): MetadataState {
@@ -177,14 +228,24 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
     if (old !== undefined && !touched.has(table.id)) return old
     return { ...table, epoch, truncationEpoch: old?.truncationEpoch ?? epoch }
   }
-  const keyspaces = schema.keyspaces.map((keyspace): KeyspaceDescriptor => ({ ...keyspace, tables: keyspace.tables.map(stamp) }))
+  const keyspaces = schema.keyspaces.map((keyspace): KeyspaceDescriptor => ({
+    ...keyspace,
+    tables: keyspace.tables.map(stamp),
+  }))
   const isMove = movesData(state, schema)
   // Who has copied already would lack the rest, and who cleans up would remove what it is to own again.
   if (isMove && state.move !== null) throw new StaleSchemaError("ownership is moving")
   if (isMove) checkNobodyLost(state)
-  const ids = new Set(keyspaces.flatMap(({ tables }) => tables.flatMap(({ id, indexes = [] }) => [id, ...indexes.map((index) => index.id)])))
+  const ids = new Set(
+    keyspaces.flatMap(({ tables }) =>
+      tables.flatMap(({ id, indexes = [] }) => [id, ...indexes.map((index) => index.id)]),
+    ),
+  )
   return {
-    ...state, epoch, schemaEpoch: epoch, schema: { ...schema, keyspaces },
+    ...state,
+    epoch,
+    schemaEpoch: epoch,
+    schema: { ...schema, keyspaces },
     replicationEpochs: replicationEpochs(state, schema, epoch),
     readReplications: readReplications(state, schema),
     ...(isMove ? { ringEpoch: epoch, move: beginning({ kind: "replication", node: 0, replaced: 0 }, epoch) } : {}),
@@ -251,7 +312,13 @@ function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): M
   // Two leaders, one after the other, may have given the same number away.
   if (old !== undefined && old.hostId !== node.hostId) throw new StaleSchemaError(`node ${node.node} is ${old.hostId}`)
   const nodes = [...state.nodes.filter((other) => other !== old), node].sort((a, b) => a.node - b.node)
-  return { ...state, epoch, ringEpoch: owns(old) === owns(node) ? state.ringEpoch : epoch, nodes, lastNode: Math.max(state.lastNode, node.node) }
+  return {
+    ...state,
+    epoch,
+    ringEpoch: owns(old) === owns(node) ? state.ringEpoch : epoch,
+    nodes,
+    lastNode: Math.max(state.lastNode, node.node),
+  }
 }
 
 function applyRemove(state: MetadataState, gone: number, epoch: Epoch): MetadataState {
@@ -283,19 +350,35 @@ function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): Metadat
 /** Data that was there in `before` is not to be there in `after`: tables that were truncated or are gone. */
 export function voidsData(before: MetadataState, after: MetadataState): boolean {
   // By value: a state that came from another node shares nothing with this one's.
-  if (Object.entries(after.systemTruncations).some(([id, epoch]) => epoch > (before.systemTruncations[id] ?? 0))) return true
+  if (Object.entries(after.systemTruncations).some(([id, epoch]) => epoch > (before.systemTruncations[id] ?? 0)))
+    return true
   if (before.schema === after.schema) return false
-  const tables = new Map(after.schema.keyspaces.flatMap((keyspace) => keyspace.tables.map((table) => [table.id, table])))
-  return before.schema.keyspaces.some((keyspace) => keyspace.tables.some((table) => {
-    const now = tables.get(table.id)
-    const indexes = new Set(now?.indexes?.map(({ id }) => id))
-    return now === undefined || now.truncationEpoch > table.truncationEpoch || (table.indexes ?? []).some(({ id }) => !indexes.has(id))
-  }))
+  const tables = new Map(
+    after.schema.keyspaces.flatMap((keyspace) => keyspace.tables.map((table) => [table.id, table])),
+  )
+  return before.schema.keyspaces.some((keyspace) =>
+    keyspace.tables.some((table) => {
+      const now = tables.get(table.id)
+      const indexes = new Set(now?.indexes?.map(({ id }) => id))
+      return (
+        now === undefined ||
+        now.truncationEpoch > table.truncationEpoch ||
+        (table.indexes ?? []).some(({ id }) => !indexes.has(id))
+      )
+    }),
+  )
 }
 
 /** `system`: the keyspaces that every release brings along. What did not change is taken over from `previous`. */
-export function buildSnapshot(state: MetadataState, system: readonly KeyspaceSchema[], previous: Snapshot | null): Snapshot {
-  const schema = previous !== null && previous.schemaDescriptor === state.schema ? previous.schema : resolveSchema(state.schema, system, evaluatorOf, previous?.schema)
+export function buildSnapshot(
+  state: MetadataState,
+  system: readonly KeyspaceSchema[],
+  previous: Snapshot | null,
+): Snapshot {
+  const schema =
+    previous !== null && previous.schemaDescriptor === state.schema
+      ? previous.schema
+      : resolveSchema(state.schema, system, evaluatorOf, previous?.schema)
   return new StateSnapshot(state, schema, previous instanceof StateSnapshot ? previous : null)
 }
 
@@ -321,7 +404,8 @@ class StateSnapshot implements Snapshot {
       const readers = state.readReplications?.[name]
       const since = state.replicationEpochs[name] ?? 0
       // Readers go by the new options, once these are read.
-      const [read, other] = state.move?.step === "switch" && readers !== undefined ? [replication, readers] : [readers, replication]
+      const [read, other] =
+        state.move?.step === "switch" && readers !== undefined ? [replication, readers] : [readers, replication]
       replications.set(name, parseReplication(other, since, read === undefined ? null : parseReplication(read, since)))
     }
     const ofSameNodes = previous !== null && previous.state.nodes === state.nodes ? previous.#ring : null

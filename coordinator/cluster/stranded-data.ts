@@ -21,8 +21,11 @@ export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOption
  */
 export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
   const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)
-  const stranded = snapshot.schemaDescriptor.keyspaces.find(({ name, tables, replication }) =>
-    tables.length > 0 && !hasFutureReplica(snapshot, replication, without)
-    && snapshot.ranges(name).some(({ placement }) => placement.read.some(hasData)))
+  const stranded = snapshot.schemaDescriptor.keyspaces.find(
+    ({ name, tables, replication }) =>
+      tables.length > 0 &&
+      !hasFutureReplica(snapshot, replication, without) &&
+      snapshot.ranges(name).some(({ placement }) => placement.read.some(hasData)),
+  )
   return stranded?.name ?? null
 }

@@ -14,7 +14,9 @@ function random(seed: number): Random {
 }
 
 function shares(nodes: readonly NodeDescriptor[]): number[] {
-  const owned = nodes.flatMap(({ node, tokens }) => tokens.map((token) => ({ node, token: BigInt(token) }))).sort((a, b) => (a.token < b.token ? -1 : 1))
+  const owned = nodes
+    .flatMap(({ node, tokens }) => tokens.map((token) => ({ node, token: BigInt(token) })))
+    .sort((a, b) => (a.token < b.token ? -1 : 1))
   const shares = new Map<number, number>()
   owned.forEach(({ node, token }, index) => {
     const before = (owned[index === 0 ? owned.length - 1 : index - 1] as { token: bigint }).token
@@ -26,7 +28,12 @@ function shares(nodes: readonly NodeDescriptor[]): number[] {
 
 function cluster(count: number, seed: number): NodeDescriptor[] {
   const nodes: NodeDescriptor[] = []
-  for (let node = 1; node <= count; node++) nodes.push({ node, state: "normal", tokens: allocateTokens(nodes, 16, random(seed + node)) } as unknown as NodeDescriptor)
+  for (let node = 1; node <= count; node++)
+    nodes.push({
+      node,
+      state: "normal",
+      tokens: allocateTokens(nodes, 16, random(seed + node)),
+    } as unknown as NodeDescriptor)
   return nodes
 }
 

@@ -84,8 +84,12 @@ export type JobStep =
   | { readonly step: "control"; readonly id: string; readonly control: JobControl }
   | { readonly step: "cancel"; readonly id: string; readonly atMs: number }
   | {
-      readonly step: "report"; readonly id: string; readonly atMs: number
-      readonly node: number; readonly counts: JobCounts; readonly ringEpoch: Epoch
+      readonly step: "report"
+      readonly id: string
+      readonly atMs: number
+      readonly node: number
+      readonly counts: JobCounts
+      readonly ringEpoch: Epoch
     }
 
 /** Of the metadata, with the entry applied. */
@@ -139,13 +143,17 @@ export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescript
     if (step.step === "cancel" && step.id === jobId("build", table.id) && !isBuilt(table.id, cluster)) {
       return { ...table, view: { ...table.view, maintenance: { ...before, isDeferred: true } } }
     }
-    if (step.step !== "start" || step.order.view !== table.id || step.order.kind !== "refresh" || !before.isDeferred) return table
+    if (step.step !== "start" || step.order.view !== table.id || step.order.kind !== "refresh" || !before.isDeferred)
+      return table
     const maintenance = { ...before, isDeferred: false, sinceSeconds: Math.floor(step.order.startedAtMs / 1000) }
     return { ...table, view: { ...table.view, maintenance } }
   }
   const { schema } = cluster
   if ([...viewsOf(schema).values()].every((view) => changed(view) === view)) return null
-  return { ...schema, keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(changed) })) }
+  return {
+    ...schema,
+    keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(changed) })),
+  }
 }
 
 /** What follows for jobs when views have been built, altered or dropped. `before`: the schema without that change. */
@@ -154,7 +162,8 @@ export function followViews(given: ViewJobsState, before: SchemaDescriptor, clus
   let state = given
   for (const old of earlier.values()) {
     const view = views.get(old.id)
-    if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred)) state = forgotten(state, old, views)
+    if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred))
+      state = forgotten(state, old, views)
     else if (isImmediate(view) && maintenanceOf(old).refresh !== "immediate") {
       // It lacks what was written since its last refresh.
       state = withCatchUp(forgotten(state, old, views), view, cluster.epoch)
@@ -177,20 +186,27 @@ function withCatchUp(state: ViewJobsState, view: TableDescriptor, epoch: Epoch):
 }
 
 export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor> {
-  return new Map(schema.keyspaces.flatMap(({ tables }) => tables.filter(({ view }) => view !== null).map((view) => [view.id, view])))
+  return new Map(
+    schema.keyspaces.flatMap(({ tables }) => tables.filter(({ view }) => view !== null).map((view) => [view.id, view])),
+  )
 }
 
 /** By all nodes that have tokens. */
 export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
-  return nodes.every(({ node, tokens }) =>
-    tokens.length === 0 || viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"))
+  return nodes.every(
+    ({ node, tokens }) =>
+      tokens.length === 0 ||
+      viewBuilds.some((build) => build.view === view && build.node === node && build.status === "SUCCESS"),
+  )
 }
 
 /** The nodes that may have something of the view. */
 function replicasOf(view: TableId, { schema, nodes }: Cluster): Cluster["nodes"] {
   const keyspace = schema.keyspaces.find(({ tables }) => tables.some(({ id }) => id === view))
   const { dataCenters } = parseReplication(keyspace?.replication ?? {}, 0)
-  return nodes.filter(({ tokens, dataCenter }) => tokens.length > 0 && (dataCenters.size === 0 || dataCenters.has(dataCenter)))
+  return nodes.filter(
+    ({ tokens, dataCenter }) => tokens.length > 0 && (dataCenters.size === 0 || dataCenters.has(dataCenter)),
+  )
 }
 
 function started(state: ViewJobsState, id: string, order: JobOrder): ViewJobsState {
@@ -208,18 +224,29 @@ function withOutcome(state: ViewJobsState, { kind, view, scope, refresh }: ViewJ
   const known = state.refreshed[view]
   if (known === undefined) return state
   // Clocks of nodes differ, and readers must not see expired rows come back.
-  return { ...state, refreshed: { ...state.refreshed, [view]: { ...reached, atSeconds: Math.max(known.atSeconds, reached.atSeconds) } } }
+  return {
+    ...state,
+    refreshed: { ...state.refreshed, [view]: { ...reached, atSeconds: Math.max(known.atSeconds, reached.atSeconds) } },
+  }
 }
 
 /** Keeps the outcome, not what the job needed to run. */
 function ended(state: ViewJobsState, { scope: _scope, refresh: _refresh, ...job }: ViewJob): ViewJobsState {
   const jobs = [...state.jobs.filter(({ id }) => id !== job.id), job]
   const tooOld = jobs.filter((each) => each.state !== "running" && each.kind === job.kind).slice(0, -MAX_ENDED_JOBS)
-  return { ...state, jobs: jobs.filter((each) => !tooOld.includes(each)), controls: without(state.controls, (id) => id === job.id) }
+  return {
+    ...state,
+    jobs: jobs.filter((each) => !tooOld.includes(each)),
+    controls: without(state.controls, (id) => id === job.id),
+  }
 }
 
 /** Without all that is known of the view. `views`: those that there are. */
-function forgotten(state: ViewJobsState, { id, view }: TableDescriptor, views: ReadonlyMap<TableId, TableDescriptor>): ViewJobsState {
+function forgotten(
+  state: ViewJobsState,
+  { id, view }: TableDescriptor,
+  views: ReadonlyMap<TableId, TableDescriptor>,
+): ViewJobsState {
   const base = view?.baseTable ?? 0
   const gone = [jobId("build", id), ...state.jobs.filter((job) => job.view === id).map((job) => job.id)]
   if (![...views.values()].some((other) => other.view?.baseTable === base)) gone.push(jobId("scrub", base))

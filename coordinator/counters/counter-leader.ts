@@ -72,7 +72,9 @@ export class CounterLeader {
     const { schema } = this.#metadata.current()
     const { trace } = this.#tracing
     trace?.event("Acquiring counter locks")
-    return this.#queue.run(0, mutationKey(mutation), () => (isLate() ? Promise.reject(new Refusal(FAILURE.timeout)) : this.#apply(mutation, schema, trace)))
+    return this.#queue.run(0, mutationKey(mutation), () =>
+      isLate() ? Promise.reject(new Refusal(FAILURE.timeout)) : this.#apply(mutation, schema, trace),
+    )
   }
 
   async #apply(mutation: Buffer, schema: Schema, trace: Trace | null): Promise<Resolved | null> {
@@ -90,7 +92,8 @@ export class CounterLeader {
       for (const row of update.rows) rows.push(await this.#resolve(table, key, row, path, trace))
       writer.beginUpdate(table.id)
       if (update.deletion !== null) writer.partitionDeletion(this.#deletion(update.deletion))
-      for (const tombstone of update.tombstones) writer.rangeTombstone({ ...tombstone, deletion: this.#deletion(tombstone.deletion) })
+      for (const tombstone of update.tombstones)
+        writer.rangeTombstone({ ...tombstone, deletion: this.#deletion(tombstone.deletion) })
       for (const row of rows) writer.row(row)
       writer.endUpdate()
     }
@@ -109,9 +112,15 @@ export class CounterLeader {
 
   /** The row with this process's shards in place of what is to be added. */
   async #resolve(table: TableSchema, key: Buffer, row: Row, path: Buffer, trace: Trace | null): Promise<Row> {
-    const isDelta = (cell: Cell): boolean => cell.path === null && cell.kind !== CELL_KIND.tombstone && isCounterColumn(table.columnById[cell.column] ?? { type: { kind: "native", name: "int" } })
+    const isDelta = (cell: Cell): boolean =>
+      cell.path === null &&
+      cell.kind !== CELL_KIND.tombstone &&
+      isCounterColumn(table.columnById[cell.column] ?? { type: { kind: "native", name: "int" } })
     if (!row.cells.some(isDelta)) {
-      const complexDeletions = row.complexDeletions.map(({ column, deletion }) => ({ column, deletion: this.#deletion(deletion) }))
+      const complexDeletions = row.complexDeletions.map(({ column, deletion }) => ({
+        column,
+        deletion: this.#deletion(deletion),
+      }))
       return { ...row, deletion: row.deletion === null ? null : this.#deletion(row.deletion), complexDeletions }
     }
     const existing = new ShardSink(row.isStatic, path)
@@ -133,17 +142,40 @@ export class CounterLeader {
     this.#clocks.follow(micros)
     const count = (shard === undefined ? 0n : countOf(shard.value as Uint8Array)) + countOf(delta.value as Uint8Array)
     const before = shard === undefined ? null : asWritten(shard)
-    const latest = before !== null && compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0 ? before : delta
+    const latest =
+      before !== null &&
+      compareInt64(before.timestampHigh, before.timestampLow, delta.timestampHigh, delta.timestampLow) > 0
+        ? before
+        : delta
     const value = shardValue(count, latest.timestampHigh, latest.timestampLow)
-    return { column: delta.column, path: existing.path, kind: CELL_KIND.plain, timestampHigh: highOf(micros), timestampLow: lowOf(micros), ttlSeconds: 0, expiresAt: 0, value }
+    return {
+      column: delta.column,
+      path: existing.path,
+      kind: CELL_KIND.plain,
+      timestampHigh: highOf(micros),
+      timestampLow: lowOf(micros),
+      ttlSeconds: 0,
+      expiresAt: 0,
+      value,
+    }
   }
 }
 
 function rowCommand(table: TableSchema, key: Buffer, row: Row): ReadCommand {
   const { clustering } = row
-  const slices = row.isStatic || table.clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
+  const slices =
+    row.isStatic || table.clustering.length === 0
+      ? null
+      : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
   return {
-    table, nowSeconds: 0, target: { kind: "partition", token: tokenOf(key), key }, slices, reversed: false, limit: row.isStatic ? 1 : NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table,
+    nowSeconds: 0,
+    target: { kind: "partition", token: tokenOf(key), key },
+    slices,
+    reversed: false,
+    limit: row.isStatic ? 1 : NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
 }
 

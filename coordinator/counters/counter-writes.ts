@@ -11,7 +11,13 @@
 //
 //   counterWrite   u32 requiredEpoch, u8 consistency, mutation
 //   counterFailed  u8 kind (1 unavailable, 2 timeout, 3 failure), u16 required, u16 received or alive
-import { type Consistency, type RequestError, UnavailableError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
+import {
+  type Consistency,
+  type RequestError,
+  UnavailableError,
+  WriteFailureError,
+  WriteTimeoutError,
+} from "../../cql/errors.ts"
 import { clientErrorOf, requestErrorOf } from "../../cql/unexpected.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
@@ -71,7 +77,16 @@ export class CounterWrites {
     this.#leader = new CounterLeader(deps, new LocalWrites(deps))
     this.#taken = new RequestsTaken(deps.clock)
     // A leader that cannot catch up answers nothing: nothing was added.
-    deps.router.handle(VERB.counterWrite, afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, (message) => this.#receive(message), () => undefined))
+    deps.router.handle(
+      VERB.counterWrite,
+      afterCatchUp(
+        deps,
+        epochNeeded,
+        deps.timeouts.writeMs / 2,
+        (message) => this.#receive(message),
+        () => undefined,
+      ),
+    )
     deps.router.handle(VERB.counterAck, (message) => this.#answered(message, null))
     deps.router.handle(VERB.counterFailed, (message) => this.#answered(message, message.bytes))
   }
@@ -79,7 +94,7 @@ export class CounterWrites {
   /** Mutations of counter tables, one behind the other, of one keyspace; copied. */
   write(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, completion: Completion): void {
     const group = count === 1 ? completion : new GroupCompletion(count, completion)
-    for (let at = 0; at < mutations.length; ) {
+    for (let at = 0; at < mutations.length;) {
       const size = mutationSizeAt(mutations, at)
       this.#writeOne(keyspace, Buffer.from(mutations.subarray(at, at + size)), consistency, group)
       at += size
@@ -87,7 +102,11 @@ export class CounterWrites {
   }
 
   #writeOne(
-    keyspace: string, mutation: Buffer, consistency: Consistency, completion: Completion, isLate = never,
+    keyspace: string,
+    mutation: Buffer,
+    consistency: Consistency,
+    completion: Completion,
+    isLate = never,
   ): void {
     const view = this.#view
     const snapshot = view.snapshot()
@@ -113,7 +132,8 @@ export class CounterWrites {
       out.bytes(mutation)
       // One that the network does not take has not gone anywhere: another may lead.
       const near = alive.filter((node) => view.isInOwnDataCenter(node))
-      if (near.some((node) => router.send(node)) || alive.some((node) => !near.includes(node) && router.send(node))) return
+      if (near.some((node) => router.send(node)) || alive.some((node) => !near.includes(node) && router.send(node)))
+        return
       this.#requests.remove(request)
       request.expire()
     } catch (error) {
@@ -124,7 +144,13 @@ export class CounterWrites {
   }
 
   /** As leader: here, then everywhere. */
-  #lead(keyspace: string, mutation: Buffer, consistency: Consistency, completion: Completion, isLate: () => boolean = never): void {
+  #lead(
+    keyspace: string,
+    mutation: Buffer,
+    consistency: Consistency,
+    completion: Completion,
+    isLate: () => boolean = never,
+  ): void {
     const snapshot = this.#view.snapshot()
     if (tablesOf(mutation).some((table) => snapshot.schema.tableById(table) === null)) {
       completion.done(this.#failure(consistency, FAILURE.incompatibleSchema))
@@ -151,12 +177,15 @@ export class CounterWrites {
           done: (error) => {
             const again = error === null ? this.#voided(mutation, resolved.readAt) : null
             // Replicas went down while this node added. Unavailable would say that nothing was added, and drivers would add again.
-            if (error instanceof UnavailableError) completion.done(new WriteTimeoutError(consistency, 0, error.required, "COUNTER"))
+            if (error instanceof UnavailableError)
+              completion.done(new WriteTimeoutError(consistency, 0, error.required, "COUNTER"))
             else if (again === null) completion.done(error)
             else tracing.run(trace, () => this.#lead(keyspace, again, consistency, completion, isLate))
           },
         }
-        tracing.run(trace, () => this.#writes.write(keyspace, resolved.mutation, 1, consistency, "COUNTER", written, resolved.readAt))
+        tracing.run(trace, () =>
+          this.#writes.write(keyspace, resolved.mutation, 1, consistency, "COUNTER", written, resolved.readAt),
+        )
       },
       (error: unknown) => {
         completion.done(requestErrorOf(error) ?? this.#failure(consistency, FAILURE.unknown))
@@ -180,7 +209,13 @@ export class CounterWrites {
   }
 
   #failure(consistency: Consistency, code: number): WriteFailureError {
-    return new WriteFailureError(consistency, 0, 1, [{ address: this.#view.addressOf(this.#view.self), code }], "COUNTER")
+    return new WriteFailureError(
+      consistency,
+      0,
+      1,
+      [{ address: this.#view.addressOf(this.#view.self), code }],
+      "COUNTER",
+    )
   }
 
   #receive(message: Message): void {
@@ -205,7 +240,9 @@ export class CounterWrites {
         if (waiting.end()) this.#answer(from, requestId, error)
       },
     }
-    this.#deps.router.tracing.run(trace, () => this.#lead(keyspace ?? "", mutation, consistency, answered, () => waiting.isLate))
+    this.#deps.router.tracing.run(trace, () =>
+      this.#lead(keyspace ?? "", mutation, consistency, answered, () => waiting.isLate),
+    )
   }
 
   #answer(to: NodeId, requestId: number, error: RequestError | null): void {
@@ -217,7 +254,13 @@ export class CounterWrites {
       reportUnexpected(error, reportBug, `an update of counters for node ${to}`)
       const out = router.begin(VERB.counterFailed, 0, requestId)
       const isWrite = error instanceof WriteTimeoutError || error instanceof WriteFailureError
-      out.uint8(error instanceof UnavailableError ? FAILED.unavailable : error instanceof WriteTimeoutError ? FAILED.timeout : FAILED.failure)
+      out.uint8(
+        error instanceof UnavailableError
+          ? FAILED.unavailable
+          : error instanceof WriteTimeoutError
+            ? FAILED.timeout
+            : FAILED.failure,
+      )
       out.uint16(isWrite || error instanceof UnavailableError ? error.required : 1)
       out.uint16(error instanceof UnavailableError ? error.alive : isWrite ? error.received : 0)
     }
@@ -236,6 +279,12 @@ export class CounterWrites {
     const count = bytes.readUInt16BE(at + 3)
     if (bytes[at] === FAILED.unavailable) return new UnavailableError(consistency, required, count)
     if (bytes[at] === FAILED.timeout) return new WriteTimeoutError(consistency, count, required, "COUNTER")
-    return new WriteFailureError(consistency, count, required, [{ address: this.#view.addressOf(from), code: FAILURE.unknown }], "COUNTER")
+    return new WriteFailureError(
+      consistency,
+      count,
+      required,
+      [{ address: this.#view.addressOf(from), code: FAILURE.unknown }],
+      "COUNTER",
+    )
   }
 }

@@ -52,6 +52,7 @@ function hasGainedRange(node: NodeId, keyspace: string, before: Snapshot, after:
   if (before.placement(keyspace, 0, 0).since === after.placement(keyspace, 0, 0).since) return false
   const isReadAt = (snapshot: Snapshot, high: number, low: number): boolean =>
     snapshot.placement(keyspace, high, low).read.includes(node)
-  return [...before.ranges(keyspace), ...after.ranges(keyspace)]
-    .some(({ endHigh, endLow }) => isReadAt(after, endHigh, endLow) && !isReadAt(before, endHigh, endLow))
+  return [...before.ranges(keyspace), ...after.ranges(keyspace)].some(
+    ({ endHigh, endLow }) => isReadAt(after, endHigh, endLow) && !isReadAt(before, endHigh, endLow),
+  )
 }

@@ -18,26 +18,38 @@ export interface BatchLimits {
 }
 
 export function batchLimits(settings: GuardrailSettings = {}): BatchLimits {
-  const limit = (name: string, usual: number): number => (name in settings ? (limitOf(settings, name) ?? Infinity) : usual)
+  const limit = (name: string, usual: number): number =>
+    name in settings ? (limitOf(settings, name) ?? Infinity) : usual
   return {
-    warnBytes: limit("batch_size_warn_threshold", 5 * 1024), failBytes: limit("batch_size_fail_threshold", 50 * 1024),
+    warnBytes: limit("batch_size_warn_threshold", 5 * 1024),
+    failBytes: limit("batch_size_fail_threshold", 50 * 1024),
     warnPartitions: limit("unlogged_batch_across_partitions_warn_threshold", 10),
   }
 }
 
 /** Null, nearly always: nothing to say. `mutations`: `count` of them, one behind the other. Throws InvalidRequestError. */
 export function batchWarnings(
-  { warnBytes, failBytes, warnPartitions }: BatchLimits, type: BatchType, plans: readonly WritePlan[], mutations: Buffer, count: number, schema: Schema,
+  { warnBytes, failBytes, warnPartitions }: BatchLimits,
+  type: BatchType,
+  plans: readonly WritePlan[],
+  mutations: Buffer,
+  count: number,
+  schema: Schema,
 ): string[] | null {
   const isLarge = mutations.length > Math.min(warnBytes, failBytes)
   const isUnlogged = type !== "LOGGED"
   if (count === 1 || (!isLarge && (count <= warnPartitions || !isUnlogged))) return null
   const partitions = countPartitions(mutations, schema)
   if (partitions === 1) return null
-  const tables = inHashOrder([...new Set(plans.map(({ table }) => `${table.keyspace}.${table.name}`))], textHash).join(", ")
+  const tables = inHashOrder([...new Set(plans.map(({ table }) => `${table.keyspace}.${table.name}`))], textHash).join(
+    ", ",
+  )
   const warnings: string[] = []
   if (mutations.length > failBytes) throw new InvalidRequestError("Batch too large")
-  if (isLarge) warnings.push(`Batch for [${tables}] is of size ${mutations.length}, exceeding specified threshold of ${warnBytes} by ${mutations.length - warnBytes}.`)
+  if (isLarge)
+    warnings.push(
+      `Batch for [${tables}] is of size ${mutations.length}, exceeding specified threshold of ${warnBytes} by ${mutations.length - warnBytes}.`,
+    )
   if (isUnlogged && partitions > warnPartitions) {
     warnings.push(
       `Unlogged batch covering ${partitions} partitions detected against table${tables.includes(",") ? "s" : ""} [${tables}]. You should use a logged batch for atomicity, or asynchronous writes for performance.`,
@@ -48,7 +60,7 @@ export function batchWarnings(
 
 function countPartitions(mutations: Buffer, schema: Schema): number {
   const keys = new Set<string>()
-  for (let at = 0; at < mutations.length; ) {
+  for (let at = 0; at < mutations.length;) {
     const mutation = mutations.subarray(at, at + mutationSizeAt(mutations, at))
     at += mutation.length
     keys.add(`${schema.tableById(firstTable(mutation))?.keyspace ?? ""}\0${mutationKey(mutation).toString("latin1")}`)

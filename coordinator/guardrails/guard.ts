@@ -33,22 +33,33 @@ export class Guard {
   feature(setting: Feature): void {
     const [name, text] = FEATURES[setting]
     if (this.#settings[setting] === false) throw new InvalidRequestError(violation(name, text))
-    if (this.#settings[`${name}_warned`] === true) this.#warn(violation(name, text.replace("is not allowed", "is not recommended")))
+    if (this.#settings[`${name}_warned`] === true)
+      this.#warn(violation(name, text.replace("is not allowed", "is not recommended")))
   }
 
   /** A replica of what the request writes is above a threshold of disk usage. Clients are not told which. */
   tightDisk(isFull: boolean): void {
-    if (isFull) throw new InvalidRequestError(violation("replica_disk_usage", "Write request failed because disk usage exceeds failure threshold"))
+    if (isFull)
+      throw new InvalidRequestError(
+        violation("replica_disk_usage", "Write request failed because disk usage exceeds failure threshold"),
+      )
     this.#warn(violation("replica_disk_usage", "Replica disk usage exceeds warning threshold"))
   }
 
   values(name: keyof typeof LISTS, given: readonly string[]): void {
-    for (const [level, verdict] of [["disallowed", "allowed"], ["ignored", "supported"], ["warned", "recommended"]]) {
+    for (const [level, verdict] of [
+      ["disallowed", "allowed"],
+      ["ignored", "supported"],
+      ["warned", "recommended"],
+    ]) {
       const listed = this.#settings[`${name}_${level}`]
       if (typeof listed !== "object") continue
       const found = given.filter((value) => listed.includes(value)).sort()
       if (found.length === 0) continue
-      const subject = level === "ignored" ? `Ignoring provided values [${found.join(", ")}] as they` : `Provided values [${found.join(", ")}]`
+      const subject =
+        level === "ignored"
+          ? `Ignoring provided values [${found.join(", ")}] as they`
+          : `Provided values [${found.join(", ")}]`
       const text = `${subject} are not ${verdict} for ${LISTS[name]} (${level} values are: [${listed.join(", ")}])`
       if (level === "disallowed") throw new InvalidRequestError(violation(name, text))
       this.#warn(violation(name, text))

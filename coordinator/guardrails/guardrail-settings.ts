@@ -13,10 +13,15 @@ export const GUARDRAIL_SETTINGS: readonly string[] = [
   ...Object.keys(THRESHOLDS).flatMap((name) => [`${name}_warn_threshold`, `${name}_fail_threshold`]),
   ...Object.keys(FEATURES),
   ...Object.keys(LISTS).flatMap((name) => [`${name}_warned`, `${name}_disallowed`]),
-  ...WARNED_FEATURES, "table_properties_ignored", "data_disk_usage_max_disk_size",
+  ...WARNED_FEATURES,
+  "table_properties_ignored",
+  "data_disk_usage_max_disk_size",
   // These hold for superusers too, and where nobody logs in.
-  "tombstone_warn_threshold", "tombstone_failure_threshold",
-  "batch_size_warn_threshold", "batch_size_fail_threshold", "unlogged_batch_across_partitions_warn_threshold",
+  "tombstone_warn_threshold",
+  "tombstone_failure_threshold",
+  "batch_size_warn_threshold",
+  "batch_size_fail_threshold",
+  "unlogged_batch_across_partitions_warn_threshold",
 ]
 
 /** Lists have commas. Throws an Error that says what is expected. */
@@ -28,10 +33,12 @@ export function parseGuardrail(name: string, text: string): GuardrailSettings[st
   }
   if (/_(warned|ignored|disallowed)$/.test(name)) return listOf(name, text)
   if (text === "-1") return -1
-  if (/(column_value|collection|batch|partition|term|disk)_size/.test(name)) return inUnit(text, name, SIZE_UNITS, "64KiB")
+  if (/(column_value|collection|batch|partition|term|disk)_size/.test(name))
+    return inUnit(text, name, SIZE_UNITS, "64KiB")
   if (name.includes("_timestamp_")) return inUnit(text, name, TIME_UNITS, "1d")
   if (!/^\d+$/.test(text)) throw new Error(`${name} must be a whole number, or -1 for none`)
-  if (name.includes("_percentage_") && (Number(text) < 1 || Number(text) > 100)) throw new Error(`${name} must be from 1 to 100, or -1 for none`)
+  if (name.includes("_percentage_") && (Number(text) < 1 || Number(text) > 100))
+    throw new Error(`${name} must be from 1 to 100, or -1 for none`)
   return Number(text)
 }
 

@@ -56,7 +56,9 @@ export class RequestGuardrails {
   constructor(settings: GuardrailSettings, deps: GuardrailDeps) {
     this.#settings = settings
     this.#deps = deps
-    this.#looksAtValues = Object.keys(settings).some((name) => ABOUT_VALUES.test(name) && limitOf(settings, name) !== null)
+    this.#looksAtValues = Object.keys(settings).some(
+      (name) => ABOUT_VALUES.test(name) && limitOf(settings, name) !== null,
+    )
   }
 
   statement(prepared: Prepared, options: QueryOptions, reply: Reply): void {
@@ -70,7 +72,8 @@ export class RequestGuardrails {
     guard.values("table_properties", usage.properties)
     const level = consistencyName(options.consistency)
     if (plan.kind === "write" || plan.kind === "batch") guard.values("write_consistency_levels", [level])
-    if (plan.kind === "cas") guard.values("write_consistency_levels", [level, consistencyName(options.serialConsistency)])
+    if (plan.kind === "cas")
+      guard.values("write_consistency_levels", [level, consistencyName(options.serialConsistency)])
     if (plan.kind !== "read") return
     guard.values("read_consistency_levels", [level])
     if (usage.filtersSeveral && level !== "ONE" && level !== "LOCAL_ONE") {
@@ -103,8 +106,12 @@ export class RequestGuardrails {
   /** The same update, whose mutation is judged before it is proposed. */
   conditional(request: CasRequest, reply: Reply): CasRequest {
     return {
-      table: request.table, key: request.key, read: () => request.read(), newestMicros: () => request.newestMicros(),
-      applies: () => request.applies(), result: (...outcome) => request.result(...outcome),
+      table: request.table,
+      key: request.key,
+      read: () => request.read(),
+      newestMicros: () => request.newestMicros(),
+      applies: () => request.applies(),
+      result: (...outcome) => request.result(...outcome),
       encode: (context) => {
         const from = context.writer.out.length
         const count = request.encode(context)
@@ -118,18 +125,27 @@ export class RequestGuardrails {
   read(plan: ReadPlan, reply: Reply): ReadPlan {
     const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
     const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
-    const isOneRow = plan.direct !== null && plan instanceof SelectPlan && plan.definition.where.fixed.size === plan.table.clustering.length
+    const isOneRow =
+      plan.direct !== null &&
+      plan instanceof SelectPlan &&
+      plan.definition.where.fixed.size === plan.table.clustering.length
     if (Math.min(warn, fail) === Infinity || isOneRow || isSystemRead(plan)) return plan
     const query = String(reply.statement).slice(0, MAX_QUERY_TEXT)
     const bind: ReadPlan["bind"] = (options, nowSeconds) => {
       const { consistency } = options
-      return new TombstoneGuard(plan.bind(options, nowSeconds), { warn, fail, query, failure: () => this.#tooMany(consistency) })
+      return new TombstoneGuard(plan.bind(options, nowSeconds), {
+        warn,
+        fail,
+        query,
+        failure: () => this.#tooMany(consistency),
+      })
     }
     return { ...plan, direct: null, bind }
   }
 
   #tooMany(consistency: QueryOptions["consistency"]): Error {
-    const { listenAddress: address = "0.0.0.0", listenPort = 0 } = this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
+    const { listenAddress: address = "0.0.0.0", listenPort = 0 } =
+      this.#deps.metadata.current().nodes.get(this.#deps.self) ?? {}
     const error = new ReadFailureError(consistency, 0, 1, [{ address, code: READ_TOO_MANY_TOMBSTONES }], false)
     error.message += `: READ_TOO_MANY_TOMBSTONES from /${address}:${listenPort}`
     return error
@@ -153,7 +169,10 @@ function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, val
 function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): boolean {
   const restrictions = [...where.filters, ...where.conditions]
   const columns = restrictions.flatMap((each) => ("columns" in each ? each.columns : [each.column]))
-  return new Set(columns.filter(({ kind }) => kind === "regular" || kind === "static")).size > 1 && !coversAll(table, restrictions, ann !== null)
+  return (
+    new Set(columns.filter(({ kind }) => kind === "regular" || kind === "static")).size > 1 &&
+    !coversAll(table, restrictions, ann !== null)
+  )
 }
 
 function usageOf(statement: Statement, plan: Plan): Usage {
@@ -170,10 +189,15 @@ function usageOf(statement: Statement, plan: Plan): Usage {
     drop_truncate_table_enabled: kind === "dropTable" || kind === "truncate",
     drop_keyspace_enabled: kind === "dropKeyspace",
     compact_tables_enabled: kind === "createTable" && statement.compactStorage,
-    non_partition_restricted_index_query_enabled: plan instanceof SelectPlan && plan.definition.where.usesIndex && plan.definition.where.keys === null,
+    non_partition_restricted_index_query_enabled:
+      plan instanceof SelectPlan && plan.definition.where.usesIndex && plan.definition.where.keys === null,
   }
   const given = kind === "alterTable" ? statement.alteration : statement
-  const hasProperties = given.kind === "options" || given.kind === "createTable" || given.kind === "createView" || given.kind === "alterView"
+  const hasProperties =
+    given.kind === "options" ||
+    given.kind === "createTable" ||
+    given.kind === "createView" ||
+    given.kind === "alterView"
   return {
     features: (Object.keys(uses) as Feature[]).filter((feature) => uses[feature]),
     properties: hasProperties ? given.properties.map(({ name }) => name) : [],

@@ -18,43 +18,70 @@ export function guardSchema(settings: GuardrailSettings, before: SchemaDescripto
   const told: { warnings: string[] } = { warnings: [] }
   const guard = new Guard(settings, told)
   for (const { name, what, value } of figuresOf(before, outcome)) guard.threshold(name, what, value)
-  const [old, next] = [before, outcome.next].map(({ keyspaces }) => keyspaces.find(({ name }) => name === outcome.event?.keyspace))
+  const [old, next] = [before, outcome.next].map(({ keyspaces }) =>
+    keyspaces.find(({ name }) => name === outcome.event?.keyspace),
+  )
   if (next === undefined) return told.warnings
   if (outcome.event?.target === "KEYSPACE") guardReplication(guard, next)
   else guardDefinition(guard, outcome.event?.name ?? "", old, next)
   return told.warnings
 }
 
-function guardReplication(guard: Guard, { name, replication: { class: strategy = "", ...factors } }: KeyspaceDescriptor): void {
+function guardReplication(
+  guard: Guard,
+  { name, replication: { class: strategy = "", ...factors } }: KeyspaceDescriptor,
+): void {
   if (strategy.endsWith("SimpleStrategy")) guard.feature("simplestrategy_enabled")
   // Zero keeps the keyspace out of a data centre.
-  for (const factor of Object.values(factors).map(Number).filter((each) => each > 0)) {
+  for (const factor of Object.values(factors)
+    .map(Number)
+    .filter((each) => each > 0)) {
     guard.threshold("minimum_replication_factor", name, factor)
     guard.threshold("maximum_replication_factor", name, factor)
   }
 }
 
 /** Of the table or type with the name. What it had before is not held against it. */
-function guardDefinition(guard: Guard, name: string, old: KeyspaceDescriptor | undefined, next: KeyspaceDescriptor): void {
+function guardDefinition(
+  guard: Guard,
+  name: string,
+  old: KeyspaceDescriptor | undefined,
+  next: KeyspaceDescriptor,
+): void {
   const isNamed = (each: { readonly name: string }): boolean => each.name === name
-  const isPlain = (keyspace?: KeyspaceDescriptor): boolean => keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
+  const isPlain = (keyspace?: KeyspaceDescriptor): boolean =>
+    keyspace?.tables.find(isNamed)?.options.compression["enabled"] === "false"
   if (isPlain(next) && !isPlain(old)) guard.feature("uncompressed_tables_enabled")
-  if (keepsWindowsForEver(next.tables.find(isNamed)) && !keepsWindowsForEver(old?.tables.find(isNamed))) guard.feature("zero_ttl_on_twcs_enabled")
-  const partsOf = (keyspace?: KeyspaceDescriptor) =>
-    [...(keyspace?.tables.find(isNamed)?.columns ?? []), ...(keyspace?.types.find(isNamed)?.fields ?? [])]
+  if (keepsWindowsForEver(next.tables.find(isNamed)) && !keepsWindowsForEver(old?.tables.find(isNamed)))
+    guard.feature("zero_ttl_on_twcs_enabled")
+  const partsOf = (keyspace?: KeyspaceDescriptor) => [
+    ...(keyspace?.tables.find(isNamed)?.columns ?? []),
+    ...(keyspace?.types.find(isNamed)?.fields ?? []),
+  ]
   const known = new Set(partsOf(old).map((part) => part.name))
-  for (const part of partsOf(next)) if (!known.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
+  for (const part of partsOf(next))
+    if (!known.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
 }
 
 /** Views are not asked: they cannot have a TTL of their own. */
 function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
   if (table === undefined || table.view !== null) return false
-  return table.options.defaultTimeToLive === 0 && (table.options.compaction["class"] ?? "").endsWith("TimeWindowCompactionStrategy")
+  return (
+    table.options.defaultTimeToLive === 0 &&
+    (table.options.compaction["class"] ?? "").endsWith("TimeWindowCompactionStrategy")
+  )
 }
 
 /** Of the longest vector in it. User types were judged when they were made. */
 function dimensionsOf(type: CqlType): number {
-  const inner = type.kind === "map" ? [type.key, type.value] : type.kind === "tuple" ? type.elements : "element" in type ? [type.element] : []
+  const inner =
+    type.kind === "map"
+      ? [type.key, type.value]
+      : type.kind === "tuple"
+        ? type.elements
+        : "element" in type
+          ? [type.element]
+          : []
   return maxOf(inner.map(dimensionsOf), type.kind === "vector" ? type.dimension : 0)
 }
 
@@ -62,28 +89,49 @@ function dimensionsOf(type: CqlType): number {
 function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Figure[] {
   if (event === null || event.change === "DROPPED") return []
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
-  if (event.target === "KEYSPACE") return event.change === "CREATED" ? [{ name: "keyspaces", what: event.keyspace, value: next.keyspaces.length }] : []
-  if (event.target === "TYPE") return (keyspace?.types ?? []).filter(({ name }) => name === event.name).map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
+  if (event.target === "KEYSPACE")
+    return event.change === "CREATED" ? [{ name: "keyspaces", what: event.keyspace, value: next.keyspaces.length }] : []
+  if (event.target === "TYPE")
+    return (keyspace?.types ?? [])
+      .filter(({ name }) => name === event.name)
+      .map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
   const table = keyspace?.tables.find(({ name }) => name === event.name)
   if (event.target !== "TABLE" || table === undefined) return []
   // The copies of a view that is being rebuilt are temporary, and not the user's.
   const all = next.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view?.copy === undefined)
-  if (event.change === "UPDATED") return alterationsOf(before.keyspaces.flatMap(({ tables }) => tables).find(({ id }) => id === table.id), table)
+  if (event.change === "UPDATED")
+    return alterationsOf(
+      before.keyspaces.flatMap(({ tables }) => tables).find(({ id }) => id === table.id),
+      table,
+    )
   if (table.view !== null) {
     const { baseTable } = table.view
     const base = all.find(({ id }) => id === baseTable)?.name ?? ""
-    return [{ name: "materialized_views_per_table", what: `${table.name} on table ${base}`, value: all.filter(({ view }) => view?.baseTable === baseTable).length }]
+    return [
+      {
+        name: "materialized_views_per_table",
+        what: `${table.name} on table ${base}`,
+        value: all.filter(({ view }) => view?.baseTable === baseTable).length,
+      },
+    ]
   }
   // Views count among them, though no view is refused for it.
   const tables = all.filter(({ indexOf }) => indexOf === undefined)
-  return [{ name: "columns_per_table", what: table.name, value: table.columns.length }, { name: "tables", what: table.name, value: tables.length }]
+  return [
+    { name: "columns_per_table", what: table.name, value: table.columns.length },
+    { name: "tables", what: table.name, value: tables.length },
+  ]
 }
 
 function alterationsOf(before: TableDescriptor | undefined, table: TableDescriptor): Figure[] {
   const known = new Set((before?.indexes ?? []).map(({ name }) => name))
   const indexes = table.indexes ?? []
   const made = indexes.find(({ name }) => !known.has(name))
-  const figures: Figure[] = made === undefined ? [] : [{ name: "secondary_indexes_per_table", what: `${made.name} on table ${table.name}`, value: indexes.length }]
-  if (table.columns.length > (before?.columns.length ?? 0)) figures.push({ name: "columns_per_table", what: table.name, value: table.columns.length })
+  const figures: Figure[] =
+    made === undefined
+      ? []
+      : [{ name: "secondary_indexes_per_table", what: `${made.name} on table ${table.name}`, value: indexes.length }]
+  if (table.columns.length > (before?.columns.length ?? 0))
+    figures.push({ name: "columns_per_table", what: table.name, value: table.columns.length })
   return figures
 }

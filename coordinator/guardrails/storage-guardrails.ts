@@ -47,7 +47,9 @@ export class StorageGuardrails {
     const name = `partition_${measure}` as const
     const [warn, fail] = this.#thresholds(name)
     // Clients choose keys: none may begin a line of the log.
-    const shown = keyText(table, key).slice(0, MAX_KEY_TEXT).replaceAll(/\p{Cc}/gu, "?")
+    const shown = keyText(table, key)
+      .slice(0, MAX_KEY_TEXT)
+      .replaceAll(/\p{Cc}/gu, "?")
     const what = `${table.keyspace}.${table.name}:${shown} on sstable ${path}`
     if (value > fail) this.#log.error(violation(name, THRESHOLDS[name].failure(what, value, fail)))
     else this.#log.warn(violation(name, THRESHOLDS[name].warning(what, value, warn)))
@@ -55,7 +57,10 @@ export class StorageGuardrails {
 
   /** Gives a DISK_STATE, and logs it when it is a new one. */
   judgeDisk({ sstableBytes, memtableBytes, freeBytes }: DiskUsage): number {
-    const roomBytes = Math.min(sstableBytes + freeBytes, limitOf(this.#settings, "data_disk_usage_max_disk_size") ?? Infinity)
+    const roomBytes = Math.min(
+      sstableBytes + freeBytes,
+      limitOf(this.#settings, "data_disk_usage_max_disk_size") ?? Infinity,
+    )
     const percent = roomBytes === 0 ? 100 : Math.ceil((100 * (sstableBytes + memtableBytes)) / roomBytes)
     const [warn, fail] = this.#thresholds("data_disk_usage_percentage")
     const state = percent > fail ? DISK_STATE.full : percent > warn ? DISK_STATE.stuffed : DISK_STATE.spacious
@@ -63,20 +68,26 @@ export class StorageGuardrails {
     this.#diskState = state
     const { warning, failure } = THRESHOLDS.data_disk_usage_percentage
     if (state === DISK_STATE.full) this.#log.error(violation("local_data_disk_usage", failure("Full", percent, fail)))
-    else if (state === DISK_STATE.stuffed) this.#log.warn(violation("local_data_disk_usage", warning("Stuffed", percent, warn)))
+    else if (state === DISK_STATE.stuffed)
+      this.#log.warn(violation("local_data_disk_usage", warning("Stuffed", percent, warn)))
     else this.#log.info(`Local data disk usage ${percent}% is within its thresholds again`)
     return state
   }
 
   #thresholds(name: string): [warn: number, fail: number] {
-    return [limitOf(this.#settings, `${name}_warn_threshold`) ?? Infinity, limitOf(this.#settings, `${name}_fail_threshold`) ?? Infinity]
+    return [
+      limitOf(this.#settings, `${name}_warn_threshold`) ?? Infinity,
+      limitOf(this.#settings, `${name}_fail_threshold`) ?? Infinity,
+    ]
   }
 }
 
 function keyText(table: TableSchema, key: Uint8Array): string {
   try {
     const values = partitionKeyValues(table, key)
-    return table.partitionKey.map(({ type }, index) => cqlLiteral(type, values[index] ?? null).replace(/^'(.*)'$/s, "$1")).join(":")
+    return table.partitionKey
+      .map(({ type }, index) => cqlLiteral(type, values[index] ?? null).replace(/^'(.*)'$/s, "$1"))
+      .join(":")
   } catch {
     // A key that cannot be printed must not fail the flush.
     return `0x${Buffer.from(key).toString("hex")}`

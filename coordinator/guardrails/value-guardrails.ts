@@ -21,7 +21,10 @@ export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, now
     }
     for (const row of update.rows) {
       guardTerms(guard, table, update.key, row)
-      for (const [id, cells] of Map.groupBy(row.cells.filter(({ value }) => value !== null), ({ column }) => column)) {
+      for (const [id, cells] of Map.groupBy(
+        row.cells.filter(({ value }) => value !== null),
+        ({ column }) => column,
+      )) {
         const column = table.columnById[id] ?? null
         if (column !== null) guardColumn(guard, column, cells)
       }
@@ -32,7 +35,12 @@ export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, now
 function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): void {
   for (const index of table.indexes.filter(({ isStorageAttached }) => isStorageAttached)) {
     const { id, name, type } = index.column
-    const kind = type.kind === "vector" ? "vector" : type.kind === "tuple" || ("frozen" in type && type.frozen) ? "frozen" : "string"
+    const kind =
+      type.kind === "vector"
+        ? "vector"
+        : type.kind === "tuple" || ("frozen" in type && type.frozen)
+          ? "frozen"
+          : "string"
     const judge = (term: Uint8Array | null): void => guard.threshold(`sai_${kind}_term_size`, name, term?.length ?? 0)
     // An index of vectors stores no terms.
     if (kind === "vector") judge(row.cells.find(({ column }) => column === id)?.value ?? null)
@@ -42,19 +50,34 @@ function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): vo
 
 function guardColumn(guard: Guard, { name, type }: ColumnSchema, cells: readonly Cell[]): void {
   // The path of a list's element is not the user's.
-  const parts = cells.flatMap(({ path, value }) => (type.kind === "set" || type.kind === "map" ? [path, value] : [value]))
+  const parts = cells.flatMap(({ path, value }) =>
+    type.kind === "set" || type.kind === "map" ? [path, value] : [value],
+  )
   const sizes = parts.map((part) => part?.length ?? 0)
-  guard.threshold("column_value_size", name, sizes.reduce((most, size) => Math.max(most, size)))
+  guard.threshold(
+    "column_value_size",
+    name,
+    sizes.reduce((most, size) => Math.max(most, size)),
+  )
   if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map") return
   const head = Buffer.from(cells[0]?.value?.subarray(0, 4) ?? [])
   guard.threshold("items_per_collection", name, type.frozen && head.length === 4 ? head.readInt32BE(0) : cells.length)
-  guard.threshold("collection_size", name, sizes.reduce((sum, size) => sum + size))
+  guard.threshold(
+    "collection_size",
+    name,
+    sizes.reduce((sum, size) => sum + size),
+  )
 }
 
 function timestampsOf({ deletion, rangeTombstones, rows }: PartitionUpdate): Set<number> {
   const stamped = [
-    deletion, ...rangeTombstones.map((range) => range.deletion),
-    ...rows.flatMap((row) => [row.marker, row.deletion, ...(row.cells.length > 0 ? row.cells : row.complexDeletions.map((each) => each.deletion))]),
+    deletion,
+    ...rangeTombstones.map((range) => range.deletion),
+    ...rows.flatMap((row) => [
+      row.marker,
+      row.deletion,
+      ...(row.cells.length > 0 ? row.cells : row.complexDeletions.map((each) => each.deletion)),
+    ]),
   ]
   return new Set(stamped.filter((each) => each !== null).map((each) => toNumber(each.timestampHigh, each.timestampLow)))
 }

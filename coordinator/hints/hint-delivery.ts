@@ -37,7 +37,12 @@ const LONGEST_PAUSE_MS = 60_000
  * owners instead, the hints that this makes keep `writtenAtSeconds`.
  */
 export type DeliverHint = (
-  keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion, writtenAtSeconds: number,
+  keyspace: string,
+  mutation: Buffer,
+  madeAt: Epoch,
+  to: NodeId,
+  completion: Completion,
+  writtenAtSeconds: number,
 ) => void
 
 export interface HintDeliveryOptions {
@@ -136,7 +141,8 @@ export class HintDelivery {
     peer.heardAtMicros = clock.nowMicros()
     for (const [index, answer] of answers.entries()) {
       const hint = hints[index] as HintRecord
-      if (answer === "never") log(`node ${peer.node} refuses a hint for good; it is left aside in ${peer.setAside(hint, clock.nowMicros())}`)
+      if (answer === "never")
+        log(`node ${peer.node} refuses a hint for good; it is left aside in ${peer.setAside(hint, clock.nowMicros())}`)
       else if (answer !== "taken") file.refused.push(hint)
     }
     return at
@@ -147,7 +153,11 @@ export class HintDelivery {
     const { clock, metadata, deliver } = this.#options
     const snapshot = metadata.current()
     const ageSeconds = clock.nowMicros() / 1_000_000 - hint.writtenAtSeconds
-    const mutation = keepUpdates(hint.mutation, (id) => !isVoid(id, hint.madeAt, snapshot) && ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0))
+    const mutation = keepUpdates(
+      hint.mutation,
+      (id) =>
+        !isVoid(id, hint.madeAt, snapshot) && ageSeconds < (snapshot.schema.tableById(id)?.options.gcGraceSeconds ?? 0),
+    )
     const keyspace = mutation === null ? undefined : snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (mutation === null || keyspace === undefined) return null
     return new Promise((resolve) => {

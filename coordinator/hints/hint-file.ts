@@ -61,8 +61,10 @@ export function encodeHintHeader(header: HintHeader): Buffer {
 export function decodeHintHeader(bytes: Buffer): HintHeader | null {
   if (bytes.length < HINT_HEADER_SIZE) return null
   if (bytes.readUInt32BE(0) !== MAGIC) throw new CorruptionError("expected the magic of a hint file", 0)
-  if (bytes.readUInt16BE(4) !== VERSION) throw new CorruptionError(`expected hint file version ${VERSION}, found ${bytes.readUInt16BE(4)}`, 4)
-  if (crc32(bytes.subarray(0, 20)) !== bytes.readUInt32BE(20)) throw new CorruptionError("the hint file's header has another CRC", 20)
+  if (bytes.readUInt16BE(4) !== VERSION)
+    throw new CorruptionError(`expected hint file version ${VERSION}, found ${bytes.readUInt16BE(4)}`, 4)
+  if (crc32(bytes.subarray(0, 20)) !== bytes.readUInt32BE(20))
+    throw new CorruptionError("the hint file's header has another CRC", 20)
   return { node: bytes.readUInt32BE(8), createdAtMicros: Number(bytes.readBigInt64BE(12)) }
 }
 
@@ -83,6 +85,12 @@ export function decodeHint(file: Buffer, at: number): HintRecord | null {
   const from = at + RECORD_HEADER_SIZE
   const end = from + size
   if (end > file.length) return null
-  if (size < RECORD_FIELDS_SIZE || crc32(file.subarray(from, end)) !== file.readUInt32BE(at + 4)) throw new CorruptionError("a hint with another CRC", at)
-  return { madeAt: file.readUInt32BE(from), writtenAtSeconds: file.readUInt32BE(from + 4), mutation: file.subarray(from + RECORD_FIELDS_SIZE, end), end }
+  if (size < RECORD_FIELDS_SIZE || crc32(file.subarray(from, end)) !== file.readUInt32BE(at + 4))
+    throw new CorruptionError("a hint with another CRC", at)
+  return {
+    madeAt: file.readUInt32BE(from),
+    writtenAtSeconds: file.readUInt32BE(from + 4),
+    mutation: file.subarray(from + RECORD_FIELDS_SIZE, end),
+    end,
+  }
 }

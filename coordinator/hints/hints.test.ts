@@ -21,7 +21,17 @@ function metadata(): { readonly source: ClusterMetadata; change(change: Change):
     state = applyChange(state, {
       kind: "node",
       node: {
-        node, hostId: "", state: "normal", dataCenter: "", rack: "", listenAddress: "", listenPort: 1, nativeAddress: "", nativePort: 1, releaseVersion: "", tokens: [String(node)],
+        node,
+        hostId: "",
+        state: "normal",
+        dataCenter: "",
+        rack: "",
+        listenAddress: "",
+        listenPort: 1,
+        nativeAddress: "",
+        nativePort: 1,
+        releaseVersion: "",
+        tokens: [String(node)],
         epoch: 0,
       },
     })
@@ -59,8 +69,14 @@ class Setting {
   open(part: Partial<HintsOptions> = {}): Hints {
     const { clock, disk } = this.process
     this.hints = new Hints({
-      disk, directory: DIRECTORY, clock, metadata: this.cluster.source, liveness: { isAlive: () => this.isUp }, log: (line) => this.lines.push(line),
-      diskFailed: (error) => this.diskFailures.push(error.message), ...part,
+      disk,
+      directory: DIRECTORY,
+      clock,
+      metadata: this.cluster.source,
+      liveness: { isAlive: () => this.isUp },
+      log: (line) => this.lines.push(line),
+      diskFailed: (error) => this.diskFailures.push(error.message),
+      ...part,
     })
     this.hints.start((keyspace, mutation, _madeAt, to, completion) => {
       const given = Buffer.from(mutation)
@@ -123,7 +139,9 @@ describe("hints", () => {
     setting.add(insert("k", 2, "for three", 1), 3)
     setting.isUp = true
     await setting.pass(2000)
-    expect(setting.delivered.toSorted()).toEqual([text(insert("k", 1, "for two", 1), 2), text(insert("k", 2, "for three", 1), 3)].toSorted())
+    expect(setting.delivered.toSorted()).toEqual(
+      [text(insert("k", 1, "for two", 1), 2), text(insert("k", 2, "for three", 1), 3)].toSorted(),
+    )
   })
 
   test("survive a kill of the process", async () => {
@@ -401,11 +419,17 @@ function contents(setting: Setting, path: string): Buffer {
 
 describe("the hint file", () => {
   const mutation = insert("k", 1, "v", 5)
-  const file = Buffer.concat([encodeHintHeader({ node: 2, createdAtMicros: 1_735_689_600_000_000 }), encodeHint(mutation, 7, 1_735_689_600)])
+  const file = Buffer.concat([
+    encodeHintHeader({ node: 2, createdAtMicros: 1_735_689_600_000_000 }),
+    encodeHint(mutation, 7, 1_735_689_600),
+  ])
 
   test("is laid out as its golden dump says", () => {
     const golden = readFileSync(new URL("testdata/hint-file.hex", import.meta.url), "utf8")
-    const bytes = golden.split("\n").map((line) => line.replace(/#.*/, "").replaceAll(/\s/g, "")).join("")
+    const bytes = golden
+      .split("\n")
+      .map((line) => line.replace(/#.*/, "").replaceAll(/\s/g, ""))
+      .join("")
     expect(file.toString("hex")).toBe(bytes)
   })
   test("is read back", () => {

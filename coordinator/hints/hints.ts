@@ -99,7 +99,11 @@ export class Hints implements HintSink {
     if (this.#stopped || !this.isEnabled) return false
     const peer = this.#peer(node)
     const nowMicros = clock.nowMicros()
-    if (peer.bytes + mutation.length > maxBytesPerPeer || nowMicros - Math.max(peer.oldestMicros, peer.heardAtMicros) > maxWindowMs * 1000) return false
+    if (
+      peer.bytes + mutation.length > maxBytesPerPeer ||
+      nowMicros - Math.max(peer.oldestMicros, peer.heardAtMicros) > maxWindowMs * 1000
+    )
+      return false
     peer.append(mutation, madeAt, Math.max(0, Math.floor(Math.min(writtenAtSeconds, nowMicros / 1_000_000))))
     if (this.#dirty.size === 0) clock.atTurnEnd(() => this.writeOut())
     this.#dirty.add(peer)
@@ -157,7 +161,9 @@ export class Hints implements HintSink {
     const { disk, directory } = this.#options
     const slash = directory.lastIndexOf("/")
     await new Promise<void>((resolve, reject) => {
-      disk.syncDirectory(slash < 0 ? "." : directory.slice(0, Math.max(slash, 1)), (error) => (error === null ? resolve() : reject(error)))
+      disk.syncDirectory(slash < 0 ? "." : directory.slice(0, Math.max(slash, 1)), (error) =>
+        error === null ? resolve() : reject(error),
+      )
     })
     this.#hasDurableName = true
   }
@@ -166,8 +172,16 @@ export class Hints implements HintSink {
   start(deliver: DeliverHint): void {
     const { disk, clock, metadata, log, diskFailed, pace = NO_PACE, intervalMs = INTERVAL_MS } = this.#options
     this.#delivery = new HintDelivery({
-      disk, clock, metadata, log, diskFailed, deliver, pace, batch: (this.#options.sizes ?? DEFAULT_SIZES).hintBatch,
-      writeOut: () => this.writeOut(), isStopped: () => this.#isHalted,
+      disk,
+      clock,
+      metadata,
+      log,
+      diskFailed,
+      deliver,
+      pace,
+      batch: (this.#options.sizes ?? DEFAULT_SIZES).hintBatch,
+      writeOut: () => this.writeOut(),
+      isStopped: () => this.#isHalted,
     })
     this.#timer = clock.every(intervalMs, () => this.#tick())
     this.#tick()
@@ -204,11 +218,18 @@ export class Hints implements HintSink {
   pendingFiles(): PendingHints[] {
     return [...this.#peers.values()]
       .filter((peer) => peer.fileCount > 0)
-      .map(({ node, fileCount, oldestMicros, newestMicros }) => ({ node, files: fileCount, oldestMicros, newestMicros }))
+      .map(({ node, fileCount, oldestMicros, newestMicros }) => ({
+        node,
+        files: fileCount,
+        oldestMicros,
+        newestMicros,
+      }))
   }
 
   refused(): RefusedHints[] {
-    return [...this.#peers.values()].filter((peer) => peer.setAsideCount > 0).map(({ node, setAsideCount }) => ({ node, count: setAsideCount }))
+    return [...this.#peers.values()]
+      .filter((peer) => peer.setAsideCount > 0)
+      .map(({ node, setAsideCount }) => ({ node, count: setAsideCount }))
   }
 
   stop(): void {
@@ -235,7 +256,11 @@ export class Hints implements HintSink {
       file.close()
     }
     if (header === null) disk.remove(path)
-    else this.#peer(node).adopt({ path, createdAtMicros: header.createdAtMicros, size, deliveredTo: HINT_HEADER_SIZE, refused: [] }, sequence)
+    else
+      this.#peer(node).adopt(
+        { path, createdAtMicros: header.createdAtMicros, size, deliveredTo: HINT_HEADER_SIZE, refused: [] },
+        sequence,
+      )
   }
 
   #peer(node: NodeId): PeerHints {

@@ -205,7 +205,10 @@ export class PeerHints {
       throw error
     }
     this.bytes += HINT_HEADER_SIZE
-    this.#open = { file, hintFile: { path, createdAtMicros: nowMicros, size: file.size, deliveredTo: HINT_HEADER_SIZE, refused: [] } }
+    this.#open = {
+      file,
+      hintFile: { path, createdAtMicros: nowMicros, size: file.size, deliveredTo: HINT_HEADER_SIZE, refused: [] },
+    }
     return this.#open
   }
 }

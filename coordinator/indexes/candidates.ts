@@ -142,8 +142,12 @@ export class Candidates {
 
   #isBehind(token: Token, key: Buffer): boolean {
     const { after } = this.#command
-    return after !== null && key.length > 0 && equalTokens(token, after.token)
-      && comparePartitions(token, key, after.token, after.key) < 0
+    return (
+      after !== null &&
+      key.length > 0 &&
+      equalTokens(token, after.token) &&
+      comparePartitions(token, key, after.token, after.key) < 0
+    )
   }
 }
 

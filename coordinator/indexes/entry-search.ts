@@ -1,7 +1,15 @@
 // Reads the entries of an index: of this node alone, or of several replicas, whose answers are united.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
-import { type EntryPosition, decodeEntry, encodeEntry, shardKey, shardOf, shardRange, shardToken } from "../../data/index-table.ts"
+import {
+  type EntryPosition,
+  decodeEntry,
+  encodeEntry,
+  shardKey,
+  shardOf,
+  shardRange,
+  shardToken,
+} from "../../data/index-table.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ClusteringSlice, type IndexSearch, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
@@ -71,7 +79,11 @@ export class EntrySearch {
   /** Where a search for one term in a range begins. REQUIRES: a range that does not wrap around. */
   startOf(term: Uint8Array, range: TokenRange): Pick<EntryQuery, "target" | "after"> {
     const shard = shardOf(range.start)
-    const after = { token: shardToken(shard), key: shardKey(shard), clustering: encodeEntry(term, range.start, NO_BYTES, NO_BYTES) }
+    const after = {
+      token: shardToken(shard),
+      key: shardKey(shard),
+      clustering: encodeEntry(term, range.start, NO_BYTES, NO_BYTES),
+    }
     return { target: { kind: "range", range: shardRange(range) }, after }
   }
 
@@ -82,14 +94,24 @@ export class EntrySearch {
     let limit = Math.min(query.batch, indexCommandEntries)
     do {
       // Whoever owned the range when the read began may have removed it by now.
-      if (this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since) {
+      if (
+        this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since
+      ) {
         throw new EntriesMovedError(new ReadTimeoutError(query.consistency, 1, 1, false))
       }
       const command: ReadCommand = {
-        table: query.search.index.table, nowSeconds: query.nowSeconds, target: query.target, slices: query.slices,
-        reversed: false, limit, perPartitionLimit: NO_LIMIT, after,
+        table: query.search.index.table,
+        nowSeconds: query.nowSeconds,
+        target: query.target,
+        slices: query.slices,
+        reversed: false,
+        limit,
+        perPartitionLimit: NO_LIMIT,
+        after,
       }
-      const round: Round = await this.#parts.deps.router.tracing.run(query.trace, () => (query.isLocal ? this.#readHere(command) : this.#readReplicas(command, query)))
+      const round: Round = await this.#parts.deps.router.tracing.run(query.trace, () =>
+        query.isLocal ? this.#readHere(command) : this.#readReplicas(command, query),
+      )
       yield round.positions
       after = round.after
       limit = Math.min(2 * limit, indexCommandEntries)
@@ -108,7 +130,9 @@ export class EntrySearch {
     const replicas = chooseReplicas(view, latency, command.table.keyspace, placement.read, consistency)
     if (replicas instanceof UnavailableError) throw replicas
     const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>((resolve) => {
-      exchanges.start(command, consistency, replicas, false, { exchanged: (done, failed) => resolve({ exchange: done, error: failed }) })
+      exchanges.start(command, consistency, replicas, false, {
+        exchanged: (done, failed) => resolve({ exchange: done, error: failed }),
+      })
     })
     if (error !== null) {
       if (exchange.staleEpoch <= epoch) throw error
@@ -116,7 +140,10 @@ export class EntrySearch {
       await caughtUpOr(deps, exchange.staleEpoch, error)
       throw new EntriesMovedError(error)
     }
-    const answers = exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes).map(withoutDead) }))
+    const answers = exchange.answers.map(({ node, bytes }) => ({
+      node,
+      partitions: readResponse(bytes).map(withoutDead),
+    }))
     return roundOf(mergeAnswers(command, answers))
   }
 }
@@ -127,7 +154,9 @@ function withoutDead(partition: ResponsePartition): ResponsePartition {
 }
 
 function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {
-  const positions = partitions.flatMap(({ rows }) => rows.filter(({ live }) => live).map(({ row }) => decodeEntry(row.clustering)))
+  const positions = partitions.flatMap(({ rows }) =>
+    rows.filter(({ live }) => live).map(({ row }) => decodeEntry(row.clustering)),
+  )
   const last = partitions.at(-1)
   // An index has no range tombstones, so every cut follows an entry.
   const clustering = cutAt?.prefix ?? null

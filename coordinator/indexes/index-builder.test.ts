@@ -13,19 +13,40 @@ import { IndexBuilder } from "./index-builder.ts"
 
 const INT = { kind: "native", name: "int" } as const
 const TABLE: TableDescriptor = {
-  id: 1000, uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18", keyspace: "ks", name: "t", nextColumnId: 2, droppedColumns: [], view: null, epoch: 0, truncationEpoch: 0, options: DEFAULT_TABLE_OPTIONS,
+  id: 1000,
+  uuid: "5a1c395e-b41f-11e5-9f22-ba0be0483c18",
+  keyspace: "ks",
+  name: "t",
+  nextColumnId: 2,
+  droppedColumns: [],
+  view: null,
+  epoch: 0,
+  truncationEpoch: 0,
+  options: DEFAULT_TABLE_OPTIONS,
   columns: [
-    { id: 0, name: "k", type: INT, kind: "partition_key", position: 0, reversed: false, hidden: null }, { id: 1, name: "v", type: INT, kind: "regular", position: -1, reversed: false, hidden: null },
+    { id: 0, name: "k", type: INT, kind: "partition_key", position: 0, reversed: false, hidden: null },
+    { id: 1, name: "v", type: INT, kind: "regular", position: -1, reversed: false, hidden: null },
   ],
   indexes: [{ id: 1001, name: "i", kind: "COMPOSITES", column: 1, part: "simple", options: {} }],
 }
 const SCHEMA: SchemaDescriptor = {
   nextTableId: 1002,
-  keyspaces: [{ name: "ks", durableWrites: true, types: [], tables: [TABLE], replication: { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: "1" } }],
+  keyspaces: [
+    {
+      name: "ks",
+      durableWrites: true,
+      types: [],
+      tables: [TABLE],
+      replication: { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: "1" },
+    },
+  ],
 }
 
 /** Metadata that refuses the first `refusals` changes, and a store of one row that fails the first `failures` walks. */
-function parts(refusals: number, failures: number): { metadata: ClusterMetadata; store: LocalStore; proposed: Change[]; walks: () => number; written: Buffer[] } {
+function parts(
+  refusals: number,
+  failures: number,
+): { metadata: ClusterMetadata; store: LocalStore; proposed: Change[]; walks: () => number; written: Buffer[] } {
   const state = applyChange(emptyState("test"), { kind: "schema", expected: 0, schema: SCHEMA })
   const snapshot: Snapshot = buildSnapshot(state, [], null)
   const proposed: Change[] = []
@@ -45,8 +66,23 @@ function parts(refusals: number, failures: number): { metadata: ClusterMetadata;
       if (walks <= failures) return Promise.reject(new Error("the disk is slow today"))
       const key = Buffer.from([0, 0, 0, 7])
       const bytes = rowBytes({
-        isStatic: false, clustering: encodeClustering([]), marker: null, deletion: null, complexDeletions: [],
-        cells: [{ column: 1, path: null, kind: 0, timestampHigh: 0, timestampLow: 5, ttlSeconds: 0, expiresAt: 0, value: key }],
+        isStatic: false,
+        clustering: encodeClustering([]),
+        marker: null,
+        deletion: null,
+        complexDeletions: [],
+        cells: [
+          {
+            column: 1,
+            path: null,
+            kind: 0,
+            timestampHigh: 0,
+            timestampLow: 5,
+            ttlSeconds: 0,
+            expiresAt: 0,
+            value: key,
+          },
+        ],
       })
       sink.partition(tokenOf(key), key, null)
       sink.row(bytes, 0, bytes.length, true)
@@ -71,7 +107,13 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
   const simulation = createSimulation(1)
   const { clock } = simulation.start(1)
   const made = parts(refusals, failures)
-  const builder = new IndexBuilder({ self: 1, store: () => made.store, metadata: made.metadata, clock, log: () => undefined })
+  const builder = new IndexBuilder({
+    self: 1,
+    store: () => made.store,
+    metadata: made.metadata,
+    clock,
+    log: () => undefined,
+  })
   builder.start()
   await simulation.run(10_000)
   builder.stop()

@@ -65,7 +65,8 @@ export class IndexBuilder {
     while (!this.#stopped) {
       try {
         isBuilt ||= await this.build(id)
-        if (isBuilt && this.#find(id) !== null) await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
+        if (isBuilt && this.#find(id) !== null)
+          await metadata.propose({ kind: "viewBuild", view: id, node: self, status: "SUCCESS" })
         break
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
@@ -98,7 +99,7 @@ export class IndexBuilder {
     let said = 0
     let count = 0
     try {
-      for (let isMore = true; isMore; ) {
+      for (let isMore = true; isMore;) {
         if (this.#stopped || this.#find(id) === null) return false
         isMore = await cursor.next(rowsPerStep, sink)
         const rows = sink.take()
@@ -140,5 +141,7 @@ export class IndexBuilder {
 
 /** The tables that hold the entries of indexes. */
 function indexTablesOf(snapshot: Snapshot): TableId[] {
-  return [...snapshot.schema.keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).flatMap(({ indexes }) => indexes.map(({ table }) => table.id))
+  return [...snapshot.schema.keyspaces.values()]
+    .flatMap(({ tables }) => [...tables.values()])
+    .flatMap(({ indexes }) => indexes.map(({ table }) => table.id))
 }

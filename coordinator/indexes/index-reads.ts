@@ -15,7 +15,15 @@
 import { CONSISTENCY, type Consistency, ReadFailureError } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import {
-  type EntryPosition, comparePositions, encodeToken, shardEnd, shardKey, shardOf, shardRange, shardStart, shardToken,
+  type EntryPosition,
+  comparePositions,
+  encodeToken,
+  shardEnd,
+  shardKey,
+  shardOf,
+  shardRange,
+  shardStart,
+  shardToken,
   termPrefix,
 } from "../../data/index-table.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -83,22 +91,27 @@ export class IndexReads {
   /** As Coordinator.read. REQUIRES: a command with an index. */
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { trace } = this.#deps.router.tracing
-    trace?.event(`Executing read on ${command.table.keyspace}.${command.table.name} using index ${command.index?.index.name ?? ""}`)
+    trace?.event(
+      `Executing read on ${command.table.keyspace}.${command.table.name} using index ${command.index?.index.name ?? ""}`,
+    )
     const { clock, router, sizes } = this.#deps
-    const readRows = (plain: ReadCommand, into: RowSink): Promise<void> => new Promise((resolve, reject) => {
-      const done: Completion["done"] = (error) => (error === null ? resolve() : reject(error))
-      router.tracing.run(trace, () => this.#read(plain, consistency, into, { done }))
-    })
+    const readRows = (plain: ReadCommand, into: RowSink): Promise<void> =>
+      new Promise((resolve, reject) => {
+        const done: Completion["done"] = (error) => (error === null ? resolve() : reject(error))
+        router.tracing.run(trace, () => this.#read(plain, consistency, into, { done }))
+      })
     const budget = new TurnBudget(clock, sizes.rowsPerShare)
     const rows = new RowLookups(command, sink, readRows, sizes, budget)
     const read: IndexRead = { command, search: command.index as IndexSearch, consistency, rows, budget, trace }
-    this.#run(read).then(() => rows.out.close()).then(
-      () => completion.done(null),
-      (error: unknown) => {
-        const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
-        completion.done(requestErrorOf(error) ?? new ReadFailureError(consistency, 0, 1, [failure], false))
-      },
-    )
+    this.#run(read)
+      .then(() => rows.out.close())
+      .then(
+        () => completion.done(null),
+        (error: unknown) => {
+          const failure = { address: this.#view.addressOf(this.#view.self), code: FAILURE.unknown }
+          completion.done(requestErrorOf(error) ?? new ReadFailureError(consistency, 0, 1, [failure], false))
+        },
+      )
   }
 
   async #run(read: IndexRead): Promise<void> {
@@ -113,9 +126,11 @@ export class IndexReads {
     const begun: (BegunSearch | null)[] = []
     for (const [index, piece] of pieces.entries()) {
       if (read.rows.isDone) return
-      while (begun.length < Math.min(pieces.length, index + PIECES_AHEAD)) begun.push(this.#begin(read, pieces[begun.length] as RingPiece))
-      const isSearched = this.#isBuilt(read, piece.placement)
-        && (await this.#search(read, piece, begun[index] ?? this.#begin(read, piece)))
+      while (begun.length < Math.min(pieces.length, index + PIECES_AHEAD))
+        begun.push(this.#begin(read, pieces[begun.length] as RingPiece))
+      const isSearched =
+        this.#isBuilt(read, piece.placement) &&
+        (await this.#search(read, piece, begun[index] ?? this.#begin(read, piece)))
       if (!isSearched) await read.rows.scan(piece.range, 0)
     }
   }
@@ -139,7 +154,11 @@ export class IndexReads {
     if (search.term === null || !this.#isBuilt(read, placement)) return null
     const batch = this.#firstBatch(read)
     const part = partToRead(command, range)
-    const rest = this.#entries.search({ ...this.#query(read, placement), ...this.#entries.startOf(search.term, part), batch })
+    const rest = this.#entries.search({
+      ...this.#query(read, placement),
+      ...this.#entries.startOf(search.term, part),
+      batch,
+    })
     const first = rest.next()
     // A search whose results nobody comes for any more may fail.
     first.catch(() => undefined)
@@ -152,7 +171,15 @@ export class IndexReads {
 
   #query(read: IndexRead, placement: Placement): Omit<EntryQuery, "target" | "after" | "batch"> {
     const { command, search, consistency, trace } = read
-    return { search, trace, nowSeconds: command.nowSeconds, consistency, placement, isLocal: this.#isEnough(read, placement), slices: search.slices }
+    return {
+      search,
+      trace,
+      nowSeconds: command.nowSeconds,
+      consistency,
+      placement,
+      isLocal: this.#isEnough(read, placement),
+      slices: search.slices,
+    }
   }
 
   #pieces(command: ReadCommand, range: TokenRange): readonly RingPiece[] {
@@ -166,19 +193,24 @@ export class IndexReads {
   /** Every replica that may be asked has an entry for each of its rows. */
   #isBuilt({ search }: IndexRead, placement: Placement): boolean {
     const built = this.#view.snapshot().viewBuilds.get(search.index.table.id)
-    const nodes = placement === LOCAL_PLACEMENT ? [this.#view.self] : placement.read.filter((node) => this.#view.isAlive(node))
+    const nodes =
+      placement === LOCAL_PLACEMENT ? [this.#view.self] : placement.read.filter((node) => this.#view.isAlive(node))
     return nodes.every((node) => built?.get(node) === "SUCCESS")
   }
 
   /** Only this node is asked. */
   #isEnough({ command, consistency }: IndexRead, placement: Placement): boolean {
     if (placement === LOCAL_PLACEMENT) return true
-    if (consistency === CONSISTENCY.eachQuorum || this.#view.requiredForRead(command.table.keyspace, consistency) !== 1) return false
+    if (consistency === CONSISTENCY.eachQuorum || this.#view.requiredForRead(command.table.keyspace, consistency) !== 1)
+      return false
     return placement.read.includes(this.#view.self)
   }
 
   async #runPartition(read: IndexRead, { token, key }: PartitionKey, placement: Placement): Promise<void> {
-    const { command, search: { term } } = read
+    const {
+      command,
+      search: { term },
+    } = read
     const candidate = new Candidate(command, this.#deps.sizes, token, key)
     if (term === null || command.table.clustering.length === 0 || !this.#isBuilt(read, placement)) candidate.anyRow()
     else {
@@ -194,8 +226,11 @@ export class IndexReads {
     const shard = shardOf(candidate.token)
     const prefix = Buffer.concat([termPrefix(term), encodeClustering([encodeToken(candidate.token)])])
     const rounds = this.#entries.search({
-      ...this.#query(read, placement), target: { kind: "partition", token: shardToken(shard), key: shardKey(shard) },
-      slices: [prefixSlice(prefix)], after: null, batch: this.#firstBatch(read),
+      ...this.#query(read, placement),
+      target: { kind: "partition", token: shardToken(shard), key: shardKey(shard) },
+      slices: [prefixSlice(prefix)],
+      after: null,
+      batch: this.#firstBatch(read),
     })
     for await (const positions of rounds) {
       for (const { key, clustering } of positions) {
@@ -225,7 +260,7 @@ export class IndexReads {
     const candidates = new Candidates(command, this.#deps.sizes)
     const part = partToRead(command, range)
     if (begun === null) {
-      for (let left: TokenRange | null = part; left !== null && !rows.isDone; ) {
+      for (let left: TokenRange | null = part; left !== null && !rows.isDone;) {
         left = await this.#runShards(read, left, placement, candidates)
       }
       return
@@ -244,7 +279,12 @@ export class IndexReads {
    * Several terms: the entries of each 64th of the ring come together, but in the order of terms; they are sorted. Returns what
    * is left to search behind a 64th that has too many and was read as it is.
    */
-  async #runShards(read: IndexRead, part: TokenRange, placement: Placement, candidates: Candidates): Promise<TokenRange | null> {
+  async #runShards(
+    read: IndexRead,
+    part: TokenRange,
+    placement: Placement,
+    candidates: Candidates,
+  ): Promise<TokenRange | null> {
     const { indexCommandEntries: batch, indexSortedEntries, indexSortedBytes } = this.#deps.sizes
     let shard = -1
     let positions: EntryPosition[] = []
@@ -289,5 +329,8 @@ function partToRead({ after }: ReadCommand, range: TokenRange): TokenRange {
 }
 
 function partOfShard(shard: number, { start, end }: TokenRange): TokenRange {
-  return { start: shardOf(start) === shard ? start : shardStart(shard), end: shardOf(end) === shard ? end : shardEnd(shard) }
+  return {
+    start: shardOf(start) === shard ? start : shardStart(shard),
+    end: shardOf(end) === shard ? end : shardEnd(shard),
+  }
 }

@@ -95,7 +95,8 @@ export class IndexSweeper {
     let deleted = 0
     for (const keyspace of this.#options.metadata.current().schema.keyspaces.values()) {
       for (const table of keyspace.tables.values()) {
-        for (const index of table.indexes) if (!this.#stopped && this.#hasGrown(index)) deleted += await this.#sweepIndex(table, index)
+        for (const index of table.indexes)
+          if (!this.#stopped && this.#hasGrown(index)) deleted += await this.#sweepIndex(table, index)
       }
     }
     return deleted
@@ -118,7 +119,7 @@ export class IndexSweeper {
     const sweep: Sweep = { table, index, collected: new Map(), collectedBytes: 0, work: 0, deleted: 0 }
     let shardKey: StoredRow["key"] | null = null
     try {
-      for (let isMore = true; isMore; ) {
+      for (let isMore = true; isMore;) {
         isMore = await cursor.next(ENTRIES_PER_STEP, sink)
         for (const entry of sink.take()) {
           const isNewShard = shardKey !== null && !shardKey.equals(entry.key)
@@ -192,8 +193,12 @@ export class IndexSweeper {
     const { token, key, clustering } = decodeEntry(row.clustering)
     const sink = new RowCollector()
     const command: ReadCommand = {
-      table, nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6), target: { kind: "partition", token, key },
-      reversed: false, perPartitionLimit: NO_LIMIT, after: null,
+      table,
+      nowSeconds: Math.floor(this.#options.clock.nowMicros() / 1e6),
+      target: { kind: "partition", token, key },
+      reversed: false,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
       slices: clustering.length === 0 ? null : [prefixSlice(clustering)],
       // Of entries that name any row of a partition the first live one decides.
       limit: clustering.length === 0 ? 1 : NO_LIMIT,

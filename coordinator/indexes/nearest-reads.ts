@@ -44,21 +44,23 @@ export class NearestReads {
     validateForRead(consistency)
     const { tracing } = this.#parts.deps.router
     const { trace } = tracing
-    this.#find(command, nearest, consistency).then(async (rows) => {
-      if (rows === null) {
-        tracing.run(trace, () => this.#reads.read(command, consistency, sink, completion))
-        return
-      }
-      const group = new GroupSink(sink)
-      const budget = this.#newBudget()
-      for (const row of rows) {
-        if (row.isKept) replayResponse(row.out.view(), group)
-        else await tracing.run(trace, () => this.#readRow(row.command, consistency, group))
-        await budget.spend(1, row.bytes)
-      }
-      group.close()
-      completion.done(null)
-    }).catch((error: unknown) => completion.done(clientErrorOf(error)))
+    this.#find(command, nearest, consistency)
+      .then(async (rows) => {
+        if (rows === null) {
+          tracing.run(trace, () => this.#reads.read(command, consistency, sink, completion))
+          return
+        }
+        const group = new GroupSink(sink)
+        const budget = this.#newBudget()
+        for (const row of rows) {
+          if (row.isKept) replayResponse(row.out.view(), group)
+          else await tracing.run(trace, () => this.#readRow(row.command, consistency, group))
+          await budget.spend(1, row.bytes)
+        }
+        group.close()
+        completion.done(null)
+      })
+      .catch((error: unknown) => completion.done(clientErrorOf(error)))
   }
 
   /** The nearest rows, and perhaps others; null: all rows have to be read. */
@@ -66,13 +68,17 @@ export class NearestReads {
     const { tracing } = this.#parts.deps.router
     const { trace } = tracing
     for (let count = nearest.count + SPARE; count <= MOST_ROWS; count *= FACTOR) {
-      const found = await tracing.run(trace, () => searchReplicas(this.#parts, command, { ...nearest, count }, consistency)).catch(unlessExpected)
+      const found = await tracing
+        .run(trace, () => searchReplicas(this.#parts, command, { ...nearest, count }, consistency))
+        .catch(unlessExpected)
       if (found === null) return null
       const room = { bytes: this.#parts.deps.sizes.nearestKeptBytes }
-      const rows = sortedPlaces(command, found.places)
-        .map((place) => new NearRows(rowCommand(command, place), nearest, found.bound, room))
+      const rows = sortedPlaces(command, found.places).map(
+        (place) => new NearRows(rowCommand(command, place), nearest, found.bound, room),
+      )
       await this.#readAll(rows, (row) => tracing.run(trace, () => this.#readRow(row.command, consistency, row)))
-      if (rows.reduce((sum, { near }) => sum + near, 0) >= nearest.count || found.bound === Number.NEGATIVE_INFINITY) return rows
+      if (rows.reduce((sum, { near }) => sum + near, 0) >= nearest.count || found.bound === Number.NEGATIVE_INFINITY)
+        return rows
     }
     return null
   }
@@ -114,14 +120,25 @@ function unlessExpected(error: unknown): null {
 }
 
 function rowCommand(command: ReadCommand, { token, key, clustering }: NearPlace): ReadCommand {
-  const slices = clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
-  return { ...command, target: { kind: "partition", token, key }, slices, after: null, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT }
+  const slices =
+    clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
+  return {
+    ...command,
+    target: { kind: "partition", token, key },
+    slices,
+    after: null,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+  }
 }
 
 /** In the order of the ring. */
 function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): NearPlace[] {
-  return places.toSorted((a, b) =>
-    comparePartitions(a.token, a.key, b.token, b.key) || table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length))
+  return places.toSorted(
+    (a, b) =>
+      comparePartitions(a.token, a.key, b.token, b.key) ||
+      table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length),
+  )
 }
 
 /** Keeps the rows of one command while there is room, and counts those that are nearer than the bound. */
@@ -145,7 +162,9 @@ class NearRows extends ResponseWriter {
 
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (live && (itemFlags(bytes as Buffer, from) & FLAG.static) === 0) {
-      const cell = decodeRow(new ByteReader(bytes, from, to)).cells.find(({ column }) => column === this.#nearest.column)
+      const cell = decodeRow(new ByteReader(bytes, from, to)).cells.find(
+        ({ column }) => column === this.#nearest.column,
+      )
       const value = cell !== undefined && isLiveCell(cell, this.command.nowSeconds) ? cell.value : null
       if (value !== null && (this.#nearest.wanted.to(value as Buffer) ?? this.#bound) > this.#bound) this.near++
     }

@@ -14,7 +14,10 @@ import type { EntrySearchDeps } from "./entry-search.ts"
 
 /** Each row is named once. Null: some replica cannot tell, or is missing. Rejects with what this node's store throws. */
 export async function searchReplicas(
-  parts: EntrySearchDeps, command: ReadCommand, nearest: Nearest, consistency: Consistency,
+  parts: EntrySearchDeps,
+  command: ReadCommand,
+  nearest: Nearest,
+  consistency: Consistency,
 ): Promise<NearestRows | null> {
   const { view, latency } = parts
   const { keyspace } = command.table
@@ -29,13 +32,23 @@ export async function searchReplicas(
 }
 
 async function ask(
-  { deps, exchanges }: EntrySearchDeps, node: NodeId, command: ReadCommand, nearest: Nearest, consistency: Consistency,
+  { deps, exchanges }: EntrySearchDeps,
+  node: NodeId,
+  command: ReadCommand,
+  nearest: Nearest,
+  consistency: Consistency,
 ): Promise<NearestRows | null> {
   if (node === deps.self) return (await deps.store.nearest?.(command.table.id, nearest)) ?? null
   const response = await new Promise<Buffer | undefined>((resolve) => {
-    exchanges.start({ ...command, namesOf: nearest }, consistency, { required: 1, contacts: [node], spares: [] }, false, {
-      exchanged: ({ answers }, error) => resolve(error === null ? answers[0]?.bytes : undefined),
-    })
+    exchanges.start(
+      { ...command, namesOf: nearest },
+      consistency,
+      { required: 1, contacts: [node], spares: [] },
+      false,
+      {
+        exchanged: ({ answers }, error) => resolve(error === null ? answers[0]?.bytes : undefined),
+      },
+    )
   })
   return response === undefined ? null : readNearest(response)
 }
@@ -49,5 +62,11 @@ function unite(answers: readonly NearestRows[], count: number): NearestRows {
   }
   const places = [...rows.values()]
   const leftOut = places[count]?.similarity ?? Number.NEGATIVE_INFINITY
-  return { places: places.slice(0, count), bound: maxOf(answers.map(({ bound }) => bound), leftOut) }
+  return {
+    places: places.slice(0, count),
+    bound: maxOf(
+      answers.map(({ bound }) => bound),
+      leftOut,
+    ),
+  }
 }

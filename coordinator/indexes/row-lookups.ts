@@ -59,7 +59,7 @@ export class RowLookups {
   /** REQUIRES: all entries of the candidates have been seen. */
   async read(candidates: readonly Candidate[]): Promise<void> {
     const commands = this.#commandsOf(candidates)
-    for (let next = commands.next(); next.done !== true && !this.isDone; ) {
+    for (let next = commands.next(); next.done !== true && !this.isDone;) {
       const lookups: Lookup[] = []
       // The rows that are expected of these lookups: more than the limit allows would be read in vain.
       let rows = 0
@@ -85,7 +85,7 @@ export class RowLookups {
    * partition with few matches would be scanned to its end, and the entries would never be used.
    */
   async scanAhead(candidate: Candidate, rows: number): Promise<void> {
-    for (let left = rows; left > 0 && !candidate.isSettled && !this.isDone; ) {
+    for (let left = rows; left > 0 && !candidate.isSettled && !this.isDone;) {
       const limit = Math.min(left, this.#command.limit)
       const sink = new PositionSink(this.out)
       await this.#stream({ ...this.#partitionCommand(candidate, candidate.after), limit }, sink)

@@ -51,13 +51,22 @@ export class Checkpoint {
   /** The ranges, each with how far it is copied already. */
   rangesOf(table: TableId, since: Epoch, ranges: readonly TokenRange[]): CopiedRange[] {
     const saved = this.#tables[table]
-    const known = new Map((saved?.since === since ? saved.ranges : []).map(({ start, end, upTo }) => [`${start} ${end}`, parseToken(upTo)]))
+    const known = new Map(
+      (saved?.since === since ? saved.ranges : []).map(({ start, end, upTo }) => [`${start} ${end}`, parseToken(upTo)]),
+    )
     return ranges.flatMap(unwrap).map((range) => ({ range, upTo: known.get(nameOf(range)) ?? range.start }))
   }
 
   /** Resolves when it is durable. REQUIRES: one at a time. */
   async save(table: TableId, since: Epoch, ranges: readonly CopiedRange[]): Promise<void> {
-    this.#tables[table] = { since, ranges: ranges.map(({ range, upTo }) => ({ start: formatToken(range.start), end: formatToken(range.end), upTo: formatToken(upTo) })) }
+    this.#tables[table] = {
+      since,
+      ranges: ranges.map(({ range, upTo }) => ({
+        start: formatToken(range.start),
+        end: formatToken(range.end),
+        upTo: formatToken(upTo),
+      })),
+    }
     const request = this.#request === "" ? {} : { request: this.#request }
     await this.#file.write({ move: this.#move, ...request, tables: this.#tables } satisfies Saved)
   }

@@ -28,7 +28,11 @@ export class CopiedPage implements RowSink {
   /** In memory that a worker can read, too: in `spare`, if that is large enough. */
   shared(spare: SharedArrayBuffer | undefined): Uint8Array<SharedArrayBuffer> {
     const { length } = this.#out
-    const memory = new Uint8Array(spare !== undefined && spare.byteLength >= length ? spare : new SharedArrayBuffer(length + (length >> 3)), 0, length)
+    const memory = new Uint8Array(
+      spare !== undefined && spare.byteLength >= length ? spare : new SharedArrayBuffer(length + (length >> 3)),
+      0,
+      length,
+    )
     memory.set(this.#out.view())
     return memory
   }

@@ -27,7 +27,13 @@ interface QuorumGroup {
   readonly factor: number
 }
 
-export function sourcesOfMove(snapshot: Snapshot, liveness: Liveness, keyspace: string, { read, next }: Placement, isView: boolean): Sources {
+export function sourcesOfMove(
+  snapshot: Snapshot,
+  liveness: Liveness,
+  keyspace: string,
+  { read, next }: Placement,
+  isView: boolean,
+): Sources {
   const left = read.filter((node) => !isLost(snapshot, node))
   const going = left.filter((node) => liveness.isAlive(node) && !next.includes(node))
   const preferred = [...going, ...left.filter((node) => next.includes(node))]
@@ -38,16 +44,25 @@ export function sourcesOfMove(snapshot: Snapshot, liveness: Liveness, keyspace: 
 
 /** `dataCenter` null: of any. */
 export function sourcesOfRebuild(
-  snapshot: Snapshot, liveness: Liveness, self: NodeId, { read }: Placement, dataCenter: string | null,
+  snapshot: Snapshot,
+  liveness: Liveness,
+  self: NodeId,
+  { read }: Placement,
+  dataCenter: string | null,
   keyspace: string,
 ): Sources {
   const isThere = (node: NodeId): boolean => dataCenter === null || snapshot.nodes.get(node)?.dataCenter === dataCenter
   const others = read.filter((node) => node !== self && !isLost(snapshot, node) && isThere(node))
   const replication = readReplication(snapshot, keyspace)
-  const groups = dataCenter === null
-    ? quorumGroups(snapshot, replication, others)
-    : [{ owners: others, factor: factorOf(replication, dataCenter) }]
-  return choose(liveness, groups, others.filter((node) => liveness.isAlive(node)))
+  const groups =
+    dataCenter === null
+      ? quorumGroups(snapshot, replication, others)
+      : [{ owners: others, factor: factorOf(replication, dataCenter) }]
+  return choose(
+    liveness,
+    groups,
+    others.filter((node) => liveness.isAlive(node)),
+  )
 }
 
 function readReplication(snapshot: Snapshot, keyspace: string): Replication {
@@ -60,8 +75,10 @@ function readReplication(snapshot: Snapshot, keyspace: string): Replication {
  * lost.
  */
 function quorumGroups({ nodes }: Snapshot, replication: Replication, owners: readonly NodeId[]): QuorumGroup[] {
-  const local = [...replication.dataCenters]
-    .map(([name, factor]) => ({ owners: owners.filter((node) => nodes.get(node)?.dataCenter === name), factor }))
+  const local = [...replication.dataCenters].map(([name, factor]) => ({
+    owners: owners.filter((node) => nodes.get(node)?.dataCenter === name),
+    factor,
+  }))
   return [...local, { owners, factor: replication.factor }]
 }
 

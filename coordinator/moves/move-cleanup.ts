@@ -17,7 +17,8 @@ export interface CleanupOptions {
 
 /** Rejects with the first failure after all tables were tried: on a full disk, one table may make room for another. */
 export async function cleanUpAfterMove(
-  { self, metadata, cleanUp, autoSnapshot }: CleanupOptions, goesOn: () => boolean,
+  { self, metadata, cleanUp, autoSnapshot }: CleanupOptions,
+  goesOn: () => boolean,
 ): Promise<void> {
   const snapshot = metadata.current()
   let failure: unknown = null

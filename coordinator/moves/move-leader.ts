@@ -2,7 +2,11 @@
 // the next step when the nodes are done with the current one.
 import type { NodeId } from "../../runtime/network.ts"
 import {
-  type ClusterMetadata, type Liveness, MetadataUnavailableError, type Snapshot, StaleSchemaError,
+  type ClusterMetadata,
+  type Liveness,
+  MetadataUnavailableError,
+  type Snapshot,
+  StaleSchemaError,
 } from "../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../cluster/features.ts"
 import type { Move, MoveChange } from "../cluster/move.ts"
@@ -50,9 +54,8 @@ export class MoveLeader {
     }
     if (!waitingFor.every((node) => move.done.includes(node))) return null
     // Commands refuse such a change, but two of them may have been checked at the same time on different nodes.
-    const stranded = move.step === "copy" && (move.kind === "replication" || move.kind === "leave")
-      ? strandedKeyspace(snapshot)
-      : null
+    const stranded =
+      move.step === "copy" && (move.kind === "replication" || move.kind === "leave") ? strandedKeyspace(snapshot) : null
     if (stranded === null) return change
     if (isLegacy && move.kind === "replication") return null
     log(`Aborting the range movement: it would leave keyspace ${stranded} with no replica`)
@@ -64,8 +67,10 @@ export class MoveLeader {
     const { self, liveness, metadata } = this.#options
     const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
     // Lost nodes are not read.
-    return isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node))
-      && [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
+    return (
+      isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node)) &&
+      [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
+    )
   }
 }
 
@@ -85,8 +90,9 @@ function queuedMove(snapshot: Snapshot): MoveChange | null {
   if (removed !== undefined) {
     return { kind: "beginMove", move: { kind: "remove", node: removed.node, replaced: 0 }, descriptor: null }
   }
-  const hasUnreadReplicas = [...snapshot.schema.keyspaces.keys()]
-    .some((keyspace) => snapshot.replication(keyspace).readers !== null)
+  const hasUnreadReplicas = [...snapshot.schema.keyspaces.keys()].some(
+    (keyspace) => snapshot.replication(keyspace).readers !== null,
+  )
   return hasUnreadReplicas
     ? { kind: "beginMove", move: { kind: "replication", node: 0, replaced: 0 }, descriptor: null }
     : null

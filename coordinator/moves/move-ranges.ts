@@ -19,7 +19,8 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
     const end: Token = { high: range.endHigh, low: range.endLow }
     const before = wanted.at(-1)
     const own = `${range.placement.read.toSorted().join()}/${range.placement.next.toSorted().join()}`
-    if (before !== undefined && own === owners && equalTokens(before.end, start)) wanted[wanted.length - 1] = { start: before.start, end }
+    if (before !== undefined && own === owners && equalTokens(before.end, start))
+      wanted[wanted.length - 1] = { start: before.start, end }
     else wanted.push({ start, end })
     owners = own
   }
@@ -32,7 +33,11 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
  * of a keyspace that has too few nodes for the former one, unless `isLegacy`: older releases do not.
  */
 export function missingRanges(
-  snapshot: Snapshot, keyspace: string, node: NodeId, kind: TableSchema["kind"] = "table", isLegacy = false,
+  snapshot: Snapshot,
+  keyspace: string,
+  node: NodeId,
+  kind: TableSchema["kind"] = "table",
+  isLegacy = false,
 ): TokenRange[] {
   const replication = snapshot.replication(keyspace)
   const former = kind === "view" ? null : replication.readers
@@ -40,8 +45,10 @@ export function missingRanges(
   return rangesWhere(snapshot, keyspace, ({ placement: { pending, read, next } }) => {
     if (pending.includes(node)) return true
     if (former === null || !next.includes(node)) return false
-    return read.some((owner) => !next.includes(owner))
-      || (!isLegacy && weakensQuorums(former, replication, read.map(dataCenterOf)))
+    return (
+      read.some((owner) => !next.includes(owner)) ||
+      (!isLegacy && weakensQuorums(former, replication, read.map(dataCenterOf)))
+    )
   })
 }
 
@@ -61,24 +68,35 @@ export function awaited(snapshot: Snapshot, isLegacy = false): readonly NodeId[]
   if (move.step === "clean") return members.filter((node) => node === move.node || nodes.get(node)?.tokens.length !== 0)
   const keyspaces = [...schema.keyspaces.keys()]
   const copying = members.filter((node) =>
-    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0))
+    keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0),
+  )
   // Whoever leaves hands over what it has for others.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
 }
 
 /** Of every range a quorum of those who were read, and of those who are, know something. */
 export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => boolean): boolean {
-  return [...snapshot.schema.keyspaces.keys()].every((keyspace) => snapshot.ranges(keyspace).every(({ placement }) =>
-    [placement.read, placement.next].every((owners) => owners.length === 0 || owners.filter(knows).length >= quorum(owners.length))))
+  return [...snapshot.schema.keyspaces.keys()].every((keyspace) =>
+    snapshot
+      .ranges(keyspace)
+      .every(({ placement }) =>
+        [placement.read, placement.next].every(
+          (owners) => owners.length === 0 || owners.filter(knows).length >= quorum(owners.length),
+        ),
+      ),
+  )
 }
 
 /** REQUIRES: the switch step of a replication move. */
 export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
-  return Object.fromEntries([...snapshot.formerReplications.keys()].map((keyspace) => {
-    const nodes = snapshot.ranges(keyspace)
-      .flatMap(({ placement: { read, write } }) => write.filter((node) => !read.includes(node)))
-    return [keyspace, [...new Set(nodes)]]
-  }))
+  return Object.fromEntries(
+    [...snapshot.formerReplications.keys()].map((keyspace) => {
+      const nodes = snapshot
+        .ranges(keyspace)
+        .flatMap(({ placement: { read, write } }) => write.filter((node) => !read.includes(node)))
+      return [keyspace, [...new Set(nodes)]]
+    }),
+  )
 }
 
 /**
@@ -86,7 +104,10 @@ export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
  * up.
  */
 export function isSnapshotDue(snapshot: Snapshot, keyspace: string, node: NodeId): boolean {
-  const { move, schemaDescriptor: { keyspaces } } = snapshot
+  const {
+    move,
+    schemaDescriptor: { keyspaces },
+  } = snapshot
   if (move?.step !== "clean" || move.done.includes(node)) return false
   if (move.dropped !== undefined) {
     return Object.hasOwn(move.dropped, keyspace) && move.dropped[keyspace]?.includes(node) === true

@@ -82,8 +82,12 @@ export class Mover {
   get blockers(): readonly NodeId[] {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
-    const unfinished = (awaited(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter((node) => snapshot.move?.done.includes(node) === false)
-    return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter((node) => !liveness.isAlive(node) && !isLost(snapshot, node))
+    const unfinished = (awaited(snapshot) ?? this.#awaitedBySwitch(snapshot)).filter(
+      (node) => snapshot.move?.done.includes(node) === false,
+    )
+    return [...new Set([...unfinished, ...(this.#copying?.awaited ?? [])])].filter(
+      (node) => !liveness.isAlive(node) && !isLost(snapshot, node),
+    )
   }
 
   /** By node: why its part of the move keeps failing. */
@@ -104,7 +108,12 @@ export class Mover {
     if (move === null || this.#isStopped) return
     this.#failure.observe(move)
     const step = `${move.epoch} ${move.step}`
-    if (this.#step === step || move.done.includes(this.#options.self) || awaited(snapshot)?.includes(this.#options.self) !== true) return
+    if (
+      this.#step === step ||
+      move.done.includes(this.#options.self) ||
+      awaited(snapshot)?.includes(this.#options.self) !== true
+    )
+      return
     this.#step = step
     this.#work(move).catch((error: unknown) => {
       if (kindOfError(error) !== "expected") throw error
@@ -158,10 +167,13 @@ export class Mover {
     const snapshot = metadata.current()
     const write = (value: unknown): Promise<void> => checkpoint.write(value).then(() => this.#failure.recovered(move))
     const copying = this.#copyAll({
-      title: nameOf(move), snapshot, goesOn,
+      title: nameOf(move),
+      snapshot,
+      goesOn,
       checkpoint: new Checkpoint({ read: () => checkpoint.read(), write }, move.epoch),
       rangesOf: (keyspace, kind) => missingRanges(snapshot, keyspace, self, kind),
-      sourcesOf: (keyspace, placement, isView) => sourcesOfMove(metadata.current(), liveness, keyspace, placement, isView),
+      sourcesOf: (keyspace, placement, isView) =>
+        sourcesOfMove(metadata.current(), liveness, keyspace, placement, isView),
     })
     this.#copied = copying.catch(() => undefined)
     await copying

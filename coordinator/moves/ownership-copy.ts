@@ -55,13 +55,21 @@ export class OwnershipCopy {
       if (length === 0) continue
       log(`${title}: copying ${length} ranges of ${name}`)
       // Base tables first: rows that come to them tell their views.
-      const stored = [...tables.values()].filter(({ kind }) => kind === "table" || kind === "view").sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
-      if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name)) await this.#copyProposals(name)
+      const stored = [...tables.values()]
+        .filter(({ kind }) => kind === "table" || kind === "view")
+        .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
+      if (stored.length > 0 && snapshot.schemaDescriptor.keyspaces.some((keyspace) => keyspace.name === name))
+        await this.#copyProposals(name)
       for (const table of stored) if (goesOn()) await this.#copyTable(table, rangesOf(name, table.kind))
     }
     this.awaited.clear()
-    const [rows, bytes] = [this.figures.reduce((sum, one) => sum + one.rows, 0), this.figures.reduce((sum, one) => sum + one.bytes, 0)]
-    log(`${title}: copied ${rows} rows, ${(bytes / 1e6).toFixed(1)} MB, in ${((clock.monotonicMs() - startedMs) / 1000).toFixed(1)} s`)
+    const [rows, bytes] = [
+      this.figures.reduce((sum, one) => sum + one.rows, 0),
+      this.figures.reduce((sum, one) => sum + one.bytes, 0),
+    ]
+    log(
+      `${title}: copied ${rows} rows, ${(bytes / 1e6).toFixed(1)} MB, in ${((clock.monotonicMs() - startedMs) / 1000).toFixed(1)} s`,
+    )
   }
 
   async #copyProposals(keyspace: string): Promise<void> {
@@ -70,11 +78,13 @@ export class OwnershipCopy {
     let failure: unknown = null
     const isWanted = (): boolean => failure === null && goesOn()
     // All workers have ended before a failure counts, so that none of them runs beside the next attempt.
-    await Promise.all(Array.from({ length: RANGES_AT_ONCE }, async () => {
-      for (let range = ranges.shift(); range !== undefined && isWanted(); range = ranges.shift()) {
-        await this.#copyProposalsOf(keyspace, range, isWanted).catch((error: unknown) => void (failure ??= error))
-      }
-    }))
+    await Promise.all(
+      Array.from({ length: RANGES_AT_ONCE }, async () => {
+        for (let range = ranges.shift(); range !== undefined && isWanted(); range = ranges.shift()) {
+          await this.#copyProposalsOf(keyspace, range, isWanted).catch((error: unknown) => void (failure ??= error))
+        }
+      }),
+    )
     if (failure !== null) throw failure
     await this.#deps.durable()
   }
@@ -93,7 +103,10 @@ export class OwnershipCopy {
         return
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
-        retries.failed(error, asked.map((node) => nodes.get(node)?.listenAddress ?? ""))
+        retries.failed(
+          error,
+          asked.map((node) => nodes.get(node)?.listenAddress ?? ""),
+        )
       }
     }
   }
@@ -106,7 +119,9 @@ export class OwnershipCopy {
       if (awaited.length === 0) return nodes
       for (const node of awaited.filter((one) => waitedMs >= SILENT_WAIT_MS && !this.awaited.has(one))) {
         this.awaited.add(node)
-        this.#deps.log(`${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is dead for good, remove or replace it`)
+        this.#deps.log(
+          `${title}: waiting for ${snapshot.nodes.get(node)?.listenAddress}. If it is dead for good, remove or replace it`,
+        )
       }
       await this.#deps.clock.sleep(WAIT_MS)
     }
@@ -121,9 +136,13 @@ export class OwnershipCopy {
     const ranges = checkpoint.rangesOf(table.id, since, wanted)
     const now = (): TableSchema | null => metadata.current().schema.tableById(table.id)
     const copy = new TableCopy(this.#deps, {
-      table, ranges, now, sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
+      table,
+      ranges,
+      now,
+      sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
       // A table that is dropped has no rows any more.
-      goesOn: () => goesOn() && now() !== null, reached: () => checkpoint.save(table.id, since, ranges),
+      goesOn: () => goesOn() && now() !== null,
+      reached: () => checkpoint.save(table.id, since, ranges),
     })
     this.figures.push(copy.figures)
     await copy.run()

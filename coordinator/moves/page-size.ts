@@ -28,7 +28,10 @@ export class PageSize {
 
   came(rows: number, bytes: number, tookMs: number): void {
     this.#quickestMs = Math.min(this.#quickestMs, tookMs)
-    this.#bytes = tookMs - this.#quickestMs > LONG_MS ? Math.max(LEAST_BYTES, this.#bytes / STEP) : Math.min(MOST_BYTES, this.#bytes * STEP)
+    this.#bytes =
+      tookMs - this.#quickestMs > LONG_MS
+        ? Math.max(LEAST_BYTES, this.#bytes / STEP)
+        : Math.min(MOST_BYTES, this.#bytes * STEP)
     if (rows === 0) return
     this.rows = Math.max(1, Math.min(this.#maxRows, 4 * this.rows, Math.floor((this.#bytes * rows) / bytes)))
   }

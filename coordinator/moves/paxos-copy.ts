@@ -14,7 +14,11 @@ import type { CopierDeps } from "./table-copy.ts"
 
 /** Rejects with the RequestError of a source, or with what the disk says. The caller makes it durable. */
 export function copyProposals(
-  deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, source: NodeId,
+  deps: CopierDeps,
+  schema: Schema,
+  keyspace: string,
+  range: TokenRange,
+  source: NodeId,
 ): Promise<void> {
   return applyPages(deps, schema, range, source, (nowSeconds) => new LatestProposals(schema, keyspace, nowSeconds))
 }
@@ -25,21 +29,36 @@ export function copyProposals(
  * `copyProposals` does.
  */
 export function reapplyCommits(
-  deps: CopierDeps, schema: Schema, keyspace: string, range: TokenRange, self: NodeId,
+  deps: CopierDeps,
+  schema: Schema,
+  keyspace: string,
+  range: TokenRange,
+  self: NodeId,
 ): Promise<void> {
   return applyPages(deps, schema, range, self, (nowSeconds) => new CommittedUpdates(schema, keyspace, nowSeconds))
 }
 
 async function applyPages(
-  deps: CopierDeps, schema: Schema, range: TokenRange, source: NodeId, newPage: (nowSeconds: number) => PaxosPage,
+  deps: CopierDeps,
+  schema: Schema,
+  range: TokenRange,
+  source: NodeId,
+  newPage: (nowSeconds: number) => PaxosPage,
 ): Promise<void> {
   let after: ReadCommand["after"] = null
-  for (let limit = deps.sizes.paxosPageRows; ; ) {
+  for (let limit = deps.sizes.paxosPageRows; ;) {
     const nowSeconds = Math.floor(deps.clock.nowMicros() / 1e6)
     const page = newPage(nowSeconds)
     const command: ReadCommand = {
-      table: paxosTable(schema), nowSeconds, target: { kind: "range", range }, slices: null, reversed: false,
-      limit, perPartitionLimit: NO_LIMIT, after, isBulk: true,
+      table: paxosTable(schema),
+      nowSeconds,
+      target: { kind: "range", range },
+      slices: null,
+      reversed: false,
+      limit,
+      perPartitionLimit: NO_LIMIT,
+      after,
+      isBulk: true,
     }
     try {
       await deps.readFrom(command, [source], page)

@@ -44,7 +44,9 @@ export class Rebuild {
    * interrupts begins again. Rejects with the reason when the stream fails.
    */
   async run(
-    keyspace: string | null, dataCenter: string | null, untilStable?: (goesOn: () => boolean) => Promise<void>,
+    keyspace: string | null,
+    dataCenter: string | null,
+    untilStable?: (goesOn: () => boolean) => Promise<void>,
   ): Promise<RebuildOutcome> {
     if (this.#isRunning) return "busy"
     this.#isRunning = true
@@ -86,7 +88,10 @@ export class Rebuild {
     // Only the same command resumes: other sources may have rows that the earlier ones lacked.
     const checkpoint = new Checkpoint(rebuilding, 0, JSON.stringify([keyspace, dataCenter]))
     await this.#copy({
-      title: "Rebuild", snapshot, checkpoint, goesOn,
+      title: "Rebuild",
+      snapshot,
+      checkpoint,
+      goesOn,
       rangesOf: (name) => (keyspace === null || name === keyspace ? ownedRanges(snapshot, name, self) : []),
       sourcesOf: (name, placement) => this.#sources(name, placement, dataCenter),
     })

@@ -27,8 +27,9 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
   const claim = (bytes: number): void => {
     if (bytes > budgetBytes) {
       const { freeBytes, sstableBytes, memtableBytes } = measure()
-      const keptBytes = memtableBytes
-        + Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
+      const keptBytes =
+        memtableBytes +
+        Math.min(Math.max(Math.ceil(sstableBytes * RESERVE_RATIO), MIN_RESERVE_BYTES), MAX_RESERVE_BYTES)
       if (bytes > freeBytes - keptBytes) {
         throw new StreamSpaceError(
           `not enough disk space: ${freeBytes} bytes are free, and ${keptBytes} are kept for flushes and metadata`,
@@ -50,13 +51,16 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
         },
       }
     },
-    files: files === null ? null : {
-      beginCopy: (table) => files.beginCopy(table),
-      ingest: async (table, rows) => {
-        claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))
-        await files.ingest(table, rows)
-      },
-    },
+    files:
+      files === null
+        ? null
+        : {
+            beginCopy: (table) => files.beginCopy(table),
+            ingest: async (table, rows) => {
+              claim(rows.reduce((sum, { memory }) => sum + memory.length, 0))
+              await files.ingest(table, rows)
+            },
+          },
   }
   return { ...deps, ...guarded }
 }

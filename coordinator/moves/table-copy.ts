@@ -37,7 +37,10 @@ const SOURCE_WAIT_MS = 100
 export interface RowFiles {
   /** Before the first row is read; what it returns is called when the last has come. */
   beginCopy(table: TableId): () => void
-  ingest(table: TableId, rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean }[]): Promise<void>
+  ingest(
+    table: TableId,
+    rows: readonly { readonly memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean }[],
+  ): Promise<void>
 }
 
 export interface CopierDeps {
@@ -121,7 +124,14 @@ export class TableCopy {
     this.#pageSize = new PageSize(deps.sizes.streamPageRows)
     this.#plan = plan
     this.#left = ranges.filter(({ range, upTo }) => !isSame(range.end, upTo))
-    this.figures = { keyspace: table.keyspace, table: table.name, rows: 0, bytes: 0, ranges: ranges.length, rangesDone: ranges.length - this.#left.length }
+    this.figures = {
+      keyspace: table.keyspace,
+      table: table.name,
+      rows: 0,
+      bytes: 0,
+      ranges: ranges.length,
+      rangesDone: ranges.length - this.#left.length,
+    }
   }
 
   /** Resolves when all is durable, or nobody needs it any more. Rejects when the disk refuses or a page stalls. */
@@ -153,7 +163,8 @@ export class TableCopy {
   async #work(): Promise<void> {
     const out = new ByteWriter(1024)
     try {
-      for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift()) await this.#copy(next, out)
+      for (let next = this.#left.shift(); next !== undefined && this.#goesOn; next = this.#left.shift())
+        await this.#copy(next, out)
     } catch (error) {
       if (error instanceof StreamStalledError) this.#stall ??= error
       else this.#failure ??= error
@@ -184,13 +195,16 @@ export class TableCopy {
     this.figures.rows += page.rows
     this.figures.bytes += page.bytes
     if (page.bytes === 0) return
-    if (this.#files !== null) this.#chunk.push({ memory: page.shared(this.#spare.pop()), time, isVoid: () => time.isVoid(id) })
+    if (this.#files !== null)
+      this.#chunk.push({ memory: page.shared(this.#spare.pop()), time, isVoid: () => time.isVoid(id) })
     else for (const mutation of page.mutations()) await time.apply(mutation)
     this.#chunkBytes += page.bytes
   }
 
   #saveMeanwhile(): void {
-    this.#saving = this.#save().catch((error: unknown) => void (this.#failure ??= error)).finally(() => (this.#saving = null))
+    this.#saving = this.#save()
+      .catch((error: unknown) => void (this.#failure ??= error))
+      .finally(() => (this.#saving = null))
   }
 
   /** Makes durable what has come so far, and then how far it reaches. REQUIRES: all chunks before it are durable, since that includes them. */
@@ -202,7 +216,9 @@ export class TableCopy {
     if (chunk.length + reached.size === 0) return
     if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
     // Asked again: the build of an index that was made meanwhile has not seen the new file.
-    if (this.#files === null) for (const { memory, time } of chunk) for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
+    if (this.#files === null)
+      for (const { memory, time } of chunk)
+        for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
     for (const { memory } of chunk) this.#spare.push(memory.buffer)
     await this.#deps.durable()
     for (const [part, token] of reached) part.upTo = token
@@ -233,7 +249,10 @@ export class TableCopy {
         return { page, time, end }
       } catch (error) {
         if (kindOfError(error) !== "expected") throw error
-        retries.failed(error, sources.map((node) => this.#addressOf(node)))
+        retries.failed(
+          error,
+          sources.map((node) => this.#addressOf(node)),
+        )
         this.#pageSize.failed()
         await clock.sleep(RETRY_MS)
       }
@@ -243,7 +262,10 @@ export class TableCopy {
 
   /** Resolves with the position of the next page, or null at the end of the range. */
   async #readOnce(
-    range: TokenRange, from: ReadPosition | null, sources: readonly NodeId[], sink: RowSink,
+    range: TokenRange,
+    from: ReadPosition | null,
+    sources: readonly NodeId[],
+    sink: RowSink,
   ): Promise<ReadPosition | null> {
     const table = this.#plan.now() ?? this.#plan.table
     const nowSeconds = Math.floor(this.#deps.clock.nowMicros() / 1e6)

@@ -58,7 +58,12 @@ export const NO_STATE: AcceptorState = { promised: null, accepted: null, committ
 
 /** A new proposal. `committed`: what was decided last. */
 export function proposalAfter(committed: Proposal | null, ballot: Ballot, epoch: number, update: Buffer): Proposal {
-  return { ballot, epoch, update, lineage: update.length === 0 ? [] : lineageAfter(ballot.micros, committed?.lineage ?? null) }
+  return {
+    ballot,
+    epoch,
+    update,
+    lineage: update.length === 0 ? [] : lineageAfter(ballot.micros, committed?.lineage ?? null),
+  }
 }
 
 /** An update is accepted that may be decided, and is not known to be committed. */
@@ -67,32 +72,52 @@ export function isUnfinished({ accepted, committed }: Pick<AcceptorState, "accep
 }
 
 /** `state` is the same object when nothing is to be kept. */
-export function prepare(state: AcceptorState, ballot: Ballot): { readonly state: AcceptorState; readonly answer: PrepareAnswer } {
+export function prepare(
+  state: AcceptorState,
+  ballot: Ballot,
+): { readonly state: AcceptorState; readonly answer: PrepareAnswer } {
   const { promised, accepted, committed } = state
-  if (isAfter(ballot, promised)) return { state: { ...state, promised: ballot }, answer: { promised: true, ballot, accepted, committed } }
+  if (isAfter(ballot, promised))
+    return { state: { ...state, promised: ballot }, answer: { promised: true, ballot, accepted, committed } }
   const again = promised !== null && equalBallots(promised, ballot)
   return { state, answer: { promised: again, ballot: promised, accepted, committed } }
 }
 
-export function propose(state: AcceptorState, proposal: Proposal): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
+export function propose(
+  state: AcceptorState,
+  proposal: Proposal,
+): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
   const { promised, settled } = state
   const { ballot } = proposal
   // The same message again, whose first answer was lost or is late.
-  if (settled !== null && equalBallots(settled, ballot)) return { state, answer: { accepted: true, superseded: false, ballot } }
+  if (settled !== null && equalBallots(settled, ballot))
+    return { state, answer: { accepted: true, superseded: false, ballot } }
   const fits = isAfter(ballot, promised) || (promised !== null && equalBallots(promised, ballot))
   // "Never accepted" lets the proposer try anew. It is said only when nothing later could hide that it was.
   if (!fits) return { state, answer: { accepted: false, superseded: !isAfter(ballot, settled), ballot: promised } }
-  return { state: { ...state, promised: ballot, accepted: proposal, settled: ballot }, answer: { accepted: true, superseded: false, ballot } }
+  return {
+    state: { ...state, promised: ballot, accepted: proposal, settled: ballot },
+    answer: { accepted: true, superseded: false, ballot },
+  }
 }
 
 /** `digest`: of this replica's rows, read after `state` was; null: they were not. */
-export function consider(state: AcceptorState, offer: Offer, digest: Buffer | null): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
+export function consider(
+  state: AcceptorState,
+  offer: Offer,
+  digest: Buffer | null,
+): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
   const { promised, settled, committed } = state
   const { ballot } = offer.proposal
   if (!isAfter(ballot, promised)) {
     const accepted = settled !== null && equalBallots(settled, ballot)
     return { state, answer: { accepted, superseded: settled !== null && isAfter(settled, ballot), ballot: promised } }
   }
-  const knowsTheSame = !isUnfinished(state) && committed?.ballot.micros === offer.committed?.micros && digest?.equals(offer.digest) === true
-  return knowsTheSame ? propose(state, offer.proposal) : { state: { ...state, promised: ballot }, answer: { accepted: false, superseded: false, ballot } }
+  const knowsTheSame =
+    !isUnfinished(state) &&
+    committed?.ballot.micros === offer.committed?.micros &&
+    digest?.equals(offer.digest) === true
+  return knowsTheSame
+    ? propose(state, offer.proposal)
+    : { state: { ...state, promised: ballot }, answer: { accepted: false, superseded: false, ballot } }
 }

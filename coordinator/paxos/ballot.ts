@@ -72,5 +72,8 @@ export function ballotText(ballot: Ballot): string {
 export function ballotOfUuid(bytes: Buffer, at = 0): Ballot {
   const high = (readUint16(bytes, at + 6) & 0x0fff) * 0x10000 + readUint16(bytes, at + 4) - UNIX_STEPS_HIGH
   const rest = (high % 10) * HALF + readUint32(bytes, at) - UNIX_STEPS_LOW
-  return { micros: Math.trunc(high / 10) * HALF + Math.floor(rest / 10), node: readUint16(bytes, at + 10) * HALF + readUint32(bytes, at + 12) }
+  return {
+    micros: Math.trunc(high / 10) * HALF + Math.floor(rest / 10),
+    node: readUint16(bytes, at + 10) * HALF + readUint32(bytes, at + 12),
+  }
 }

@@ -82,8 +82,10 @@ export class Commits {
   }
 
   async #send({ table, trace }: Attempt, { commit, nodes }: Repair, mutation: Buffer): Promise<void> {
-    const send = async (node: number): Promise<void> => completed((completion) =>
-      this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion))
+    const send = async (node: number): Promise<void> =>
+      completed((completion) =>
+        this.#writes.deliver(VERB.paxosCommit, table.keyspace, mutation, commit.epoch, node, completion),
+      )
     await Promise.all(this.#deps.router.tracing.run(trace, () => nodes.map(send)))
   }
 

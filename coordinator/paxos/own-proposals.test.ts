@@ -3,7 +3,8 @@ import { Buffer } from "../../runtime/pure.ts"
 import { type Proposal, proposalAfter } from "./acceptor.ts"
 import { OwnProposals } from "./own-proposals.ts"
 
-const after = (last: Proposal | null, micros: number, epoch = 1): Proposal => proposalAfter(last, { micros, node: 1 }, epoch, Buffer.from("x"))
+const after = (last: Proposal | null, micros: number, epoch = 1): Proposal =>
+  proposalAfter(last, { micros, node: 1 }, epoch, Buffer.from("x"))
 const BEFORE = after(null, 5)
 const OURS = after(BEFORE, 10)
 

@@ -67,7 +67,11 @@ export function writeOffer({ proposal, committed, digest }: Offer, out: ByteWrit
 }
 
 export function readOffer(ballot: Ballot, reader: ByteReader): Offer {
-  return { proposal: readContent(ballot, reader), committed: readOptional(reader, readBallot), digest: readCopy(reader, DIGEST_BYTES, "digest") }
+  return {
+    proposal: readContent(ballot, reader),
+    committed: readOptional(reader, readBallot),
+    digest: readCopy(reader, DIGEST_BYTES, "digest"),
+  }
 }
 
 function readCopy(reader: ByteReader, size: number, what: string): Buffer {

@@ -30,7 +30,13 @@ export class PaxosExchange<Effect> implements InFlight {
   readonly #reminder: InFlight
   #patienceMs = 0
 
-  constructor(round: AskedRound<Effect>, question: PaxosQuestion<Effect>, self: number, requests: RequestTable, resolve: (effect: Effect) => void) {
+  constructor(
+    round: AskedRound<Effect>,
+    question: PaxosQuestion<Effect>,
+    self: number,
+    requests: RequestTable,
+    resolve: (effect: Effect) => void,
+  ) {
     this.round = round
     this.question = question
     this.#self = self
@@ -66,7 +72,8 @@ export class PaxosExchange<Effect> implements InFlight {
     }
     this.#patienceMs = Math.max(this.#patienceMs - ASK_AGAIN_MS, 1)
     this.#requests.add(this.#reminder, ASK_AGAIN_MS)
-    for (const node of this.round.waiting) if (node !== this.#self) this.question.ask(node, this.requestId, this.#patienceMs)
+    for (const node of this.round.waiting)
+      if (node !== this.#self) this.question.ask(node, this.requestId, this.#patienceMs)
   }
 
   #end(effect: Effect): void {

@@ -24,8 +24,14 @@
 // to oneself and an acceptance by oneself would each wait for the disk. The commit has a later ballot than all that was promised, so
 // that what others were about to propose is refused, as after a whole round. One sync before the answer covers all that was read.
 import {
-  CONSISTENCY, CasWriteUnknownError, type Consistency, ReadFailureError, ReadTimeoutError, RequestError,
-  WriteTimeoutError, casTimeout,
+  CONSISTENCY,
+  CasWriteUnknownError,
+  type Consistency,
+  ReadFailureError,
+  ReadTimeoutError,
+  RequestError,
+  WriteTimeoutError,
+  casTimeout,
 } from "../../cql/errors.ts"
 import type { CasRequest } from "../../cql/plan.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -101,8 +107,13 @@ export class PaxosProposer {
   readonly #ballots: Ballots
 
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, writes: WritePath,
-    coordinator: Coordinator & Reconciler, replica: PaxosReplica, timestamps: WriteTimestamps,
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    requests: RequestTable,
+    writes: WritePath,
+    coordinator: Coordinator & Reconciler,
+    replica: PaxosReplica,
+    timestamps: WriteTimestamps,
   ) {
     this.#deps = deps
     this.#timestamps = timestamps
@@ -127,7 +138,11 @@ export class PaxosProposer {
       },
       decide: (ballot) => {
         applied = request.applies()
-        trace?.event(applied ? "CAS precondition is met; proposing client-requested updates" : "CAS precondition does not match current values; proposing empty update")
+        trace?.event(
+          applied
+            ? "CAS precondition is met; proposing client-requested updates"
+            : "CAS precondition does not match current values; proposing empty update",
+        )
         return applied ? this.#encode(request, ballot, nowSeconds) : NO_UPDATE
       },
     })
@@ -143,7 +158,12 @@ export class PaxosProposer {
     const micros = request.newestMicros()
     if (micros >= ballot.micros && this.#timestamps.isNear(micros)) return { ...ballot, micros }
     const writer = new MutationWriter(256)
-    const count = request.encode({ writer, timestampHigh: highOf(ballot.micros), timestampLow: lowOf(ballot.micros), nowSeconds })
+    const count = request.encode({
+      writer,
+      timestampHigh: highOf(ballot.micros),
+      timestampLow: lowOf(ballot.micros),
+      nowSeconds,
+    })
     const update = writer.out.view()
     const { schema } = this.#deps.metadata.current()
     const oversized = oversizedMutation(update, count, schema, this.#deps.maxMutationBytes)
@@ -173,20 +193,43 @@ export class PaxosProposer {
   }
 
   #attempt(table: TableSchema, key: Buffer, serial: Consistency, commit: Consistency | null, wish: Wish): Attempt {
-    const { clock, timeouts, router: { tracing: { trace } } } = this.#deps
+    const {
+      clock,
+      timeouts,
+      router: {
+        tracing: { trace },
+      },
+    } = this.#deps
     const untilMs = clock.monotonicMs() + (timeouts.casContentionMs ?? CAS_CONTENTION_MS)
-    return { table, key, token: tokenOf(key), serial, commit, wish, own: new OwnProposals(), newest: null, contentions: 0, required: 0, untilMs, trace }
+    return {
+      table,
+      key,
+      token: tokenOf(key),
+      serial,
+      commit,
+      wish,
+      own: new OwnProposals(),
+      newest: null,
+      contentions: 0,
+      required: 0,
+      untilMs,
+      trace,
+    }
   }
 
   /** Proposers of this node do not contend with each other: they wait. Resolves with what was decided for this one. */
   async #run(attempt: Attempt): Promise<Decided> {
     try {
       const deciding = this.#queue.run(attempt.table.id, attempt.key, () => {
-        return andThen(isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null, (alone) => alone ?? this.#rounds(attempt))
+        return andThen(
+          isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null,
+          (alone) => alone ?? this.#rounds(attempt),
+        )
       })
       const decided = isPromise(deciding) ? await deciding : deciding
       // The next of the partition goes on meanwhile. It waits for the disk as well, so nobody is told of this one early.
-      if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests))) throw casTimeout(attempt.serial, 0, 1, 0)
+      if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests)))
+        throw casTimeout(attempt.serial, 0, 1, 0)
       return decided
     } catch (error) {
       // Whatever ended the attempt: what it has proposed may be decided one day.
@@ -202,7 +245,9 @@ export class PaxosProposer {
     const heldBack = this.#replica.heldBack(table, key)
     if (heldBack !== null) {
       if (this.#deps.clock.monotonicMs() >= attempt.untilMs) throw casTimeout(attempt.serial, 0, 1, 0)
-      return within(this.#requests, OWN_DISK_MS, heldBack).then(() => (isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null))
+      return within(this.#requests, OWN_DISK_MS, heldBack).then(() =>
+        isAlone(this.#view, attempt) ? this.#decideAlone(attempt) : null,
+      )
     }
     return this.#replica.alone(table, key, (state) => {
       if (isUnfinished(state)) return null
@@ -217,17 +262,24 @@ export class PaxosProposer {
           attempt.newest = update
           return null
         }
-        const decided: Decided = { proposal: proposalAfter(state.committed, ballot, epoch, update), isAlone: true, commit: null }
+        const decided: Decided = {
+          proposal: proposalAfter(state.committed, ballot, epoch, update),
+          isAlone: true,
+          commit: null,
+        }
         if (update.length === 0) return decided
         // From here on it may be applied, whatever fails.
         attempt.required = 1
         attempt.own.add(decided.proposal, 0)
         const committing = this.#commits.commit(attempt, decided.proposal, CONSISTENCY.one)
         if (!isPromise(committing)) return decided
-        return committing.then(() => decided, (error: unknown) => {
-          this.#replica.holdBack(table, key)
-          throw error
-        })
+        return committing.then(
+          () => decided,
+          (error: unknown) => {
+            this.#replica.holdBack(table, key)
+            throw error
+          },
+        )
       })
     })
   }
@@ -235,7 +287,11 @@ export class PaxosProposer {
   /** What was read at `epoch` is void, or others than those who gave their promises may own the partition by now. */
   #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
     const { id } = attempt.table
-    return this.#deps.voided.isEmptied(id) || isVoid(id, epoch, this.#view.snapshot()) || ownedSince(this.#view, attempt) !== since
+    return (
+      this.#deps.voided.isEmptied(id) ||
+      isVoid(id, epoch, this.#view.snapshot()) ||
+      ownedSince(this.#view, attempt) !== since
+    )
   }
 
   /** Rounds until one is decided. */
@@ -258,7 +314,9 @@ export class PaxosProposer {
       const ballot = this.#ballots.next(laterBallot(attempt.newest, previous))
       previous = ballot
       const isOffer = isFirst && mayOffer(this.#view, attempt, participants)
-      const effect = await (isOffer ? this.#offer(attempt, ballot, participants.contacts) : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
+      const effect = await (isOffer
+        ? this.#offer(attempt, ballot, participants.contacts)
+        : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
       if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
       // Over slow links an offer that is declined would use up the time of the round that must follow it.
       const tookMs = clock.monotonicMs() - begunMs
@@ -294,12 +352,19 @@ export class PaxosProposer {
   /** One ballot in one round trip. "Contended" by no other ballot: it takes a whole round. REQUIRES: mayOffer. */
   async #offer(attempt: Attempt, ballot: Ballot, participants: readonly number[]): Promise<LastEffect> {
     const { table, key, wish, trace } = attempt
-    const { store, router: { tracing } } = this.#deps
+    const {
+      store,
+      router: { tracing },
+    } = this.#deps
     const since = ownedSince(this.#view, attempt)
     const { epoch } = this.#view.snapshot()
     trace?.event(`Preparing ${ballotText(ballot)}`)
     try {
-      const promise = await within(this.#requests, OWN_DISK_MS, tracing.run(trace, () => this.#replica.prepare(table, key, ballot)))
+      const promise = await within(
+        this.#requests,
+        OWN_DISK_MS,
+        tracing.run(trace, () => this.#replica.prepare(table, key, ballot)),
+      )
       if (promise === null) return NOT_OFFERED
       if (!promise.promised) return promise.ballot === null ? NOT_OFFERED : { kind: "outrun", newest: promise.ballot }
       if (isUnfinished(promise)) return NOT_OFFERED
@@ -311,7 +376,11 @@ export class PaxosProposer {
       const update = wish.decide(ballot)
       if (!Buffer.isBuffer(update)) return { kind: "outrun", newest: update }
       const { committed } = promise
-      const offer = { proposal: proposalAfter(committed, ballot, epoch, update), committed: committed?.ballot ?? null, digest: digestResponse(rows, table) }
+      const offer = {
+        proposal: proposalAfter(committed, ballot, epoch, update),
+        committed: committed?.ballot ?? null,
+        digest: digestResponse(rows, table),
+      }
       // Not awaited: what is caught below has happened before anything was sent.
       return this.#questions.offer(attempt, participants, offer, command)
     } catch (error) {
@@ -325,7 +394,7 @@ export class PaxosProposer {
   async #round(attempt: Attempt, round: ProposerRound): Promise<LastEffect> {
     const since = ownedSince(this.#view, attempt)
     let effect = await this.#prepare(attempt, round)
-    for (let repairs = 0; ; ) {
+    for (let repairs = 0; ;) {
       switch (effect.kind) {
         case "repair":
           if (++repairs > MAX_REPAIRS) return { kind: "contended", newest: round.ballot }
@@ -368,7 +437,9 @@ export class PaxosProposer {
 
   /** A proposal that an earlier round left behind is decided: one of this attempt, or somebody else's. */
   async #finished(
-    attempt: Attempt, round: ProposerRound, effect: LastEffect & { readonly kind: "finished" },
+    attempt: Attempt,
+    round: ProposerRound,
+    effect: LastEffect & { readonly kind: "finished" },
   ): Promise<LastEffect> {
     const { serial, own, trace } = attempt
     if (own.has(effect.proposal)) return { kind: "decided", proposal: effect.proposal }
@@ -387,7 +458,11 @@ export class PaxosProposer {
 
   #read({ wish, serial, trace }: Attempt): Maybe<void> {
     const { command, sink } = wish.read()
-    return this.#deps.router.tracing.run(trace, () => completed((completion) => this.#coordinator.read({ ...command, isSerial: true }, quorumOf(serial), sink, completion)))
+    return this.#deps.router.tracing.run(trace, () =>
+      completed((completion) =>
+        this.#coordinator.read({ ...command, isSerial: true }, quorumOf(serial), sink, completion),
+      ),
+    )
   }
 
   /** False: replicas are emptying the table, and a later round will know of that. */
@@ -396,7 +471,8 @@ export class PaxosProposer {
       await this.#read(attempt)
       return true
     } catch (error) {
-      if (error instanceof ReadFailureError && error.failures.some(({ code }) => code === FAILURE.incompatibleSchema)) return false
+      if (error instanceof ReadFailureError && error.failures.some(({ code }) => code === FAILURE.incompatibleSchema))
+        return false
       throw error
     }
   }

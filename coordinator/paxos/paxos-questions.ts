@@ -41,7 +41,10 @@ export class PaxosQuestions {
     const head = this.#head(attempt, round.ballot)
     return this.#ask(attempt, round, {
       ask: (node, requestId, patienceMs) => {
-        if (node === this.#view.self) this.#here(requestId, this.#replica.prepare(attempt.table, attempt.key, round.ballot), (answer) => round.prepared(node, answer))
+        if (node === this.#view.self)
+          this.#here(requestId, this.#replica.prepare(attempt.table, attempt.key, round.ballot), (answer) =>
+            round.prepared(node, answer),
+          )
         else {
           this.#begin(VERB.paxosPrepare, head, requestId, patienceMs)
           this.#deps.router.send(node)
@@ -55,7 +58,10 @@ export class PaxosQuestions {
     const head = this.#head(attempt, round.ballot)
     return this.#ask(attempt, round, {
       ask: (node, requestId, patienceMs) => {
-        if (node === this.#view.self) this.#here(requestId, this.#replica.propose(attempt.table, attempt.key, proposal), (answer) => round.proposed(node, answer))
+        if (node === this.#view.self)
+          this.#here(requestId, this.#replica.propose(attempt.table, attempt.key, proposal), (answer) =>
+            round.proposed(node, answer),
+          )
         else {
           writeContent(proposal, this.#begin(VERB.paxosPropose, head, requestId, patienceMs))
           this.#deps.router.send(node)
@@ -91,14 +97,23 @@ export class PaxosQuestions {
       },
       take: ({ verb, from, bytes, at, requestId }) => {
         const reader = new ByteReader(bytes, at)
-        return take(from, verb === VERB.paxosAccept ? readAccept(reader) : declined(readPromise(reader), proposal.ballot), requestId)
+        return take(
+          from,
+          verb === VERB.paxosAccept ? readAccept(reader) : declined(readPromise(reader), proposal.ballot),
+          requestId,
+        )
       },
     })
   }
 
   #head(attempt: Attempt, ballot: Ballot): PaxosHead {
     const { table, key } = attempt
-    return { requiredEpoch: Math.max(ownedSince(this.#view, attempt), tableEpoch(this.#view.snapshot(), table.id)), table: table.id, ballot, key }
+    return {
+      requiredEpoch: Math.max(ownedSince(this.#view, attempt), tableEpoch(this.#view.snapshot(), table.id)),
+      table: table.id,
+      ballot,
+      key,
+    }
   }
 
   #begin(verb: number, head: PaxosHead, requestId: number, patienceMs: number): ByteWriter {
@@ -109,9 +124,14 @@ export class PaxosQuestions {
 
   #ask<E extends Effect>({ trace }: Attempt, round: AskedRound<E>, question: PaxosQuestion<E>): Promise<E> {
     const { tracing } = this.#deps.router
-    const traced = (): PaxosQuestion<E> => ({ ...question, ask: (node, id, patienceMs) => tracing.run(trace, () => question.ask(node, id, patienceMs)) })
+    const traced = (): PaxosQuestion<E> => ({
+      ...question,
+      ask: (node, id, patienceMs) => tracing.run(trace, () => question.ask(node, id, patienceMs)),
+    })
     return new Promise((resolve) => {
-      new PaxosExchange(round, trace === null ? question : traced(), this.#view.self, this.#requests, resolve).start(this.#deps.timeouts.writeMs)
+      new PaxosExchange(round, trace === null ? question : traced(), this.#view.self, this.#requests, resolve).start(
+        this.#deps.timeouts.writeMs,
+      )
     })
   }
 
@@ -144,5 +164,9 @@ export class PaxosQuestions {
 
 /** A release that knows no offers reads only their head, and answers as to a prepare. */
 function declined({ ballot, accepted, committed }: PrepareAnswer, offered: Ballot): ProposeAnswer {
-  return { accepted: false, superseded: !isAfter(offered, laterBallot(accepted?.ballot ?? null, committed?.ballot ?? null)), ballot }
+  return {
+    accepted: false,
+    superseded: !isAfter(offered, laterBallot(accepted?.ballot ?? null, committed?.ballot ?? null)),
+    ballot,
+  }
 }

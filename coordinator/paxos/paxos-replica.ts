@@ -19,7 +19,16 @@ import { FAILURE, Refusal, failureCodeOf } from "../requests/failure.ts"
 import { type Message, VERB } from "../requests/messages.ts"
 import { PartitionQueue, nameOf } from "../requests/partition-queue.ts"
 import { isVoid } from "../writes/local-writes.ts"
-import { type AcceptorState, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, prepare, propose } from "./acceptor.ts"
+import {
+  type AcceptorState,
+  type Offer,
+  type PrepareAnswer,
+  type Proposal,
+  type ProposeAnswer,
+  consider,
+  prepare,
+  propose,
+} from "./acceptor.ts"
 import { type Ballot, ballotText } from "./ballot.ts"
 import { isTooOld } from "./lifetimes.ts"
 import { readOfferedRows } from "./offered-rows.ts"
@@ -65,7 +74,11 @@ export class PaxosReplica {
         return { state, answer: { promised: false, ballot: promised, accepted, committed } }
       }
       const stepped = prepare(state, ballot)
-      trace?.event(stepped.answer.promised ? `Promising ballot ${ballotText(ballot)}` : `Promise rejected; a later ballot than ${ballotText(ballot)} has it`)
+      trace?.event(
+        stepped.answer.promised
+          ? `Promising ballot ${ballotText(ballot)}`
+          : `Promise rejected; a later ballot than ${ballotText(ballot)} has it`,
+      )
       if (stepped.state !== state) this.#recent.promised(ballot)
       // What is decided under it is written at its time. Plain writes through this node come after it from now on.
       if (stepped.answer.promised) this.#timestamps.follow(ballot.micros)
@@ -82,29 +95,40 @@ export class PaxosReplica {
       const { answer } = stepped
       trace?.event(`${answer.accepted ? "Accepting" : "Rejecting"} proposal ${ballotText(ballot)}`)
       if (answer.accepted) this.#recent.accepted(ballot)
-      return answer.superseded && this.#recent.isUnused(ballot) ? { state, answer: { ...answer, superseded: false } } : stepped
+      return answer.superseded && this.#recent.isUnused(ballot)
+        ? { state, answer: { ...answer, superseded: false } }
+        : stepped
     }
     return this.#step(table, key, step, isLate)
   }
 
   #consider(key: Buffer, offer: Offer, command: ReadCommand, isLate: () => boolean): Promise<ProposeAnswer> {
-    const { store, voided, metadata, router: { tracing } } = this.#deps
+    const {
+      store,
+      voided,
+      metadata,
+      router: { tracing },
+    } = this.#deps
     const { trace } = tracing
     const { table } = command
     const { ballot, epoch } = offer.proposal
     // The rows after the state: they have every commit that it tells of.
-    const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> => andThen(tracing.run(trace, () => readOfferedRows(store, command)), (rows) => {
-      // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
-      const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
-      const isDeclined = isEmptied || this.#isTooOld(table, ballot)
-      const stepped = consider(state, offer, rows === null || isDeclined ? null : digestResponse(rows, table))
-      if (stepped.state !== state) {
-        trace?.event(`Promising ballot ${ballotText(ballot)}`)
-        this.#timestamps.follow(ballot.micros)
-      }
-      trace?.event(`${stepped.answer.accepted ? "Accepting" : "Rejecting"} proposal ${ballotText(ballot)}`)
-      return stepped
-    })
+    const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> =>
+      andThen(
+        tracing.run(trace, () => readOfferedRows(store, command)),
+        (rows) => {
+          // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
+          const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
+          const isDeclined = isEmptied || this.#isTooOld(table, ballot)
+          const stepped = consider(state, offer, rows === null || isDeclined ? null : digestResponse(rows, table))
+          if (stepped.state !== state) {
+            trace?.event(`Promising ballot ${ballotText(ballot)}`)
+            this.#timestamps.follow(ballot.micros)
+          }
+          trace?.event(`${stepped.answer.accepted ? "Accepting" : "Rejecting"} proposal ${ballotText(ballot)}`)
+          return stepped
+        },
+      )
     return this.#step(table, key, step, isLate)
   }
 
@@ -123,7 +147,11 @@ export class PaxosReplica {
   holdBack(table: TableSchema, key: Buffer): void {
     const name = nameOf(table.id, key)
     const settled = this.#deps.writesSettled?.()
-    if (settled !== undefined) this.#heldBack.set(name, settled.then(() => void this.#heldBack.delete(name)))
+    if (settled !== undefined)
+      this.#heldBack.set(
+        name,
+        settled.then(() => void this.#heldBack.delete(name)),
+      )
   }
 
   /** Resolves when steps of the partition are taken again; null: they are. */
@@ -132,13 +160,25 @@ export class PaxosReplica {
   }
 
   /** In the partition's turn. No promise is made while all is in memory. */
-  #withState<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState, nowSeconds: number) => Maybe<T>, isLate = never): Maybe<T> {
-    const { store, clock, metadata, router: { tracing } } = this.#deps
+  #withState<T>(
+    table: TableSchema,
+    key: Buffer,
+    work: (state: AcceptorState, nowSeconds: number) => Maybe<T>,
+    isLate = never,
+  ): Maybe<T> {
+    const {
+      store,
+      clock,
+      metadata,
+      router: { tracing },
+    } = this.#deps
     const { trace } = tracing
     return this.#queue.run(table.id, key, (): Maybe<T> => {
       if (isLate() || this.heldBack(table, key) !== null) throw new Refusal(FAILURE.timeout)
       const nowSeconds = Math.floor(clock.nowMicros() / 1_000_000)
-      const state = tracing.run(trace, () => loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id)))
+      const state = tracing.run(trace, () =>
+        loadState(store, this.#paxos(), table, key, nowSeconds, metadata.current().truncationEpoch(table.id)),
+      )
       return isPromise(state) ? state.then((loaded) => work(loaded, nowSeconds)) : work(state, nowSeconds)
     })
   }
@@ -161,20 +201,33 @@ export class PaxosReplica {
     return paxosTable(this.#deps.metadata.current().schema)
   }
 
-  #step<Answer>(table: TableSchema, key: Buffer, step: (state: AcceptorState) => Maybe<Step<Answer>>, isLate: () => boolean): Promise<Answer> {
-    const { store, router: { tracing } } = this.#deps
+  #step<Answer>(
+    table: TableSchema,
+    key: Buffer,
+    step: (state: AcceptorState) => Maybe<Step<Answer>>,
+    isLate: () => boolean,
+  ): Promise<Answer> {
+    const {
+      store,
+      router: { tracing },
+    } = this.#deps
     const { trace } = tracing
     return new Promise((resolve, reject) => {
-      const take = (before: AcceptorState, nowSeconds: number): Maybe<void> => andThen(step(before), ({ state, answer }) => {
-        if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer), "urgent")
-        const mutation = state.accepted === before.accepted
-          ? promiseMutation(this.#paxos(), table, key, state.promised as Ballot, nowSeconds)
-          : acceptMutation(this.#paxos(), table, key, state.accepted as Proposal, nowSeconds)
-        return andThen(tracing.run(trace, () => store.apply(mutation, "replica", null)), (position) => {
-          this.#written = store.lastPosition()
-          store.onDurable(position, () => resolve(answer), "urgent")
+      const take = (before: AcceptorState, nowSeconds: number): Maybe<void> =>
+        andThen(step(before), ({ state, answer }) => {
+          if (state === before) return store.onDurable(store.lastPosition(), () => resolve(answer), "urgent")
+          const mutation =
+            state.accepted === before.accepted
+              ? promiseMutation(this.#paxos(), table, key, state.promised as Ballot, nowSeconds)
+              : acceptMutation(this.#paxos(), table, key, state.accepted as Proposal, nowSeconds)
+          return andThen(
+            tracing.run(trace, () => store.apply(mutation, "replica", null)),
+            (position) => {
+              this.#written = store.lastPosition()
+              store.onDurable(position, () => resolve(answer), "urgent")
+            },
+          )
         })
-      })
       const taken = this.#withState(table, key, take, isLate)
       if (isPromise(taken)) taken.catch(reject)
     })
@@ -184,26 +237,47 @@ export class PaxosReplica {
     const reader = new ByteReader(message.bytes, message.at)
     const head = readHead(reader)
     if (reader.remaining === 0) {
-      void this.#serve(message, head, (table, isLate) => this.prepare(table, head.key, head.ballot, isLate), VERB.paxosPromise, writePromise)
+      void this.#serve(
+        message,
+        head,
+        (table, isLate) => this.prepare(table, head.key, head.ballot, isLate),
+        VERB.paxosPromise,
+        writePromise,
+      )
       return
     }
     const offer = readOffer(head.ballot, reader)
     decodeReadHead(reader)
     const command = new ByteReader(copyOf(reader.buffer, reader.at, reader.end))
-    void this.#serve(message, head, (table, isLate) => this.#consider(head.key, offer, decodeReadCommand(table, command), isLate), VERB.paxosAccept, writeAccept)
+    void this.#serve(
+      message,
+      head,
+      (table, isLate) => this.#consider(head.key, offer, decodeReadCommand(table, command), isLate),
+      VERB.paxosAccept,
+      writeAccept,
+    )
   }
 
   #receivePropose(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
     const head = readHead(reader)
     const proposal = readContent(head.ballot, reader)
-    void this.#serve(message, head, (table, isLate) => this.propose(table, head.key, proposal, isLate), VERB.paxosAccept, writeAccept)
+    void this.#serve(
+      message,
+      head,
+      (table, isLate) => this.propose(table, head.key, proposal, isLate),
+      VERB.paxosAccept,
+      writeAccept,
+    )
   }
 
   /** Answers with `verb`, or with a failure. Rejects only with what ends the process. */
   async #serve<Answer>(
-    message: Message, { requiredEpoch, table, key }: PaxosHead, work: (table: TableSchema, isLate: () => boolean) => Promise<Answer>,
-    verb: number, write: (answer: Answer, out: ByteWriter) => void,
+    message: Message,
+    { requiredEpoch, table, key }: PaxosHead,
+    work: (table: TableSchema, isLate: () => boolean) => Promise<Answer>,
+    verb: number,
+    write: (answer: Answer, out: ByteWriter) => void,
   ): Promise<void> {
     const { router, timeouts, reportBug, waiting: all } = this.#deps
     const { from, requestId, patienceMs, trace } = message

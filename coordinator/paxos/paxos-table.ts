@@ -71,11 +71,25 @@ function clusteringOf(table: TableSchema): Buffer {
 }
 
 /** Reads the state. What was proposed or committed before `validFrom` (an epoch) is left out; its ballots still count. */
-export function loadState(store: LocalStore, paxos: TableSchema, table: TableSchema, key: Buffer, nowSeconds: number, validFrom: number): Maybe<AcceptorState> {
+export function loadState(
+  store: LocalStore,
+  paxos: TableSchema,
+  table: TableSchema,
+  key: Buffer,
+  nowSeconds: number,
+  validFrom: number,
+): Maybe<AcceptorState> {
   const clustering = clusteringOf(table)
   const slice = { start: clustering, startInclusive: true, end: clustering, endInclusive: true }
   const command: ReadCommand = {
-    table: paxos, nowSeconds, target: { kind: "partition", token: tokenOf(key), key }, slices: [slice], reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table: paxos,
+    nowSeconds,
+    target: { kind: "partition", token: tokenOf(key), key },
+    slices: [slice],
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
   const sink = new StateSink(paxos, table, key, nowSeconds, validFrom)
   const reading = store.read(command, sink)
@@ -106,7 +120,12 @@ class StateSink implements RowSink {
     const stored = this.#proposal(bytes as Buffer, COMMITTED)
     const committed = stored?.update.length === 0 ? expiredCommit(stored, this.#key) : stored
     const settled = laterBallot(accepted?.ballot ?? null, committed?.ballot ?? null)
-    this.state = { promised: laterBallot(this.#ballot(bytes as Buffer, PROMISED), settled), accepted: this.#valid(accepted), committed: this.#valid(committed), settled }
+    this.state = {
+      promised: laterBallot(this.#ballot(bytes as Buffer, PROMISED), settled),
+      accepted: this.#valid(accepted),
+      committed: this.#valid(committed),
+      settled,
+    }
     return true
   }
 
@@ -228,7 +247,10 @@ class PaxosRow {
     this.#expirySeconds = Math.max(nowSeconds, Math.floor(ballot.micros / 1e6)) + this.#ttlSeconds
     const clustering = clusteringOf(table)
     flat.clear(clustering, 0, clustering.length)
-    this.#values = new ByteWriter(UUID_BYTES + (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + NAME_BYTES * proposal.lineage.length))
+    this.#values = new ByteWriter(
+      UUID_BYTES +
+        (proposal === null ? 0 : EPOCH_BYTES + proposal.update.length + NAME_BYTES * proposal.lineage.length),
+    )
     writeBallotUuid(ballot, this.#values)
     if (proposal === null) return
     this.#values.int32(proposal.epoch)
@@ -277,14 +299,24 @@ class PaxosRow {
   }
 }
 
-export function promiseMutation(paxos: TableSchema, table: TableSchema, key: Buffer, ballot: Ballot, nowSeconds: number): Buffer {
+export function promiseMutation(
+  paxos: TableSchema,
+  table: TableSchema,
+  key: Buffer,
+  ballot: Ballot,
+  nowSeconds: number,
+): Buffer {
   const row = new PaxosRow(paxos, table, ballot, null, nowSeconds)
   row.setBallot(PROMISED)
   return row.mutation(key)
 }
 
 export function acceptMutation(
-  paxos: TableSchema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number,
+  paxos: TableSchema,
+  table: TableSchema,
+  key: Buffer,
+  proposal: Proposal,
+  nowSeconds: number,
   updateExpiresAt = updateExpirySeconds(table, proposal),
 ): Buffer {
   const row = new PaxosRow(paxos, table, proposal.ballot, proposal, nowSeconds)
@@ -294,13 +326,23 @@ export function acceptMutation(
 }
 
 /** The user's update, and that it is committed: one mutation. REQUIRES: the update is not empty. */
-export function commitMutation(schema: Schema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number): Buffer {
+export function commitMutation(
+  schema: Schema,
+  table: TableSchema,
+  key: Buffer,
+  proposal: Proposal,
+  nowSeconds: number,
+): Buffer {
   return commitRow(schema, table, proposal, nowSeconds).mutation(key, proposal.update)
 }
 
 /** Only that it is committed, for a replica that has got the rows in another way. */
 export function commitRecordMutation(
-  schema: Schema, table: TableSchema, key: Buffer, proposal: Proposal, nowSeconds: number,
+  schema: Schema,
+  table: TableSchema,
+  key: Buffer,
+  proposal: Proposal,
+  nowSeconds: number,
 ): Buffer {
   return commitRow(schema, table, proposal, nowSeconds).mutation(key)
 }

@@ -6,14 +6,31 @@
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
-import { type AcceptorState, NO_STATE, type Offer, type PrepareAnswer, type Proposal, type ProposeAnswer, consider, isUnfinished, prepare, proposalAfter, propose } from "./acceptor.ts"
+import {
+  type AcceptorState,
+  NO_STATE,
+  type Offer,
+  type PrepareAnswer,
+  type Proposal,
+  type ProposeAnswer,
+  consider,
+  isUnfinished,
+  prepare,
+  proposalAfter,
+  propose,
+} from "./acceptor.ts"
 import { type Ballot, ballotOfUuid, ballotUuid, isAfter, laterBallot } from "./ballot.ts"
 import { OfferRound } from "./offer-round.ts"
 import { OwnProposals } from "./own-proposals.ts"
 import { type Effect, ProposerRound } from "./proposer-round.ts"
 
 const value = (text: string): Buffer => Buffer.from(text)
-const proposal = (micros: number, node: number, text: string): Proposal => ({ ballot: { micros, node }, epoch: 1, update: value(text), lineage: [micros, 0] })
+const proposal = (micros: number, node: number, text: string): Proposal => ({
+  ballot: { micros, node },
+  epoch: 1,
+  update: value(text),
+  lineage: [micros, 0],
+})
 
 /** What the mutation of a commit makes of the state's row: cluster-tests/simulated/paxos-state.test.ts compares the two. */
 function commit(state: AcceptorState, proposal: Proposal): AcceptorState {
@@ -30,7 +47,10 @@ describe("an acceptor", () => {
   test("promises later ballots only, and the same one again", () => {
     const first = prepare(NO_STATE, { micros: 5, node: 1 })
     expect(first.answer.promised).toBe(true)
-    expect(prepare(first.state, { micros: 4, node: 9 }).answer).toMatchObject({ promised: false, ballot: { micros: 5, node: 1 } })
+    expect(prepare(first.state, { micros: 4, node: 9 }).answer).toMatchObject({
+      promised: false,
+      ballot: { micros: 5, node: 1 },
+    })
     expect(prepare(first.state, { micros: 5, node: 2 }).answer.promised).toBe(false)
     const again = prepare(first.state, { micros: 5, node: 1 })
     expect(again.answer.promised).toBe(true)
@@ -39,7 +59,11 @@ describe("an acceptor", () => {
 
   test("accepts what it promised or later, and tells it to the next proposer", () => {
     const promised = prepare(NO_STATE, { micros: 5, node: 1 }).state
-    expect(propose(promised, proposal(4, 1, "old")).answer).toEqual({ accepted: false, superseded: false, ballot: { micros: 5, node: 1 } })
+    expect(propose(promised, proposal(4, 1, "old")).answer).toEqual({
+      accepted: false,
+      superseded: false,
+      ballot: { micros: 5, node: 1 },
+    })
     const accepted = propose(promised, proposal(5, 1, "a"))
     expect(accepted.answer.accepted).toBe(true)
     expect(prepare(accepted.state, { micros: 6, node: 2 }).answer.accepted).toEqual(proposal(5, 1, "a"))
@@ -53,13 +77,17 @@ describe("an acceptor", () => {
     expect(propose(promisedLater, proposal(6, 1, "b")).answer).toMatchObject({ accepted: false, superseded: false })
     const overtaken = propose(promisedLater, proposal(8, 2, "a")).state
     expect(propose(overtaken, proposal(5, 1, "a")).answer).toMatchObject({ accepted: false, superseded: true })
-    expect(propose(commit(once, proposal(9, 3, "c")), proposal(5, 1, "a")).answer).toMatchObject({ accepted: false, superseded: true })
+    expect(propose(commit(once, proposal(9, 3, "c")), proposal(5, 1, "a")).answer).toMatchObject({
+      accepted: false,
+      superseded: true,
+    })
   })
 
   test("accepts an offer when it knows just the same, and declines it for good otherwise", () => {
     const last = proposal(3, 2, "last")
     const offer: Offer = { proposal: proposal(5, 1, "a"), committed: last.ballot, digest: value("rows") }
-    const answerOf = (state: AcceptorState, digest: Buffer | null = offer.digest): ProposeAnswer => consider(state, offer, digest).answer
+    const answerOf = (state: AcceptorState, digest: Buffer | null = offer.digest): ProposeAnswer =>
+      consider(state, offer, digest).answer
     const never = { accepted: false, superseded: false }
     const same = commit(NO_STATE, last)
     const taken = consider(same, offer, offer.digest).state
@@ -68,7 +96,10 @@ describe("an acceptor", () => {
     expect(answerOf(commit(taken, proposal(6, 2, "later")))).toMatchObject({ accepted: false, superseded: true })
     for (const digest of [null, value("other rows")]) expect(answerOf(same, digest)).toMatchObject(never)
     expect(answerOf(NO_STATE), "it lacks the commit").toMatchObject(never)
-    expect(answerOf(commit(consider(NO_STATE, offer, offer.digest).state, last)), "and gets it before it is asked again").toMatchObject(never)
+    expect(
+      answerOf(commit(consider(NO_STATE, offer, offer.digest).state, last)),
+      "and gets it before it is asked again",
+    ).toMatchObject(never)
     expect(answerOf(commit(same, proposal(4, 2, "of another row")))).toMatchObject(never)
     expect(answerOf(propose(same, proposal(4, 2, "unfinished")).state)).toMatchObject(never)
     expect(answerOf(propose(same, proposal(5, 2, "of the same microsecond")).state)).toMatchObject(never)
@@ -77,9 +108,16 @@ describe("an acceptor", () => {
   test("a commit settles proposals up to it, and an older commit changes nothing", () => {
     const accepted = propose(NO_STATE, proposal(5, 1, "a")).state
     const committed = commit(accepted, proposal(5, 1, "a"))
-    expect(committed).toEqual({ promised: { micros: 5, node: 1 }, accepted: null, committed: proposal(5, 1, "a"), settled: { micros: 5, node: 1 } })
+    expect(committed).toEqual({
+      promised: { micros: 5, node: 1 },
+      accepted: null,
+      committed: proposal(5, 1, "a"),
+      settled: { micros: 5, node: 1 },
+    })
     expect(commit(committed, proposal(3, 1, "older")).committed).toEqual(proposal(5, 1, "a"))
-    expect(commit(propose(NO_STATE, proposal(9, 1, "later")).state, proposal(5, 1, "a")).accepted).toEqual(proposal(9, 1, "later"))
+    expect(commit(propose(NO_STATE, proposal(9, 1, "later")).state, proposal(5, 1, "a")).accepted).toEqual(
+      proposal(9, 1, "later"),
+    )
   })
 })
 
@@ -98,7 +136,10 @@ describe("a proposer", () => {
   test("finishes what another left accepted", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "theirs") })
-    expect(at.prepared(2, free)).toEqual({ kind: "propose", proposal: { ...proposal(10, 1, "theirs"), lineage: [5, 0] } })
+    expect(at.prepared(2, free)).toEqual({
+      kind: "propose",
+      proposal: { ...proposal(10, 1, "theirs"), lineage: [5, 0] },
+    })
     at.proposed(1, yes)
     expect(at.proposed(3, yes)).toMatchObject({ kind: "finished", proposal: { update: value("theirs") } })
   })
@@ -106,8 +147,12 @@ describe("a proposer", () => {
   test("does not finish what is committed or empty, and tells who missed the commit", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "old"), committed: proposal(6, 2, "new") })
-    expect(at.prepared(2, { ...free, committed: proposal(4, 2, "older") }))
-      .toEqual({ kind: "repair", commit: proposal(6, 2, "new"), nodes: [2], holders: [1] })
+    expect(at.prepared(2, { ...free, committed: proposal(4, 2, "older") })).toEqual({
+      kind: "repair",
+      commit: proposal(6, 2, "new"),
+      nodes: [2],
+      holders: [1],
+    })
     expect(at.waiting, "who was told promises again: now the commit is on its disk").toEqual([2, 3])
     expect(at.prepared(2, { ...free, committed: proposal(6, 2, "new") })).toEqual({ kind: "ready" })
     const empty = round()
@@ -136,7 +181,10 @@ describe("a proposer", () => {
     const before = ready()
     before.propose(value("x"), 1)
     before.proposed(1, refused)
-    expect(before.proposed(2, { ...refused, superseded: true }), "an answer was lost, and the proposal may be on its way").toMatchObject({ kind: "uncertain", accepted: 0 })
+    expect(
+      before.proposed(2, { ...refused, superseded: true }),
+      "an answer was lost, and the proposal may be on its way",
+    ).toMatchObject({ kind: "uncertain", accepted: 0 })
     const empty = ready()
     empty.propose(value(""), 1)
     empty.proposed(1, yes)
@@ -149,11 +197,15 @@ describe("a proposer", () => {
 })
 
 test("ballots are kept in time UUIDs", () => {
-  fc.assert(fc.property(fc.integer({ min: 0, max: 2 ** 52 }), fc.integer({ min: 0, max: 0xffffffff }), (micros, node) => {
-    expect(ballotOfUuid(ballotUuid({ micros, node }))).toEqual({ micros, node })
-    const time = (BigInt(micros) * 10n + 122_192_928_000_000_000n).toString(16).padStart(15, "0")
-    expect(ballotUuid({ micros, node }).toString("hex", 0, 10)).toBe(`${time.slice(7)}${time.slice(3, 7)}1${time.slice(0, 3)}8000`)
-  }))
+  fc.assert(
+    fc.property(fc.integer({ min: 0, max: 2 ** 52 }), fc.integer({ min: 0, max: 0xffffffff }), (micros, node) => {
+      expect(ballotOfUuid(ballotUuid({ micros, node }))).toEqual({ micros, node })
+      const time = (BigInt(micros) * 10n + 122_192_928_000_000_000n).toString(16).padStart(15, "0")
+      expect(ballotUuid({ micros, node }).toString("hex", 0, 10)).toBe(
+        `${time.slice(7)}${time.slice(3, 7)}1${time.slice(0, 3)}8000`,
+      )
+    }),
+  )
 })
 
 const NODES = [0, 1, 2]
@@ -164,8 +216,20 @@ type Packet =
   | { readonly kind: "propose"; readonly to: number; readonly proposer: number; readonly proposal: Proposal }
   | { readonly kind: "offer"; readonly to: number; readonly proposer: number; readonly offer: Offer }
   | { readonly kind: "commit"; readonly to: number; readonly proposal: Proposal }
-  | { readonly kind: "promise"; readonly from: number; readonly to: number; readonly ballot: Ballot; readonly answer: PrepareAnswer }
-  | { readonly kind: "accepted"; readonly from: number; readonly to: number; readonly ballot: Ballot; readonly answer: ProposeAnswer }
+  | {
+      readonly kind: "promise"
+      readonly from: number
+      readonly to: number
+      readonly ballot: Ballot
+      readonly answer: PrepareAnswer
+    }
+  | {
+      readonly kind: "accepted"
+      readonly from: number
+      readonly to: number
+      readonly ballot: Ballot
+      readonly answer: ProposeAnswer
+    }
 
 /** One proposer's wish to add its name: tried again, under the same name, until it is told something. */
 interface Wish {
@@ -202,7 +266,14 @@ class World {
   unknown = 0
 
   #wish(): Wish {
-    return { name: `n${this.#name++}`, own: new OwnProposals(), round: null, proposed: null, offered: null, unconfirmed: null }
+    return {
+      name: `n${this.#name++}`,
+      own: new OwnProposals(),
+      round: null,
+      proposed: null,
+      offered: null,
+      unconfirmed: null,
+    }
   }
 
   /** Tries once more, or begins a new wish. */
@@ -249,7 +320,8 @@ class World {
   /** Whoever has not answered the proposal. */
   askAgain(proposer: number): void {
     const { round, proposed } = this.wishes[proposer] as Wish
-    if (round !== null && proposed !== null) for (const to of round.waiting) this.packets.push({ kind: "propose", to, proposer, proposal: proposed })
+    if (round !== null && proposed !== null)
+      for (const to of round.waiting) this.packets.push({ kind: "propose", to, proposer, proposal: proposed })
   }
 
   /** Null: nobody knows. */
@@ -281,14 +353,26 @@ class World {
       case "propose": {
         const { state, answer } = propose((this.contents[packet.to] as Contents).state, packet.proposal)
         this.#sync(packet.to, state)
-        this.packets.push({ kind: "accepted", from: packet.to, to: packet.proposer, ballot: packet.proposal.ballot, answer })
+        this.packets.push({
+          kind: "accepted",
+          from: packet.to,
+          to: packet.proposer,
+          ballot: packet.proposal.ballot,
+          answer,
+        })
         break
       }
       case "offer": {
         const contents = this.contents[packet.to] as Contents
         const { state, answer } = consider(contents.state, packet.offer, digestOf(contents))
         this.#sync(packet.to, state)
-        this.packets.push({ kind: "accepted", from: packet.to, to: packet.proposer, ballot: packet.offer.proposal.ballot, answer })
+        this.packets.push({
+          kind: "accepted",
+          from: packet.to,
+          to: packet.proposer,
+          ballot: packet.offer.proposal.ballot,
+          answer,
+        })
         break
       }
       case "commit":
@@ -299,10 +383,15 @@ class World {
         if (packet.kind === "accepted") this.#offerAnswered(packet)
         const { round, own, unconfirmed } = this.wishes[packet.to] as Wish
         if (round === null || round.ballot.micros !== packet.ballot.micros) return
-        const effect = packet.kind === "promise" ? round.prepared(packet.from, packet.answer) : round.proposed(packet.from, packet.answer)
+        const effect =
+          packet.kind === "promise"
+            ? round.prepared(packet.from, packet.answer)
+            : round.proposed(packet.from, packet.answer)
         if (effect === null) return
         const fate = packet.kind === "promise" ? own.fate(round.committed, round.unfinished) : "not decided"
-        const isNamed = unconfirmed !== null && [round.committed, round.unfinished].some((told) => told?.lineage.includes(unconfirmed.micros))
+        const isNamed =
+          unconfirmed !== null &&
+          [round.committed, round.unfinished].some((told) => told?.lineage.includes(unconfirmed.micros))
         if (fate === "overtaken" && isNamed) return this.#tell(packet.to, null)
         // Lineages are longer than these histories: whoever else asks is always told.
         expect(fate).not.toBe("overtaken")
@@ -367,10 +456,15 @@ class World {
   check(): void {
     const updates: string[] = []
     // A value is decided again under a later ballot when its commit was lost.
-    for (const [, update] of [...this.decided].toSorted(([a], [b]) => a - b)) if (updates.at(-1) !== update) updates.push(update)
+    for (const [, update] of [...this.decided].toSorted(([a], [b]) => a - b))
+      if (updates.at(-1) !== update) updates.push(update)
     const names = updates.map((update) => update.split("@")[0] as string)
     expect(new Set(names).size, updates.join(" ")).toBe(names.length)
-    updates.forEach((update, index) => expect([...(this.read.get(update) as ReadonlySet<string>)].toSorted(), `read before ${update}`).toEqual(names.slice(0, index).toSorted()))
+    updates.forEach((update, index) =>
+      expect([...(this.read.get(update) as ReadonlySet<string>)].toSorted(), `read before ${update}`).toEqual(
+        names.slice(0, index).toSorted(),
+      ),
+    )
     for (const name of this.applied) expect(names).toContain(name)
     for (const name of this.notApplied) expect(names).not.toContain(name)
   }
@@ -385,31 +479,38 @@ function nameOf({ update }: Proposal): string {
   return update.toString().split("@")[0] as string
 }
 
-test.each([false, true])("laws 1 and 2: lost, repeated and reordered messages; with offers, and ballots of one microsecond: %s", (offers) => {
-  const told = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
-  fc.assert(
-    fc.property(fc.array(fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 1000 })), { minLength: 50, maxLength: 600, size: "max" }), (steps) => {
-      const world = new World()
-      for (const [choice, index] of steps) {
-        if (choice < 4 || world.packets.length === 0) world.begin(index % 3, choice < 1, offers && index % 4 > 0, offers && index % 5 < 2)
-        else if (choice < 7) world.askAgain(index % 3)
-        else if (choice < 8) world.powerLoss(index % 3)
-        else {
-          const at = index % world.packets.length
-          const packet = world.packets[at] as Packet
-          // One in ten is lost, one in ten stays in the bag.
-          if (choice >= 18) world.packets.splice(at, 1)
-          if (choice < 90) world.deliver(packet)
-        }
-      }
-      world.check()
-      told.decisions += world.decided.size
-      told.applied += world.applied.size
-      told.notApplied += world.notApplied.size
-      told.unknown += world.unknown
-    }),
-    { numRuns: Number(process.env["PAXOS_RUNS"] ?? 800), seed: 7, endOnFailure: true },
-  )
-  expect(Math.min(...Object.values(told)), JSON.stringify(told)).toBeGreaterThan(30)
-  expect(told.decisions).toBeGreaterThan(300)
-})
+test.each([false, true])(
+  "laws 1 and 2: lost, repeated and reordered messages; with offers, and ballots of one microsecond: %s",
+  (offers) => {
+    const told = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
+    fc.assert(
+      fc.property(
+        fc.array(fc.tuple(fc.nat({ max: 99 }), fc.nat({ max: 1000 })), { minLength: 50, maxLength: 600, size: "max" }),
+        (steps) => {
+          const world = new World()
+          for (const [choice, index] of steps) {
+            if (choice < 4 || world.packets.length === 0)
+              world.begin(index % 3, choice < 1, offers && index % 4 > 0, offers && index % 5 < 2)
+            else if (choice < 7) world.askAgain(index % 3)
+            else if (choice < 8) world.powerLoss(index % 3)
+            else {
+              const at = index % world.packets.length
+              const packet = world.packets[at] as Packet
+              // One in ten is lost, one in ten stays in the bag.
+              if (choice >= 18) world.packets.splice(at, 1)
+              if (choice < 90) world.deliver(packet)
+            }
+          }
+          world.check()
+          told.decisions += world.decided.size
+          told.applied += world.applied.size
+          told.notApplied += world.notApplied.size
+          told.unknown += world.unknown
+        },
+      ),
+      { numRuns: Number(process.env["PAXOS_RUNS"] ?? 800), seed: 7, endOnFailure: true },
+    )
+    expect(Math.min(...Object.values(told)), JSON.stringify(told)).toBeGreaterThan(30)
+    expect(told.decisions).toBeGreaterThan(300)
+  },
+)

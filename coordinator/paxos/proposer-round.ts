@@ -17,11 +17,11 @@ import { type PrepareAnswer, type Proposal, type ProposeAnswer, isUnfinished, pr
 export type Effect =
   /** Tell these nodes the commit, then ask for promises again. `holders` have it. */
   | {
-    readonly kind: "repair"
-    readonly commit: Proposal
-    readonly nodes: readonly number[]
-    readonly holders: readonly number[]
-  }
+      readonly kind: "repair"
+      readonly commit: Proposal
+      readonly nodes: readonly number[]
+      readonly holders: readonly number[]
+    }
   | { readonly kind: "ready" }
   /** Propose to all participants. */
   | { readonly kind: "propose"; readonly proposal: Proposal }
@@ -32,7 +32,12 @@ export type Effect =
   /** Start again with a ballot after `newest`. */
   | { readonly kind: "contended"; readonly newest: Ballot | null }
   /** As contended, but our proposal may be decided one day. `accepted`: by so many for certain. */
-  | { readonly kind: "uncertain"; readonly proposal: Proposal; readonly accepted: number; readonly newest: Ballot | null }
+  | {
+      readonly kind: "uncertain"
+      readonly proposal: Proposal
+      readonly accepted: number
+      readonly newest: Ballot | null
+    }
 
 export class ProposerRound {
   readonly ballot: Ballot
@@ -101,7 +106,9 @@ export class ProposerRound {
 
   /** Nobody answers any more. */
   expire(): Effect {
-    return this.#phase === "proposing" && (this.#proposal as Proposal).update.length > 0 ? this.#uncertain() : this.#contended()
+    return this.#phase === "proposing" && (this.#proposal as Proposal).update.length > 0
+      ? this.#uncertain()
+      : this.#contended()
   }
 
   #takes(from: number, newest: Ballot | null): boolean {
@@ -115,7 +122,8 @@ export class ProposerRound {
     let committed: Proposal | null = null
     let accepted: Proposal | null = null
     for (const promise of this.#promises.values()) {
-      if (promise.committed !== null && isAfter(promise.committed.ballot, committed?.ballot ?? null)) committed = promise.committed
+      if (promise.committed !== null && isAfter(promise.committed.ballot, committed?.ballot ?? null))
+        committed = promise.committed
       if (promise.accepted !== null && supersedes(promise.accepted, accepted)) accepted = promise.accepted
     }
     this.#committed = committed
@@ -131,7 +139,9 @@ export class ProposerRound {
   }
 
   #behind({ ballot }: Proposal): number[] {
-    return [...this.#promises].filter(([, promise]) => isAfter(ballot, promise.committed?.ballot ?? null)).map(([node]) => node)
+    return [...this.#promises]
+      .filter(([, promise]) => isAfter(ballot, promise.committed?.ballot ?? null))
+      .map(([node]) => node)
   }
 
   #repair(commit: Proposal, nodes: readonly number[]): Effect {

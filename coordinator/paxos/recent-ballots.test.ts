@@ -5,7 +5,11 @@ import { RecentBallots } from "./recent-ballots.ts"
 test("unused are ballots that were promised lately and under which nothing was accepted", async () => {
   const simulation = createSimulation(1)
   const recent = new RecentBallots(simulation.clock)
-  const [one, two, never] = [{ micros: 5, node: 1 }, { micros: 5, node: 2 }, { micros: 6, node: 1 }]
+  const [one, two, never] = [
+    { micros: 5, node: 1 },
+    { micros: 5, node: 2 },
+    { micros: 6, node: 1 },
+  ]
   recent.promised(one)
   recent.promised(two)
   recent.accepted(two)

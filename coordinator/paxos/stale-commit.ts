@@ -40,19 +40,29 @@ export function deletionsOf(update: Buffer, key: Buffer, nowSeconds: number): Bu
 
 /** Makes the replicas agree on the rows that the update wrote. Rejects with a RequestError. */
 export async function repairRowsOf(
-  reconciler: Reconciler, table: TableSchema, key: Buffer, update: Buffer, replicas: readonly NodeId[],
+  reconciler: Reconciler,
+  table: TableSchema,
+  key: Buffer,
+  update: Buffer,
+  replicas: readonly NodeId[],
   nowSeconds: number,
 ): Promise<void> {
   const rows = decodeUpdates(update).flatMap((one) => (one.table === table.id ? one.rows : []))
   if (rows.length === 0) return
-  const slices = rows.filter(({ isStatic }) => !isStatic)
+  const slices = rows
+    .filter(({ isStatic }) => !isStatic)
     .map(({ clustering }) => ({ start: clustering, startInclusive: true, end: clustering, endInclusive: true }))
   // Every read returns the static row, so the first row will do for an update of static columns alone.
   const readsFirstRow = table.clustering.length === 0 || slices.length === 0
   const command: ReadCommand = {
-    table: { ...table, options: { ...table.options, readRepair: "BLOCKING" } }, nowSeconds,
-    target: { kind: "partition", token: tokenOf(key), key }, slices: readsFirstRow ? null : slices, reversed: false,
-    limit: readsFirstRow ? 1 : NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table: { ...table, options: { ...table.options, readRepair: "BLOCKING" } },
+    nowSeconds,
+    target: { kind: "partition", token: tokenOf(key), key },
+    slices: readsFirstRow ? null : slices,
+    reversed: false,
+    limit: readsFirstRow ? 1 : NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
   const pages = new PagedRead(command, DISCARD)
   for (let page: ReadCommand | null = command; page !== null; page = pages.next()) {

@@ -42,7 +42,14 @@ export function participantsOf(view: ClusterView, attempt: Voting): Participants
 export function isAlone(view: ClusterView, attempt: Voting): boolean {
   const { table, serial, commit } = attempt
   const { read, write } = placementOf(view, attempt)
-  if (read.length !== 1 || write.length !== 1 || read[0] !== view.self || write[0] !== view.self || !view.counts(view.self, serial)) return false
+  if (
+    read.length !== 1 ||
+    write.length !== 1 ||
+    read[0] !== view.self ||
+    write[0] !== view.self ||
+    !view.counts(view.self, serial)
+  )
+    return false
   return commit === null || (commit !== CONSISTENCY.eachQuorum && view.requiredForWrite(table.keyspace, commit) === 1)
 }
 
@@ -50,7 +57,10 @@ export function isAlone(view: ClusterView, attempt: Voting): boolean {
 export function mayOffer(view: ClusterView, attempt: Voting, { contacts, required }: Participants): boolean {
   if (required !== OFFER_MAJORITY || !contacts.includes(view.self)) return false
   const { read, next, write } = placementOf(view, attempt)
-  return write.every((node) => read.includes(node) && next.includes(node)) && view.requiredForRead(attempt.table.keyspace, quorumOf(attempt.serial)) <= required
+  return (
+    write.every((node) => read.includes(node) && next.includes(node)) &&
+    view.requiredForRead(attempt.table.keyspace, quorumOf(attempt.serial)) <= required
+  )
 }
 
 /** The level of plain reads and writes that asks as many as a serial one. */

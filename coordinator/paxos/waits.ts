@@ -10,11 +10,15 @@ export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: Req
   return new Promise((resolve) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(false) }
     requests.add(waiting, timeouts.writeMs)
-    store.onDurable(store.lastPosition(), () => {
-      if (waiting.requestId === 0) return
-      requests.remove(waiting)
-      resolve(true)
-    }, "urgent")
+    store.onDurable(
+      store.lastPosition(),
+      () => {
+        if (waiting.requestId === 0) return
+        requests.remove(waiting)
+        resolve(true)
+      },
+      "urgent",
+    )
   })
 }
 
@@ -23,10 +27,12 @@ export function within<T>(requests: RequestTable, patienceMs: number, work: Prom
   return new Promise((resolve, reject) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(null) }
     requests.add(waiting, patienceMs)
-    const ending = <V>(settle: (value: V) => void) => (value: V): void => {
-      if (waiting.requestId !== 0) requests.remove(waiting)
-      settle(value)
-    }
+    const ending =
+      <V>(settle: (value: V) => void) =>
+      (value: V): void => {
+        if (waiting.requestId !== 0) requests.remove(waiting)
+        settle(value)
+      }
     work.then(ending(resolve), ending(reject))
   })
 }

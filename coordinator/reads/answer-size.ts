@@ -27,12 +27,20 @@ export function pageBytesOfFlags(flags: number): number {
 /** A replica could not send its answer, because it is larger than any message may be. */
 export class AnswerTooLargeError extends ReadFailureError {
   constructor(
-    { keyspace, name }: TableSchema, consistency: Consistency, received: number, required: number,
-    failures: readonly ReplicaFailure[], dataPresent: boolean,
+    { keyspace, name }: TableSchema,
+    consistency: Consistency,
+    received: number,
+    required: number,
+    failures: readonly ReplicaFailure[],
+    dataPresent: boolean,
   ) {
     super(consistency, received, required, failures, dataPresent)
-    const replicas = failures.filter(({ code }) => code === READ_SIZE).map(({ address }) => `/${address}`).join(", ")
-    this.message += `: READ_SIZE from ${replicas}. A row of ${keyspace}.${name} does not fit in an internode message `
-      + `of ${MAX_MESSAGE_SIZE >> 20} MiB`
+    const replicas = failures
+      .filter(({ code }) => code === READ_SIZE)
+      .map(({ address }) => `/${address}`)
+      .join(", ")
+    this.message +=
+      `: READ_SIZE from ${replicas}. A row of ${keyspace}.${name} does not fit in an internode message ` +
+      `of ${MAX_MESSAGE_SIZE >> 20} MiB`
   }
 }

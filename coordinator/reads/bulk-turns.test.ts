@@ -42,7 +42,17 @@ class BulkBench {
   }
 
   serve(count: number, patienceMs = 0): number[] {
-    for (let left = count; left > 0; left--) this.#turns.take({ from: 2, verb: VERB.read, flags: 2, requestId: 1, epoch: 1, patienceMs, bytes: Buffer.alloc(1), at: 0 } as Message)
+    for (let left = count; left > 0; left--)
+      this.#turns.take({
+        from: 2,
+        verb: VERB.read,
+        flags: 2,
+        requestId: 1,
+        epoch: 1,
+        patienceMs,
+        bytes: Buffer.alloc(1),
+        at: 0,
+      } as Message)
     while (this.#due.length > 0) {
       this.#due.sort((a, b) => a.atMs - b.atMs)
       const { atMs, fn } = this.#due.shift() as { atMs: number; fn: () => void }

@@ -57,7 +57,9 @@ export class BulkTurns {
 
   /** `fence` resolves when all writes that this node has taken on are applied. */
   constructor(
-    deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">, read: Read, refuse: (message: Message, error: unknown) => void,
+    deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">,
+    read: Read,
+    refuse: (message: Message, error: unknown) => void,
     fence: (() => Promise<unknown>) | null = null,
   ) {
     this.#fence = fence
@@ -82,7 +84,8 @@ export class BulkTurns {
   /** An answer of so many bytes has left. */
   sent(bytes: number): void {
     const { bytesPerSecond } = this.#limits
-    if (bytesPerSecond > 0) this.#paidUntilMs = Math.max(this.#paidUntilMs, this.#deps.clock.monotonicMs()) + (1000 * bytes) / bytesPerSecond
+    if (bytesPerSecond > 0)
+      this.#paidUntilMs = Math.max(this.#paidUntilMs, this.#deps.clock.monotonicMs()) + (1000 * bytes) / bytesPerSecond
   }
 
   #rest(ms: number): void {

@@ -37,7 +37,11 @@ export class Exchanges {
   }
 
   constructor(
-    deps: CoordinatorDeps, view: ClusterView, requests: RequestTable, speculations: RequestTable, latency: ReplicaLatency,
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    requests: RequestTable,
+    speculations: RequestTable,
+    latency: ReplicaLatency,
     readLocally: LocalStore["read"],
   ) {
     this.#readLocally = readLocally
@@ -55,8 +59,22 @@ export class Exchanges {
   }
 
   /** `digests`: all but the first replica are asked for a digest only. */
-  start(command: ReadCommand, consistency: Consistency, replicas: ReadReplicas, digests: boolean, listener: ExchangeListener): void {
-    const exchange = new ReadExchange(command, consistency, replicas.required, [...replicas.spares], listener, this.#deps.router.tracing.trace, this.held)
+  start(
+    command: ReadCommand,
+    consistency: Consistency,
+    replicas: ReadReplicas,
+    digests: boolean,
+    listener: ExchangeListener,
+  ): void {
+    const exchange = new ReadExchange(
+      command,
+      consistency,
+      replicas.required,
+      [...replicas.spares],
+      listener,
+      this.#deps.router.tracing.trace,
+      this.held,
+    )
     exchange.startedMs = this.#deps.clock.monotonicMs()
     this.#requests.add(exchange, this.#timeoutMs(command))
     try {
@@ -100,7 +118,8 @@ export class Exchanges {
     let averageMs = 0
     for (const node of contacts) averageMs = Math.max(averageMs, this.#latency.averageMs(node))
     const delayMs = speculativeDelayMs(exchange.command.table.options.speculativeRetry, averageMs)
-    if (delayMs < this.#deps.timeouts.readMs) this.#speculations.add(new Speculation(exchange, this.#askSpare), roundedDelayMs(delayMs))
+    if (delayMs < this.#deps.timeouts.readMs)
+      this.#speculations.add(new Speculation(exchange, this.#askSpare), roundedDelayMs(delayMs))
   }
 
   /** Called when nobody knows any more what was traced. */
@@ -114,14 +133,23 @@ export class Exchanges {
 
   #askNow(exchange: ReadExchange, node: NodeId, digest: boolean): void {
     if (node === this.#view.self) this.#readHere(exchange)
-    else this.#send(exchange, node, digest, Math.max(exchange.startedMs + this.#timeoutMs(exchange.command) - this.#deps.clock.monotonicMs(), 1))
+    else
+      this.#send(
+        exchange,
+        node,
+        digest,
+        Math.max(exchange.startedMs + this.#timeoutMs(exchange.command) - this.#deps.clock.monotonicMs(), 1),
+      )
   }
 
   /** A message that the network does not take is an answer, too: another replica is asked. */
   #send(exchange: ReadExchange, node: NodeId, digest: boolean, patienceMs: number): void {
     const { command } = exchange
     const { router } = this.#deps
-    const flags = (digest ? READ_FLAG.digest : 0) | (command.isBulk === true ? READ_FLAG.bulk : 0) | (command.isSerial === true ? READ_FLAG.serial : 0)
+    const flags =
+      (digest ? READ_FLAG.digest : 0) |
+      (command.isBulk === true ? READ_FLAG.bulk : 0) |
+      (command.isSerial === true ? READ_FLAG.serial : 0)
     const limit = flagsOfPageBytes(this.#maxBytes(exchange))
     const out = router.begin(VERB.read, flags | limit, exchange.requestId, patienceMs)
     encodeReadCommand(command, this.#requiredEpoch(command), out)
@@ -165,9 +193,11 @@ export class Exchanges {
   #answered(message: Message, isDigest: boolean): void {
     const exchange = this.#requests.get(message.requestId)
     if (!(exchange instanceof ReadExchange)) return
-    if (exchange.command.isBulk !== true) this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
+    if (exchange.command.isBulk !== true)
+      this.#latency.measured(message.from, this.#deps.clock.monotonicMs() - exchange.startedMs)
     exchange.trace?.event(`READ_RSP message received from /${this.#view.addressOf(message.from)}`)
-    if (exchange.hold(message.bytes.length - message.at)) this.#settle(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
+    if (exchange.hold(message.bytes.length - message.at))
+      this.#settle(exchange, message.from, Buffer.from(message.bytes.subarray(message.at)), isDigest)
     else this.#finish(exchange, overloadedByReads())
   }
 

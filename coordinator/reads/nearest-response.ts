@@ -11,7 +11,12 @@ import { type NearPlace, type Nearest, decodePlace, encodePlace } from "../../da
 import type { Buffer } from "../../runtime/pure.ts"
 
 /** Asks the store, and writes its answer. */
-export async function writeNearest(store: LocalStore, table: TableId, nearest: Nearest, out: ByteWriter): Promise<void> {
+export async function writeNearest(
+  store: LocalStore,
+  table: TableId,
+  nearest: Nearest,
+  out: ByteWriter,
+): Promise<void> {
   const rows = (await store.nearest?.(table, nearest)) ?? null
   if (rows === null) return
   writeDouble(rows.bound, out)

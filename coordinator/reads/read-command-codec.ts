@@ -39,9 +39,13 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   out.uint32(command.limit)
   out.uint32(command.perPartitionLimit)
   out.uint8(
-    (target.kind === "range" ? FLAG.range : 0) | (command.reversed ? FLAG.reversed : 0) | (slices !== null ? FLAG.slices : 0) |
-      (after !== null ? FLAG.after : 0) | (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
-      (command.figures !== undefined ? FLAG.figures : 0) | (command.namesOf !== undefined ? FLAG.nearest : 0),
+    (target.kind === "range" ? FLAG.range : 0) |
+      (command.reversed ? FLAG.reversed : 0) |
+      (slices !== null ? FLAG.slices : 0) |
+      (after !== null ? FLAG.after : 0) |
+      (after !== null && after.clustering !== null ? FLAG.clustering : 0) |
+      (command.figures !== undefined ? FLAG.figures : 0) |
+      (command.namesOf !== undefined ? FLAG.nearest : 0),
   )
   if (target.kind === "partition") {
     out.timestamp(target.token.high, target.token.low)
@@ -92,11 +96,26 @@ export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadC
   const after =
     (flags & FLAG.after) === 0
       ? null
-      : { token: decodeToken(reader), key: bytes(reader), clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader) }
+      : {
+          token: decodeToken(reader),
+          key: bytes(reader),
+          clustering: (flags & FLAG.clustering) === 0 ? null : clustering(reader),
+        }
   const slices = (flags & FLAG.slices) === 0 ? null : decodeSlices(reader)
   const figures = (flags & FLAG.figures) === 0 ? undefined : reader.uint8("level of figures")
   if (reader.remaining !== 0) reader.fail("the end of a read command")
-  return { table, nowSeconds, target, slices, reversed: (flags & FLAG.reversed) !== 0, limit, perPartitionLimit, after, namesOf, figures }
+  return {
+    table,
+    nowSeconds,
+    target,
+    slices,
+    reversed: (flags & FLAG.reversed) !== 0,
+    limit,
+    perPartitionLimit,
+    after,
+    namesOf,
+    figures,
+  }
 }
 
 function encodeNearest({ column, count, wanted: { similarity, floats } }: Nearest, out: ByteWriter): void {

@@ -49,7 +49,13 @@ export class ReadExchange implements InFlight {
   #done = false
 
   constructor(
-    command: ReadCommand, consistency: Consistency, required: number, spares: NodeId[], listener: ExchangeListener, trace: Trace | null, held: HeldAnswers,
+    command: ReadCommand,
+    consistency: Consistency,
+    required: number,
+    spares: NodeId[],
+    listener: ExchangeListener,
+    trace: Trace | null,
+    held: HeldAnswers,
   ) {
     this.#held = held
     this.#counted = held.expect(command.table.id)
@@ -136,7 +142,12 @@ export class ReadExchange implements InFlight {
   }
 
   #timeout(): RequestError {
-    return new ReadTimeoutError(this.consistency, Math.min(this.answers.length, this.required), this.required, this.hasData())
+    return new ReadTimeoutError(
+      this.consistency,
+      Math.min(this.answers.length, this.required),
+      this.required,
+      this.hasData(),
+    )
   }
 
   #stopWaiting(node: NodeId): boolean {

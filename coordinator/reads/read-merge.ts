@@ -14,7 +14,13 @@ import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { mergeRows } from "../../data/reconcile.ts"
 import {
-  type Bound, compareBounds, compareToBound, coveringDeletion, disjointRangeTombstones, endBound, startBound,
+  type Bound,
+  compareBounds,
+  compareToBound,
+  coveringDeletion,
+  disjointRangeTombstones,
+  endBound,
+  startBound,
   strongerDeletion,
 } from "../../data/range-tombstones.ts"
 import { decodeRow, rowBytes } from "../../data/row-format.ts"
@@ -61,7 +67,7 @@ class Merger {
     const repairs: PartitionRepair[] = []
     const isFull = answers.some((answer) => answer.partitions.at(-1)?.cut !== undefined)
     for (const versions of groupPartitions(answers)) {
-      const first = (versions.find((version) => version !== null) as ResponsePartition)
+      const first = versions.find((version) => version !== null) as ResponsePartition
       if (frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) > 0) break
       const isLast = frontier !== null && comparePartitions(first.token, first.key, frontier.token, frontier.key) === 0
       const end = this.#lower(isLast ? (frontier as ReadPosition).bound : null, this.#partitionFrontier(versions))
@@ -133,7 +139,11 @@ class Merger {
   }
 
   #mergePartition(
-    answers: readonly ReplicaAnswer[], versions: readonly (ResponsePartition | null)[], first: ResponsePartition, end: Bound | null, repairs: PartitionRepair[],
+    answers: readonly ReplicaAnswer[],
+    versions: readonly (ResponsePartition | null)[],
+    first: ResponsePartition,
+    end: Bound | null,
+    repairs: PartitionRepair[],
   ): MergedPartition {
     const { table } = this.#command
     let deletion: Deletion | null = null
@@ -148,7 +158,10 @@ class Merger {
       }
     }
     const merged: MergedPartition = {
-      token: first.token, key: first.key, deletion, rows: [],
+      token: first.token,
+      key: first.key,
+      deletion,
+      rows: [],
       tombstones: disjointRangeTombstones(tombstones, deletion, table.compareClustering),
     }
     const ours = versions.map((version) => ({ version, rows: new Map<MergedRow, Row>() }))
@@ -163,7 +176,10 @@ class Merger {
 
   /** A merge of sorted lists: at each step all versions of the next clustering. */
   #mergeRows(
-    versions: readonly (ResponsePartition | null)[], merged: MergedPartition, end: Bound | null, ours: readonly { rows: Map<MergedRow, Row> }[],
+    versions: readonly (ResponsePartition | null)[],
+    merged: MergedPartition,
+    end: Bound | null,
+    ours: readonly { rows: Map<MergedRow, Row> }[],
   ): void {
     const at = versions.map(() => 0)
     const next = versions.map((version) => version?.rows[0] ?? null)
@@ -178,7 +194,10 @@ class Merger {
         group.push({ index, row: decodeRow(new ByteReader(row.bytes)) })
         next[index] = (versions[index] as ResponsePartition).rows[++(at[index] as number)] ?? null
       })
-      const row = this.#mergeRow(group.map((member) => member.row), merged)
+      const row = this.#mergeRow(
+        group.map((member) => member.row),
+        merged,
+      )
       if (row === null) continue
       merged.rows.push(row)
       for (const member of group) ours[member.index]?.rows.set(row, member.row)
@@ -194,11 +213,14 @@ class Merger {
     const { table, nowSeconds } = this.#command
     const first = versions[0] as Row
     const { clustering } = first
-    const ranged = first.isStatic ? null : coveringDeletion(merged.tombstones, clustering, 0, clustering.length, table.compareClustering)
+    const ranged = first.isStatic
+      ? null
+      : coveringDeletion(merged.tombstones, clustering, 0, clustering.length, table.compareClustering)
     const covering = strongerDeletion(merged.deletion, ranged)
     let row: Row | null
     if (table.kind === "view") {
-      if (covering !== null) versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
+      if (covering !== null)
+        versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
       row = mergeEntries(table, versions)
     } else row = mergeRows(versions, covering)
     return row === null ? null : { row, bytes: rowBytes(row), live: isRowLive(table, merged.key, row, nowSeconds) }
@@ -213,7 +235,11 @@ function groupPartitions(answers: readonly ReplicaAnswer[]): (ResponsePartition 
     let lowest: ResponsePartition | null = null
     answers.forEach(({ partitions }, index) => {
       const next = partitions[at[index] as number]
-      if (next !== undefined && (lowest === null || comparePartitions(next.token, next.key, lowest.token, lowest.key) < 0)) lowest = next
+      if (
+        next !== undefined &&
+        (lowest === null || comparePartitions(next.token, next.key, lowest.token, lowest.key) < 0)
+      )
+        lowest = next
     })
     if (lowest === null) return groups
     const { token, key } = lowest as ResponsePartition

@@ -16,7 +16,10 @@ import { ResponseWriter, digestResponse, replayResponse } from "./read-response.
 
 const table = { id: 1000 } as TableSchema
 const bytes = fc.uint8Array({ maxLength: 20 }).map((value) => Buffer.from(value))
-const token = fc.record({ high: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), low: fc.integer({ min: 0, max: 2 ** 32 - 1 }) })
+const token = fc.record({
+  high: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }),
+  low: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
+})
 const command: fc.Arbitrary<ReadCommand> = fc.record({
   table: fc.constant(table),
   nowSeconds: fc.integer({ min: 0, max: 2 ** 32 - 1 }),
@@ -24,7 +27,11 @@ const command: fc.Arbitrary<ReadCommand> = fc.record({
     fc.record({ kind: fc.constant("partition" as const), token, key: bytes }),
     fc.record({ kind: fc.constant("range" as const), range: fc.record({ start: token, end: token }) }),
   ),
-  slices: fc.option(fc.array(fc.record({ start: bytes, startInclusive: fc.boolean(), end: bytes, endInclusive: fc.boolean() }), { maxLength: 4 })),
+  slices: fc.option(
+    fc.array(fc.record({ start: bytes, startInclusive: fc.boolean(), end: bytes, endInclusive: fc.boolean() }), {
+      maxLength: 4,
+    }),
+  ),
   reversed: fc.boolean(),
   limit: fc.integer({ min: 1, max: 0x7fffffff }),
   perPartitionLimit: fc.integer({ min: 1, max: 0x7fffffff }),
@@ -64,13 +71,26 @@ describe("read commands", () => {
 const deletion = { timestampHigh: 0, timestampLow: 7, localDeletionTime: 9 }
 function rowOf(clustering: number): Buffer {
   const marker = { timestampHigh: 0, timestampLow: 5, ttlSeconds: 0, expiresAt: 0 }
-  return rowBytes({ isStatic: false, clustering: Buffer.from([0, 0, 0, 1, clustering]), marker, deletion: null, complexDeletions: [], cells: [] })
+  return rowBytes({
+    isStatic: false,
+    clustering: Buffer.from([0, 0, 0, 1, clustering]),
+    marker,
+    deletion: null,
+    complexDeletions: [],
+    cells: [],
+  })
 }
 
 function response(): Buffer {
   const writer = new ResponseWriter()
   writer.partition({ high: -1, low: 2 }, Buffer.from("a"), deletion)
-  writer.rangeTombstone({ start: Buffer.from([0, 0, 0, 1, 1]), startInclusive: true, end: Buffer.alloc(0), endInclusive: false, deletion })
+  writer.rangeTombstone({
+    start: Buffer.from([0, 0, 0, 1, 1]),
+    startInclusive: true,
+    end: Buffer.alloc(0),
+    endInclusive: false,
+    deletion,
+  })
   const padded = Buffer.concat([Buffer.from("xx"), rowOf(1)])
   writer.row(padded, 2, padded.length, true)
   writer.row(rowOf(2), 0, rowOf(2).length, false)
@@ -105,7 +125,16 @@ describe("read responses", () => {
     expect(replayResponse(response(), sink)).toBe(true)
     expect(sink.calls).toEqual([
       ["partition", { high: -1, low: 2 }, Buffer.from("a"), deletion],
-      ["rangeTombstone", { start: Buffer.from([0, 0, 0, 1, 1]), startInclusive: true, end: Buffer.alloc(0), endInclusive: false, deletion }],
+      [
+        "rangeTombstone",
+        {
+          start: Buffer.from([0, 0, 0, 1, 1]),
+          startInclusive: true,
+          end: Buffer.alloc(0),
+          endInclusive: false,
+          deletion,
+        },
+      ],
       ["row", rowOf(1).toString("hex"), true],
       ["row", rowOf(2).toString("hex"), false],
       ["partitionEnd"],
@@ -147,7 +176,13 @@ describe("digests", () => {
       const clustering = encodeClustering([DECIMAL.encode({ unscaled: BigInt(text), scale })])
       const writer = new ResponseWriter()
       writer.partition({ high: 3, low: 4 }, Buffer.from("b"), null)
-      writer.rangeTombstone({ start: clustering, startInclusive: false, end: Buffer.alloc(0), endInclusive: true, deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } })
+      writer.rangeTombstone({
+        start: clustering,
+        startInclusive: false,
+        end: Buffer.alloc(0),
+        endInclusive: true,
+        deletion: { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 },
+      })
       const row = rowBytes({ ...decodeRow(new ByteReader(rowOf(3))), clustering })
       writer.row(row, 0, row.length, true)
       writer.partitionEnd()

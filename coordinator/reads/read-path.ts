@@ -9,7 +9,13 @@
 //    (ring-pieces.ts).
 // 5. Every answer has a byte limit. When one ends there, the read continues page by page (paged-read.ts), unless the
 //    caller asked for a single page.
-import { CONSISTENCY, type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../cql/errors.ts"
+import {
+  CONSISTENCY,
+  type Consistency,
+  ReadFailureError,
+  type RequestError,
+  UnavailableError,
+} from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
@@ -47,7 +53,13 @@ export class ReadPath {
   readonly #reconciler: ReadReconciler
   readonly #latency: ReplicaLatency
 
-  constructor(deps: CoordinatorDeps, view: ClusterView, exchanges: Exchanges, reconciler: ReadReconciler, latency: ReplicaLatency) {
+  constructor(
+    deps: CoordinatorDeps,
+    view: ClusterView,
+    exchanges: Exchanges,
+    reconciler: ReadReconciler,
+    latency: ReplicaLatency,
+  ) {
     this.#deps = deps
     this.#view = view
     this.#exchanges = exchanges
@@ -69,7 +81,8 @@ export class ReadPath {
       return
     }
     const placement = snapshot.placement(table.keyspace, target.token.high, target.token.low)
-    if (placement === LOCAL_PLACEMENT || this.#isEnough(table.keyspace, placement, consistency)) this.#readHere(command, consistency, sink, completion)
+    if (placement === LOCAL_PLACEMENT || this.#isEnough(table.keyspace, placement, consistency))
+      this.#readHere(command, consistency, sink, completion)
     else this.#readReplicas(command, placement.read, consistency, sink, completion)
   }
 
@@ -119,7 +132,10 @@ export class ReadPath {
       return
     }
     if (isPromise(reading)) {
-      reading.then(() => completion.done(null), (error: unknown) => this.#failHere(error, consistency, completion))
+      reading.then(
+        () => completion.done(null),
+        (error: unknown) => this.#failHere(error, consistency, completion),
+      )
     } else completion.done(null)
   }
 
@@ -131,7 +147,11 @@ export class ReadPath {
       this.#failHere(error, consistency, completion)
       return
     }
-    if (isPromise(reading)) reading.then(() => completion.done(null), (error: unknown) => this.#failHere(error, consistency, completion))
+    if (isPromise(reading))
+      reading.then(
+        () => completion.done(null),
+        (error: unknown) => this.#failHere(error, consistency, completion),
+      )
     else completion.done(null)
   }
 
@@ -140,7 +160,13 @@ export class ReadPath {
     completion.done(requestErrorOf(error) ?? new ReadFailureError(consistency, 0, 1, [failure], false))
   }
 
-  #readReplicas(command: ReadCommand, nodes: readonly number[], consistency: Consistency, sink: RowSink, completion: Completion): void {
+  #readReplicas(
+    command: ReadCommand,
+    nodes: readonly number[],
+    consistency: Consistency,
+    sink: RowSink,
+    completion: Completion,
+  ): void {
     if (this.#exchanges.held.isFullFor(command.table.id)) {
       this.#readLater(command, consistency, sink, completion)
       return
@@ -150,7 +176,9 @@ export class ReadPath {
       completion.done(replicas)
       return
     }
-    new DigestRead(this, command, consistency, sink, completion, replicas, this.#view.snapshot().epoch).start(this.#exchanges)
+    new DigestRead(this, command, consistency, sink, completion, replicas, this.#view.snapshot().epoch).start(
+      this.#exchanges,
+    )
   }
 
   /** Replicas are chosen when its turn comes: others may own the data by then. */
@@ -179,7 +207,10 @@ export class ReadPath {
   #readAgain(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { table, target } = command
     // What had one set of replicas may have several by now.
-    if (target.kind === "range" && ringPieces(command, this.#view.snapshot().ranges(table.keyspace), (node) => this.#view.isAlive(node)).length > 1) {
+    if (
+      target.kind === "range" &&
+      ringPieces(command, this.#view.snapshot().ranges(table.keyspace), (node) => this.#view.isAlive(node)).length > 1
+    ) {
       this.#readRange(command, consistency, sink, completion)
       return
     }
@@ -187,7 +218,9 @@ export class ReadPath {
     const placement = this.#view.snapshot().placement(table.keyspace, token.high, token.low)
     const replicas = chooseReplicas(this.#view, this.#latency, table.keyspace, placement.read, consistency)
     if (replicas instanceof UnavailableError) throw replicas
-    new DigestRead(this, command, consistency, sink, completion, replicas, this.#view.snapshot().epoch).start(this.#exchanges)
+    new DigestRead(this, command, consistency, sink, completion, replicas, this.#view.snapshot().epoch).start(
+      this.#exchanges,
+    )
   }
 
   /** The answers of an exchange: equal digests, or a merge. */
@@ -263,13 +296,18 @@ export class ReadPath {
   retry(read: DigestRead, { staleEpoch, trace }: ReadExchange, refusal: RequestError): void {
     const again = async (): Promise<void> => {
       await caughtUpOr(this.#deps, staleEpoch, refusal)
-      this.#deps.router.tracing.run(trace, () => this.#readAgain(read.command, read.consistency, read.sink, read.completion))
+      this.#deps.router.tracing.run(trace, () =>
+        this.#readAgain(read.command, read.consistency, read.sink, read.completion),
+      )
     }
     again().catch((error: unknown) => this.#failHere(error, read.consistency, read.completion))
   }
 
   #settle(work: Promise<unknown>, consistency: Consistency, completion: Completion): void {
-    work.then(() => completion.done(null), (error: unknown) => this.#failHere(error, consistency, completion))
+    work.then(
+      () => completion.done(null),
+      (error: unknown) => this.#failHere(error, consistency, completion),
+    )
   }
 
   #readRange(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
@@ -290,7 +328,13 @@ export class ReadPath {
     this.#settle(this.#readPieces(command, pieces, consistency, sink, completion), consistency, completion)
   }
 
-  async #readPieces(command: ReadCommand, pieces: readonly RingPiece[], consistency: Consistency, sink: RowSink, whole: Completion): Promise<void> {
+  async #readPieces(
+    command: ReadCommand,
+    pieces: readonly RingPiece[],
+    consistency: Consistency,
+    sink: RowSink,
+    whole: Completion,
+  ): Promise<void> {
     const counting = new CountingSink(sink, (bytes, from) => (itemFlags(bytes as Buffer, from) & FLAG.static) !== 0)
     const { tracing } = this.#deps.router
     const { trace } = tracing
@@ -300,7 +344,12 @@ export class ReadPath {
       if (left <= 0 || counting.isStopped) return
       const { after } = command
       const goesOn = after !== null && rangeContains(range, after.token.high, after.token.low)
-      const part: ReadCommand = { ...command, target: { kind: "range", range }, limit: left, after: goesOn ? after : null }
+      const part: ReadCommand = {
+        ...command,
+        target: { kind: "range", range },
+        limit: left,
+        after: goesOn ? after : null,
+      }
       const { promise, resolve, reject } = Promise.withResolvers<void>()
       const completion: Completion = {
         done: (error) => (error === null ? resolve() : reject(error)),
@@ -310,9 +359,12 @@ export class ReadPath {
         },
       }
       tracing.run(trace, () => {
-        const hasMoved = this.#view.snapshot().placement(command.table.keyspace, range.end.high, range.end.low).since !== placement.since
+        const hasMoved =
+          this.#view.snapshot().placement(command.table.keyspace, range.end.high, range.end.low).since !==
+          placement.since
         if (hasMoved) this.#readRange(part, consistency, counting, completion)
-        else if (this.#isEnough(command.table.keyspace, placement, consistency)) this.#readHere(part, consistency, counting, completion)
+        else if (this.#isEnough(command.table.keyspace, placement, consistency))
+          this.#readHere(part, consistency, counting, completion)
         else this.#readReplicas(part, placement.read, consistency, counting, completion)
       })
       await promise
@@ -324,7 +376,9 @@ export class ReadPath {
 function areEqual({ answers }: ReadExchange, data: ReadAnswer, table: TableSchema): boolean {
   if (answers.length === 1) return true
   const digest = digestResponse(data.bytes, table)
-  return answers.every((answer) => answer === data || digest.equals(answer.isDigest ? answer.bytes : digestResponse(answer.bytes, table)))
+  return answers.every(
+    (answer) => answer === data || digest.equals(answer.isDigest ? answer.bytes : digestResponse(answer.bytes, table)),
+  )
 }
 
 /** One read of data and digests. */
@@ -339,7 +393,13 @@ class DigestRead {
   readonly #epoch: number
 
   constructor(
-    path: ReadPath, command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion, replicas: ReadReplicas, epoch: number,
+    path: ReadPath,
+    command: ReadCommand,
+    consistency: Consistency,
+    sink: RowSink,
+    completion: Completion,
+    replicas: ReadReplicas,
+    epoch: number,
   ) {
     this.#path = path
     this.command = command

@@ -41,7 +41,14 @@ export class ReadReconciler {
   }
 
   /** Merged rows go to the sink; rejects with RequestErrors only. REQUIRES: every contact is needed. `repaired` is told how many mutations each round has sent. */
-  async read(command: ReadCommand, replicas: ReadReplicas, consistency: Consistency, sink: RowSink, trace: Trace | null, repaired: ((mutations: number) => void) | null = null): Promise<void> {
+  async read(
+    command: ReadCommand,
+    replicas: ReadReplicas,
+    consistency: Consistency,
+    sink: RowSink,
+    trace: Trace | null,
+    repaired: ((mutations: number) => void) | null = null,
+  ): Promise<void> {
     /** The partition that is being read on; its rows are kept until it is whole, since its tombstones go first. */
     let open: MergedPartition | null = null
     let left = command.limit
@@ -72,10 +79,18 @@ export class ReadReconciler {
     if (open !== null) emit(open)
   }
 
-  async #round(command: ReadCommand, replicas: ReadReplicas, consistency: Consistency, trace: Trace | null): Promise<MergedAnswer> {
+  async #round(
+    command: ReadCommand,
+    replicas: ReadReplicas,
+    consistency: Consistency,
+    trace: Trace | null,
+  ): Promise<MergedAnswer> {
     const { exchange, epoch } = await this.#exchange(command, replicas, consistency, trace)
     try {
-      const merged = mergeAnswers(command, exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })))
+      const merged = mergeAnswers(
+        command,
+        exchange.answers.map(({ node, bytes }) => ({ node, partitions: readResponse(bytes) })),
+      )
       for (const batch of batches(merged.repairs, this.#deps.sizes)) {
         await this.#deps.router.tracing.run(trace, () => this.#repair(command, batch, epoch, replicas, consistency))
       }
@@ -86,15 +101,28 @@ export class ReadReconciler {
   }
 
   /** `epoch`: of this node when it asked. The answers are kept until they are released. */
-  async #exchange(command: ReadCommand, replicas: ReadReplicas, consistency: Consistency, trace: Trace | null): Promise<{ exchange: ReadExchange; epoch: Epoch }> {
+  async #exchange(
+    command: ReadCommand,
+    replicas: ReadReplicas,
+    consistency: Consistency,
+    trace: Trace | null,
+  ): Promise<{ exchange: ReadExchange; epoch: Epoch }> {
     for (;;) {
       const { epoch } = this.#view.snapshot()
       // Part of the answer may be with the client: only the same replicas can go on with it.
-      if (!this.#areOwners(command, replicas)) throw new ReadTimeoutError(consistency, replicas.required, replicas.required, false)
-      const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>((resolve) => {
-        const listener: ExchangeListener = { keepsAnswers: true, exchanged: (done, failed) => resolve({ exchange: done, error: failed }) }
-        this.#deps.router.tracing.run(trace, () => this.#exchanges.start(command, consistency, replicas, false, listener))
-      })
+      if (!this.#areOwners(command, replicas))
+        throw new ReadTimeoutError(consistency, replicas.required, replicas.required, false)
+      const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>(
+        (resolve) => {
+          const listener: ExchangeListener = {
+            keepsAnswers: true,
+            exchanged: (done, failed) => resolve({ exchange: done, error: failed }),
+          }
+          this.#deps.router.tracing.run(trace, () =>
+            this.#exchanges.start(command, consistency, replicas, false, listener),
+          )
+        },
+      )
       if (error === null) return { exchange, epoch }
       exchange.release()
       if (exchange.staleEpoch <= epoch) {
@@ -106,11 +134,17 @@ export class ReadReconciler {
   }
 
   #areOwners(command: ReadCommand, { contacts }: ReadReplicas): boolean {
-    const { table: { keyspace }, target } = command
+    const {
+      table: { keyspace },
+      target,
+    } = command
     const snapshot = this.#view.snapshot()
-    const placements = target.kind === "partition"
-      ? [snapshot.placement(keyspace, target.token.high, target.token.low)]
-      : ringPieces(command, snapshot.ranges(keyspace), (node) => contacts.includes(node)).map(({ placement }) => placement)
+    const placements =
+      target.kind === "partition"
+        ? [snapshot.placement(keyspace, target.token.high, target.token.low)]
+        : ringPieces(command, snapshot.ranges(keyspace), (node) => contacts.includes(node)).map(
+            ({ placement }) => placement,
+          )
     return placements.every(({ read }) => contacts.every((node) => read.includes(node)))
   }
 
@@ -118,7 +152,13 @@ export class ReadReconciler {
    * Waits for every repair: a later read at this level must not find less. They were made when they were read, at `readAt`: a
    * TRUNCATE since then has made them void.
    */
-  async #repair(command: ReadCommand, repairs: readonly PartitionRepair[], readAt: Epoch, replicas: ReadReplicas, consistency: Consistency): Promise<void> {
+  async #repair(
+    command: ReadCommand,
+    repairs: readonly PartitionRepair[],
+    readAt: Epoch,
+    replicas: ReadReplicas,
+    consistency: Consistency,
+  ): Promise<void> {
     await Promise.all(
       repairs.map(
         ({ node, mutation }) =>
@@ -127,8 +167,12 @@ export class ReadReconciler {
             const completion: Completion = {
               done: (error) => {
                 if (error === null) resolve()
-                else if (error instanceof WriteTimeoutError) fail(new ReadTimeoutError(consistency, replicas.required - 1, replicas.required, true))
-                else if (error instanceof WriteFailureError) fail(new ReadFailureError(consistency, replicas.required - 1, replicas.required, error.failures, true))
+                else if (error instanceof WriteTimeoutError)
+                  fail(new ReadTimeoutError(consistency, replicas.required - 1, replicas.required, true))
+                else if (error instanceof WriteFailureError)
+                  fail(
+                    new ReadFailureError(consistency, replicas.required - 1, replicas.required, error.failures, true),
+                  )
                 else fail(error)
               },
             }
@@ -154,7 +198,13 @@ function* batches(repairs: readonly PartitionRepair[], sizes: InternalSizes): Ge
 }
 
 /** Where to read on; null: the limit is reached or everything was read. */
-function continuation(whole: ReadCommand, round: ReadCommand, open: MergedPartition, merged: MergedAnswer, left: number): ReadCommand | null {
+function continuation(
+  whole: ReadCommand,
+  round: ReadCommand,
+  open: MergedPartition,
+  merged: MergedAnswer,
+  left: number,
+): ReadCommand | null {
   // A live static row counts only when no row behind it does: until the partition is whole it takes up no limit.
   const rows = open.rows.filter(({ row, live }) => live && !row.isStatic).length
   const inPartition = Math.min(left, whole.perPartitionLimit) - rows
@@ -172,6 +222,10 @@ function continuation(whole: ReadCommand, round: ReadCommand, open: MergedPartit
 /** Adds what a later round found of the same partition; the static row has been seen. */
 function extend(open: MergedPartition, more: MergedPartition, command: ReadCommand): void {
   open.deletion = strongerDeletion(open.deletion, more.deletion)
-  open.tombstones = disjointRangeTombstones([...open.tombstones, ...more.tombstones], open.deletion, command.table.compareClustering)
+  open.tombstones = disjointRangeTombstones(
+    [...open.tombstones, ...more.tombstones],
+    open.deletion,
+    command.table.compareClustering,
+  )
   for (const row of more.rows) if (!row.row.isStatic) open.rows.push(row)
 }

@@ -26,12 +26,16 @@ export interface PartitionRepair {
  * version of each merged row.
  */
 export function repairsOf(
-  command: ReadCommand, merged: MergedPartition, theirs: ResponsePartition | null, rows: ReadonlyMap<MergedRow, Row>,
+  command: ReadCommand,
+  merged: MergedPartition,
+  theirs: ResponsePartition | null,
+  rows: ReadonlyMap<MergedRow, Row>,
 ): Buffer[] {
   const { table, nowSeconds } = command
   const purgedBefore = nowSeconds - table.options.gcGraceSeconds
   const isWanted = (deletion: Deletion): boolean => theirs !== null || deletion.localDeletionTime >= purgedBefore
-  const deletion = lacksDeletion(merged.deletion, theirs?.deletion ?? null) && isWanted(merged.deletion) ? merged.deletion : null
+  const deletion =
+    lacksDeletion(merged.deletion, theirs?.deletion ?? null) && isWanted(merged.deletion) ? merged.deletion : null
   const tombstones = missingTombstones(merged.tombstones, theirs, table).filter((one) => isWanted(one.deletion))
   const missing: Row[] = []
   for (const row of merged.rows) {
@@ -70,7 +74,9 @@ function lacksDeletion(merged: Deletion | null, theirs: Deletion | null): merged
 }
 
 function missingTombstones(
-  merged: readonly RangeTombstone[], theirs: ResponsePartition | null, { keyForms }: TableSchema,
+  merged: readonly RangeTombstone[],
+  theirs: ResponsePartition | null,
+  { keyForms }: TableSchema,
 ): readonly RangeTombstone[] {
   if (theirs === null || merged.length === 0) return merged
   const form = keyForms.clustering ?? ((bound: Uint8Array) => bound)
@@ -88,8 +94,11 @@ function missingTombstones(
 function missingPart(merged: Row, theirs: Row | null, purgedBefore: number): Row | null {
   const missing = rowDifference(merged, theirs)
   if (missing === null || theirs !== null) return missing
-  const deletion = missing.deletion !== null && missing.deletion.localDeletionTime >= purgedBefore ? missing.deletion : null
-  const complexDeletions = missing.complexDeletions.filter((complex) => complex.deletion.localDeletionTime >= purgedBefore)
+  const deletion =
+    missing.deletion !== null && missing.deletion.localDeletionTime >= purgedBefore ? missing.deletion : null
+  const complexDeletions = missing.complexDeletions.filter(
+    (complex) => complex.deletion.localDeletionTime >= purgedBefore,
+  )
   const cells = missing.cells.filter((cell) => cell.kind !== CELL_KIND.tombstone || cell.expiresAt >= purgedBefore)
   if (missing.marker === null && deletion === null && complexDeletions.length === 0 && cells.length === 0) return null
   return { ...missing, deletion, complexDeletions, cells }

@@ -15,7 +15,11 @@ export interface ReadReplicas {
 }
 
 export function chooseReplicas(
-  view: ClusterView, latency: ReplicaLatency, keyspace: string, replicas: readonly NodeId[], consistency: Consistency,
+  view: ClusterView,
+  latency: ReplicaLatency,
+  keyspace: string,
+  replicas: readonly NodeId[],
+  consistency: Consistency,
 ): ReadReplicas | UnavailableError {
   const required = view.requiredForRead(keyspace, consistency)
   const alive = replicas.filter((node) => view.isAlive(node) && view.counts(node, consistency))

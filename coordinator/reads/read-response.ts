@@ -23,7 +23,13 @@ import { writeClusteringSize } from "../../data/clustering-size.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
-import { clusteringEnd, clusteringStart, decodeRangeTombstone, encodeRangeTombstone, itemFlags } from "../../data/row-format.ts"
+import {
+  clusteringEnd,
+  clusteringStart,
+  decodeRangeTombstone,
+  encodeRangeTombstone,
+  itemFlags,
+} from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 
@@ -126,7 +132,11 @@ function replayPartition(reader: ByteReader, sink: RowSink): void {
   const deletion =
     reader.uint8("flags") === 0
       ? null
-      : { timestampHigh: reader.int32("deletion"), timestampLow: reader.uint32("deletion"), localDeletionTime: reader.uint32("local deletion time") }
+      : {
+          timestampHigh: reader.int32("deletion"),
+          timestampLow: reader.uint32("deletion"),
+          localDeletionTime: reader.uint32("local deletion time"),
+        }
   sink.partition(token, key, deletion)
 }
 

@@ -17,7 +17,10 @@ class TurnsBench {
   readonly #turns: ReadTurns
 
   constructor(maxBytes?: number) {
-    const clock = { monotonicMs: () => this.#nowMs, atTurnEnd: (fn: () => void) => this.#turnEnd.push(fn) } as unknown as Clock
+    const clock = {
+      monotonicMs: () => this.#nowMs,
+      atTurnEnd: (fn: () => void) => this.#turnEnd.push(fn),
+    } as unknown as Clock
     this.waiting = new WaitingRequests(clock, maxBytes)
     const read = ({ bytes }: Message): void => {
       this.#nowMs += this.readMs
@@ -34,7 +37,16 @@ class TurnsBench {
     const bytes = Buffer.alloc(1)
     for (let index = 0; index < count; index++) {
       bytes[0] = first + index
-      this.#turns.take({ from: 2, verb: VERB.read, flags: 0, requestId: 1, epoch: 1, patienceMs, bytes, at: 0 } as Message)
+      this.#turns.take({
+        from: 2,
+        verb: VERB.read,
+        flags: 0,
+        requestId: 1,
+        epoch: 1,
+        patienceMs,
+        bytes,
+        at: 0,
+      } as Message)
     }
     bytes[0] = 255
   }

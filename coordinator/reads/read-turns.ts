@@ -25,7 +25,11 @@ export class ReadTurns {
   #spentMs = 0
   readonly #nextTurn = (): void => this.#goOn()
 
-  constructor(deps: Pick<CoordinatorDeps, "clock" | "waiting">, read: MessageHandler, refuse: (message: Message, error: unknown) => void) {
+  constructor(
+    deps: Pick<CoordinatorDeps, "clock" | "waiting">,
+    read: MessageHandler,
+    refuse: (message: Message, error: unknown) => void,
+  ) {
     this.#deps = deps
     this.#read = read
     this.#refuse = refuse
@@ -52,7 +56,10 @@ export class ReadTurns {
       return
     }
     if (this.#postponed.length === 0) clock.atTurnEnd(this.#nextTurn)
-    this.#postponed.push({ message: { ...message, bytes: Buffer.from(message.bytes) }, waiting: waiting.begin(message) })
+    this.#postponed.push({
+      message: { ...message, bytes: Buffer.from(message.bytes) },
+      waiting: waiting.begin(message),
+    })
   }
 
   #goOn(): void {

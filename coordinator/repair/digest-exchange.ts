@@ -53,11 +53,11 @@ export interface DigestQuestion {
 /** `writes`: another text when the table has been written since. `late`: a clock is too far ahead. `tooLarge`: the range takes too long to read. `silent`: no answer; the node may be down. */
 export type DigestAnswer =
   | {
-    readonly kind: "digests"
-    readonly digests: readonly LeafDigest[]
-    readonly writes: string
-    readonly isAskerAhead?: boolean
-  }
+      readonly kind: "digests"
+      readonly digests: readonly LeafDigest[]
+      readonly writes: string
+      readonly isAskerAhead?: boolean
+    }
   | { readonly kind: Exclude<keyof typeof STATUS, "digests"> | "silent" }
 
 export interface DigestExchangeOptions {
@@ -100,7 +100,12 @@ export class DigestExchange {
     this.#process = options.random.uint32()
     const { router } = options
     const answer = (message: Message): void => this.#question(message)
-    router.handle(VERB.repairDigest, afterCatchUp(options, epochNeeded, PATIENCE_MS / 2, answer, ({ from, requestId }) => this.#answer(from, requestId, { kind: "failed" })))
+    router.handle(
+      VERB.repairDigest,
+      afterCatchUp(options, epochNeeded, PATIENCE_MS / 2, answer, ({ from, requestId }) =>
+        this.#answer(from, requestId, { kind: "failed" }),
+      ),
+    )
     router.handle(VERB.repairDigestAnswer, (message) => this.#answered(message))
   }
 
@@ -112,7 +117,11 @@ export class DigestExchange {
   askAll(replicas: readonly NodeId[], question: DigestQuestion): Promise<DigestAnswer[]> {
     const now = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const times = { now, cut: Math.max(0, now + CLOCK_ERROR_SECONDS - question.table.options.gcGraceSeconds) }
-    return Promise.all(replicas.map((node) => (node === this.#options.self ? this.#digest(question, times, PATIENCE_MS) : this.#ask(node, question, times))))
+    return Promise.all(
+      replicas.map((node) =>
+        node === this.#options.self ? this.#digest(question, times, PATIENCE_MS) : this.#ask(node, question, times),
+      ),
+    )
   }
 
   #ask(node: NodeId, { table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times): Promise<DigestAnswer> {
@@ -134,7 +143,12 @@ export class DigestExchange {
       this.#asked.set(requestId, settle)
       const snapshot = metadata.current()
       const out = router.begin(VERB.repairDigest, isSlow ? SLOW : 0, requestId, patienceMs)
-      out.uint32(Math.max(snapshot.placement(table.keyspace, range.end.high, range.end.low).since, tableEpoch(snapshot, table.id)))
+      out.uint32(
+        Math.max(
+          snapshot.placement(table.keyspace, range.end.high, range.end.low).since,
+          tableEpoch(snapshot, table.id),
+        ),
+      )
       out.uint32(table.id)
       out.timestamp(range.start.high, range.start.low)
       out.timestamp(range.end.high, range.end.low)
@@ -165,7 +179,11 @@ export class DigestExchange {
   }
 
   /** Of what this node has. */
-  async #digest({ table, range, leaves, isSlow }: DigestQuestion, { now, cut }: Times, patienceMs: number): Promise<DigestAnswer> {
+  async #digest(
+    { table, range, leaves, isSlow }: DigestQuestion,
+    { now, cut }: Times,
+    patienceMs: number,
+  ): Promise<DigestAnswer> {
     const { clock, reportBug, writesOf } = this.#options
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isAskerAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
@@ -177,7 +195,9 @@ export class DigestExchange {
       const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, patienceMs / 2)
       if (digests === null) return { kind: "tooLarge" }
       // Only at the end: until then something may have been purged.
-      return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS ? { kind: "late" } : { kind: "digests", digests, writes }
+      return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS
+        ? { kind: "late" }
+        : { kind: "digests", digests, writes }
     } catch (error) {
       const kind = kindOfError(error)
       if (kind === "sharedState") throw error
@@ -187,7 +207,12 @@ export class DigestExchange {
   }
 
   /** By a worker where that is worth it. Null: it takes too long. */
-  async #walk(table: TableSchema, order: DigestOrder, isSlow: boolean, patienceMs: number): Promise<LeafDigest[] | null> {
+  async #walk(
+    table: TableSchema,
+    order: DigestOrder,
+    isSlow: boolean,
+    patienceMs: number,
+  ): Promise<LeafDigest[] | null> {
     const { store, files, clock } = this.#options
     let sinceMs = clock.monotonicMs()
     const deadlineMs = sinceMs + patienceMs
@@ -232,7 +257,12 @@ export class DigestExchange {
     const writes = `${reader.uint32("process")}:${reader.uint32("writes")}`
     const digests: LeafDigest[] = []
     while (reader.remaining > 0) {
-      digests.push({ leaf: reader.uint16("leaf"), digest: Buffer.from(reader.bytes(16, "digest")), rows: reader.uint32("rows"), bytes: reader.uint32("bytes") })
+      digests.push({
+        leaf: reader.uint16("leaf"),
+        digest: Buffer.from(reader.bytes(16, "digest")),
+        rows: reader.uint32("rows"),
+        bytes: reader.uint32("bytes"),
+      })
     }
     settle({ kind: "digests", digests, writes, isAskerAhead: (flags & ASKER_AHEAD) !== 0 })
   }

@@ -80,7 +80,9 @@ export class PurgeGuard {
 
 /** After a longer absence the others may have purged deletions that a node has missed. Infinity: no table has several replicas. */
 export function longestAbsenceSeconds(snapshot: Snapshot): number {
-  const graces = scheduledTables(snapshot).filter((table) => hasCopies(snapshot, table)).map(({ options }) => options.gcGraceSeconds)
+  const graces = scheduledTables(snapshot)
+    .filter((table) => hasCopies(snapshot, table))
+    .map(({ options }) => options.gcGraceSeconds)
   return SHARE_FOR_ABSENCE * Math.max(LONGEST_HOLD_SECONDS, minOf(graces))
 }
 

@@ -111,7 +111,9 @@ class RangeRepair {
     for (let attempt = 1; ; attempt++) {
       this.#check()
       const answers = await this.#options.digests.askAll(replicas, { table, range, leaves: FANOUT, isSlow })
-      const found = answers.map((answer) => (answer.kind === "digests" ? answer.digests : null)).filter((digests) => digests !== null)
+      const found = answers
+        .map((answer) => (answer.kind === "digests" ? answer.digests : null))
+        .filter((digests) => digests !== null)
       if (found.length === answers.length) return found
       if (answers.some(({ kind }) => kind === "tooLarge")) return null
       if (attempt === ATTEMPTS) throw this.#failure(answers)
@@ -135,11 +137,14 @@ class RangeRepair {
     const { self, metadata, liveness } = this.#options
     if (!goesOn()) throw new RepairError("Repair was stopped")
     const snapshot = metadata.current()
-    if (snapshot.schema.tableById(table.id) === null) throw new RepairError(`Table ${table.keyspace}.${table.name} was dropped`)
+    if (snapshot.schema.tableById(table.id) === null)
+      throw new RepairError(`Table ${table.keyspace}.${table.name} was dropped`)
     const { read } = snapshot.placement(table.keyspace, range.end.high, range.end.low)
     const isAnyMissed = read.length !== replicas.length && this.#task.isPartial !== true
-    if (!replicas.every((node) => read.includes(node)) || isAnyMissed) throw new RepairError("The range has other owners by now")
-    for (const node of replicas) if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node), node)
+    if (!replicas.every((node) => read.includes(node)) || isAnyMissed)
+      throw new RepairError("The range has other owners by now")
+    for (const node of replicas)
+      if (node !== self && !liveness.isAlive(node)) throw new RepairError(notAlive(snapshot, node), node)
   }
 
   async #reconcile({ range, rows, bytes }: Difference): Promise<number> {
@@ -150,7 +155,7 @@ class RangeRepair {
     const { repairPageRows: pageRows, repairPageBytes: pageBytes } = this.#options.sizes
     const limit = Math.max(1, Math.min(pageRows, Math.floor(pageBytes / Math.max(1, bytes / Math.max(1, rows)))))
     let mutations = 0
-    for (let from: ReadPosition | null = null; ; ) {
+    for (let from: ReadPosition | null = null; ;) {
       const start: ReadPosition | null = from
       const { end, sent } = await this.#attempts(async () => {
         const nowSeconds = Math.floor(this.#options.clock.nowMicros() / 1e6)

@@ -68,7 +68,8 @@ export class RepairCommands {
     const sessions = repairs.sessions(request)
     const command = new Command(++this.#last, history.nextId())
     this.#commands.set(command.number, command)
-    for (const [number, { state }] of this.#commands) if (state !== "running" && this.#last - number > MOST_ENDED) this.#commands.delete(number)
+    for (const [number, { state }] of this.#commands)
+      if (state !== "running" && this.#last - number > MOST_ENDED) this.#commands.delete(number)
     const startedMs = clock.monotonicMs()
     this.#run(command, request, sessions).then(
       (failure) => this.#end(command, startedMs, failure),
@@ -86,12 +87,22 @@ export class RepairCommands {
   }
 
   /** Goes on with other sessions when one fails, as long as that makes sense for them. Resolves with what the first failure says. */
-  async #run(command: Command, { keyspace, tables, isPrimary, isFull, range, options }: RepairRequest, sessions: readonly RepairSession[]): Promise<string | null> {
+  async #run(
+    command: Command,
+    { keyspace, tables, isPrimary, isFull, range, options }: RepairRequest,
+    sessions: readonly RepairSession[],
+  ): Promise<string | null> {
     const { repairs, history } = this.#options
     const names = tables.map(({ name }) => name)
-    const impossible = sessions.length === 0 ? `Nothing to repair for ${rangeText(range ?? FULL_RANGE)} in ${keyspace.name} - aborting` : repairs.downReplica(sessions)
+    const impossible =
+      sessions.length === 0
+        ? `Nothing to repair for ${rangeText(range ?? FULL_RANGE)} in ${keyspace.name} - aborting`
+        : repairs.downReplica(sessions)
     const ranges = [...new Map(sessions.map((session) => [rangeText(session.range), session.range])).values()]
-    this.#tell(command, `Starting repair command #${command.number} (${command.id}), repairing keyspace ${keyspace.name} with repair options (primary range: ${isPrimary}, ColumnFamilies: [${names.join(", ")}], # of ranges: ${ranges.length})`)
+    this.#tell(
+      command,
+      `Starting repair command #${command.number} (${command.id}), repairing keyspace ${keyspace.name} with repair options (primary range: ${isPrimary}, ColumnFamilies: [${names.join(", ")}], # of ranges: ${ranges.length})`,
+    )
     history.commandBegun(command.id, keyspace.name, names, ranges, options)
     if (impossible !== null) {
       history.commandEnded(command.id, [], impossible)
@@ -116,8 +127,13 @@ export class RepairCommands {
         failed.push(session.range)
       }
     }
-    history.commandEnded(command.id, ranges.filter((done) => !failed.some((other) => rangesIntersect(done, other))), failure)
-    if (failure === null) this.#tell(command, `Repair completed successfully: ${mutations} mutations sent to replicas that lacked them`)
+    history.commandEnded(
+      command.id,
+      ranges.filter((done) => !failed.some((other) => rangesIntersect(done, other))),
+      failure,
+    )
+    if (failure === null)
+      this.#tell(command, `Repair completed successfully: ${mutations} mutations sent to replicas that lacked them`)
     return failure
   }
 

@@ -49,14 +49,25 @@ export class RepairHistory {
     return formatUuid(this.#ids.next())
   }
 
-  commandBegun(id: string, keyspace: string, tables: readonly string[], ranges: readonly TokenRange[], options: ReadonlyMap<string, string>): void {
+  commandBegun(
+    id: string,
+    keyspace: string,
+    tables: readonly string[],
+    ranges: readonly TokenRange[],
+    options: ReadonlyMap<string, string>,
+  ): void {
     const map = [...options].map(([name, value]) => `${quoted(name)}: ${quoted(value)}`).join(", ")
-    this.#write(`INSERT INTO ${KEYSPACE}.parent_repair_history (parent_id, keyspace_name, columnfamily_names, requested_ranges, started_at, options) `
-      + `VALUES (${id}, ${quoted(keyspace)}, ${setOf(tables)}, ${setOf(ranges.map(rangeText))}, ${this.#now()}, {${map}})`)
+    this.#write(
+      `INSERT INTO ${KEYSPACE}.parent_repair_history (parent_id, keyspace_name, columnfamily_names, requested_ranges, started_at, options) ` +
+        `VALUES (${id}, ${quoted(keyspace)}, ${setOf(tables)}, ${setOf(ranges.map(rangeText))}, ${this.#now()}, {${map}})`,
+    )
   }
   commandEnded(id: string, done: readonly TokenRange[], failure: string | null): void {
-    const outcome = failure === null ? `successful_ranges = ${setOf(done.map(rangeText))}` : `exception_message = ${quoted(failure)}`
-    this.#write(`UPDATE ${KEYSPACE}.parent_repair_history SET finished_at = ${this.#now()}, ${outcome} WHERE parent_id = ${id}`)
+    const outcome =
+      failure === null ? `successful_ranges = ${setOf(done.map(rangeText))}` : `exception_message = ${quoted(failure)}`
+    this.#write(
+      `UPDATE ${KEYSPACE}.parent_repair_history SET finished_at = ${this.#now()}, ${outcome} WHERE parent_id = ${id}`,
+    )
   }
 
   sessionBegun(parent: string, { table, range, replicas }: RepairSession): NotedSession {
@@ -64,15 +75,20 @@ export class RepairHistory {
     const id = this.nextId()
     const own = nodes.get(this.#options.self)
     const others = replicas.map((node) => nodes.get(node)).filter((node) => node !== undefined)
-    this.#write(`INSERT INTO ${KEYSPACE}.repair_history (keyspace_name, columnfamily_name, id, parent_id, range_begin, range_end, coordinator, coordinator_port, participants, participants_v2, status, started_at) `
-      + `VALUES (${quoted(table.keyspace)}, ${quoted(table.name)}, ${id}, ${parent}, '${formatToken(range.start)}', '${formatToken(range.end)}', `
-      + `'${own?.listenAddress ?? "127.0.0.1"}', ${own?.listenPort ?? 7000}, ${setOf(others.map(({ listenAddress }) => listenAddress))}, `
-      + `${setOf(others.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`))}, 'STARTED', ${this.#now()})`)
+    this.#write(
+      `INSERT INTO ${KEYSPACE}.repair_history (keyspace_name, columnfamily_name, id, parent_id, range_begin, range_end, coordinator, coordinator_port, participants, participants_v2, status, started_at) ` +
+        `VALUES (${quoted(table.keyspace)}, ${quoted(table.name)}, ${id}, ${parent}, '${formatToken(range.start)}', '${formatToken(range.end)}', ` +
+        `'${own?.listenAddress ?? "127.0.0.1"}', ${own?.listenPort ?? 7000}, ${setOf(others.map(({ listenAddress }) => listenAddress))}, ` +
+        `${setOf(others.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`))}, 'STARTED', ${this.#now()})`,
+    )
     return { id, table }
   }
   sessionEnded({ id, table }: NotedSession, failure: string | null): void {
-    const outcome = failure === null ? "status = 'SUCCESS'" : `status = 'FAILED', exception_message = ${quoted(failure)}`
-    this.#write(`UPDATE ${KEYSPACE}.repair_history SET finished_at = ${this.#now()}, ${outcome} WHERE keyspace_name = ${quoted(table.keyspace)} AND columnfamily_name = ${quoted(table.name)} AND id = ${id}`)
+    const outcome =
+      failure === null ? "status = 'SUCCESS'" : `status = 'FAILED', exception_message = ${quoted(failure)}`
+    this.#write(
+      `UPDATE ${KEYSPACE}.repair_history SET finished_at = ${this.#now()}, ${outcome} WHERE keyspace_name = ${quoted(table.keyspace)} AND columnfamily_name = ${quoted(table.name)} AND id = ${id}`,
+    )
   }
 
   #now(): number {
@@ -85,8 +101,15 @@ export class RepairHistory {
     try {
       const micros = clock.nowMicros()
       const writer = new MutationWriter(1024)
-      const count = (compile(text).plan as WritePlan).encode(NO_VALUES, { writer, timestampHigh: highOf(micros), timestampLow: lowOf(micros), nowSeconds: Math.floor(micros / 1e6) })
-      coordinator.write(KEYSPACE, writer.out.take(), count, CONSISTENCY.one, "SIMPLE", { done: (error) => reportUnexpected(error, reportBug, doing) })
+      const count = (compile(text).plan as WritePlan).encode(NO_VALUES, {
+        writer,
+        timestampHigh: highOf(micros),
+        timestampLow: lowOf(micros),
+        nowSeconds: Math.floor(micros / 1e6),
+      })
+      coordinator.write(KEYSPACE, writer.out.take(), count, CONSISTENCY.one, "SIMPLE", {
+        done: (error) => reportUnexpected(error, reportBug, doing),
+      })
     } catch (error) {
       failureCodeOf(error, reportBug, doing)
     }

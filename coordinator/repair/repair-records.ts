@@ -86,7 +86,9 @@ export class RepairRecords {
     const own = snapshot.ranges(table.keyspace).filter(({ placement }) => placement.write.includes(self))
     const pieces = ringPieces({ target: { kind: "range", range: FULL_RANGE }, after: null }, own, () => true)
     // Deletions made during the repair may be stamped by a clock that is behind.
-    return pieces.length === 0 ? 0 : Math.max(0, minOf(pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
+    return pieces.length === 0
+      ? 0
+      : Math.max(0, minOf(pieces.map(({ range }) => this.repairedAt(id, range))) - CLOCK_ERROR_SECONDS)
   }
 
   #told({ bytes, at: from }: Message): void {

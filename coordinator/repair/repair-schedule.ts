@@ -88,7 +88,8 @@ export class RepairSchedule {
     const standsIn = ({ replicas }: RepairSession): boolean =>
       replicas[0] !== self && replicas.find((node) => this.#changes.isUp(node)) === self
     for (const isPrimary of [true, false]) {
-      const due = repairs.sessions({ tables, isPrimary, range: null })
+      const due = repairs
+        .sessions({ tables, isPrimary, range: null })
         .map((session) => ({ session, isFirst: isPrimary || standsIn(session) }))
         .filter((candidate) => this.#isDue(candidate))
         .map((one) => ({ ...one, at: records.repairedAt(one.session.table.id, one.session.range) }))

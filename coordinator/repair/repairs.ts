@@ -90,7 +90,10 @@ export class Repairs {
   }
 
   /** Resolves with the number of mutations that replicas got. Rejects with RepairError. */
-  async repair(session: RepairSession, { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean }): Promise<number> {
+  async repair(
+    session: RepairSession,
+    { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean },
+  ): Promise<number> {
     const { self, clock, digests, records } = this.#options
     const { table, range, replicas } = session
     const name = `${table.id} ${rangeText(range)} ${replicas.join()}`
@@ -124,8 +127,16 @@ function isAhead(answer: DigestAnswer): boolean {
   return answer.kind === "digests" && answer.isAskerAhead === true
 }
 
-function ownPieces(snapshot: Snapshot, keyspace: string, self: NodeId, isPrimary: boolean, range: TokenRange | null): ReturnType<typeof ringPieces> {
-  const own = snapshot.ranges(keyspace).filter(({ placement: { read } }) => read.length > 1 && (isPrimary ? read[0] === self : read.includes(self)))
+function ownPieces(
+  snapshot: Snapshot,
+  keyspace: string,
+  self: NodeId,
+  isPrimary: boolean,
+  range: TokenRange | null,
+): ReturnType<typeof ringPieces> {
+  const own = snapshot
+    .ranges(keyspace)
+    .filter(({ placement: { read } }) => read.length > 1 && (isPrimary ? read[0] === self : read.includes(self)))
   return ringPieces({ target: { kind: "range", range: range ?? FULL_RANGE }, after: null }, own, () => true)
 }
 

@@ -49,7 +49,8 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
   const found: Difference[] = []
   for (const [leaf, digests] of [...byLeaf].sort(([a], [b]) => a - b)) {
     const [first] = digests as [LeafDigest]
-    if (digests.length === replicas.length && digests.every(({ digest }) => Buffer.compare(digest, first.digest) === 0)) continue
+    if (digests.length === replicas.length && digests.every(({ digest }) => Buffer.compare(digest, first.digest) === 0))
+      continue
     const range = leaves[leaf]
     assert(range !== undefined, "a digest is of a leaf of the range")
     found.push({ range, rows: maxOf(digests.map(({ rows }) => rows)), bytes: maxOf(digests.map(({ bytes }) => bytes)) })
@@ -62,8 +63,16 @@ export function joinNeighbours(all: readonly Difference[], mostRows: number): Di
   const joined: Difference[] = []
   for (const next of all) {
     const last = joined.at(-1)
-    if (last !== undefined && last.rows + next.rows <= mostRows && compareTokens(last.range.end, next.range.start) === 0) {
-      joined[joined.length - 1] = { range: { start: last.range.start, end: next.range.end }, rows: last.rows + next.rows, bytes: last.bytes + next.bytes }
+    if (
+      last !== undefined &&
+      last.rows + next.rows <= mostRows &&
+      compareTokens(last.range.end, next.range.start) === 0
+    ) {
+      joined[joined.length - 1] = {
+        range: { start: last.range.start, end: next.range.end },
+        rows: last.rows + next.rows,
+        bytes: last.bytes + next.bytes,
+      }
     } else joined.push(next)
   }
   return joined

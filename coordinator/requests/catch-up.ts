@@ -15,7 +15,11 @@ export function caughtUp({ metadata, clock }: CatchUpDeps, epoch: Epoch, patienc
 }
 
 /** For a read that a replica refused with `refusal` because this node is behind: throws that when the epoch does not come in time. */
-export async function caughtUpOr(deps: CatchUpDeps & Pick<CoordinatorDeps, "timeouts">, epoch: Epoch, refusal: RequestError): Promise<void> {
+export async function caughtUpOr(
+  deps: CatchUpDeps & Pick<CoordinatorDeps, "timeouts">,
+  epoch: Epoch,
+  refusal: RequestError,
+): Promise<void> {
   try {
     await caughtUp(deps, epoch, deps.timeouts.readMs)
   } catch (error) {
@@ -24,7 +28,13 @@ export async function caughtUpOr(deps: CatchUpDeps & Pick<CoordinatorDeps, "time
 }
 
 /** Goes on with `then` when this node has the epoch, at once if it can, or with `late` when it does not come in time. */
-export function onceCaughtUp(deps: CatchUpDeps, epoch: Epoch, patienceMs: number, then: () => void, late: (error: unknown) => void): void {
+export function onceCaughtUp(
+  deps: CatchUpDeps,
+  epoch: Epoch,
+  patienceMs: number,
+  then: () => void,
+  late: (error: unknown) => void,
+): void {
   const waiting = caughtUp(deps, epoch, patienceMs)
   if (isPromise(waiting)) waiting.then(then, late)
   else then()
@@ -35,7 +45,11 @@ export function onceCaughtUp(deps: CatchUpDeps, epoch: Epoch, patienceMs: number
  * time, or too much waits already. A message that has to wait is copied, and dropped when its sender has given up meanwhile.
  */
 export function afterCatchUp(
-  deps: CatchUpDeps & Pick<CoordinatorDeps, "waiting">, epochOf: (message: Message) => Epoch, patienceMs: number, handle: MessageHandler, late: (message: Message, error: unknown) => void,
+  deps: CatchUpDeps & Pick<CoordinatorDeps, "waiting">,
+  epochOf: (message: Message) => Epoch,
+  patienceMs: number,
+  handle: MessageHandler,
+  late: (message: Message, error: unknown) => void,
 ): MessageHandler {
   return (message) => {
     const epoch = epochOf(message)

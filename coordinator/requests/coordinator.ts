@@ -21,7 +21,15 @@ export interface Coordinator {
    * `readAt`: the mutations were worked out from what was read, and this node's metadata epoch was so when the read began. They are
    * never made anew: of a table that was truncated since they count as written. Unset: they say the same whenever they are made.
    */
-  write(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, writeType: WriteType, completion: Completion, readAt?: Epoch): void
+  write(
+    keyspace: string,
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    writeType: WriteType,
+    completion: Completion,
+    readAt?: Epoch,
+  ): void
   /**
    * Reads at the consistency level: data from one replica, digests from the others, merge and blocking read repair on
    * mismatch, short-read protection; for views the entry merge and visibility. The sink gets merged rows, in order.

@@ -7,7 +7,9 @@ import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 
 /** The first ones are the protocol's (RequestFailureReason); the others stay between nodes. */
 export const FAILURE = {
-  unknown: 0, timeout: 2, incompatibleSchema: 3,
+  unknown: 0,
+  timeout: 2,
+  incompatibleSchema: 3,
   /** The sender's metadata is older than the last change of the range or the table: fetch it and send again. */
   staleEpoch: 0x100,
   /** The table is gone. */
@@ -24,7 +26,8 @@ export const FAILURE = {
 
 /** The code that a client may see. */
 export function clientFailureCode(code: number): number {
-  if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.voided) return FAILURE.incompatibleSchema
+  if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.voided)
+    return FAILURE.incompatibleSchema
   if (code === FAILURE.overloaded || code === FAILURE.viewTimeout) return FAILURE.timeout
   return code < 0x100 ? code : FAILURE.unknown
 }
@@ -83,6 +86,13 @@ export class UndeliverableError extends WriteFailureError {}
 /** The base table has the write, and a synchronous view will get it, but has not in time. */
 export class ViewTimeoutError extends WriteTimeoutError {
   constructor(consistency: Consistency, received: number, required: number) {
-    super(consistency, received, required, "VIEW", 0, "Operation timed out - too few replicas of a synchronous view have acknowledged the write.")
+    super(
+      consistency,
+      received,
+      required,
+      "VIEW",
+      0,
+      "Operation timed out - too few replicas of a synchronous view have acknowledged the write.",
+    )
   }
 }

@@ -8,18 +8,24 @@ test("nothing recorded", () => {
 
 test("law: percentiles are those of the sorted values, to within a sixteenth", () => {
   fc.assert(
-    fc.property(fc.array(fc.oneof(fc.integer({ min: 0, max: 40 }), fc.integer({ min: 0, max: 0x7fffffff })), { minLength: 1 }), (values) => {
-      const histogram = new LatencyHistogram()
-      for (const value of values) histogram.record(value, 1)
-      const sorted = values.toSorted((a, b) => a - b)
-      const { count, median, percentile99, max } = histogram.distribution()
-      expect([count, max]).toEqual([values.length, sorted.at(-1)])
-      for (const [told, share] of [[median, 0.5], [percentile99, 0.99]] as const) {
-        const exact = sorted[Math.ceil(values.length * share) - 1] as number
-        expect(told).toBeGreaterThanOrEqual(exact)
-        expect(told).toBeLessThanOrEqual(exact * (1 + 1 / 16))
-      }
-    }),
+    fc.property(
+      fc.array(fc.oneof(fc.integer({ min: 0, max: 40 }), fc.integer({ min: 0, max: 0x7fffffff })), { minLength: 1 }),
+      (values) => {
+        const histogram = new LatencyHistogram()
+        for (const value of values) histogram.record(value, 1)
+        const sorted = values.toSorted((a, b) => a - b)
+        const { count, median, percentile99, max } = histogram.distribution()
+        expect([count, max]).toEqual([values.length, sorted.at(-1)])
+        for (const [told, share] of [
+          [median, 0.5],
+          [percentile99, 0.99],
+        ] as const) {
+          const exact = sorted[Math.ceil(values.length * share) - 1] as number
+          expect(told).toBeGreaterThanOrEqual(exact)
+          expect(told).toBeLessThanOrEqual(exact * (1 + 1 / 16))
+        }
+      },
+    ),
   )
 })
 

@@ -70,7 +70,9 @@ export class LatencyHistogram {
   tick(seconds: number): void {
     const rate = (this.#count - this.#tickedCount) / seconds
     this.#tickedCount = this.#count
-    this.#perSecond = this.#isTicked ? this.#perSecond + (1 - Math.exp(-seconds / RATE_SECONDS)) * (rate - this.#perSecond) : rate
+    this.#perSecond = this.#isTicked
+      ? this.#perSecond + (1 - Math.exp(-seconds / RATE_SECONDS)) * (rate - this.#perSecond)
+      : rate
     this.#isTicked = true
     this.#windowSeconds += seconds
     if (this.#windowSeconds < WINDOW_SECONDS) return
@@ -85,8 +87,12 @@ export class LatencyHistogram {
   distribution(): Distribution {
     const max = Math.max(this.#windowMax, this.#beforeMax)
     return {
-      count: this.#count, perSecond: this.#perSecond, median: Math.min(this.#percentile(0.5), max), percentile99: Math.min(this.#percentile(0.99), max),
-      percentile999: Math.min(this.#percentile(0.999), max), max,
+      count: this.#count,
+      perSecond: this.#perSecond,
+      median: Math.min(this.#percentile(0.5), max),
+      percentile99: Math.min(this.#percentile(0.99), max),
+      percentile999: Math.min(this.#percentile(0.999), max),
+      max,
     }
   }
 
@@ -127,8 +133,22 @@ export function spreadOf(histograms: readonly LatencyHistogram[]): Spread {
   }
   if (total === 0) return { min: 0, mean: 0, p50: 0, p75: 0, p95: 0, p98: 0, p99: 0, p999: 0, max: 0 }
   const first = counts.findIndex((count) => count > 0)
-  const sum = counts.reduce((values, count, bucket) => (count === 0 ? values : values + (count * (smallestOf(bucket) + Math.min(largestOf(bucket), max))) / 2), 0)
-  return { min: smallestOf(first), mean: sum / total, p50: at(0.5), p75: at(0.75), p95: at(0.95), p98: at(0.98), p99: at(0.99), p999: at(0.999), max }
+  const sum = counts.reduce(
+    (values, count, bucket) =>
+      count === 0 ? values : values + (count * (smallestOf(bucket) + Math.min(largestOf(bucket), max))) / 2,
+    0,
+  )
+  return {
+    min: smallestOf(first),
+    mean: sum / total,
+    p50: at(0.5),
+    p75: at(0.75),
+    p95: at(0.95),
+    p98: at(0.98),
+    p99: at(0.99),
+    p999: at(0.999),
+    max,
+  }
 }
 
 function bucketOf(value: number): number {

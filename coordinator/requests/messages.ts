@@ -35,19 +35,58 @@ export const ENVELOPE_SIZE = 14
  * that are acknowledged) or writeFailed.
  */
 export const VERB = {
-  write: 1, writeAck: 2, writeFailed: 3, read: 4, readData: 5, readDigest: 6, readFailed: 7, hint: 8, readRepair: 9, batchLog: 18, paxosCommit: 19,
-  paxosPrepare: 10, paxosPromise: 11, paxosPropose: 12, paxosAccept: 13, paxosFailed: 14,
-  counterWrite: 15, counterAck: 16, counterFailed: 17, traced: 20, traceReport: 21, repairDigest: 26, repairDigestAnswer: 27, repaired: 28,
-  view: 32, viewAck: 33, buildDigest: 34, buildDigestAnswer: 35, scrub: 40, scrubAnswer: 41,
-  heartbeat: 64, metadata: 65, hello: 66, clock: 67,
+  write: 1,
+  writeAck: 2,
+  writeFailed: 3,
+  read: 4,
+  readData: 5,
+  readDigest: 6,
+  readFailed: 7,
+  hint: 8,
+  readRepair: 9,
+  batchLog: 18,
+  paxosCommit: 19,
+  paxosPrepare: 10,
+  paxosPromise: 11,
+  paxosPropose: 12,
+  paxosAccept: 13,
+  paxosFailed: 14,
+  counterWrite: 15,
+  counterAck: 16,
+  counterFailed: 17,
+  traced: 20,
+  traceReport: 21,
+  repairDigest: 26,
+  repairDigestAnswer: 27,
+  repaired: 28,
+  view: 32,
+  viewAck: 33,
+  buildDigest: 34,
+  buildDigestAnswer: 35,
+  scrub: 40,
+  scrubAnswer: 41,
+  heartbeat: 64,
+  metadata: 65,
+  hello: 66,
+  clock: 67,
 } as const
 
 /** The requests that can be traced, by the names that traces have for them: Cassandra's, where it has such. Who gets one ends its `trace`. */
-const REQUEST_NAMES: readonly (string | undefined)[] = Object.assign(new Array<string | undefined>(256).fill(undefined), {
-  [VERB.write]: "MUTATION_REQ", [VERB.read]: "READ_REQ", [VERB.hint]: "HINT_REQ", [VERB.readRepair]: "READ_REPAIR_REQ", [VERB.batchLog]: "BATCH_STORE_REQ",
-  [VERB.paxosCommit]: "PAXOS_COMMIT_REQ", [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ", [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
-  [VERB.counterWrite]: "COUNTER_MUTATION_REQ", [VERB.view]: "VIEW_REQ",
-})
+const REQUEST_NAMES: readonly (string | undefined)[] = Object.assign(
+  new Array<string | undefined>(256).fill(undefined),
+  {
+    [VERB.write]: "MUTATION_REQ",
+    [VERB.read]: "READ_REQ",
+    [VERB.hint]: "HINT_REQ",
+    [VERB.readRepair]: "READ_REPAIR_REQ",
+    [VERB.batchLog]: "BATCH_STORE_REQ",
+    [VERB.paxosCommit]: "PAXOS_COMMIT_REQ",
+    [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ",
+    [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
+    [VERB.counterWrite]: "COUNTER_MUTATION_REQ",
+    [VERB.view]: "VIEW_REQ",
+  },
+)
 
 export interface Message {
   readonly from: NodeId
@@ -180,7 +219,14 @@ export class MessageRouter {
     // A verb of a newer release: dropped, as the network may drop anything.
     if (handler === null || bytes.length < ENVELOPE_SIZE) return
     const message = {
-      from, verb: verb as number, flags: bytes[1] as number, requestId: bytes.readUInt32BE(2), epoch: bytes.readUInt32BE(6), patienceMs: bytes.readUInt32BE(10), bytes, at: ENVELOPE_SIZE,
+      from,
+      verb: verb as number,
+      flags: bytes[1] as number,
+      requestId: bytes.readUInt32BE(2),
+      epoch: bytes.readUInt32BE(6),
+      patienceMs: bytes.readUInt32BE(10),
+      bytes,
+      at: ENVELOPE_SIZE,
       trace,
     }
     if (message.verb < VERB.heartbeat) this.#worked()

@@ -12,17 +12,26 @@ import type { Schema, TableSchema } from "../../data/schema.ts"
 import { mutationSizeAt } from "./mutation-tables.ts"
 
 /** Why these mutations, `count` of them one behind the other, cannot be written; null: they can. Those of one partition are one. */
-export function oversizedMutation(mutations: Buffer, count: number, schema: Schema, limit: number): InvalidRequestError | null {
+export function oversizedMutation(
+  mutations: Buffer,
+  count: number,
+  schema: Schema,
+  limit: number,
+): InvalidRequestError | null {
   if (mutations.length <= limit) return null
   const { bytes } = combineMutations(mutations, count, schema)
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = mutationSizeAt(bytes, at)
     const mutation = bytes.subarray(at, at + size)
     at += size
     if (size <= limit) continue
-    const tables = tablesOf(mutation).map((id) => schema.tableById(id)).filter((table) => table !== null)
+    const tables = tablesOf(mutation)
+      .map((id) => schema.tableById(id))
+      .filter((table) => table !== null)
     const keys = tables.map((table) => `${table.name}.${keyText(table, mutationKey(mutation))}`).join(", ")
-    return new InvalidRequestError(`Encountered an oversized mutation (${size}/${limit}) for keyspace: ${tables[0]?.keyspace ?? ""}. Top keys are: ${keys}`)
+    return new InvalidRequestError(
+      `Encountered an oversized mutation (${size}/${limit}) for keyspace: ${tables[0]?.keyspace ?? ""}. Top keys are: ${keys}`,
+    )
   }
   return null
 }

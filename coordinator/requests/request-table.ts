@@ -114,7 +114,9 @@ export class RequestTable {
   #arm(atMs: number): void {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timerAtMs = atMs
-    this.#timer = this.#stopped ? null : this.#clock.after(Math.max(0, atMs - this.#clock.monotonicMs()), () => this.#tick())
+    this.#timer = this.#stopped
+      ? null
+      : this.#clock.after(Math.max(0, atMs - this.#clock.monotonicMs()), () => this.#tick())
   }
 
   #tick(): void {
@@ -151,7 +153,7 @@ export class RequestTable {
   }
 
   #forget(id: number): void {
-    for (let old: number | undefined = id; old !== undefined && this.#renumbered.size > 0; ) {
+    for (let old: number | undefined = id; old !== undefined && this.#renumbered.size > 0;) {
       const next = this.#renumbered.get(old)
       this.#renumbered.delete(old)
       old = next

@@ -14,7 +14,12 @@ const BYTES = Buffer.alloc(0)
 function slow(over: Partial<LocalStore>): TimedStore {
   let nowMs = 0
   const clock = { monotonicMs: () => nowMs } as Clock
-  const store = { apply: () => ((nowMs += 3), POSITION), read: () => void (nowMs += 3), readDirect: () => ((nowMs += 3), true), ...over }
+  const store = {
+    apply: () => ((nowMs += 3), POSITION),
+    read: () => void (nowMs += 3),
+    readDirect: () => ((nowMs += 3), true),
+    ...over,
+  }
   return new TimedStore(store as unknown as LocalStore, clock)
 }
 

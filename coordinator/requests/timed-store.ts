@@ -6,7 +6,18 @@
 // between, so that it goes the long way. What is timed ends when the store is done, not when the disk has synced what was written.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type {
-  ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, NearestRows, RowCursor, RowSink, ScrubStore, SegmentHold, TableStats,
+  ApplySource,
+  CursorPosition,
+  Derive,
+  LocalStore,
+  LogPosition,
+  MutationBytes,
+  NearestRows,
+  RowCursor,
+  RowSink,
+  ScrubStore,
+  SegmentHold,
+  TableStats,
 } from "../../data/local-store.ts"
 import { mutationTokenHigh } from "../../data/mutation.ts"
 import type { Bound } from "../../data/range-tombstones.ts"
@@ -63,7 +74,12 @@ export class TimedStore implements LocalStore {
   #last = new TableFigures()
 
   /** `tableById`: for traces, which name tables. */
-  constructor(store: LocalStore, clock: Clock, tracing = new CurrentTrace(), tableById: (id: TableId) => TableSchema | null = () => null) {
+  constructor(
+    store: LocalStore,
+    clock: Clock,
+    tracing = new CurrentTrace(),
+    tableById: (id: TableId) => TableSchema | null = () => null,
+  ) {
     this.#store = store
     this.#clock = clock
     this.#tracing = tracing
@@ -92,7 +108,9 @@ export class TimedStore implements LocalStore {
   }
 
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {
-    const bytes = Buffer.isBuffer(mutation) ? mutation : Buffer.from(mutation.buffer, mutation.byteOffset, mutation.byteLength)
+    const bytes = Buffer.isBuffer(mutation)
+      ? mutation
+      : Buffer.from(mutation.buffer, mutation.byteOffset, mutation.byteLength)
     const { trace } = this.#tracing
     if (trace === null) return this.#apply(bytes, source, derive, patienceMs)
     const tables = tablesOf(bytes).map((id) => this.#tableById(id))
@@ -124,7 +142,9 @@ export class TimedStore implements LocalStore {
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
     const losses = this.scrub?.filesAside(id) ?? 0
-    return arrivals.subarray(bucketIndex(start.high), bucketIndex(end.high) + 1).reduce((sum, count) => sum + count, losses)
+    return arrivals
+      .subarray(bucketIndex(start.high), bucketIndex(end.high) + 1)
+      .reduce((sum, count) => sum + count, losses)
   }
 
   /** Resolves when all writes that have begun are applied or refused. */
@@ -136,11 +156,14 @@ export class TimedStore implements LocalStore {
     const { trace } = this.#tracing
     if (trace === null) return this.#read(command, sink)
     const counter = new ReadCounter(sink)
-    return tracedRead(trace, command, this.#store.stats(command.table.id).sstables, counter, () => this.#read(command, counter))
+    return tracedRead(trace, command, this.#store.stats(command.table.id).sstables, counter, () =>
+      this.#read(command, counter),
+    )
   }
 
   #read(command: ReadCommand, sink: RowSink): Maybe<void> {
-    if (this.sample !== null && command.target.kind === "partition") this.sample(command.table.id, command.target.key, false)
+    if (this.sample !== null && command.target.kind === "partition")
+      this.sample(command.table.id, command.target.key, false)
     const figures = this.#of(command.table.id)
     const histogram = figures.latencies[command.target.kind === "range" ? OPERATION.scan : OPERATION.read]
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
@@ -165,7 +188,8 @@ export class TimedStore implements LocalStore {
 
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const histogram = this.#of(read.table.id).latencies[OPERATION.read]
-    if (this.#store.readDirect === undefined || this.sample !== null || histogram.count % OPERATIONS_PER_COUNTING === 0) return false
+    if (this.#store.readDirect === undefined || this.sample !== null || histogram.count % OPERATIONS_PER_COUNTING === 0)
+      return false
     if (histogram.count % OPERATIONS_PER_TIMING !== 0) {
       const isRead = this.#store.readDirect(read, sink)
       if (isRead) histogram.skip()
@@ -178,14 +202,21 @@ export class TimedStore implements LocalStore {
   }
 
   #timed(histogram: LatencyHistogram, begunMs: number, work: Maybe<unknown>): void {
-    if (isPromise(work)) work.then(() => this.#timed(histogram, begunMs, undefined), () => undefined)
+    if (isPromise(work))
+      work.then(
+        () => this.#timed(histogram, begunMs, undefined),
+        () => undefined,
+      )
     else histogram.record((this.#clock.monotonicMs() - begunMs) * 1000, 1)
   }
 
   /** A mutation of several tables is timed as one of the first of them. */
   #countOthers(mutation: Buffer): void {
     const tables = tablesOf(mutation)
-    for (let index = 1; index < tables.length; index++) this.#of(tables[index] as TableId).written(mutation).skip()
+    for (let index = 1; index < tables.length; index++)
+      this.#of(tables[index] as TableId)
+        .written(mutation)
+        .skip()
   }
 
   #of(id: TableId): TableFigures {

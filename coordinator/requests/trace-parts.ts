@@ -65,7 +65,8 @@ export class TraceEvents {
   }
 
   add(activity: string): void {
-    if (this.all.length < MAX_EVENTS) this.all.push({ id: this.#ids.next(), activity, elapsedMicros: this.elapsedMicros })
+    if (this.all.length < MAX_EVENTS)
+      this.all.push({ id: this.#ids.next(), activity, elapsedMicros: this.elapsedMicros })
   }
 }
 
@@ -88,7 +89,9 @@ export class TraceParts {
     this.#deps = deps
     this.ids = new TimeUuids(deps.clock, deps.random)
     deps.router.handle(VERB.traced, (message) => this.#receive(message))
-    deps.router.handle(VERB.traceReport, ({ from, bytes, at }) => this.#listener(from, readReport(new ByteReader(bytes, at))))
+    deps.router.handle(VERB.traceReport, ({ from, bytes, at }) =>
+      this.#listener(from, readReport(new ByteReader(bytes, at))),
+    )
   }
 
   onReport(listener: (from: NodeId, report: TraceReport) => void): void {
@@ -128,7 +131,13 @@ class Part implements TracePart {
   #forks = 0
   #hasEnded = false
 
-  constructor(parts: TraceParts, session: Buffer, coordinator: NodeId, events: TraceEvents, report: (report: TraceReport) => void) {
+  constructor(
+    parts: TraceParts,
+    session: Buffer,
+    coordinator: NodeId,
+    events: TraceEvents,
+    report: (report: TraceReport) => void,
+  ) {
     this.#parts = parts
     this.session = session
     this.coordinator = coordinator

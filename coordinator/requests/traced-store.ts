@@ -17,8 +17,14 @@ export interface ReadCounts {
 }
 
 /** `tables`: of the mutation; null: not known. `derives`: views are told of what changes. */
-export function tracedApply<T>(trace: Trace, tables: readonly (TableSchema | null)[], derives: boolean, apply: () => Maybe<T>): Maybe<T> {
-  if (derives && tables.some((table) => table !== null && table.immediateViews.length > 0)) trace.event("Creating materialized view mutations from base table replica")
+export function tracedApply<T>(
+  trace: Trace,
+  tables: readonly (TableSchema | null)[],
+  derives: boolean,
+  apply: () => Maybe<T>,
+): Maybe<T> {
+  if (derives && tables.some((table) => table !== null && table.immediateViews.length > 0))
+    trace.event("Creating materialized view mutations from base table replica")
   trace.event("Appending to commitlog")
   return whenDone(apply(), () => {
     for (const table of tables) if (table !== null) trace.event(`Adding to ${table.name} memtable`)
@@ -28,13 +34,14 @@ export function tracedApply<T>(trace: Trace, tables: readonly (TableSchema | nul
 
 /** The same derivation, which tells of the entries that this node writes for itself. It goes without the flat way. */
 export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: TableId) => TableSchema | null): Derive {
-  return (table, existing, incoming, merged, out) => derive(table, existing, incoming, merged, {
-    obligation: (bytes) => out.obligation(bytes),
-    entry: (mutation) => {
-      for (const id of tablesOf(Buffer.from(mutation))) tellView(trace, tableById(id))
-      out.entry(mutation)
-    },
-  })
+  return (table, existing, incoming, merged, out) =>
+    derive(table, existing, incoming, merged, {
+      obligation: (bytes) => out.obligation(bytes),
+      entry: (mutation) => {
+        for (const id of tablesOf(Buffer.from(mutation))) tellView(trace, tableById(id))
+        out.entry(mutation)
+      },
+    })
 }
 
 function tellView(trace: Trace, table: TableSchema | null): void {
@@ -42,7 +49,13 @@ function tellView(trace: Trace, table: TableSchema | null): void {
 }
 
 /** `sstables`: that the table has. */
-export function tracedRead(trace: Trace, { table, target }: ReadCommand, sstables: number, counts: ReadCounts, read: () => Maybe<void>): Maybe<void> {
+export function tracedRead(
+  trace: Trace,
+  { table, target }: ReadCommand,
+  sstables: number,
+  counts: ReadCounts,
+  read: () => Maybe<void>,
+): Maybe<void> {
   if (target.kind === "partition") trace.event(`Executing single-partition query on ${table.name}`)
   else trace.event(`Executing seq scan across ${sstables} sstables on ${table.name}${rangeText(table, target.range)}`)
   return whenDone(read(), () => {

@@ -58,7 +58,11 @@ export class WaitingRequests {
 
   /** The request has to wait. Its patience has begun with its arrival, which was in this turn of the event loop. */
   begin(message: Message): WaitingRequest {
-    const waiting = new WaitingRequest(this, message, message.patienceMs === 0 ? Infinity : this.#clock.monotonicMs() + message.patienceMs)
+    const waiting = new WaitingRequest(
+      this,
+      message,
+      message.patienceMs === 0 ? Infinity : this.#clock.monotonicMs() + message.patienceMs,
+    )
     this.#bytes += waiting.bytes
     this.#bytesByNode.set(waiting.from, (this.#bytesByNode.get(waiting.from) ?? 0) + waiting.bytes)
     this.#count++

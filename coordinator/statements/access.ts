@@ -49,14 +49,21 @@ export class Access {
     if (known !== null && known.roles === roles) return known
     if (roles !== this.#roles.descriptor) this.#roles = new KnownRoles(roles)
     const role = client.role === null ? null : this.#roles.get(client.role)
-    if (role === null || !role.own.canLogin || (network.checksDataCenters && role.own.dataCenters?.includes(dataCenter) === false)) {
+    if (
+      role === null ||
+      !role.own.canLogin ||
+      (network.checksDataCenters && role.own.dataCenters?.includes(dataCenter) === false)
+    ) {
       throw unauthorized(`You do not have access to this datacenter (${dataCenter})`)
     }
     client.loginEpoch ??= epoch
     if (this.#lifetimes.isNewerThan(role.own.name, client.loginEpoch)) {
       throw unauthorized(`Role ${role.own.name} was dropped after this connection logged in: log in again`)
     }
-    const outside = network.cidrMode === "ENFORCE" ? cidrRefusal(roles, role.own.name, client.remote, network.checksSuperuserCidrs) : null
+    const outside =
+      network.cidrMode === "ENFORCE"
+        ? cidrRefusal(roles, role.own.name, client.remote, network.checksSuperuserCidrs)
+        : null
     if (outside !== null) throw outside
     client.knownRole = role
     return role
@@ -67,7 +74,9 @@ export class Access {
     const role = this.roleOf(client)
     if (needs.metBy === role || !this.#deps.hasPermissions || role.isSuper) return
     const { tables, functions } = needs
-    for (const { permission, table } of tables) if (!role.mayOnTable(permission, table)) throw missing(role, permission, tableResource(table.keyspace, table.name))
+    for (const { permission, table } of tables)
+      if (!role.mayOnTable(permission, table))
+        throw missing(role, permission, tableResource(table.keyspace, table.name))
     for (const resource of functions) if (!role.may("EXECUTE", resource)) throw missing(role, "EXECUTE", resource)
     needs.metBy = role
   }
@@ -77,7 +86,9 @@ export class Access {
     const role = this.roleOf(client)
     if (!this.#deps.hasPermissions || role.mayOnTable("UNMASK", table)) return false
     if (masked.length > 0 && !role.mayOnTable("SELECT_MASKED", table)) {
-      throw unauthorized(`User ${role.own.name} has no UNMASK nor SELECT_MASKED permission on table ${table.keyspace}.${table.name}, cannot query masked columns [${masked.join(", ")}]`)
+      throw unauthorized(
+        `User ${role.own.name} has no UNMASK nor SELECT_MASKED permission on table ${table.keyspace}.${table.name}, cannot query masked columns [${masked.join(", ")}]`,
+      )
     }
     return true
   }
@@ -88,7 +99,8 @@ export class Access {
     if (role.isSuper) return
     for (const need of plan.needs(schema, schemaDescriptor)) {
       if ("superuserFor" in need) throw unauthorized(need.superuserFor)
-      if (this.#deps.hasPermissions && !role.may(need.permission, need.resource)) throw missing(role, need.permission, need.resource)
+      if (this.#deps.hasPermissions && !role.may(need.permission, need.resource))
+        throw missing(role, need.permission, need.resource)
     }
   }
 
@@ -99,11 +111,18 @@ export class Access {
 }
 
 function missing(role: KnownRole, permission: Permission, resource: string): Error {
-  return unauthorized(`User ${role.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`)
+  return unauthorized(
+    `User ${role.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`,
+  )
 }
 
 /** Null: the role may come from `remote` ("address:port"). */
-export function cidrRefusal(roles: RolesDescriptor, name: string, remote: string, checksSuperusers: boolean): Error | null {
+export function cidrRefusal(
+  roles: RolesDescriptor,
+  name: string,
+  remote: string,
+  checksSuperusers: boolean,
+): Error | null {
   const all = rolesOf(roles, name)
   const allowed = all[0]?.cidrGroups ?? null
   if (allowed === null || (!checksSuperusers && all.some(({ isSuperuser }) => isSuperuser))) return null

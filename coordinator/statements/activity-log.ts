@@ -105,22 +105,40 @@ export class ActivityLog {
 }
 
 function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId) => string): ActivityEntry {
-  const { description: { parameters, startedAtMicros }, events, statement, error } = session
+  const {
+    description: { parameters, startedAtMicros },
+    events,
+    statement,
+    error,
+  } = session
   /** What the pattern captures, and on which node; each pair once. */
-  const found = (pattern: RegExp): (readonly [string, string])[] => [...new Map(events.flatMap(({ from, event }) => {
-    const what = pattern.exec(event.activity)?.[1]
-    return what === undefined ? [] : [[`${from} ${what}`, [what, nameOf(from)]] as const]
-  })).values()]
+  const found = (pattern: RegExp): (readonly [string, string])[] => [
+    ...new Map(
+      events.flatMap(({ from, event }) => {
+        const what = pattern.exec(event.activity)?.[1]
+        return what === undefined ? [] : [[`${from} ${what}`, [what, nameOf(from)]] as const]
+      }),
+    ).values(),
+  ]
   const viewUpdates = found(/^Updating view (.+)/).map(([view, node]) => ({ view, node }))
   // Owners of a view and keepers of the batch log write as well, but not as replicas of the statement.
   const others = viewUpdates.map(({ view }) => view.slice(view.indexOf(".") + 1))
   if (found(/^(Determining replicas for atomic batch)/).length > 0) others.push("batches")
-  const served = [...found(/^Adding to (.+) memtable/).filter(([table]) => !others.includes(table)), ...found(/^(Read) \d+ live rows/)]
+  const served = [
+    ...found(/^Adding to (.+) memtable/).filter(([table]) => !others.includes(table)),
+    ...found(/^(Read) \d+ live rows/),
+  ]
   return {
-    sequence, startedAtMicros, statement, durationMicros: session.durationMicros || null, error,
+    sequence,
+    startedAtMicros,
+    statement,
+    durationMicros: session.durationMicros || null,
+    error,
     values: [...parameters].filter(([name]) => name.startsWith("bound_var_")).map(([, value]) => value),
-    consistency: parameters.get("consistency_level") ?? "", coordinator: nameOf(session.coordinator),
-    replicas: [...new Set(served.map(([, node]) => node))], viewUpdates,
+    consistency: parameters.get("consistency_level") ?? "",
+    coordinator: nameOf(session.coordinator),
+    replicas: [...new Set(served.map(([, node]) => node))],
+    viewUpdates,
     hinted: found(/^Writing a hint for \/(.+)/).map(([address]) => address),
   }
 }

@@ -16,7 +16,11 @@ import { mutationSizeAt } from "../requests/mutation-tables.ts"
 
 export class BatchWriter {
   /** Partitions in each batch; of counters, mutations, since they are not combined. */
-  readonly sizes: Readonly<Record<BatchType, LatencyHistogram>> = { LOGGED: new LatencyHistogram(), UNLOGGED: new LatencyHistogram(), COUNTER: new LatencyHistogram() }
+  readonly sizes: Readonly<Record<BatchType, LatencyHistogram>> = {
+    LOGGED: new LatencyHistogram(),
+    UNLOGGED: new LatencyHistogram(),
+    COUNTER: new LatencyHistogram(),
+  }
   readonly #coordinator: NodeCoordinator
 
   constructor(coordinator: NodeCoordinator) {
@@ -25,7 +29,13 @@ export class BatchWriter {
 
   /** A batch of counters is one of type COUNTER, whatever it says. `mutations[0, length)`: `count` of them, as the plans wrote them; `readAt`: as Coordinator.write. */
   write(
-    type: BatchType, plans: readonly WritePlan[], mutations: Buffer, count: number, consistency: Consistency, schema: Schema, completion: Completion,
+    type: BatchType,
+    plans: readonly WritePlan[],
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    schema: Schema,
+    completion: Completion,
     readAt?: Epoch,
   ): void {
     const first = plans[0]?.table
@@ -36,19 +46,38 @@ export class BatchWriter {
       return
     }
     if (plans.every(({ table }) => table.keyspace === keyspace)) {
-      this.sizes[kind].record(this.#writeKeyspace(kind, keyspace, mutations, count, consistency, schema, completion, readAt), 1)
+      this.sizes[kind].record(
+        this.#writeKeyspace(kind, keyspace, mutations, count, consistency, schema, completion, readAt),
+        1,
+      )
       return
     }
     const parts = byKeyspace(mutations, schema)
     if (kind === "LOGGED") {
-      const combined = [...parts].map(([name, part]) => ({ keyspace: name, ...combineMutations(Buffer.concat(part), part.length, schema) }))
-      this.sizes[kind].record(combined.reduce((sum, part) => sum + part.count, 0), 1)
+      const combined = [...parts].map(([name, part]) => ({
+        keyspace: name,
+        ...combineMutations(Buffer.concat(part), part.length, schema),
+      }))
+      this.sizes[kind].record(
+        combined.reduce((sum, part) => sum + part.count, 0),
+        1,
+      )
       this.#coordinator.writeLogged(combined, consistency, completion, readAt)
       return
     }
     const group = new GroupCompletion(parts.size, completion)
     let partitions = 0
-    for (const [name, part] of parts) partitions += this.#writeKeyspace(kind, name, Buffer.concat(part), part.length, consistency, schema, group, readAt)
+    for (const [name, part] of parts)
+      partitions += this.#writeKeyspace(
+        kind,
+        name,
+        Buffer.concat(part),
+        part.length,
+        consistency,
+        schema,
+        group,
+        readAt,
+      )
     this.sizes[kind].record(partitions, 1)
   }
 
@@ -59,7 +88,13 @@ export class BatchWriter {
 
   /** Returns how many mutations it makes. */
   #writeKeyspace(
-    type: BatchType, keyspace: string, mutations: Buffer, count: number, consistency: Consistency, schema: Schema, completion: Completion,
+    type: BatchType,
+    keyspace: string,
+    mutations: Buffer,
+    count: number,
+    consistency: Consistency,
+    schema: Schema,
+    completion: Completion,
     readAt: Epoch | undefined,
   ): number {
     if (type === "COUNTER") {
@@ -68,8 +103,18 @@ export class BatchWriter {
       return count
     }
     const combined = count === 1 ? { bytes: mutations, count } : combineMutations(mutations, count, schema)
-    if (type === "LOGGED" && combined.count > 1) this.#coordinator.writeLogged([{ keyspace, ...combined }], consistency, completion, readAt)
-    else this.#coordinator.write(keyspace, combined.bytes, combined.count, consistency, writeTypeOf(combined.count), completion, readAt)
+    if (type === "LOGGED" && combined.count > 1)
+      this.#coordinator.writeLogged([{ keyspace, ...combined }], consistency, completion, readAt)
+    else
+      this.#coordinator.write(
+        keyspace,
+        combined.bytes,
+        combined.count,
+        consistency,
+        writeTypeOf(combined.count),
+        completion,
+        readAt,
+      )
     return combined.count
   }
 }
@@ -81,7 +126,7 @@ function writeTypeOf(count: number): WriteType {
 
 function byKeyspace(mutations: Buffer, schema: Schema): Map<string, Buffer[]> {
   const parts = new Map<string, Buffer[]>()
-  for (let at = 0; at < mutations.length; ) {
+  for (let at = 0; at < mutations.length;) {
     const mutation = mutations.subarray(at, at + mutationSizeAt(mutations, at))
     at += mutation.length
     const keyspace = schema.tableById(firstTable(mutation))?.keyspace ?? ""

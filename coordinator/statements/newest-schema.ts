@@ -118,6 +118,10 @@ function heldExecute(id: string, resultMetadataId: string | null, options: Query
 }
 function heldBatch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions): Held {
   const own = ownOptions(options)
-  const ownEntries = entries.map((entry) => ({ query: entry.query, preparedId: entry.preparedId, values: ownValues(entry.values) }))
+  const ownEntries = entries.map((entry) => ({
+    query: entry.query,
+    preparedId: entry.preparedId,
+    values: ownValues(entry.values),
+  }))
   return (handler, reply) => handler.batch(type, ownEntries, own, reply)
 }

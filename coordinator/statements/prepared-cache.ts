@@ -74,7 +74,11 @@ export class PreparedCache {
       known.bytes = bytes
       return known
     }
-    while (this.#statements.size > 0 && (this.#statements.size >= this.#capacity || this.#bytes + bytes > this.#maxBytes)) this.#evict()
+    while (
+      this.#statements.size > 0 &&
+      (this.#statements.size >= this.#capacity || this.#bytes + bytes > this.#maxBytes)
+    )
+      this.#evict()
     const statement = { prepared, resultMetadataId, definition: null, used: false, bytes }
     this.#statements.set(name, statement)
     this.#bytes += bytes

@@ -79,13 +79,16 @@ export class PreparedStatements {
     if (statement === null) throw unprepared(id)
     const { prepared, definition } = statement
     if (definition !== null && !this.#isKnownTo(client, id, definition, isBlind)) throw unprepared(id)
-    return prepared.schemaVersion === this.#deps.metadata.current().schema.version ? statement : this.#compiledAgain(id, prepared)
+    return prepared.schemaVersion === this.#deps.metadata.current().schema.version
+      ? statement
+      : this.#compiledAgain(id, prepared)
   }
 
   #compiledAgain(id: string, old: Prepared): CachedStatement {
     try {
       const prepared = this.#deps.compile(old.text, old.keyspace)
-      if (valuesDigest(prepared) === valuesDigest(old) && columnsDigest(prepared) === columnsDigest(old)) return this.#cache.set(id, prepared)
+      if (valuesDigest(prepared) === valuesDigest(old) && columnsDigest(prepared) === columnsDigest(old))
+        return this.#cache.set(id, prepared)
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       // What it needs is gone: the client prepares again and learns why.
@@ -104,11 +107,17 @@ export class PreparedStatements {
   #forget(id: string, prepared: Prepared): void {
     this.#cache.delete(id)
     if (this.#definitions.has(id)) return
-    if (this.#definitions.size >= MAX_PREPARED) for (const oldest of this.#definitions.keys()) {
-      this.#definitions.delete(oldest)
-      break
-    }
-    this.#definitions.set(id, { values: valuesDigest(prepared), columns: columnsDigest(prepared), valuesChange: 0, columnsChange: 0 })
+    if (this.#definitions.size >= MAX_PREPARED)
+      for (const oldest of this.#definitions.keys()) {
+        this.#definitions.delete(oldest)
+        break
+      }
+    this.#definitions.set(id, {
+      values: valuesDigest(prepared),
+      columns: columnsDigest(prepared),
+      valuesChange: 0,
+      columnsChange: 0,
+    })
   }
 
   #redefine(definition: Definition, prepared: Prepared): void {

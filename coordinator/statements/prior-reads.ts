@@ -20,7 +20,9 @@ import type { Completion } from "../requests/coordinator.ts"
 /** Throws InvalidRequestError for a level at which nothing can be read. */
 export function validateForPriorReads(consistency: Consistency): void {
   if (consistency === CONSISTENCY.any) {
-    throw new InvalidRequestError(`Write operation require a read but consistency ${consistencyName(consistency)} is not supported on reads`)
+    throw new InvalidRequestError(
+      `Write operation require a read but consistency ${consistencyName(consistency)} is not supported on reads`,
+    )
   }
 }
 
@@ -32,7 +34,10 @@ export interface FoundRows {
 
 /** `start`: what is to be read, anew for each try. Rejects with RequestErrors. */
 export async function runPriorReads(
-  coordinator: NodeCoordinator, metadata: ClusterMetadata, start: () => readonly PriorRows[], consistency: Consistency,
+  coordinator: NodeCoordinator,
+  metadata: ClusterMetadata,
+  start: () => readonly PriorRows[],
+  consistency: Consistency,
 ): Promise<FoundRows> {
   const { trace } = coordinator.tracing
   for (;;) {
@@ -46,11 +51,16 @@ export async function runPriorReads(
       })
     }
     const snapshot = metadata.current()
-    if (reads.every(({ command }) => snapshot.truncationEpoch(command.table.id) <= epoch)) return { prior, readAt: epoch }
+    if (reads.every(({ command }) => snapshot.truncationEpoch(command.table.id) <= epoch))
+      return { prior, readAt: epoch }
   }
 }
 
 export function ownOptions(options: QueryOptions): QueryOptions {
   const { pagingState } = options
-  return { ...options, values: ownValues(options.values), pagingState: pagingState === null ? null : Buffer.from(pagingState) }
+  return {
+    ...options,
+    values: ownValues(options.values),
+    pagingState: pagingState === null ? null : Buffer.from(pagingState),
+  }
 }

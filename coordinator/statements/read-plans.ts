@@ -37,16 +37,18 @@ export class ReadPlans {
     const isMasked = masked !== null && this.#access !== null && this.#access.isMasked(client, plan.table, masked)
     const ofCopy = pagingState === null ? null : this.#schemaOfCopy(this.#deps.metadata.current(), pagingState)
     if (ofCopy === null && !isMasked) return plan
-    const chosen = ofCopy === null
-      ? this.#maskedPlan(prepared)
-      : this.#deps.compile(prepared.text, ofCopy, prepared.keyspace, isMasked).plan
+    const chosen =
+      ofCopy === null
+        ? this.#maskedPlan(prepared)
+        : this.#deps.compile(prepared.text, ofCopy, prepared.keyspace, isMasked).plan
     assert(chosen.kind === "read", "a SELECT stays one")
     return chosen
   }
 
   #maskedPlan(prepared: Prepared): Plan {
-    const plan = this.#masked.get(prepared)
-      ?? this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true).plan
+    const plan =
+      this.#masked.get(prepared) ??
+      this.#deps.compile(prepared.text, this.#deps.metadata.current().schema, prepared.keyspace, true).plan
     this.#masked.set(prepared, plan)
     return plan
   }
@@ -59,7 +61,8 @@ export class ReadPlans {
     if (copy.view.join === undefined && schema.tableById(copy.view.partOf ?? 0)?.view?.join !== undefined) return null
     let shown = this.#schemasOfCopies.get(copy)
     if (shown === undefined) {
-      const keyspaces = schemaDescriptor.keyspaces.filter(({ name }) => name === copy.keyspace)
+      const keyspaces = schemaDescriptor.keyspaces
+        .filter(({ name }) => name === copy.keyspace)
         .map((keyspace) => withCopyShown(keyspace, copy.descriptor))
       const others = [...schema.keyspaces.values()].filter(({ name }) => name !== copy.keyspace)
       shown = resolveSchema({ ...schemaDescriptor, keyspaces }, others, evaluatorOf, schema)

@@ -12,7 +12,10 @@ import type { TraceSession } from "./tracing.ts"
 
 /** The plan of a view; null: the table's own. Throws InvalidRequestError when only a view could answer and none may. */
 export function chooseRewrite(
-  { rewrites, refusal }: Rewriting, options: QueryOptions, snapshot: Snapshot, trace: TraceSession | null,
+  { rewrites, refusal }: Rewriting,
+  options: QueryOptions,
+  snapshot: Snapshot,
+  trace: TraceSession | null,
 ): ReadPlan | null {
   const reasons: string[] = []
   for (const rewrite of rewrites) {
@@ -39,7 +42,8 @@ function obstacleOf(
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the rows that are asked for"
   // The table and its views have their rows in different orders.
-  if (pagingState !== null) return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
+  if (pagingState !== null)
+    return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
   if (!isImmediate(view)) return "it is not refreshed immediately"
   if (isCatchingUp(snapshot, view)) return "it is catching up with its table"
   if (buildState(snapshot, view) !== "built") return "it is being built"
@@ -50,5 +54,7 @@ function obstacleOf(
 function levelObstacle(view: TableSchema, consistency: Consistency): string | null {
   if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne) return null
   if (!isSynchronous(view)) return "above ONE it needs synchronous_updates = true"
-  return (view.view?.context.length ?? 0) > 1 ? "above ONE its key and WHERE may have one column outside the table's primary key" : null
+  return (view.view?.context.length ?? 0) > 1
+    ? "above ONE its key and WHERE may have one column outside the table's primary key"
+    : null
 }

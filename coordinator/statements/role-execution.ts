@@ -29,7 +29,11 @@ const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
 
 /** Answers the request. Rejects with RequestErrors. */
-export async function executeRoleStatement(deps: RoleExecutionDeps, { statement, keyspace }: RolePlan, reply: Reply): Promise<void> {
+export async function executeRoleStatement(
+  deps: RoleExecutionDeps,
+  { statement, keyspace }: RolePlan,
+  reply: Reply,
+): Promise<void> {
   const { metadata, clock, access, hasPermissions } = deps
   if (access === null) refuseRoleStatement(statement)
   await metadata.reachedNewest()
@@ -59,7 +63,10 @@ export async function executeRoleStatement(deps: RoleExecutionDeps, { statement,
     try {
       const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
       if (!(await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS))) {
-        reply.warnings = [...(reply.warnings ?? []), "The change of roles is made, but not every live node has applied it yet"]
+        reply.warnings = [
+          ...(reply.warnings ?? []),
+          "The change of roles is made, but not every live node has applied it yet",
+        ]
       }
       break
     } catch (error) {

@@ -35,10 +35,12 @@ export class RoleLifetimes {
     // During an upgrade, skipped epochs may hide a DROP and a CREATE whose only sign is another password.
     const isInDoubt = now.epoch > before.epoch + 1 && this.#metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null
     const previous = new Map(before.roles.roles.map((role) => [role.name, role]))
-    this.#firstEpochs = new Map(now.roles.roles.map((role) => {
-      const isKnown = isSameRole(previous.get(role.name), role, isInDoubt)
-      return [role.name, isKnown ? (this.#firstEpochs.get(role.name) ?? 0) : now.epoch]
-    }))
+    this.#firstEpochs = new Map(
+      now.roles.roles.map((role) => {
+        const isKnown = isSameRole(previous.get(role.name), role, isInDoubt)
+        return [role.name, isKnown ? (this.#firstEpochs.get(role.name) ?? 0) : now.epoch]
+      }),
+    )
   }
 }
 

@@ -24,8 +24,12 @@ export function schemaEffects(previous: Schema, next: Schema): (prepared: Prepar
     return changed
   }
   return ({ plan, userFunctions }) =>
-    tablesOf(plan).some(({ keyspace, name }) => hasChanged("table", keyspace, name, (schema) => tableContent(schema.table(keyspace, name)))) ||
-    userFunctions.some(({ keyspace, name }) => hasChanged("function", keyspace, name, (schema) => functionContent(schema.keyspaces.get(keyspace), name)))
+    tablesOf(plan).some(({ keyspace, name }) =>
+      hasChanged("table", keyspace, name, (schema) => tableContent(schema.table(keyspace, name))),
+    ) ||
+    userFunctions.some(({ keyspace, name }) =>
+      hasChanged("function", keyspace, name, (schema) => functionContent(schema.keyspaces.get(keyspace), name)),
+    )
 }
 
 function tablesOf(plan: Plan): readonly TableSchema[] {
@@ -45,6 +49,9 @@ function tableContent(table: TableSchema | null): string {
 function functionContent(keyspace: KeyspaceSchema | undefined, name: string): string {
   if (keyspace === undefined) return ""
   const aggregates = keyspace.aggregates.filter((each) => each.name === name)
-  const names = new Set([name, ...aggregates.flatMap(({ stateFunction, finalFunction }) => [stateFunction, finalFunction])])
+  const names = new Set([
+    name,
+    ...aggregates.flatMap(({ stateFunction, finalFunction }) => [stateFunction, finalFunction]),
+  ])
   return JSON.stringify([aggregates, keyspace.functions.filter((each) => names.has(each.name))])
 }

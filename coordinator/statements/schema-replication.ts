@@ -22,15 +22,18 @@ const POLL_MS = 100
  * `startedMs`: when the statement began. Throws ConfigurationError.
  */
 export async function prepareReplicationChange(
-  metadata: ClusterMetadata, clock: Clock, next: SchemaDescriptor, startedMs: number,
+  metadata: ClusterMetadata,
+  clock: Clock,
+  next: SchemaDescriptor,
+  startedMs: number,
 ): Promise<boolean> {
   const snapshot = metadata.current()
   const altered = alteredKeyspace(snapshot, next)
   if (altered === undefined) return true
   const { move } = snapshot
   const former = snapshot.formerReplications.get(altered.name)
-  const isReversal = move?.step === "copy" && former !== undefined
-    && canonicalJson(former) === canonicalJson(altered.replication)
+  const isReversal =
+    move?.step === "copy" && former !== undefined && canonicalJson(former) === canonicalJson(altered.replication)
   const outdated = isReversal ? metadata.outdatedMember(FEATURE_LEVEL.operations) : null
   if (isReversal && outdated === null) {
     await metadata.propose({ kind: "abortMove", move: move.epoch }).catch((error: unknown) => {
@@ -39,15 +42,19 @@ export async function prepareReplicationChange(
     return false
   }
   if (!hasFutureReplica(snapshot, altered.replication)) {
-    throw new ConfigurationError(`Cannot alter keyspace ${altered.name}: its data would be left with no replica. `
-      + "At least one node that owns tokens must be in a datacenter with a replication factor above 0")
+    throw new ConfigurationError(
+      `Cannot alter keyspace ${altered.name}: its data would be left with no replica. ` +
+        "At least one node that owns tokens must be in a datacenter with a replication factor above 0",
+    )
   }
   const error = movingError(snapshot)
   if (error === null) return true
   const isQueued = [...snapshot.nodes.values()].some(({ lost }) => lost === "remove")
   const endsSoon = move !== null && (move.kind === "replication" || move.step === "clean")
-  if ((move === null && !isQueued)
-    || clock.monotonicMs() >= startedMs + (endsSoon ? MOVE_TIMEOUT_MS : MEMBER_MOVE_TIMEOUT_MS)) {
+  if (
+    (move === null && !isQueued) ||
+    clock.monotonicMs() >= startedMs + (endsSoon ? MOVE_TIMEOUT_MS : MEMBER_MOVE_TIMEOUT_MS)
+  ) {
     throw outdated === null
       ? error
       : new ConfigurationError(outdatedMessage(outdated, "Taking back a replication change in progress"))
@@ -58,20 +65,24 @@ export async function prepareReplicationChange(
 
 /** The keyspace with tables whose replication `next` changes. */
 function alteredKeyspace({ schemaDescriptor }: Snapshot, next: SchemaDescriptor): KeyspaceDescriptor | undefined {
-  const before = new Map(schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0)
-    .map(({ name, replication }) => [name, replication]))
-  return next.keyspaces.find(({ name, replication }) =>
-    before.has(name) && JSON.stringify(before.get(name)) !== JSON.stringify(replication))
+  const before = new Map(
+    schemaDescriptor.keyspaces
+      .filter(({ tables }) => tables.length > 0)
+      .map(({ name, replication }) => [name, replication]),
+  )
+  return next.keyspaces.find(
+    ({ name, replication }) => before.has(name) && JSON.stringify(before.get(name)) !== JSON.stringify(replication),
+  )
 }
 
 /** Null: no movement stands in the way. */
 function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
-  const moving = [...nodes.values()]
-    .filter(({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined)
+  const moving = [...nodes.values()].filter(
+    ({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined,
+  )
   if (move === null && moving.every(({ lost }) => lost === undefined)) return null
-  const waiting = moving.length > 0
-    ? moving
-    : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
+  const waiting =
+    moving.length > 0 ? moving : [...nodes.values()].filter(({ node }) => move?.done.includes(node) === false)
   const endpoints = waiting.map(({ listenAddress, listenPort }) => `/${listenAddress}:${listenPort}`).join(", ")
   return new ConfigurationError(
     `Cannot alter RF while some endpoints are not in normal state (no range movements): [${endpoints}]`,

@@ -31,8 +31,12 @@ export class SealingReply implements Reply {
   }
 
   rows(
-    metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null,
-    count: number, rows: Buffer,
+    metadata: ResultMetadata,
+    skipMetadata: boolean,
+    metadataChanged: boolean,
+    pagingState: Buffer | null,
+    count: number,
+    rows: Buffer,
   ): void {
     this.#reply.rows(metadata, skipMetadata, metadataChanged, pagingState && this.#seal(pagingState), count, rows)
   }

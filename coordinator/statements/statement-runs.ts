@@ -32,7 +32,13 @@ export class WriteRun implements Completion {
     this.#latencies = latencies
   }
 
-  static take(pool: WriteRun[], latencies: RequestLatencies, plan: WritePlan | readonly WritePlan[], reply: Reply, session: TraceSession | null): WriteRun {
+  static take(
+    pool: WriteRun[],
+    latencies: RequestLatencies,
+    plan: WritePlan | readonly WritePlan[],
+    reply: Reply,
+    session: TraceSession | null,
+  ): WriteRun {
     const run = pool.pop() ?? new WriteRun(pool, latencies)
     run.reply = reply
     run.session = session
@@ -56,7 +62,9 @@ export class WriteRun implements Completion {
 
   #record(plan: WritePlan | readonly WritePlan[], { statement }: Reply): void {
     if ("table" in plan) this.#latencies.done(plan.table.id, OPERATION.write, this.#begunMs, statement)
-    else for (const id of new Set(plan.map(({ table }) => table.id))) this.#latencies.done(id, OPERATION.write, this.#begunMs, statement)
+    else
+      for (const id of new Set(plan.map(({ table }) => table.id)))
+        this.#latencies.done(id, OPERATION.write, this.#begunMs, statement)
   }
 }
 
@@ -171,7 +179,8 @@ export class ReadRun implements Completion {
     const { skipMetadata, metadataChanged, session } = this
     // It may fail yet: the last functions of aggregates run here.
     const { metadata, count, rows, pagingState, warnings } = select.result()
-    if (this.checked !== null && this.checked.warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]
+    if (this.checked !== null && this.checked.warnings.length > 0)
+      reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]
     this.#release()
     if (warnings.length > 0) reply.warnings = [...(reply.warnings ?? []), ...warnings]
     session?.finish()
@@ -187,7 +196,12 @@ export class ReadRun implements Completion {
   }
 
   #release(): void {
-    this.#latencies.done(this.table, this.#isScan ? OPERATION.scan : OPERATION.read, this.#begunMs, (this.reply as Reply).statement)
+    this.#latencies.done(
+      this.table,
+      this.#isScan ? OPERATION.scan : OPERATION.read,
+      this.#begunMs,
+      (this.reply as Reply).statement,
+    )
     this.#isScan = false
     this.holdsPart = false
     this.#serialKey = null

@@ -103,7 +103,11 @@ export class Tracing {
 
   /** Sets the reply's tracing id. REQUIRES: `isWanted` has just said so. */
   begin(reply: Reply, { name, query, prepared }: TracedRequest, options: QueryOptions): TraceSession {
-    const { clock, coordinator: { traceParts }, self } = this.#deps
+    const {
+      clock,
+      coordinator: { traceParts },
+      self,
+    } = this.#deps
     const id = traceParts.ids.next()
     // A client that asked for no trace must not be told of one.
     if (reply.traced) reply.tracingId = id
@@ -114,7 +118,11 @@ export class Tracing {
     parameters.set("serial_consistency_level", consistencyName(options.serialConsistency))
     if (prepared !== undefined) addValues(parameters, prepared, options.values)
     const description = {
-      id, client: reply.client.remote, request: name, parameters, startedAtMicros: clock.nowMicros(),
+      id,
+      client: reply.client.remote,
+      request: name,
+      parameters,
+      startedAtMicros: clock.nowMicros(),
       isRedacted: logged?.isRedacted === true,
     }
     const write = this.#isForTables ? () => this.#write(session) : null
@@ -129,7 +137,14 @@ export class Tracing {
     if (session !== undefined) return session.reported(from, report)
     const logged = this.activity.find(report.session)
     logged?.reported(from, report)
-    if (logged?.isForTables ?? this.#hasWritten) this.#safely(() => this.#insertEvents(report.session, report.events.map((event) => ({ from, event })), () => undefined))
+    if (logged?.isForTables ?? this.#hasWritten)
+      this.#safely(() =>
+        this.#insertEvents(
+          report.session,
+          report.events.map((event) => ({ from, event })),
+          () => undefined,
+        ),
+      )
   }
 
   #write(session: TraceSession): void {
@@ -152,7 +167,14 @@ export class Tracing {
     const { id, client, request, parameters, startedAtMicros } = description
     const clientAddress = inet(client.slice(0, Math.max(0, client.lastIndexOf(":"))).replace(/^\[|\]$/g, ""))
     const row = [
-      id, clientAddress, text("QUERY"), ...this.#addressOf(this.#deps.self), int(durationMicros), map(parameters), text(request), bigint(Math.floor(startedAtMicros / 1000)),
+      id,
+      clientAddress,
+      text("QUERY"),
+      ...this.#addressOf(this.#deps.self),
+      int(durationMicros),
+      map(parameters),
+      text(request),
+      bigint(Math.floor(startedAtMicros / 1000)),
     ]
     this.#insert(INSERT_SESSION, [row], () => undefined)
   }
@@ -180,7 +202,12 @@ export class Tracing {
     let count = 0
     for (const row of rows) {
       this.#timestamps.next()
-      count += plan.encode(boundValues(row), { writer, timestampHigh: this.#timestamps.high, timestampLow: this.#timestamps.low, nowSeconds })
+      count += plan.encode(boundValues(row), {
+        writer,
+        timestampHigh: this.#timestamps.high,
+        timestampLow: this.#timestamps.low,
+        nowSeconds,
+      })
     }
     const { bytes } = combineMutations(writer.out.take(), count, this.#deps.current().schema)
     this.#writeAt(CONSISTENCY.all, bytes, then)
@@ -190,7 +217,8 @@ export class Tracing {
     this.#deps.coordinator.write("system_traces", mutation, 1, consistency, "SIMPLE", {
       done: (error) => {
         reportUnexpected(error, this.#deps.reportBug, "the trace of a request")
-        if (error instanceof UnavailableError && consistency === CONSISTENCY.all) this.#writeAt(CONSISTENCY.any, mutation, then)
+        if (error instanceof UnavailableError && consistency === CONSISTENCY.all)
+          this.#writeAt(CONSISTENCY.any, mutation, then)
         else then()
       },
     })
@@ -227,7 +255,13 @@ export class TraceSession implements Trace {
   #isFinished = false
   #isWritten = false
 
-  constructor(clock: Clock, parts: TraceParts, self: NodeId, description: SessionDescription, write: (() => void) | null) {
+  constructor(
+    clock: Clock,
+    parts: TraceParts,
+    self: NodeId,
+    description: SessionDescription,
+    write: (() => void) | null,
+  ) {
     this.#clock = clock
     this.#parts = parts
     this.coordinator = self
@@ -318,7 +352,8 @@ function addValues(parameters: Map<string, string>, { bindVariables }: Prepared,
     const at = values.names === null ? index : values.names.indexOf(name)
     const size = at < 0 ? UNSET : (values.lengths[at] ?? UNSET)
     const offset = values.offsets[at] ?? 0
-    const whole = size === UNSET ? "<unset>" : valueText(type, size < 0 ? null : values.buffer.subarray(offset, offset + size))
+    const whole =
+      size === UNSET ? "<unset>" : valueText(type, size < 0 ? null : values.buffer.subarray(offset, offset + size))
     const prefix = utf8Prefix(whole, MAX_VALUE_BYTES)
     const shown = prefix.length < whole.length ? `${prefix}...'` : prefix
     const key = utf8Prefix(`bound_var_${index}_${name}`, MAX_VALUE_BYTES)

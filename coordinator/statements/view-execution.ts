@@ -10,7 +10,12 @@ import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 
 /** Rejects with RequestErrors. The values are read before this returns. */
-export async function executeViewJob(jobs: ViewJobs, plan: ViewJobPlan, values: BoundValues, reply: Reply): Promise<void> {
+export async function executeViewJob(
+  jobs: ViewJobs,
+  plan: ViewJobPlan,
+  values: BoundValues,
+  reply: Reply,
+): Promise<void> {
   const { action, view, timeoutMs, settings } = plan
   if (action === "wait") {
     await jobs.waitFor(view, timeoutMs)
@@ -18,16 +23,22 @@ export async function executeViewJob(jobs: ViewJobs, plan: ViewJobPlan, values: 
     return
   }
   const scope = plan.scope(values)
-  const id = await jobs.begin(view, { ...settings, kind: action, ...(scope === null ? {} : { scope }) }).catch((error: unknown) => {
-    throw error instanceof MetadataUnavailableError ? new RequestError(ERROR_CODE.server, error.message) : error
-  })
+  const id = await jobs
+    .begin(view, { ...settings, kind: action, ...(scope === null ? {} : { scope }) })
+    .catch((error: unknown) => {
+      throw error instanceof MetadataUnavailableError ? new RequestError(ERROR_CODE.server, error.message) : error
+    })
   const job = await jobs.outcome(id, timeoutMs)
   if (job.state !== "done") reply.warnings = [...(reply.warnings ?? []), `Job ${id} ${shortfallOf(job)}`]
-  const { count, rows } = encodedRows(JOB_RESULT, [JOB_RESULT.columns.map(({ name }) => job[name as keyof JobStatus] ?? 0)])
+  const { count, rows } = encodedRows(JOB_RESULT, [
+    JOB_RESULT.columns.map(({ name }) => job[name as keyof JobStatus] ?? 0),
+  ])
   reply.rows(JOB_RESULT, false, false, null, count, rows)
 }
 
 function shortfallOf(job: JobStatus): string {
   if (isOpen(job)) return "has not ended yet: see system_views.view_jobs"
-  return job.state === "cancelled" ? "was cancelled" : `left ${job.unsettled} entries unsettled: their rows kept changing, or a replica did not answer`
+  return job.state === "cancelled"
+    ? "was cancelled"
+    : `left ${job.unsettled} entries unsettled: their rows kept changing, or a replica did not answer`
 }

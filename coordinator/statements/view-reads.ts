@@ -51,7 +51,8 @@ export class ViewReads {
     const caveat = this.#caveatOf(view)
     if (caveat === undefined) return nowSeconds
     const warning = warningOf(view, caveat, nowSeconds)
-    if (warning !== null) reply.warnings = [...(reply.warnings ?? []), `Materialized view ${view.keyspace}.${view.name} ${warning}`]
+    if (warning !== null)
+      reply.warnings = [...(reply.warnings ?? []), `Materialized view ${view.keyspace}.${view.name} ${warning}`]
     return caveat.refreshedAtSeconds ?? nowSeconds
   }
 
@@ -69,7 +70,8 @@ export class ViewReads {
       const refreshedAtSeconds = refreshedAt(snapshot, view)
       if (state !== "built" || refreshedAtSeconds !== null) this.#caveats.set(view.id, { state, refreshedAtSeconds })
     }
-    for (const id of this.#waitUntilMs.keys()) if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
+    for (const id of this.#waitUntilMs.keys())
+      if (this.#caveats.get(id)?.state !== "building") this.#waitUntilMs.delete(id)
   }
 }
 

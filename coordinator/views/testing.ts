@@ -8,7 +8,13 @@ import { resolveTable } from "../../data/resolve-schema.ts"
 import { CELL_KIND, type Deletion, type RangeTombstone, type Row } from "../../data/row.ts"
 import { encodeClustering, rowBytes } from "../../data/row-format.ts"
 import type { SchemaDescriptor, TableSchema } from "../../data/schema.ts"
-import { BASE_DESCRIPTOR, BASE_ID, type BaseColumn, type ViewDefinition, makeView } from "../../data/testdata/view-tables.ts"
+import {
+  BASE_DESCRIPTOR,
+  BASE_ID,
+  type BaseColumn,
+  type ViewDefinition,
+  makeView,
+} from "../../data/testdata/view-tables.ts"
 import { tokenOf } from "../../data/token.ts"
 import { Buffer, type Maybe } from "../../runtime/pure.ts"
 import type { Change, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -22,7 +28,11 @@ export class TestMetadata {
   snapshot: Snapshot
 
   constructor(definition: ViewDefinition = { keys: ["a"], select: ["b"] }, replicationFactor = 3) {
-    this.state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schemaWith([makeView(definition, VIEW_ID, "view")], replicationFactor) })
+    this.state = applyChange(emptyState("c"), {
+      kind: "schema",
+      expected: 0,
+      schema: schemaWith([makeView(definition, VIEW_ID, "view")], replicationFactor),
+    })
     for (const node of [1, 2, 3]) this.state = applyChange(this.state, nodeChange(node))
     this.snapshot = buildSnapshot(this.state, [], null)
   }
@@ -43,17 +53,33 @@ export class TestMetadata {
 }
 
 export function schemaWith(views: readonly TableSchema[], replicationFactor = 3): SchemaDescriptor {
-  const replication = { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(replicationFactor) }
+  const replication = {
+    class: "org.apache.cassandra.locator.SimpleStrategy",
+    replication_factor: String(replicationFactor),
+  }
   const tables = [BASE_DESCRIPTOR, ...views.map(({ descriptor }) => descriptor)]
-  return { keyspaces: [{ name: BASE_DESCRIPTOR.keyspace, durableWrites: true, types: [], replication, tables }], nextTableId: 2000 }
+  return {
+    keyspaces: [{ name: BASE_DESCRIPTOR.keyspace, durableWrites: true, types: [], replication, tables }],
+    nextTableId: 2000,
+  }
 }
 
 export function nodeChange(node: number): Change {
   return {
     kind: "node",
     node: {
-      node, hostId: String(node), state: "normal", dataCenter: "dc", rack: `r${node}`, listenAddress: "", listenPort: 1, nativeAddress: "", nativePort: 1, releaseVersion: "",
-      tokens: [String((node - 1) * 100)], epoch: 0,
+      node,
+      hostId: String(node),
+      state: "normal",
+      dataCenter: "dc",
+      rack: `r${node}`,
+      listenAddress: "",
+      listenPort: 1,
+      nativeAddress: "",
+      nativePort: 1,
+      releaseVersion: "",
+      tokens: [String((node - 1) * 100)],
+      epoch: 0,
     },
   }
 }
@@ -64,11 +90,30 @@ export function baseWith(view: TableSchema): TableSchema {
 }
 
 /** A base row of plain cells at one timestamp. */
-export function baseRow(q: string, timestamp: number, values: Partial<Record<BaseColumn, string>>, deletion: Deletion | null = null): Row {
+export function baseRow(
+  q: string,
+  timestamp: number,
+  values: Partial<Record<BaseColumn, string>>,
+  deletion: Deletion | null = null,
+): Row {
   const cells = Object.entries(values).map(([name, value]) => ({
-    column: BASE_ID[name as BaseColumn], path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(value),
+    column: BASE_ID[name as BaseColumn],
+    path: null,
+    kind: CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: timestamp,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    value: Buffer.from(value),
   }))
-  return { isStatic: false, clustering: encodeClustering([Buffer.from(q)]), marker: null, deletion, complexDeletions: [], cells: cells.toSorted((a, b) => a.column - b.column) }
+  return {
+    isStatic: false,
+    clustering: encodeClustering([Buffer.from(q)]),
+    marker: null,
+    deletion,
+    complexDeletions: [],
+    cells: cells.toSorted((a, b) => a.column - b.column),
+  }
 }
 
 export function deletionAt(timestamp: number): Deletion {
@@ -139,11 +184,18 @@ export class FakeStore implements LocalStore {
   /** The short way, for whole clusterings of partitions without deletions. */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const partition = this.partitions.get(read.key.toString())
-    if (this.reading !== null || partition === undefined || partition.deletion !== undefined || partition.tombstones !== undefined) return false
+    if (
+      this.reading !== null ||
+      partition === undefined ||
+      partition.deletion !== undefined ||
+      partition.tombstones !== undefined
+    )
+      return false
     this.reads++
     const row = partition.rows.get(Buffer.from((read.slices[0] as ClusteringSlice).start).toString("hex"))
     // A row that is dead is not told.
-    if (row !== undefined && isLive(row, read.nowSeconds)) sink.directRow(Buffer.concat([Buffer.alloc(5), rowBytes(row)]), 5)
+    if (row !== undefined && isLive(row, read.nowSeconds))
+      sink.directRow(Buffer.concat([Buffer.alloc(5), rowBytes(row)]), 5)
     return true
   }
   onDurable(position: LogPosition, done: () => void): void {
@@ -199,7 +251,10 @@ export class FakeStore implements LocalStore {
     if (partition === undefined) return
     sink.partition(target.token, target.key, partition.deletion ?? null)
     for (const tombstone of partition.tombstones ?? []) sink.rangeTombstone(tombstone)
-    const wanted = slices === null ? [...partition.rows.values()] : slices.map(({ start }) => partition.rows.get(Buffer.from(start).toString("hex")))
+    const wanted =
+      slices === null
+        ? [...partition.rows.values()]
+        : slices.map(({ start }) => partition.rows.get(Buffer.from(start).toString("hex")))
     for (const row of wanted) {
       if (row === undefined) continue
       const bytes = rowBytes(row)

@@ -18,7 +18,20 @@ import { ViewManager } from "./view-manager.ts"
 function obligation(a: string): Buffer {
   const out = new ByteWriter()
   const viewKey = [Buffer.from(a), Buffer.from("p"), Buffer.from("q")]
-  encodeObligation({ selfWritten: true, view: VIEW_ID, base: 1000, incarnation: 1, counter: 1, token: { high: 0, low: 5 }, key: Buffer.from("p"), clustering: encodeClustering([Buffer.from("q")]), viewKey }, out)
+  encodeObligation(
+    {
+      selfWritten: true,
+      view: VIEW_ID,
+      base: 1000,
+      incarnation: 1,
+      counter: 1,
+      token: { high: 0, low: 5 },
+      key: Buffer.from("p"),
+      clustering: encodeClustering([Buffer.from("q")]),
+      viewKey,
+    },
+    out,
+  )
   return out.take()
 }
 
@@ -33,7 +46,12 @@ class Setting {
   #subscribers: ((next: Snapshot, previous: Snapshot) => void)[] = []
 
   constructor(maxOpen?: number) {
-    const network: Network = { self: 1, send: (to) => this.sent.push(to) > 0, start: () => undefined, stop: () => Promise.resolve() }
+    const network: Network = {
+      self: 1,
+      send: (to) => this.sent.push(to) > 0,
+      start: () => undefined,
+      stop: () => Promise.resolve(),
+    }
     const metadata = {
       current: () => this.metadata.snapshot,
       subscribe: (fn: (next: Snapshot, previous: Snapshot) => void) => {
@@ -52,10 +70,22 @@ class Setting {
     this.store.obligationsTaken = () => void this.holds.push("taken")
     this.store.put("p", baseRow("q", 5, { a: "x" }))
     this.manager = new ViewManager({
-    maxSegments: Infinity, dirtyFile: { read: () => null, write: () => Promise.resolve() }, pace: NO_PACE,
+      maxSegments: Infinity,
+      dirtyFile: { read: () => null, write: () => Promise.resolve() },
+      pace: NO_PACE,
       buildFile: { read: () => null, write: () => Promise.resolve() },
-      voided: new VoidedTables(), waiting: new WaitingRequests(this.clock), self: 1, incarnation: 2, router: new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug), metadata, clock: this.clock, store: () => this.store,
-      liveness: { isAlive: () => true }, log: () => undefined, reportBug: throwBug, ...(maxOpen === undefined ? {} : { maxOpen }),
+      voided: new VoidedTables(),
+      waiting: new WaitingRequests(this.clock),
+      self: 1,
+      incarnation: 2,
+      router: new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug),
+      metadata,
+      clock: this.clock,
+      store: () => this.store,
+      liveness: { isAlive: () => true },
+      log: () => undefined,
+      reportBug: throwBug,
+      ...(maxOpen === undefined ? {} : { maxOpen }),
     })
   }
   change(...changes: Parameters<TestMetadata["change"]>): void {
@@ -93,7 +123,13 @@ test("more than there is room for is not kept, only its segments, which are held
     for (const name of segment === 4 ? ["y"] : ["z", "w"]) visit(obligation(name))
     return Promise.resolve()
   }
-  for (const [name, segment] of [["x", 4], ["y", 4], ["z", 5], ["w", 5]] as const) setting.manager.obligation(obligation(name), { segment, offset: 1 })
+  for (const [name, segment] of [
+    ["x", 4],
+    ["y", 4],
+    ["z", 5],
+    ["w", 5],
+  ] as const)
+    setting.manager.obligation(obligation(name), { segment, offset: 1 })
   expect(setting.manager.pending).toBe(3)
   setting.manager.start()
   expect(setting.holds).toEqual(["hold 4", "hold 4", "hold 5", "taken"])

@@ -57,16 +57,19 @@ export class LocalWrites {
    */
   apply(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
     const { voided, metadata, store, derive, changes } = this.#deps
-    if (voided.epoch !== 0 && tablesOf(mutation).some((table) => voided.has(table))) return this.#applyLater(Buffer.from(mutation), madeAt, source, patienceMs)
+    if (voided.epoch !== 0 && tablesOf(mutation).some((table) => voided.has(table)))
+      return this.#applyLater(Buffer.from(mutation), madeAt, source, patienceMs)
     const snapshot = metadata.current()
     // Nothing is newer than what both knew.
-    const good = madeAt >= snapshot.epoch ? mutation : keepUpdates(mutation, (table) => !isVoid(table, madeAt, snapshot))
+    const good =
+      madeAt >= snapshot.epoch ? mutation : keepUpdates(mutation, (table) => !isVoid(table, madeAt, snapshot))
     if (good === null) return false
     if (madeAt < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(good, snapshot)
     // Rows that only change their owner are no changes.
     const captured = changes?.isOn === true && source !== "stream" ? changes.record(good) : undefined
     const applied: Maybe<LogPosition> = store.apply(good, source, derive, patienceMs)
-    if (captured !== undefined) return Promise.all([captured, applied]).then(good === mutation ? this.#whole : this.#part, this.#truncated)
+    if (captured !== undefined)
+      return Promise.all([captured, applied]).then(good === mutation ? this.#whole : this.#part, this.#truncated)
     if (isPromise(applied)) return applied.then(good === mutation ? this.#whole : this.#part, this.#truncated)
     return good === mutation
   }

@@ -41,7 +41,10 @@ export class LoneWrites {
   #answerLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
     // The store bounds a wait for room, but not one for a disk that hangs.
     const completion = this.#deps.syncsBeforeAck === true ? this.#withDeadline(client, consistency, writeType) : client
-    applied.then(() => completion.done(null), (error: unknown) => this.#fail(error, consistency, writeType, completion))
+    applied.then(
+      () => completion.done(null),
+      (error: unknown) => this.#fail(error, consistency, writeType, completion),
+    )
   }
 
   #withDeadline(completion: Completion, consistency: Consistency, writeType: WriteType): Completion {

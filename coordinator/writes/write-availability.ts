@@ -6,7 +6,12 @@ import { isEachQuorum, quorum } from "../cluster/consistency.ts"
 import { quorumsOfMove, unavailableForMove } from "./moving-ranges.ts"
 
 /** Why a write cannot be tried now; null: it can. */
-export function unavailableForWrite(view: ClusterView, keyspace: string, placement: Placement, consistency: Consistency): UnavailableError | null {
+export function unavailableForWrite(
+  view: ClusterView,
+  keyspace: string,
+  placement: Placement,
+  consistency: Consistency,
+): UnavailableError | null {
   // At ANY a hint will do, and this node can always keep one.
   if (consistency === CONSISTENCY.any) return null
   const quorums = quorumsOfMove(view, keyspace, placement, consistency)

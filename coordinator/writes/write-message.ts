@@ -19,12 +19,22 @@ export const WRITE_HEAD_SIZE = 8
 
 /** What the store is told of where a mutation comes from. */
 export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySource>([
-  [VERB.write, "replica"], [VERB.hint, "hint"], [VERB.readRepair, "read_repair"], [VERB.batchLog, "batch"], [VERB.paxosCommit, "replica"],
+  [VERB.write, "replica"],
+  [VERB.hint, "hint"],
+  [VERB.readRepair, "read_repair"],
+  [VERB.batchLog, "batch"],
+  [VERB.paxosCommit, "replica"],
 ])
 
 /** Starts a message; the mutation is to follow. */
 export function beginWrite(
-  router: MessageRouter, verb: number, requestId: number, needed: Epoch, madeAt: Epoch, patienceMs: number, viewLevel: Consistency = CONSISTENCY.any,
+  router: MessageRouter,
+  verb: number,
+  requestId: number,
+  needed: Epoch,
+  madeAt: Epoch,
+  patienceMs: number,
+  viewLevel: Consistency = CONSISTENCY.any,
 ): ByteWriter {
   const out = router.begin(verb, viewLevel, requestId, patienceMs)
   out.uint32(needed)

@@ -13,7 +13,9 @@ export function functionName({ name, argumentTypes }: FunctionDescriptor | Aggre
 
 export function createFunctionText(keyspace: string, descriptor: FunctionDescriptor): string {
   const { name, argumentNames, argumentTypes, returnType, calledOnNullInput, language, body } = descriptor
-  const parameters = argumentTypes.map((type, index) => `${quoteIdentifier(argumentNames[index] as string)} ${signatureType(type)}`)
+  const parameters = argumentTypes.map(
+    (type, index) => `${quoteIdentifier(argumentNames[index] as string)} ${signatureType(type)}`,
+  )
   return [
     `CREATE FUNCTION ${quoteIdentifier(keyspace)}.${quoteIdentifier(name)}(${parameters.join(", ")})`,
     `    ${calledOnNullInput ? "CALLED" : "RETURNS NULL"} ON NULL INPUT`,

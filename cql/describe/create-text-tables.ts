@@ -1,6 +1,14 @@
 // CREATE statements of tables and views, formatted as DESCRIBE prints them. Run again they make the same schema.
 import { isMultiCell } from "../../data/cql-type.ts"
-import type { ColumnSchema, DroppedColumn, KeyspaceSchema, TableSchema, ViewDescriptor, ViewGroups, WrittenView } from "../../data/schema.ts"
+import type {
+  ColumnSchema,
+  DroppedColumn,
+  KeyspaceSchema,
+  TableSchema,
+  ViewDescriptor,
+  ViewGroups,
+  WrittenView,
+} from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { isStaticCompact } from "../writes/compact.ts"
@@ -24,7 +32,8 @@ export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, wi
   for (const listed of inTextOrder(table)) {
     const column = isStaticCompact(table) && listed.kind === "static" ? { ...listed, kind: "regular" as const } : listed
     // A column that was dropped and added again is added again below.
-    if (!dropped.has(column.name)) definitions.push(columnText(column) + (singleKey && column.kind === "partition_key" ? " PRIMARY KEY" : ""))
+    if (!dropped.has(column.name))
+      definitions.push(columnText(column) + (singleKey && column.kind === "partition_key" ? " PRIMARY KEY" : ""))
   }
   for (const column of dropped.values()) definitions.push(columnText(column))
   if (!singleKey) definitions.push(primaryKeyText(table))
@@ -38,7 +47,10 @@ export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, wi
 /** Of one kind, columns of several cells come last. */
 function inTextOrder(table: TableSchema): ColumnSchema[] {
   const [statics, regulars] = [table.statics, table.regulars].map((columns) => {
-    return [...columns.filter((column) => !isMultiCell(column.type)), ...columns.filter((column) => isMultiCell(column.type))]
+    return [
+      ...columns.filter((column) => !isMultiCell(column.type)),
+      ...columns.filter((column) => isMultiCell(column.type)),
+    ]
   }) as [ColumnSchema[], ColumnSchema[]]
   return [...table.partitionKey, ...shown(table.clustering), ...statics, ...regulars]
 }
@@ -57,7 +69,8 @@ function columnText(column: Pick<ColumnSchema, "name" | "type" | "kind" | "mask"
 }
 
 function primaryKeyText(table: TableSchema): string {
-  const names = (columns: readonly ColumnSchema[]): string => columns.map((column) => quoteIdentifier(column.name)).join(", ")
+  const names = (columns: readonly ColumnSchema[]): string =>
+    columns.map((column) => quoteIdentifier(column.name)).join(", ")
   const partitionKey = table.partitionKey.length === 1 ? names(table.partitionKey) : `(${names(table.partitionKey)})`
   return `PRIMARY KEY (${[partitionKey, ...shown(table.clustering).map((column) => quoteIdentifier(column.name))].join(", ")})`
 }
@@ -73,7 +86,8 @@ export function createViewText(base: TableSchema, view: TableSchema, withInterna
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const shown = shownTable(view)
   const selectors = written?.selectors.map(selectorText) ?? shown.columns.map((column) => quoteIdentifier(column.name))
-  const selection = groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
+  const selection =
+    groups !== undefined ? groupSelectors(groups, written) : includeAllColumns ? "*" : selectors.join(", ")
   return [
     `CREATE MATERIALIZED VIEW ${tableName(view)} AS`,
     `${INDENT}SELECT ${selection}`,
@@ -89,8 +103,11 @@ function selectorText({ name, text }: WrittenView["selectors"][number]): string 
 }
 
 function groupSelectors({ columns, selectors, isWhole }: ViewGroups, written: WrittenView | undefined): string {
-  const textOf = (name: string): string => written?.selectors.find((each) => each.name === name)?.text ?? quoteIdentifier(name)
-  const texts = columns.map(({ name, kind }, at) => selectorText({ name, text: kind === "regular" ? (selectors[at] as string) : textOf(name) }))
+  const textOf = (name: string): string =>
+    written?.selectors.find((each) => each.name === name)?.text ?? quoteIdentifier(name)
+  const texts = columns.map(({ name, kind }, at) =>
+    selectorText({ name, text: kind === "regular" ? (selectors[at] as string) : textOf(name) }),
+  )
   return texts.slice(isWhole === true ? 1 : 0).join(", ")
 }
 

@@ -1,5 +1,12 @@
 // The elements of a schema that DESCRIBE lists and prints, in its order.
-import type { AggregateDescriptor, FunctionDescriptor, IndexSchema, KeyspaceSchema, TableSchema, TypeDescriptor } from "../../data/schema.ts"
+import type {
+  AggregateDescriptor,
+  FunctionDescriptor,
+  IndexSchema,
+  KeyspaceSchema,
+  TableSchema,
+  TypeDescriptor,
+} from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { createAggregateText, createFunctionText, functionName } from "./create-text-functions.ts"
@@ -24,39 +31,78 @@ export function byName<T extends { readonly name: string }>(items: Iterable<T>):
 }
 
 export function keyspaceElement(keyspace: KeyspaceSchema): SchemaElement {
-  return { keyspace: keyspace.name, type: "keyspace", name: quoteIdentifier(keyspace.name), text: () => createKeyspaceText(keyspace) }
+  return {
+    keyspace: keyspace.name,
+    type: "keyspace",
+    name: quoteIdentifier(keyspace.name),
+    text: () => createKeyspaceText(keyspace),
+  }
 }
 
 export function typeElement(keyspace: KeyspaceSchema, type: TypeDescriptor): SchemaElement {
-  return { keyspace: keyspace.name, type: "type", name: quoteIdentifier(type.name), text: () => createTypeText(keyspace.name, type) }
+  return {
+    keyspace: keyspace.name,
+    type: "type",
+    name: quoteIdentifier(type.name),
+    text: () => createTypeText(keyspace.name, type),
+  }
 }
 
 export function functionElement(keyspace: KeyspaceSchema, descriptor: FunctionDescriptor): SchemaElement {
-  return { keyspace: keyspace.name, type: "function", name: functionName(descriptor), text: () => createFunctionText(keyspace.name, descriptor) }
+  return {
+    keyspace: keyspace.name,
+    type: "function",
+    name: functionName(descriptor),
+    text: () => createFunctionText(keyspace.name, descriptor),
+  }
 }
 
 export function aggregateElement(keyspace: KeyspaceSchema, descriptor: AggregateDescriptor): SchemaElement {
-  return { keyspace: keyspace.name, type: "aggregate", name: functionName(descriptor), text: () => createAggregateText(keyspace.name, descriptor) }
+  return {
+    keyspace: keyspace.name,
+    type: "aggregate",
+    name: functionName(descriptor),
+    text: () => createAggregateText(keyspace.name, descriptor),
+  }
 }
 
 export function tableElement(keyspace: KeyspaceSchema, table: TableSchema): SchemaElement {
   if (table.view === null) {
-    return { keyspace: keyspace.name, type: "table", name: quoteIdentifier(table.name), text: (withInternals) => createTableText(keyspace, table, withInternals) }
+    return {
+      keyspace: keyspace.name,
+      type: "table",
+      name: quoteIdentifier(table.name),
+      text: (withInternals) => createTableText(keyspace, table, withInternals),
+    }
   }
   const from = table.view.written?.from ?? table.view.baseTable
   const base = [...keyspace.tables.values()].find((each) => each.id === from)
   assert(base !== undefined, `view ${table.name} has a base table`)
-  return { keyspace: keyspace.name, type: "materialized_view", name: quoteIdentifier(table.name), text: (withInternals) => createViewText(base, table, withInternals) }
+  return {
+    keyspace: keyspace.name,
+    type: "materialized_view",
+    name: quoteIdentifier(table.name),
+    text: (withInternals) => createViewText(base, table, withInternals),
+  }
 }
 
 export function indexElement(table: TableSchema, index: IndexSchema): SchemaElement {
-  return { keyspace: table.keyspace, type: "index", name: quoteIdentifier(index.name), text: () => createIndexText(table, index) }
+  return {
+    keyspace: table.keyspace,
+    type: "index",
+    name: quoteIdentifier(index.name),
+    text: () => createIndexText(table, index),
+  }
 }
 
 /** The table, its indexes and its views; a view alone. `views`: those to describe. */
 export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, views = table.views): SchemaElement[] {
   const indexes = byName(table.indexes).map((index) => indexElement(table, index))
-  return [tableElement(keyspace, table), ...indexes, ...viewsOn(table, views).map((each) => tableElement(keyspace, each))]
+  return [
+    tableElement(keyspace, table),
+    ...indexes,
+    ...viewsOn(table, views).map((each) => tableElement(keyspace, each)),
+  ]
 }
 
 /** Those of `views` that select from the table or view, each followed by those that select from it. */
@@ -77,7 +123,13 @@ export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
     ...typesInOrder(keyspace).map((type) => typeElement(keyspace, type)),
     ...byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
     ...byName(keyspace.aggregates).map((each) => aggregateElement(keyspace, each)),
-    ...tablesOf(keyspace).flatMap((table) => tableElements(keyspace, table, table.views.filter((view) => !joins.includes(view)))),
+    ...tablesOf(keyspace).flatMap((table) =>
+      tableElements(
+        keyspace,
+        table,
+        table.views.filter((view) => !joins.includes(view)),
+      ),
+    ),
     ...joins.map((view) => tableElement(keyspace, view)),
   ]
 }

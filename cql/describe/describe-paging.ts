@@ -27,7 +27,9 @@ export function decodeDescribeState(state: Uint8Array, schemaVersion: string): n
     const reader = new ByteReader(state)
     if (reader.uint8("version") !== VERSION) throw new InvalidRequestError("Incompatible paging state")
     if (formatUuid(reader.bytes(16, "schema version")) !== schemaVersion) {
-      throw new InvalidRequestError("The schema has changed since the previous page of the DESCRIBE statement result. Please retry the DESCRIBE statement.")
+      throw new InvalidRequestError(
+        "The schema has changed since the previous page of the DESCRIBE statement result. Please retry the DESCRIBE statement.",
+      )
     }
     return reader.uint32("row")
   } catch (error) {

@@ -12,12 +12,24 @@ import { compileDescribe } from "./describe.ts"
 import { SchemaSandbox } from "../schema/testing-schema.ts"
 
 const CONTEXT: DescribeContext = {
-  clusterName: "Test Cluster", partitioner: "org.apache.cassandra.dht.Murmur3Partitioner", snitch: "org.apache.cassandra.locator.GossipingPropertyFileSnitch",
-  keyspace: null, rangeOwnership: () => new Map([["-5", ["127.0.0.1:7000", "127.0.0.2:7000"]]]),
+  clusterName: "Test Cluster",
+  partitioner: "org.apache.cassandra.dht.Murmur3Partitioner",
+  snitch: "org.apache.cassandra.locator.GossipingPropertyFileSnitch",
+  keyspace: null,
+  rangeOwnership: () => new Map([["-5", ["127.0.0.1:7000", "127.0.0.2:7000"]]]),
 }
 const OPTIONS: QueryOptions = {
-  consistency: CONSISTENCY.localOne, serialConsistency: CONSISTENCY.serial, values: NO_VALUES, skipMetadata: false, pageSize: 0, pagingState: null,
-  hasTimestamp: false, timestampHigh: 0, timestampLow: 0, keyspace: null, nowSeconds: -1,
+  consistency: CONSISTENCY.localOne,
+  serialConsistency: CONSISTENCY.serial,
+  values: NO_VALUES,
+  skipMetadata: false,
+  pageSize: 0,
+  pagingState: null,
+  hasTimestamp: false,
+  timestampHigh: 0,
+  timestampLow: 0,
+  keyspace: null,
+  nowSeconds: -1,
 }
 
 interface Answer {
@@ -26,18 +38,31 @@ interface Answer {
   readonly pagingState: Buffer | null
 }
 
-function describe(sandbox: SchemaSandbox, text: string, keyspace: string | null = null, options: Partial<QueryOptions> = {}): Answer {
+function describe(
+  sandbox: SchemaSandbox,
+  text: string,
+  keyspace: string | null = null,
+  options: Partial<QueryOptions> = {},
+): Answer {
   const plan = compileDescribe(parseStatement(text) as DescribeStatement, null)
-  const { metadata, count, rows, pagingState } = plan.run(sandbox.schema, { ...CONTEXT, keyspace }, { ...OPTIONS, ...options })
+  const { metadata, count, rows, pagingState } = plan.run(
+    sandbox.schema,
+    { ...CONTEXT, keyspace },
+    { ...OPTIONS, ...options },
+  )
   const values: string[] = []
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     const size = rows.readInt32BE(at)
     values.push(rows.toString("utf8", at + 4, at + 4 + size))
     at += 4 + size
   }
   const width = metadata.columns.length
   expect(values.length).toBe(count * width)
-  return { columns: metadata.columns.map(({ name }) => name), rows: Array.from({ length: count }, (_, row) => values.slice(row * width, (row + 1) * width)), pagingState }
+  return {
+    columns: metadata.columns.map(({ name }) => name),
+    rows: Array.from({ length: count }, (_, row) => values.slice(row * width, (row + 1) * width)),
+    pagingState,
+  }
 }
 
 const statements = (answer: Answer): string => answer.rows.map((row) => row[3]).join("\n\n") + "\n"
@@ -62,7 +87,9 @@ function example(): SchemaSandbox {
   sandbox.run(
     `CREATE MATERIALIZED VIEW by_value AS SELECT k1, k2, c1, c2, "select", u FROM wide WHERE "select" IS NOT NULL AND k1 = 5 AND k2 > 'it''s' AND c1 IS NOT NULL AND c2 IS NOT NULL PRIMARY KEY (("select"), k1, k2, c1, c2)`,
   )
-  sandbox.run("CREATE MATERIALIZED VIEW everything AS SELECT * FROM single WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)")
+  sandbox.run(
+    "CREATE MATERIALIZED VIEW everything AS SELECT * FROM single WHERE k IS NOT NULL AND v IS NOT NULL PRIMARY KEY (v, k)",
+  )
   return sandbox
 }
 
@@ -71,7 +98,13 @@ test("the text of a schema", async () => {
   const answer = describe(sandbox, "DESCRIBE KEYSPACE ks")
   expect(answer.columns).toEqual(["keyspace_name", "type", "name", "create_statement"])
   expect(answer.rows.map((row) => row.slice(0, 3).join(" "))).toEqual([
-    "ks keyspace ks", "ks type z_inner", "ks type a_outer", "ks table single", "ks materialized_view everything", "ks table wide", "ks materialized_view by_value",
+    "ks keyspace ks",
+    "ks type z_inner",
+    "ks type a_outer",
+    "ks table single",
+    "ks materialized_view everything",
+    "ks table wide",
+    "ks materialized_view by_value",
   ])
   await expect(statements(answer)).toMatchFileSnapshot("testdata/describe-keyspace.cql")
   expect(statements(describe(replay(statements(answer)), "DESCRIBE SCHEMA"))).toBe(statements(answer))
@@ -93,17 +126,27 @@ test("WITH INTERNALS gives ids and the history of columns, and runs again", () =
 test("lists", () => {
   const sandbox = example()
   sandbox.run(`CREATE KEYSPACE "Upper" WITH replication = {'class': 'SimpleStrategy'}`)
-  expect(describe(sandbox, "DESC KEYSPACES").rows).toEqual([["ks", "keyspace", "ks"], [`"Upper"`, "keyspace", `"Upper"`]])
-  expect(describe(sandbox, "DESC TABLES").rows).toEqual([["ks", "table", "single"], ["ks", "table", "wide"]])
+  expect(describe(sandbox, "DESC KEYSPACES").rows).toEqual([
+    ["ks", "keyspace", "ks"],
+    [`"Upper"`, "keyspace", `"Upper"`],
+  ])
+  expect(describe(sandbox, "DESC TABLES").rows).toEqual([
+    ["ks", "table", "single"],
+    ["ks", "table", "wide"],
+  ])
   expect(describe(sandbox, "DESC TABLES", "Upper").rows).toEqual([])
-  expect(describe(sandbox, "DESC TYPES", "ks").rows).toEqual([["ks", "type", "a_outer"], ["ks", "type", "z_inner"]])
+  expect(describe(sandbox, "DESC TYPES", "ks").rows).toEqual([
+    ["ks", "type", "a_outer"],
+    ["ks", "type", "z_inner"],
+  ])
   expect(describe(sandbox, "DESC FUNCTIONS").rows).toEqual([])
   expect(describe(sandbox, "DESC AGGREGATES").columns).toEqual(["keyspace_name", "type", "name"])
 })
 
 test("one element, and any element", () => {
   const sandbox = example()
-  const only = (text: string, keyspace: string | null = null): string[] => describe(sandbox, text, keyspace).rows.map((row) => row.slice(0, 3).join(" "))
+  const only = (text: string, keyspace: string | null = null): string[] =>
+    describe(sandbox, text, keyspace).rows.map((row) => row.slice(0, 3).join(" "))
   const wide = ["ks table wide", "ks materialized_view by_value"]
   expect(only("DESCRIBE TABLE ks.wide")).toEqual(wide)
   expect(only("DESCRIBE wide", "ks")).toEqual(wide)
@@ -131,11 +174,16 @@ test.each<[string, string | null, string]>([
 
 test("CLUSTER says who owns what only where a user's keyspace is in use", () => {
   const sandbox = example()
-  expect(describe(sandbox, "DESCRIBE CLUSTER")).toMatchObject({ columns: ["cluster", "partitioner", "snitch"], rows: [["Test Cluster", "Murmur3Partitioner", "GossipingPropertyFileSnitch"]] })
+  expect(describe(sandbox, "DESCRIBE CLUSTER")).toMatchObject({
+    columns: ["cluster", "partitioner", "snitch"],
+    rows: [["Test Cluster", "Murmur3Partitioner", "GossipingPropertyFileSnitch"]],
+  })
   const text = { kind: "native", name: "text" } as const
   const type = { kind: "map", key: text, value: { kind: "list", element: text, frozen: false }, frozen: false } as const
   const ownership = encodeValue(type, new Map([["-5", ["127.0.0.1:7000", "127.0.0.2:7000"]]])).toString("utf8")
-  expect(describe(sandbox, "DESCRIBE CLUSTER", "ks")).toMatchObject({ columns: ["cluster", "partitioner", "snitch", "range_ownership"] })
+  expect(describe(sandbox, "DESCRIBE CLUSTER", "ks")).toMatchObject({
+    columns: ["cluster", "partitioner", "snitch", "range_ownership"],
+  })
   expect(describe(sandbox, "DESCRIBE CLUSTER", "ks").rows[0]![3]).toBe(ownership)
   expect(describe(sandbox, "DESCRIBE CLUSTER", "system_auth").columns).toHaveLength(3)
 })
@@ -155,7 +203,9 @@ test("pages put together are the whole, and a schema change between them is noti
     expect(rows).toEqual(whole)
   }
   const { pagingState } = describe(sandbox, "DESCRIBE KEYSPACE ks", null, { pageSize: 2 })
-  expect(() => describe(sandbox, "DESCRIBE KEYSPACE ks", null, { pagingState: pagingState!.subarray(1) })).toThrow("paging state")
+  expect(() => describe(sandbox, "DESCRIBE KEYSPACE ks", null, { pagingState: pagingState!.subarray(1) })).toThrow(
+    "paging state",
+  )
   sandbox.run("ALTER TABLE single ADD w int")
   expect(() => describe(sandbox, "DESCRIBE KEYSPACE ks", null, { pagingState })).toThrow(
     "The schema has changed since the previous page of the DESCRIBE statement result. Please retry the DESCRIBE statement.",
@@ -163,16 +213,32 @@ test("pages put together are the whole, and a schema change between them is noti
 })
 
 // Names that need quotes, reserved words, and types of every shape.
-const identifier = fc.oneof(fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/).map(quoteIdentifier), fc.constantFrom('"Upper"', '"with space"', '"a""b"', '"select"', '"é"'))
+const identifier = fc.oneof(
+  fc.stringMatching(/^[a-z][a-z0-9_]{0,8}$/).map(quoteIdentifier),
+  fc.constantFrom('"Upper"', '"with space"', '"a""b"', '"select"', '"é"'),
+)
 const native = fc.constantFrom("int", "text", "uuid", "blob", "timestamp", "varint", "inet", "boolean")
 const type = fc.oneof(
-  native, native.map((t) => `list<${t}>`), native.map((t) => `frozen<set<${t}>>`), fc.tuple(native, native).map(([k, v]) => `map<${k}, frozen<list<${v}>>>`),
-  fc.tuple(native, native).map(([a, b]) => `tuple<${a}, ${b}>`), native.map((t) => `vector<${t}, 3>`),
+  native,
+  native.map((t) => `list<${t}>`),
+  native.map((t) => `frozen<set<${t}>>`),
+  fc.tuple(native, native).map(([k, v]) => `map<${k}, frozen<list<${v}>>>`),
+  fc.tuple(native, native).map(([a, b]) => `tuple<${a}, ${b}>`),
+  native.map((t) => `vector<${t}, 3>`),
 )
 const option = fc.constantFrom(
-  "comment = 'a''b'", "gc_grace_seconds = 60", "default_time_to_live = 100", "read_repair = 'none'", "speculative_retry = 'max(90p,10ms)'",
-  "compression = {'enabled': 'false'}", "caching = {'keys': 'none', 'rows_per_partition': '12'}", "extensions = {'x': '0xcafe'}", "bloom_filter_fp_chance = 0.0002",
-  "compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_size': '2'}", "incremental_backups = false", "min_index_interval = 64",
+  "comment = 'a''b'",
+  "gc_grace_seconds = 60",
+  "default_time_to_live = 100",
+  "read_repair = 'none'",
+  "speculative_retry = 'max(90p,10ms)'",
+  "compression = {'enabled': 'false'}",
+  "caching = {'keys': 'none', 'rows_per_partition': '12'}",
+  "extensions = {'x': '0xcafe'}",
+  "bloom_filter_fp_chance = 0.0002",
+  "compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_size': '2'}",
+  "incremental_backups = false",
+  "min_index_interval = 64",
 )
 const table = fc.record({
   keys: fc.uniqueArray(fc.tuple(identifier, native), { minLength: 1, maxLength: 5, selector: ([name]) => name }),
@@ -194,11 +260,20 @@ test("law: the output of DESCRIBE, run again, makes a schema with the same outpu
         names.add(name)
         columns.push(`${name} ${columnType}${isStatic && clustering.length > 0 ? " static" : ""}`)
       }
-      const order = clustering.length === 0 ? [] : [`CLUSTERING ORDER BY (${clustering.map((name, index) => `${name} ${descending[index] ? "DESC" : "ASC"}`).join(", ")})`]
+      const order =
+        clustering.length === 0
+          ? []
+          : [
+              `CLUSTERING ORDER BY (${clustering.map((name, index) => `${name} ${descending[index] ? "DESC" : "ASC"}`).join(", ")})`,
+            ]
       const withClause = [...order, ...options].join(" AND ")
       const sandbox = new SchemaSandbox()
-      sandbox.run("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2} AND durable_writes = false")
-      sandbox.run(`CREATE TABLE t (${columns.join(", ")}, PRIMARY KEY ((${partition.join(", ")})${clustering.map((name) => `, ${name}`).join("")}))${withClause === "" ? "" : ` WITH ${withClause}`}`)
+      sandbox.run(
+        "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2} AND durable_writes = false",
+      )
+      sandbox.run(
+        `CREATE TABLE t (${columns.join(", ")}, PRIMARY KEY ((${partition.join(", ")})${clustering.map((name) => `, ${name}`).join("")}))${withClause === "" ? "" : ` WITH ${withClause}`}`,
+      )
       const text = statements(describe(sandbox, "DESCRIBE SCHEMA WITH INTERNALS"))
       const again = replay(text)
       expect(statements(describe(again, "DESCRIBE SCHEMA WITH INTERNALS"))).toBe(text)

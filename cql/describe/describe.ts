@@ -13,7 +13,17 @@ import type { DescribeContext, DescribePlan } from "../plan.ts"
 import type { QueryOptions } from "../request.ts"
 import { decodeDescribeState, encodeDescribeState } from "./describe-paging.ts"
 import {
-  type SchemaElement, aggregateElement, byName, functionElement, indexElement, keyspaceElement, keyspaceElements, tableElement, tableElements, tablesOf, typeElement,
+  type SchemaElement,
+  aggregateElement,
+  byName,
+  functionElement,
+  indexElement,
+  keyspaceElement,
+  keyspaceElements,
+  tableElement,
+  tableElements,
+  tablesOf,
+  typeElement,
 } from "./describe-elements.ts"
 import { resultMetadata } from "../terms/result-metadata.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
@@ -23,13 +33,24 @@ const LIST_COLUMNS = ["keyspace_name", "type", "name"].map((name) => column(name
 const LIST_METADATA = resultMetadata(LIST_COLUMNS)
 const ELEMENT_METADATA = resultMetadata([...LIST_COLUMNS, column("create_statement", TEXT)])
 const CLUSTER_COLUMNS = ["cluster", "partitioner", "snitch"].map((name) => column(name, TEXT))
-const OWNERSHIP_TYPE: CqlType = { kind: "map", key: TEXT, value: { kind: "list", element: TEXT, frozen: false }, frozen: false }
+const OWNERSHIP_TYPE: CqlType = {
+  kind: "map",
+  key: TEXT,
+  value: { kind: "list", element: TEXT, frozen: false },
+  frozen: false,
+}
 const CLUSTER_METADATA = resultMetadata(CLUSTER_COLUMNS)
 const OWNERSHIP_METADATA = resultMetadata([...CLUSTER_COLUMNS, column("range_ownership", OWNERSHIP_TYPE)])
 
 /** What DESCRIBE SCHEMA leaves out unless it is FULL. */
 const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
-  "system", "system_auth", "system_distributed", "system_schema", "system_traces", "system_views", "system_virtual_schema",
+  "system",
+  "system_auth",
+  "system_distributed",
+  "system_schema",
+  "system_traces",
+  "system_views",
+  "system_virtual_schema",
 ])
 
 function column(name: string, type: CqlType): ColumnSpecification {
@@ -72,15 +93,31 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
     case "keyspaces":
       return list(byName(schema.keyspaces.values()).map(keyspaceElement))
     case "tables":
-      return list(listed(schema, context).flatMap((keyspace) => tablesOf(keyspace).map((table) => tableElement(keyspace, table))))
+      return list(
+        listed(schema, context).flatMap((keyspace) => tablesOf(keyspace).map((table) => tableElement(keyspace, table))),
+      )
     case "types":
-      return list(listed(schema, context).flatMap((keyspace) => byName(keyspace.types.values()).map((type) => typeElement(keyspace, type))))
+      return list(
+        listed(schema, context).flatMap((keyspace) =>
+          byName(keyspace.types.values()).map((type) => typeElement(keyspace, type)),
+        ),
+      )
     case "functions":
-      return list(listed(schema, context).flatMap((keyspace) => byName(keyspace.functions).map((each) => functionElement(keyspace, each))))
+      return list(
+        listed(schema, context).flatMap((keyspace) =>
+          byName(keyspace.functions).map((each) => functionElement(keyspace, each)),
+        ),
+      )
     case "aggregates":
-      return list(listed(schema, context).flatMap((keyspace) => byName(keyspace.aggregates).map((each) => aggregateElement(keyspace, each))))
+      return list(
+        listed(schema, context).flatMap((keyspace) =>
+          byName(keyspace.aggregates).map((each) => aggregateElement(keyspace, each)),
+        ),
+      )
     case "schema": {
-      const keyspaces = byName(schema.keyspaces.values()).filter((keyspace) => target.full || !SYSTEM_KEYSPACES.has(keyspace.name))
+      const keyspaces = byName(schema.keyspaces.values()).filter(
+        (keyspace) => target.full || !SYSTEM_KEYSPACES.has(keyspace.name),
+      )
       return elements(keyspaces.flatMap(keyspaceElements), withInternals)
     }
     case "keyspace": {
@@ -118,22 +155,31 @@ function named({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaEle
   const table = stored !== undefined && isHiddenView(stored) ? undefined : stored
   switch (kind) {
     case "table":
-      if (table === undefined || table.view !== null) throw new InvalidRequestError(`Table '${name}' not found in keyspace '${keyspace.name}'`)
+      if (table === undefined || table.view !== null)
+        throw new InvalidRequestError(`Table '${name}' not found in keyspace '${keyspace.name}'`)
       return tableElements(keyspace, table)
     case "view":
-      if (table === undefined || table.view === null) throw new InvalidRequestError(`Materialized view '${name}' not found in '${keyspace.name}'`)
+      if (table === undefined || table.view === null)
+        throw new InvalidRequestError(`Materialized view '${name}' not found in '${keyspace.name}'`)
       return [tableElement(keyspace, table)]
     case "type": {
       const type = keyspace.types.get(name)
-      if (type === undefined) throw new InvalidRequestError(`User defined type '${name}' not found in '${keyspace.name}'`)
+      if (type === undefined)
+        throw new InvalidRequestError(`User defined type '${name}' not found in '${keyspace.name}'`)
       return [typeElement(keyspace, type)]
     }
     case "index":
       return found(indexNamed(keyspace, name), `Table for existing index '${name}' not found in '${keyspace.name}'`)
     case "function":
-      return found(keyspace.functions.filter((each) => each.name === name).map((each) => functionElement(keyspace, each)), `User defined function '${name}' not found in '${keyspace.name}'`)
+      return found(
+        keyspace.functions.filter((each) => each.name === name).map((each) => functionElement(keyspace, each)),
+        `User defined function '${name}' not found in '${keyspace.name}'`,
+      )
     case "aggregate":
-      return found(keyspace.aggregates.filter((each) => each.name === name).map((each) => aggregateElement(keyspace, each)), `User defined aggregate '${name}' not found in '${keyspace.name}'`)
+      return found(
+        keyspace.aggregates.filter((each) => each.name === name).map((each) => aggregateElement(keyspace, each)),
+        `User defined aggregate '${name}' not found in '${keyspace.name}'`,
+      )
     case "any":
       if (table !== undefined) return tableElements(keyspace, table)
       return found(indexNamed(keyspace, name), `'${name}' not found in keyspace '${keyspace.name}'`)
@@ -141,7 +187,9 @@ function named({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaEle
 }
 
 function indexNamed(keyspace: KeyspaceSchema, name: string): SchemaElement[] {
-  return tablesOf(keyspace).flatMap((table) => table.indexes.filter((index) => index.name === name).map((index) => indexElement(table, index)))
+  return tablesOf(keyspace).flatMap((table) =>
+    table.indexes.filter((index) => index.name === name).map((index) => indexElement(table, index)),
+  )
 }
 
 function found(elements: SchemaElement[], otherwise: string): SchemaElement[] {
@@ -166,12 +214,22 @@ function list(found: readonly SchemaElement[]): Rows {
 }
 
 function elements(found: readonly SchemaElement[], withInternals: boolean): Rows {
-  return { metadata: ELEMENT_METADATA, rows: found.map((element) => [...names(element), Buffer.from(element.text(withInternals))]) }
+  return {
+    metadata: ELEMENT_METADATA,
+    rows: found.map((element) => [...names(element), Buffer.from(element.text(withInternals))]),
+  }
 }
 
 function cluster(context: DescribeContext): Rows {
   const { clusterName, partitioner, snitch, keyspace } = context
-  const row = [clusterName, partitioner.replace(/^org\.apache\.cassandra\.dht\./, ""), snitch.replace(/^org\.apache\.cassandra\.locator\./, "")].map((text) => Buffer.from(text))
+  const row = [
+    clusterName,
+    partitioner.replace(/^org\.apache\.cassandra\.dht\./, ""),
+    snitch.replace(/^org\.apache\.cassandra\.locator\./, ""),
+  ].map((text) => Buffer.from(text))
   if (keyspace === null || SYSTEM_KEYSPACES.has(keyspace)) return { metadata: CLUSTER_METADATA, rows: [row] }
-  return { metadata: OWNERSHIP_METADATA, rows: [[...row, encodeValue(OWNERSHIP_TYPE, context.rangeOwnership(keyspace))]] }
+  return {
+    metadata: OWNERSHIP_METADATA,
+    rows: [[...row, encodeValue(OWNERSHIP_TYPE, context.rangeOwnership(keyspace))]],
+  }
 }

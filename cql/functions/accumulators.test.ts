@@ -8,7 +8,9 @@ import { decodeFloating, encodeDecimal, encodeFloating, encodeInteger } from "..
 
 const doubles = fc.double().map((value) => encodeFloating("double", value))
 const bigints = fc.bigInt().map((value) => encodeInteger("bigint", value))
-const decimals = fc.record({ unscaled: fc.constantFrom(0n, 1n, 10n, 100n, -7n), scale: fc.integer({ min: -2, max: 3 }) }).map(encodeDecimal)
+const decimals = fc
+  .record({ unscaled: fc.constantFrom(0n, 1n, 10n, 100n, -7n), scale: fc.integer({ min: -2, max: 3 }) })
+  .map(encodeDecimal)
 const CASES: [string, () => Accumulator, fc.Arbitrary<Uint8Array>][] = [
   ["count", () => new Count(false), bigints],
   ["avg of bigint", () => new IntegerSum("bigint", true), bigints],
@@ -17,30 +19,49 @@ const CASES: [string, () => Accumulator, fc.Arbitrary<Uint8Array>][] = [
   ["max of decimal", () => new Extreme("max", compareValues(native("decimal"))), decimals],
 ]
 
-test.each(CASES)("%s is the same in any order, in parts that were sent, and with a part taken out", (_name, make, value) => {
-  const of = (values: readonly (Uint8Array | null)[]): Accumulator => {
-    const state = make()
-    for (const each of values) state.add([each])
-    return state
-  }
-  fc.assert(fc.property(fc.array(fc.option(value)), fc.array(fc.option(value)), (some, others) => {
-    const out = new ByteWriter()
-    of(some).write(out)
-    const state = make()
-    state.read(new ByteReader(out.view()))
-    state.merge(of(others), 1)
-    const whole = state.compute()
-    expect(whole).toEqual(of([...some, ...others].toReversed()).compute())
-    if (state.merge(of(some), -1)) expect(state.compute()).toEqual(of(others).compute())
-    else expect(of(others).compute(), "it gives up only when the extreme is gone").not.toEqual(whole)
-  }))
-})
+test.each(CASES)(
+  "%s is the same in any order, in parts that were sent, and with a part taken out",
+  (_name, make, value) => {
+    const of = (values: readonly (Uint8Array | null)[]): Accumulator => {
+      const state = make()
+      for (const each of values) state.add([each])
+      return state
+    }
+    fc.assert(
+      fc.property(fc.array(fc.option(value)), fc.array(fc.option(value)), (some, others) => {
+        const out = new ByteWriter()
+        of(some).write(out)
+        const state = make()
+        state.read(new ByteReader(out.view()))
+        state.merge(of(others), 1)
+        const whole = state.compute()
+        expect(whole).toEqual(of([...some, ...others].toReversed()).compute())
+        if (state.merge(of(some), -1)) expect(state.compute()).toEqual(of(others).compute())
+        else expect(of(others).compute(), "it gives up only when the extreme is gone").not.toEqual(whole)
+      }),
+    )
+  },
+)
 
 test("a sum of doubles is rounded once, as the processor rounds a sum of two", () => {
   const near = fc.double({ min: 1, max: 2 ** 70 })
-  fc.assert(fc.property(fc.oneof(near, fc.double()), fc.oneof(near, fc.double()), fc.double({ noNaN: true, noDefaultInfinity: true }), (a, b, c) => {
-    const sum = new FloatingSum("double", false)
-    for (const value of [c, a, b, -c]) sum.add([encodeFloating("double", value)])
-    expect(decodeFloating("double", sum.compute())).toBe(0 + a + b)
-  }), { numRuns: 1000, examples: [[2 ** 53, 1 + 2 ** -52, 0], [Infinity, -Infinity, 0]] })
+  fc.assert(
+    fc.property(
+      fc.oneof(near, fc.double()),
+      fc.oneof(near, fc.double()),
+      fc.double({ noNaN: true, noDefaultInfinity: true }),
+      (a, b, c) => {
+        const sum = new FloatingSum("double", false)
+        for (const value of [c, a, b, -c]) sum.add([encodeFloating("double", value)])
+        expect(decodeFloating("double", sum.compute())).toBe(0 + a + b)
+      },
+    ),
+    {
+      numRuns: 1000,
+      examples: [
+        [2 ** 53, 1 + 2 ** -52, 0],
+        [Infinity, -Infinity, 0],
+      ],
+    },
+  )
 })

@@ -6,7 +6,14 @@ import type { ValueComparator } from "../../data/types/operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { AggregateState } from "./function.ts"
 import {
-  type Decimal, type IntegerName, addDecimals, decodeDecimal, decodeFloating, decodeInteger, encodeDecimal, encodeFloating,
+  type Decimal,
+  type IntegerName,
+  addDecimals,
+  decodeDecimal,
+  decodeFloating,
+  decodeInteger,
+  encodeDecimal,
+  encodeFloating,
   encodeInteger,
 } from "../values/numbers.ts"
 
@@ -90,7 +97,10 @@ export class Extreme implements Accumulator {
   /** Counts the holders of the value, if none is better. */
   #isNewBest(value: Uint8Array, holders: number): boolean {
     const best = this.#best
-    const order = best === null ? 1 : this.#direction * this.#compare(value, 0, value.length, best, 0, best.length) || Buffer.compare(best, value)
+    const order =
+      best === null
+        ? 1
+        : this.#direction * this.#compare(value, 0, value.length, best, 0, best.length) || Buffer.compare(best, value)
     if (order >= 0) this.#holders = order > 0 ? holders : this.#holders + holders
     return order > 0
   }
@@ -230,7 +240,10 @@ export class FloatingSum extends Sum {
     if (this.#below > 0) return encodeFloating(this.#name, -Infinity)
     const sum = nearestDouble(this.#digits, this.#exponent)
     // An average fits where its sum does not.
-    return encodeFloating(this.#name, Number.isFinite(sum) ? sum / this.divisor : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent))
+    return encodeFloating(
+      this.#name,
+      Number.isFinite(sum) ? sum / this.divisor : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent),
+    )
   }
   override reset(): void {
     super.reset()
@@ -278,7 +291,8 @@ export class DecimalSum extends Sum {
   compute(): Uint8Array {
     let sum: Decimal = { unscaled: 0n, scale: 0 }
     // The greatest scale first: whether scales are too far apart must not depend on the order of the rows either.
-    for (const [scale, { unscaled }] of [...this.#scales].toSorted(([a], [b]) => b - a)) sum = addDecimals(sum, { scale, unscaled })
+    for (const [scale, { unscaled }] of [...this.#scales].toSorted(([a], [b]) => b - a))
+      sum = addDecimals(sum, { scale, unscaled })
     return encodeDecimal({ scale: sum.scale, unscaled: divideHalfEven(sum.unscaled, BigInt(this.divisor)) })
   }
   override reset(): void {

@@ -12,24 +12,47 @@ function numericState(name: NumericName, average: boolean): AggregateState {
 }
 
 /** COUNT(*): what the parser turns into a function without arguments. */
-export const COUNT_ROWS: AggregateFunction = { kind: "aggregate", name: "count", argumentTypes: [], returnType: native("bigint"), newState: () => new Count(true) }
+export const COUNT_ROWS: AggregateFunction = {
+  kind: "aggregate",
+  name: "count",
+  argumentTypes: [],
+  returnType: native("bigint"),
+  newState: () => new Count(true),
+}
 
 function count(type: CqlType): AggregateFunction {
-  return { kind: "aggregate", name: "count", argumentTypes: [type], returnType: native("bigint"), newState: () => new Count(false) }
+  return {
+    kind: "aggregate",
+    name: "count",
+    argumentTypes: [type],
+    returnType: native("bigint"),
+    newState: () => new Count(false),
+  }
 }
 
 export function aggregateFunctions(comparatorOf: (type: CqlType) => ValueComparator): [string, readonly Overload[]][] {
   const extreme = (name: "min" | "max", type: CqlType): AggregateFunction => {
     const compare = comparatorOf(type)
-    return { kind: "aggregate", name, argumentTypes: [type], returnType: type, newState: () => new Extreme(name, compare) }
+    return {
+      kind: "aggregate",
+      name,
+      argumentTypes: [type],
+      returnType: type,
+      newState: () => new Extreme(name, compare),
+    }
   }
-  const ofAnyType = (make: (type: CqlType) => AggregateFunction): Overload => (args) => {
-    const type = args.length === 1 ? args[0]?.type : null
-    return type === null || type === undefined ? null : make(type)
-  }
+  const ofAnyType =
+    (make: (type: CqlType) => AggregateFunction): Overload =>
+    (args) => {
+      const type = args.length === 1 ? args[0]?.type : null
+      return type === null || type === undefined ? null : make(type)
+    }
   const numeric = (name: "sum" | "avg"): Overload[] =>
     NUMERIC_TYPES.map((type) => ({
-      kind: "aggregate" as const, name, argumentTypes: [native(type)], returnType: native(type),
+      kind: "aggregate" as const,
+      name,
+      argumentTypes: [native(type)],
+      returnType: native(type),
       newState: () => numericState(type, name === "avg"),
     }))
   return [

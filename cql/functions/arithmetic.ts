@@ -4,8 +4,20 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { FunctionFailureError } from "../errors.ts"
 import {
-  type Decimal, type IntegerName, type NumericName, addDecimals, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
-  isInteger, parseDecimal, precisionOf, rescale,
+  type Decimal,
+  type IntegerName,
+  type NumericName,
+  addDecimals,
+  decodeAsDecimal,
+  decodeAsNumber,
+  encodeDecimal,
+  encodeFloating,
+  decodeInteger,
+  encodeInteger,
+  isInteger,
+  parseDecimal,
+  precisionOf,
+  rescale,
 } from "../values/numbers.ts"
 import { javaNumber } from "../values/value-text.ts"
 
@@ -20,36 +32,71 @@ export function arithmeticType(a: NumericName, b: NumericName): NumericName {
   const left = a === "counter" ? "bigint" : a
   const right = b === "counter" ? "bigint" : b
   if (left === "decimal" || right === "decimal") return "decimal"
-  if (isInteger(left) && isInteger(right)) return BY_SIZE[Math.max(BY_SIZE.indexOf(left), BY_SIZE.indexOf(right))] as NumericName
+  if (isInteger(left) && isInteger(right))
+    return BY_SIZE[Math.max(BY_SIZE.indexOf(left), BY_SIZE.indexOf(right))] as NumericName
   if (left === "varint" || right === "varint") return "decimal"
   const both = [left, right]
   return both.includes("double") || both.includes("bigint") ? "double" : "float"
 }
 
-const FUNCTION_NAMES: Readonly<Record<ArithmeticOperator, string>> = { "+": "_add", "-": "_substract", "*": "_multiply", "/": "_divide", "%": "_modulo" }
+const FUNCTION_NAMES: Readonly<Record<ArithmeticOperator, string>> = {
+  "+": "_add",
+  "-": "_substract",
+  "*": "_multiply",
+  "/": "_divide",
+  "%": "_modulo",
+}
 
 /** What an operation on values of these types answers when it cannot be done. */
-export function operationFailure(operator: ArithmeticOperator, leftType: string, rightType: string, cause: string): FunctionFailureError {
-  return new FunctionFailureError("system", FUNCTION_NAMES[operator], [leftType, rightType], `the operation '${leftType} ${operator} ${rightType}' failed: ${cause}`)
+export function operationFailure(
+  operator: ArithmeticOperator,
+  leftType: string,
+  rightType: string,
+  cause: string,
+): FunctionFailureError {
+  return new FunctionFailureError(
+    "system",
+    FUNCTION_NAMES[operator],
+    [leftType, rightType],
+    `the operation '${leftType} ${operator} ${rightType}' failed: ${cause}`,
+  )
 }
 
 /** `left` and `right` are serialised and not null or empty. Throws FunctionFailureError for a division by zero. */
-export function calculate(operator: ArithmeticOperator, left: Buffer, leftType: NumericName, right: Buffer, rightType: NumericName): Buffer {
+export function calculate(
+  operator: ArithmeticOperator,
+  left: Buffer,
+  leftType: NumericName,
+  right: Buffer,
+  rightType: NumericName,
+): Buffer {
   const type = arithmeticType(leftType, rightType)
-  if (type === "float") return encodeFloating(type, floating(operator, Math.fround(decodeAsNumber(leftType, left)), Math.fround(decodeAsNumber(rightType, right))))
-  if (type === "double") return encodeFloating(type, floating(operator, decodeAsNumber(leftType, left), decodeAsNumber(rightType, right)))
+  if (type === "float")
+    return encodeFloating(
+      type,
+      floating(operator, Math.fround(decodeAsNumber(leftType, left)), Math.fround(decodeAsNumber(rightType, right))),
+    )
+  if (type === "double")
+    return encodeFloating(type, floating(operator, decodeAsNumber(leftType, left), decodeAsNumber(rightType, right)))
   const fail = (cause: string): never => {
     throw operationFailure(operator, leftType, rightType, cause)
   }
-  if (type === "decimal") return encodeDecimal(decimal(operator, decimalOperand(leftType, left, fail), decimalOperand(rightType, right, fail), fail))
+  if (type === "decimal")
+    return encodeDecimal(
+      decimal(operator, decimalOperand(leftType, left, fail), decimalOperand(rightType, right, fail), fail),
+    )
   const onZero = type === "varint" ? "BigInteger divide by zero" : "/ by zero"
-  return encodeInteger(type as IntegerName, integer(operator, decodeInteger(left), decodeInteger(right), () => fail(onZero)))
+  return encodeInteger(
+    type as IntegerName,
+    integer(operator, decodeInteger(left), decodeInteger(right), () => fail(onZero)),
+  )
 }
 
 function decimalOperand(type: NumericName, bytes: Buffer, fail: (cause: string) => never): Decimal {
   if (type === "decimal" || type === "varint") return decodeAsDecimal(type, bytes)
   const number = decodeAsNumber(type, bytes)
-  if (!Number.isFinite(number)) fail(`${Number.isNaN(number) ? "A NaN" : "An infinite number"} cannot be converted into a decimal`)
+  if (!Number.isFinite(number))
+    fail(`${Number.isNaN(number) ? "A NaN" : "An infinite number"} cannot be converted into a decimal`)
   return parseDecimal(javaNumber(number, false))
 }
 

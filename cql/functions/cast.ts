@@ -5,7 +5,17 @@ import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { type ScalarFunction, scalar } from "./function.ts"
 import {
-  type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger, isInteger, numericName, parseDecimal,
+  type NumericName,
+  decimalToInteger,
+  decodeAsDecimal,
+  decodeAsNumber,
+  encodeDecimal,
+  encodeFloating,
+  decodeInteger,
+  encodeInteger,
+  isInteger,
+  numericName,
+  parseDecimal,
 } from "../values/numbers.ts"
 import { decodeDateMs, decodeMs, encodeDate, encodeMs, timeUuidMs } from "./time-functions.ts"
 import { nativeText } from "../values/value-text.ts"
@@ -17,7 +27,14 @@ export function castFunction(from: CqlType, to: CqlType, operand: string): Scala
   const name = `castas${typeName(to)}`
   // The bytes stay as they are, and an empty text is a text.
   if (typeName(from) === typeName(to) || (typeName(from) === "ascii" && typeName(to) === "text")) {
-    return { kind: "scalar", name, argumentTypes: [from], returnType: to, deterministic: true, execute: ([value]) => value ?? null }
+    return {
+      kind: "scalar",
+      name,
+      argumentTypes: [from],
+      returnType: to,
+      deterministic: true,
+      execute: ([value]) => value ?? null,
+    }
   }
   const convert = conversion(from, to)
   if (convert === null) throw new InvalidRequestError(`${operand} cannot be cast to ${typeName(to)}`)
@@ -35,9 +52,11 @@ function conversion(from: CqlType, to: CqlType): Convert | null {
 
 function numeric(from: NumericName, to: NumericName): Convert {
   if (to === "float" || to === "double") return (value) => encodeFloating(to, decodeAsNumber(from, value))
-  if (to === "decimal" && !isInteger(from)) return (value) => encodeDecimal(parseDecimal(nativeText(from, value) as string))
+  if (to === "decimal" && !isInteger(from))
+    return (value) => encodeDecimal(parseDecimal(nativeText(from, value) as string))
   if (to === "decimal") return (value) => encodeDecimal(decodeAsDecimal(from, value))
-  return (value) => (isInteger(from) ? encodeInteger(to, decodeInteger(value)) : encodeInteger(to, saturated(from, to, value)))
+  return (value) =>
+    isInteger(from) ? encodeInteger(to, decodeInteger(value)) : encodeInteger(to, saturated(from, to, value))
 }
 
 /** Java casts a floating number beyond the type's range to its nearest end. A varint is made by way of a bigint. */

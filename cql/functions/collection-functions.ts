@@ -12,21 +12,37 @@ import { asBuffer } from "../../data/bytes.ts"
 export type FindAggregate = (name: string, element: CqlType, site: FunctionSite) => AggregateFunction | null
 
 /** `wanted`: what the argument must be. */
-function ofCollection(name: string, wanted: string, build: (type: CqlType, site: FunctionSite) => ScalarFunction | null): [string, readonly Overload[]] {
+function ofCollection(
+  name: string,
+  wanted: string,
+  build: (type: CqlType, site: FunctionSite) => ScalarFunction | null,
+): [string, readonly Overload[]] {
   const overload: Overload = (args: readonly FunctionArgument[], site: FunctionSite) => {
     const [argument] = args
     const type = args.length === 1 ? argument?.type : null
     if (type === null || type === undefined) return null
     const found = build(type, site)
-    if (found === null) throw new InvalidRequestError(`Function system.${name} requires a ${wanted} argument, but found argument ${argument?.text} of type ${typeName(type)}`)
+    if (found === null)
+      throw new InvalidRequestError(
+        `Function system.${name} requires a ${wanted} argument, but found argument ${argument?.text} of type ${typeName(type)}`,
+      )
     return found
   }
   return [name, [overload]]
 }
 
-function scalarOf(name: string, type: CqlType, returnType: CqlType, body: (parts: readonly (Buffer | null)[]) => Uint8Array | null): ScalarFunction {
+function scalarOf(
+  name: string,
+  type: CqlType,
+  returnType: CqlType,
+  body: (parts: readonly (Buffer | null)[]) => Uint8Array | null,
+): ScalarFunction {
   return {
-    kind: "scalar", name, argumentTypes: [type], returnType, deterministic: true,
+    kind: "scalar",
+    name,
+    argumentTypes: [type],
+    returnType,
+    deterministic: true,
     execute: ([value]) => (value === null || value === undefined ? null : body(unpackNullable(asBuffer(value)))),
   }
 }
@@ -53,10 +69,18 @@ export function collectionFunctions(findAggregate: FindAggregate): [string, read
     })
   return [
     ofCollection("map_keys", "map", (type) =>
-      type.kind === "map" ? scalarOf("map_keys", type, { kind: "set", element: type.key, frozen: false }, (parts) => packCollection(parts.length / 2, every(parts, 2, 0))) : null,
+      type.kind === "map"
+        ? scalarOf("map_keys", type, { kind: "set", element: type.key, frozen: false }, (parts) =>
+            packCollection(parts.length / 2, every(parts, 2, 0)),
+          )
+        : null,
     ),
     ofCollection("map_values", "map", (type) =>
-      type.kind === "map" ? scalarOf("map_values", type, { kind: "list", element: type.value, frozen: false }, (parts) => packCollection(parts.length / 2, every(parts, 2, 1))) : null,
+      type.kind === "map"
+        ? scalarOf("map_values", type, { kind: "list", element: type.value, frozen: false }, (parts) =>
+            packCollection(parts.length / 2, every(parts, 2, 1)),
+          )
+        : null,
     ),
     ofCollection("collection_count", "collection", (type) => {
       if (type.kind !== "map" && elementOf(type) === null) return null

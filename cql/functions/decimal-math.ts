@@ -70,7 +70,10 @@ function logTo(value: Decimal, precision: number): Decimal {
   const exponent = size - 1 - value.scale
   const digits = precision + GUARD_DIGITS + (exponent === 0 || exponent === -1 ? Math.min(size, MOST_DIGITS) : 0)
   const mantissa = toFixed({ unscaled: value.unscaled, scale: size - 1 }, digits)
-  return rounded({ unscaled: fixedLog(mantissa, digits) + BigInt(exponent) * naturalLogOfTen(digits), scale: digits }, precision)
+  return rounded(
+    { unscaled: fixedLog(mantissa, digits) + BigInt(exponent) * naturalLogOfTen(digits), scale: digits },
+    precision,
+  )
 }
 
 /** Half to even at so many digits; zeros stay. */

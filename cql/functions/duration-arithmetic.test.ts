@@ -4,10 +4,13 @@ import { addDuration, floorTime } from "./duration-arithmetic.ts"
 
 test("the floor by months and days is the last multiple that is not later, however many there are", () => {
   const between = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max })
-  fc.assert(fc.property(between(1, 3), between(1, 40), between(1, 500_000_000), (months, days, count) => {
-    const multiple = (times: number): bigint => addDuration(0n, { months: months * times, days: days * times, nanoseconds: 0n }, 1)
-    const duration = { months, days, nanoseconds: 0n }
-    expect(floorTime(multiple(count), duration, 0n)).toBe(multiple(count))
-    expect(floorTime(multiple(count) - 1n, duration, 0n)).toBe(multiple(count - 1))
-  }))
+  fc.assert(
+    fc.property(between(1, 3), between(1, 40), between(1, 500_000_000), (months, days, count) => {
+      const multiple = (times: number): bigint =>
+        addDuration(0n, { months: months * times, days: days * times, nanoseconds: 0n }, 1)
+      const duration = { months, days, nanoseconds: 0n }
+      expect(floorTime(multiple(count), duration, 0n)).toBe(multiple(count))
+      expect(floorTime(multiple(count) - 1n, duration, 0n)).toBe(multiple(count - 1))
+    }),
+  )
 })

@@ -23,7 +23,9 @@ function addMonths(ms: bigint, months: number): bigint {
   const count = date.year * 12 + date.month - 1 + months
   const year = Math.floor(count / 12)
   const month = count - year * 12 + 1
-  return BigInt(daysFromDate(year, month, Math.min(date.day, daysInMonth(year, month))) ?? 0) * MS_PER_DAY + BigInt(restMs)
+  return (
+    BigInt(daysFromDate(year, month, Math.min(date.day, daysInMonth(year, month))) ?? 0) * MS_PER_DAY + BigInt(restMs)
+  )
 }
 
 /** The last point `from` + n durations that is not after `ms`. Throws InvalidRequestError. */
@@ -39,7 +41,8 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   let whole = addMonths(from, count * months)
   const back = (steps: number): bigint => addMonths(whole, -steps * months) + BigInt(count - steps) * step
   // Step by step, as Cassandra goes back, while a short month may still cut the day: it stays cut.
-  for (let left = start.day > 28 ? MONTHS_OF_CYCLE : 0; left > 0 && step > 0n && back(0) > ms; left--, count--) whole = addMonths(whole, -months)
+  for (let left = start.day > 28 ? MONTHS_OF_CYCLE : 0; left > 0 && step > 0n && back(0) > ms; left--, count--)
+    whole = addMonths(whole, -months)
   // The rest by halves: there may be billions.
   let [least, most] = [0, step === 0n ? 0 : count]
   while (least < most) {
@@ -63,15 +66,20 @@ export function floorTimeOfDay(nanoseconds: bigint, duration: DurationValue): bi
 /** Throws InvalidRequestError when a date cannot be cut to the duration. */
 export function checkDayPrecision(duration: DurationValue): void {
   if (duration.nanoseconds % NANOSECONDS_PER_DAY === 0n) return
-  throw new InvalidRequestError(`The floor on date values cannot be computed for the ${durationText(duration)} duration as precision is below 1 day`)
+  throw new InvalidRequestError(
+    `The floor on date values cannot be computed for the ${durationText(duration)} duration as precision is below 1 day`,
+  )
 }
 
 /** Throws InvalidRequestError when a timestamp cannot be cut to the duration. */
 export function checkMillisecondPrecision(duration: DurationValue): void {
   if (duration.nanoseconds % NANOSECONDS_PER_MS === 0n) return
-  throw new InvalidRequestError(`The floor cannot be computed for the ${durationText(duration)} duration as precision is below 1 millisecond`)
+  throw new InvalidRequestError(
+    `The floor cannot be computed for the ${durationText(duration)} duration as precision is below 1 millisecond`,
+  )
 }
 
 function refuseNegative({ months, days, nanoseconds }: DurationValue): void {
-  if (months < 0 || days < 0 || nanoseconds < 0n) throw new InvalidRequestError("Negative durations are not supported by the floor function")
+  if (months < 0 || days < 0 || nanoseconds < 0n)
+    throw new InvalidRequestError("Negative durations are not supported by the floor function")
 }

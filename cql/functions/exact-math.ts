@@ -51,7 +51,8 @@ function expMinusOne(value: Pair): Pair {
   for (let term = TERMS; term > 1; term--) sum = plus({ high: 1, low: 0 }, over(times(small, sum), term))
   let result = times(small, sum)
   // e^2x - 1 = 2 (e^x - 1) + (e^x - 1)^2
-  for (let count = 0; count < HALVINGS; count++) result = plus({ high: 2 * result.high, low: 2 * result.low }, times(result, result))
+  for (let count = 0; count < HALVINGS; count++)
+    result = plus({ high: 2 * result.high, low: 2 * result.low }, times(result, result))
   return result
 }
 

@@ -89,10 +89,18 @@ export function native(name: NativeTypeName): CqlType {
 type Execute = ScalarFunction["execute"]
 
 /** A scalar function of native types that is null as soon as one argument is null or empty. */
-export function scalar(name: string, argumentTypes: readonly CqlType[], returnType: CqlType, body: (args: readonly Buffer[], context: FunctionContext) => Uint8Array | null): ScalarFunction {
+export function scalar(
+  name: string,
+  argumentTypes: readonly CqlType[],
+  returnType: CqlType,
+  body: (args: readonly Buffer[], context: FunctionContext) => Uint8Array | null,
+): ScalarFunction {
   const execute: Execute = (args, context) => {
     for (const arg of args) if (arg === null || arg.length === 0) return null
-    return body(args.map((arg) => asBuffer(arg as Uint8Array)), context)
+    return body(
+      args.map((arg) => asBuffer(arg as Uint8Array)),
+      context,
+    )
   }
   return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
 }

@@ -18,14 +18,24 @@ function toJson(name: string): Overload {
     const [argument] = args
     if (argument === undefined || args.length !== 1) return null
     const { type } = argument
-    if (type === null) throw new InvalidRequestError(`Cannot infer type of argument ${argument.text} in call to function system.${name}(any): use type casts to disambiguate`)
+    if (type === null)
+      throw new InvalidRequestError(
+        `Cannot infer type of argument ${argument.text} in call to function system.${name}(any): use type casts to disambiguate`,
+      )
     // Without bytes they are values without fields.
     const hasFields = type.kind === "udt" || type.kind === "tuple"
     return {
-      kind: "scalar", name, argumentTypes: [type], returnType: native("text"), deterministic: true,
+      kind: "scalar",
+      name,
+      argumentTypes: [type],
+      returnType: native("text"),
+      deterministic: true,
       execute: ([value = null]) => {
-        if (value !== null && value.length > MAX_ARGUMENT_BYTES) throw new InvalidRequestError(`The argument of ${name}() has more than ${MAX_ARGUMENT_BYTES} bytes`)
-        return Buffer.from(jsonText(type, value === null || (!hasFields && isNullOrEmpty(type, value)) ? null : asBuffer(value)))
+        if (value !== null && value.length > MAX_ARGUMENT_BYTES)
+          throw new InvalidRequestError(`The argument of ${name}() has more than ${MAX_ARGUMENT_BYTES} bytes`)
+        return Buffer.from(
+          jsonText(type, value === null || (!hasFields && isNullOrEmpty(type, value)) ? null : asBuffer(value)),
+        )
       },
     }
   }
@@ -34,16 +44,27 @@ function toJson(name: string): Overload {
 /** from_json(): a value of whatever type the place has that gets it. */
 function fromJson(name: string): Overload {
   return (args, { receiver }): ScalarFunction => {
-    if (receiver === null) throw new InvalidRequestError(`${name}() cannot be used in the selection clause of a SELECT statement`)
-    if (args.length !== 1) throw new InvalidRequestError(`Invalid number of arguments for function system.${name}(text)`)
+    if (receiver === null)
+      throw new InvalidRequestError(`${name}() cannot be used in the selection clause of a SELECT statement`)
+    if (args.length !== 1)
+      throw new InvalidRequestError(`Invalid number of arguments for function system.${name}(text)`)
     const [argument] = args
     if (argument !== undefined && argument.test(native("text")) === "none") {
-      throw new InvalidRequestError(`Function system.${name} requires an argument of type text, but found argument ${argument.text} of type ${argument.type === null ? "?" : typeName(argument.type)}`)
+      throw new InvalidRequestError(
+        `Function system.${name} requires an argument of type text, but found argument ${argument.text} of type ${argument.type === null ? "?" : typeName(argument.type)}`,
+      )
     }
     return {
       // A timestamp may be "now".
-      kind: "scalar", name, argumentTypes: [native("text")], returnType: receiver, deterministic: false,
-      execute: ([json], context) => (json === null || json === undefined ? null : decode(name, receiver, asBuffer(json).toString(), context.nowMicros)),
+      kind: "scalar",
+      name,
+      argumentTypes: [native("text")],
+      returnType: receiver,
+      deterministic: false,
+      execute: ([json], context) =>
+        json === null || json === undefined
+          ? null
+          : decode(name, receiver, asBuffer(json).toString(), context.nowMicros),
     }
   }
 }
@@ -54,7 +75,9 @@ function decode(name: string, type: CqlType, text: string, nowMicros: () => numb
   try {
     json = parseJson(text)
   } catch (error) {
-    throw fail(`execution of 'system.${name}[text]' failed: Could not decode JSON string '${text}': ${(error as Error).message}`)
+    throw fail(
+      `execution of 'system.${name}[text]' failed: Could not decode JSON string '${text}': ${(error as Error).message}`,
+    )
   }
   try {
     return encodeJson(type, json, nowMicros)

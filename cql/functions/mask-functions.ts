@@ -26,15 +26,25 @@ function mask(name: string, argumentTypes: readonly CqlType[], returnType: CqlTy
 }
 
 /** The first argument's type. Throws InvalidRequestError when there is no such call. */
-function maskedType(name: string, parameters: string, counts: readonly number[], args: readonly FunctionArgument[]): CqlType {
-  if (!counts.includes(args.length)) throw new InvalidRequestError(`Invalid number of arguments for function system.${name}(${parameters})`)
+function maskedType(
+  name: string,
+  parameters: string,
+  counts: readonly number[],
+  args: readonly FunctionArgument[],
+): CqlType {
+  if (!counts.includes(args.length))
+    throw new InvalidRequestError(`Invalid number of arguments for function system.${name}(${parameters})`)
   const [value] = args
   const type = value?.type ?? null
-  if (type === null) throw new InvalidRequestError(`Cannot infer type of argument ${value?.text ?? ""} in call to function system.${name}(${parameters}): use type casts to disambiguate`)
+  if (type === null)
+    throw new InvalidRequestError(
+      `Cannot infer type of argument ${value?.text ?? ""} in call to function system.${name}(${parameters}): use type casts to disambiguate`,
+    )
   return type
 }
 
-const maskNull: Overload = (args) => mask("mask_null", [maskedType("mask_null", "any", [1], args)], args[0]?.type as CqlType, () => null)
+const maskNull: Overload = (args) =>
+  mask("mask_null", [maskedType("mask_null", "any", [1], args)], args[0]?.type as CqlType, () => null)
 
 const maskDefault: Overload = (args) => {
   const type = maskedType("mask_default", "any", [1], args)
@@ -58,7 +68,9 @@ const maskHash: Overload = (args) => {
     return hash
   }
   return {
-    ...mask("mask_hash", types, nativeType("blob"), ([value, algorithm]) => (value === null || value === undefined ? null : hashed(value, algorithm))),
+    ...mask("mask_hash", types, nativeType("blob"), ([value, algorithm]) =>
+      value === null || value === undefined ? null : hashed(value, algorithm),
+    ),
     checkArgument: (index, value) => void (index === 1 && hashed(NOTHING, value)),
   }
 }
@@ -69,13 +81,18 @@ function maskPart(name: string, hidesInner: boolean): Overload {
   return (args) => {
     const type = maskedType(name, parameters, [3, 4], args)
     if (type.kind !== "native" || (type.name !== "text" && type.name !== "ascii")) {
-      throw new InvalidRequestError(`Function system.${name} requires an argument of type [text|varchar|ascii], but found argument ${args[0]?.text} of type ${typeName(type)}`)
+      throw new InvalidRequestError(
+        `Function system.${name} requires an argument of type [text|varchar|ascii], but found argument ${args[0]?.text} of type ${typeName(type)}`,
+      )
     }
     const unencodable = UNENCODABLE[type.name]
     args.slice(1).forEach((argument, index) => requireType(name, argument, index < 2 ? INT : TEXT))
     const padOf = (padding: Uint8Array | null | undefined): string => {
       const pad = padding === null || padding === undefined ? "*" : asBuffer(padding).toString()
-      if (pad.length !== 1) throw new InvalidRequestError(`The padding argument for function system.${name} should be single-character, but '${pad}' has ${pad.length} characters.`)
+      if (pad.length !== 1)
+        throw new InvalidRequestError(
+          `The padding argument for function system.${name} should be single-character, but '${pad}' has ${pad.length} characters.`,
+        )
       return pad
     }
     const masked = mask(name, [type, INT, INT, TEXT].slice(0, args.length), type, ([value, begin, end, padding]) => {
@@ -84,7 +101,9 @@ function maskPart(name: string, hidesInner: boolean): Overload {
       const text = asBuffer(value).toString()
       // Wraps around as Java's int does.
       const [first, last] = [count(begin), (text.length - 1 - count(end)) | 0]
-      const shown = Array.from({ length: text.length }, (_, index) => ((index >= first && index <= last) === hidesInner ? pad : text[index])).join("")
+      const shown = Array.from({ length: text.length }, (_, index) =>
+        (index >= first && index <= last) === hidesInner ? pad : text[index],
+      ).join("")
       return Buffer.from(shown.replace(unencodable, "?"))
     })
     return { ...masked, checkArgument: (index, value) => void (index === 3 && padOf(value)) }
@@ -93,7 +112,9 @@ function maskPart(name: string, hidesInner: boolean): Overload {
 
 function requireType(name: string, argument: FunctionArgument, type: CqlType): void {
   if (argument.test(type) !== "none") return
-  throw new InvalidRequestError(`Function system.${name} requires an argument of type ${typeName(type)}, but found argument ${argument.text} of type ${argument.type === null ? "?" : typeName(argument.type)}`)
+  throw new InvalidRequestError(
+    `Function system.${name} requires an argument of type ${typeName(type)}, but found argument ${argument.text} of type ${argument.type === null ? "?" : typeName(argument.type)}`,
+  )
 }
 
 /** Null is none. */
@@ -102,9 +123,25 @@ function count(bytes: Uint8Array | null | undefined): number {
 }
 
 const NATIVE_MASKS: Partial<Record<NativeTypeName, Buffer>> = {
-  ascii: STRING_MASK, text: STRING_MASK, blob: Buffer.alloc(0), boolean: Buffer.alloc(1), tinyint: Buffer.alloc(1), smallint: Buffer.alloc(2), int: Buffer.alloc(4),
-  float: Buffer.alloc(4), inet: Buffer.alloc(4), bigint: Buffer.alloc(8), counter: Buffer.alloc(8), double: Buffer.alloc(8), time: Buffer.alloc(8), timestamp: Buffer.alloc(8),
-  uuid: Buffer.alloc(16), varint: Buffer.alloc(1), decimal: Buffer.alloc(5), duration: Buffer.alloc(3), date: Buffer.from("80000000", "hex"),
+  ascii: STRING_MASK,
+  text: STRING_MASK,
+  blob: Buffer.alloc(0),
+  boolean: Buffer.alloc(1),
+  tinyint: Buffer.alloc(1),
+  smallint: Buffer.alloc(2),
+  int: Buffer.alloc(4),
+  float: Buffer.alloc(4),
+  inet: Buffer.alloc(4),
+  bigint: Buffer.alloc(8),
+  counter: Buffer.alloc(8),
+  double: Buffer.alloc(8),
+  time: Buffer.alloc(8),
+  timestamp: Buffer.alloc(8),
+  uuid: Buffer.alloc(16),
+  varint: Buffer.alloc(1),
+  decimal: Buffer.alloc(5),
+  duration: Buffer.alloc(3),
+  date: Buffer.from("80000000", "hex"),
   // The least timeuuid of the epoch.
   timeuuid: Buffer.from("138140001dd211b28080808080808080", "hex"),
 }
@@ -129,7 +166,8 @@ function defaultMask(type: CqlType): Buffer {
 function maskedVector(element: CqlType, dimension: number): Buffer {
   const mask = defaultMask(element)
   // A column may be declared for more than any request can bring; the mask of all that would be made here.
-  if ((mask.length + 1) * dimension > MAX_MASK_SIZE) throw new InvalidRequestError(`A vector of ${dimension} elements is too large to be masked`)
+  if ((mask.length + 1) * dimension > MAX_MASK_SIZE)
+    throw new InvalidRequestError(`A vector of ${dimension} elements is too large to be masked`)
   return packVector(element, new Array<Buffer>(dimension).fill(mask))
 }
 

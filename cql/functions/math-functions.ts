@@ -5,8 +5,20 @@ import { decimalExp, decimalLog, decimalLog10 } from "./decimal-math.ts"
 import { exactExp, exactLog, exactLog10 } from "./exact-math.ts"
 import { type Overload, native, scalar } from "./function.ts"
 import {
-  type Decimal, type IntegerName, NUMERIC_TYPES, type NumericName, decimalToInteger, decodeAsDecimal, decodeAsNumber, encodeDecimal, encodeFloating, decodeInteger, encodeInteger,
-  isInteger, powerOfTen, rescale,
+  type Decimal,
+  type IntegerName,
+  NUMERIC_TYPES,
+  type NumericName,
+  decimalToInteger,
+  decodeAsDecimal,
+  decodeAsNumber,
+  encodeDecimal,
+  encodeFloating,
+  decodeInteger,
+  encodeInteger,
+  isInteger,
+  powerOfTen,
+  rescale,
 } from "../values/numbers.ts"
 
 type OneNumber = (value: number) => number
@@ -56,7 +68,8 @@ function round(type: NumericName): Overload {
   return scalar("round", [native(type)], native(type), ([value]) => {
     const bytes = value as Buffer
     if (isInteger(type)) return bytes
-    if (type === "float" || type === "double") return encodeFloating(type, roundFloating(decodeAsNumber(type, bytes), type === "float" ? 2 ** 31 : 2 ** 63))
+    if (type === "float" || type === "double")
+      return encodeFloating(type, roundFloating(decodeAsNumber(type, bytes), type === "float" ? 2 ** 31 : 2 ** 63))
     const { unscaled, scale } = decodeAsDecimal(type, bytes)
     if (scale <= 0) return encodeDecimal({ unscaled: unscaled * powerOfTen(-scale), scale: 0 })
     const tenths = rescale({ unscaled, scale }, 1)

@@ -26,11 +26,18 @@ export function findOperation(operator: ArithmeticOperator, left: CqlType, right
   const leftNumber = numericName(left)
   const rightNumber = numericName(right)
   if (leftNumber !== null && rightNumber !== null) {
-    return { type: nativeType(arithmeticType(leftNumber, rightNumber)), calculate: (a, b) => calculate(operator, a, leftNumber, b, rightNumber) }
+    return {
+      type: nativeType(arithmeticType(leftNumber, rightNumber)),
+      calculate: (a, b) => calculate(operator, a, leftNumber, b, rightNumber),
+    }
   }
   if (left.kind !== "native" || right.kind !== "native") return null
   if (operator === "+" && isString(left.name) && isString(right.name)) {
-    return { type: nativeType(left.name === "ascii" && right.name === "ascii" ? "ascii" : "text"), takesEmpty: true, calculate: (a, b) => Buffer.concat([a, b]) }
+    return {
+      type: nativeType(left.name === "ascii" && right.name === "ascii" ? "ascii" : "text"),
+      takesEmpty: true,
+      calculate: (a, b) => Buffer.concat([a, b]),
+    }
   }
   if ((operator !== "+" && operator !== "-") || right.name !== "duration") return null
   return moveInTime(left.name, operator)
@@ -63,6 +70,16 @@ function moveInTime(name: NativeTypeName, operator: "+" | "-"): Operation | null
   }
 }
 
-function tooPrecise(operator: "+" | "-", name: NativeTypeName, precision: string, duration: DurationValue): FunctionFailureError {
-  return operationFailure(operator, name, "duration", `The duration must have a ${precision} precision. Was: ${durationText(duration)}`)
+function tooPrecise(
+  operator: "+" | "-",
+  name: NativeTypeName,
+  precision: string,
+  duration: DurationValue,
+): FunctionFailureError {
+  return operationFailure(
+    operator,
+    name,
+    "duration",
+    `The duration must have a ${precision} precision. Was: ${durationText(duration)}`,
+  )
 }

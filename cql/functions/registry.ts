@@ -20,7 +20,11 @@ import { vectorFunctions } from "./vector-functions.ts"
 
 function uuidFunction(): CqlFunction {
   return {
-    kind: "scalar", name: "uuid", argumentTypes: [], returnType: native("uuid"), deterministic: false,
+    kind: "scalar",
+    name: "uuid",
+    argumentTypes: [],
+    returnType: native("uuid"),
+    deterministic: false,
     execute: (_args, context) => {
       const uuid = context.randomBytes(16)
       uuid[6] = ((uuid[6] as number) & 0x0f) | 0x40
@@ -46,9 +50,17 @@ const BASIC: ReadonlyMap<string, readonly Overload[]> = new Map<string, readonly
 const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, readonly Overload[]>([
   ...BASIC,
   ...collectionFunctions((name, element, site) => {
-    const argument: FunctionArgument = { text: typeName(element), type: element, test: (type) => (typeName(type) === typeName(element) ? "exact" : "none") }
-    const candidates = (BASIC.get(name) ?? []).map((overload) => (typeof overload === "function" ? overload([argument], site) : overload))
-    const found = candidates.find((candidate) => candidate !== null && matchArguments(candidate, [argument]) === "exact")
+    const argument: FunctionArgument = {
+      text: typeName(element),
+      type: element,
+      test: (type) => (typeName(type) === typeName(element) ? "exact" : "none"),
+    }
+    const candidates = (BASIC.get(name) ?? []).map((overload) =>
+      typeof overload === "function" ? overload([argument], site) : overload,
+    )
+    const found = candidates.find(
+      (candidate) => candidate !== null && matchArguments(candidate, [argument]) === "exact",
+    )
     return found?.kind === "aggregate" ? found : null
   }),
 ])
@@ -76,11 +88,20 @@ export function isFamily(name: FunctionName): boolean {
 
 /** Whether a function of this name may give another value each time: now(), uuid() and their like. */
 export function mayChange(name: FunctionName): boolean {
-  return isFunctionName(name) && (FUNCTIONS.get(name.name) ?? []).some((overload) => typeof overload !== "function" && overload.kind === "scalar" && overload.deterministic === false)
+  return (
+    isFunctionName(name) &&
+    (FUNCTIONS.get(name.name) ?? []).some(
+      (overload) => typeof overload !== "function" && overload.kind === "scalar" && overload.deterministic === false,
+    )
+  )
 }
 
 /** Null: no function has this name. Throws InvalidRequestError when none of the name takes these arguments, or several do. */
-export function resolveFunction(name: FunctionName, args: readonly FunctionArgument[], site: FunctionSite): CqlFunction | null {
+export function resolveFunction(
+  name: FunctionName,
+  args: readonly FunctionArgument[],
+  site: FunctionSite,
+): CqlFunction | null {
   const users = site.userFunctions?.(name) ?? []
   const added = users.length === 0 && (name.keyspace ?? "system") === "system" ? ADDITIONS.get(name.name) : undefined
   const overloads = isFunctionName(name) ? FUNCTIONS.get(name.name) : added
@@ -93,7 +114,10 @@ export function resolveFunction(name: FunctionName, args: readonly FunctionArgum
   pushAll(candidates, users)
   const only = candidates[0]
   const printed = name.keyspace === null ? name.name : `${name.keyspace}.${name.name}`
-  if (only === undefined) throw new InvalidRequestError(`Invalid call to function ${printed}, none of its type signatures match (known type signatures: )`)
+  if (only === undefined)
+    throw new InvalidRequestError(
+      `Invalid call to function ${printed}, none of its type signatures match (known type signatures: )`,
+    )
   if (candidates.length === 1) {
     checkArguments(only, args)
     return only
@@ -101,7 +125,12 @@ export function resolveFunction(name: FunctionName, args: readonly FunctionArgum
   return choose(printed, candidates, args, site)
 }
 
-function choose(printed: string, candidates: readonly CqlFunction[], args: readonly FunctionArgument[], site: FunctionSite): CqlFunction {
+function choose(
+  printed: string,
+  candidates: readonly CqlFunction[],
+  args: readonly FunctionArgument[],
+  site: FunctionSite,
+): CqlFunction {
   const compatible: CqlFunction[] = []
   for (const candidate of candidates) {
     if (site.receiver !== null && typeName(candidate.returnType) !== typeName(site.receiver)) continue
@@ -111,10 +140,14 @@ function choose(printed: string, candidates: readonly CqlFunction[], args: reado
   }
   const only = compatible[0]
   if (only === undefined) {
-    throw new InvalidRequestError(`Invalid call to function ${printed}, none of its type signatures match (known type signatures: ${candidates.map(signature).join(", ")})`)
+    throw new InvalidRequestError(
+      `Invalid call to function ${printed}, none of its type signatures match (known type signatures: ${candidates.map(signature).join(", ")})`,
+    )
   }
   if (compatible.length > 1) {
-    throw new InvalidRequestError(`Ambiguous call to function ${printed} (can be matched by following signatures: ${compatible.map(signature).join(", ")}): use type casts to disambiguate`)
+    throw new InvalidRequestError(
+      `Ambiguous call to function ${printed} (can be matched by following signatures: ${compatible.map(signature).join(", ")}): use type casts to disambiguate`,
+    )
   }
   return only
 }
@@ -133,12 +166,16 @@ function matchArguments(candidate: CqlFunction, args: readonly FunctionArgument[
 function checkArguments(candidate: CqlFunction, args: readonly FunctionArgument[]): void {
   const wanted = candidate.argumentTypes
   if (wanted.length !== args.length) {
-    throw new InvalidRequestError(`Invalid number of arguments in call to function ${qualifiedName(candidate)}: ${wanted.length} required but ${args.length} provided`)
+    throw new InvalidRequestError(
+      `Invalid number of arguments in call to function ${qualifiedName(candidate)}: ${wanted.length} required but ${args.length} provided`,
+    )
   }
   args.forEach((arg, index) => {
     const type = wanted[index] as CqlType
     if (arg.test(type) === "none") {
-      throw new InvalidRequestError(`Type error: ${arg.text} cannot be passed as argument ${index} of function ${qualifiedName(candidate)} of type ${typeName(type)}`)
+      throw new InvalidRequestError(
+        `Type error: ${arg.text} cannot be passed as argument ${index} of function ${qualifiedName(candidate)} of type ${typeName(type)}`,
+      )
     }
   })
 }

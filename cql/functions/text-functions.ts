@@ -5,13 +5,20 @@ import { type Overload, type ScalarFunction, native } from "./function.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
 export function textFunctions(): [string, readonly Overload[]][] {
-  return [["lower", [caseFunction("lower", LOWER_CASE_RUNS)]], ["upper", [caseFunction("upper", UPPER_CASE_RUNS)]]]
+  return [
+    ["lower", [caseFunction("lower", LOWER_CASE_RUNS)]],
+    ["upper", [caseFunction("upper", UPPER_CASE_RUNS)]],
+  ]
 }
 
 function caseFunction(name: string, runs: string): ScalarFunction {
   let mapping: ReadonlyMap<string, string> | null = null
   return {
-    kind: "scalar", name, argumentTypes: [native("text")], returnType: native("text"), deterministic: true,
+    kind: "scalar",
+    name,
+    argumentTypes: [native("text")],
+    returnType: native("text"),
+    deterministic: true,
     execute: ([value]) => {
       if (value === null || value === undefined) return null
       mapping ??= expand(runs)
@@ -25,8 +32,14 @@ function caseFunction(name: string, runs: string): ScalarFunction {
 function expand(runs: string): ReadonlyMap<string, string> {
   const mapping = new Map<string, string>()
   for (const run of runs.trim().split(/\s+/)) {
-    const [first, last, step, distance] = run.split(":").map((hex) => Number.parseInt(hex, 16)) as [number, number, number, number]
-    for (let code = first; code <= last; code += step) mapping.set(String.fromCodePoint(code), String.fromCodePoint(code + distance))
+    const [first, last, step, distance] = run.split(":").map((hex) => Number.parseInt(hex, 16)) as [
+      number,
+      number,
+      number,
+      number,
+    ]
+    for (let code = first; code <= last; code += step)
+      mapping.set(String.fromCodePoint(code), String.fromCodePoint(code + distance))
   }
   return mapping
 }

@@ -9,7 +9,11 @@ const context = { nowMicros: () => 1_700_000_000_123_456, randomBytes: (count: n
 const site = { table: null, receiver: null }
 
 function argument(type: Parameters<typeof native>[0]): FunctionArgument {
-  return { text: type, type: native(type), test: (wanted) => (wanted.kind === "native" && wanted.name === type ? "exact" : "none") }
+  return {
+    text: type,
+    type: native(type),
+    test: (wanted) => (wanted.kind === "native" && wanted.name === type ? "exact" : "none"),
+  }
 }
 
 function call(name: string, types: Parameters<typeof native>[0][], ...values: Buffer[]): Buffer | null {
@@ -24,7 +28,10 @@ test("a timeuuid's time is exact, also where 60 bits do not fit a double", () =>
     writeTimeUuidTime(uuid, 0, ms, 9_999)
     // Parts of a millisecond are cut towards 1970.
     expect(timeUuidMs(uuid)).toBe(ms < 0 ? ms + 1 : ms)
-    const steps = ((BigInt(uuid.readUInt16BE(6) & 0xfff) << 48n) | (BigInt(uuid.readUInt16BE(4)) << 32n) | BigInt(uuid.readUInt32BE(0)))
+    const steps =
+      (BigInt(uuid.readUInt16BE(6) & 0xfff) << 48n) |
+      (BigInt(uuid.readUInt16BE(4)) << 32n) |
+      BigInt(uuid.readUInt32BE(0))
     expect(steps).toBe((BigInt(ms) + 12_219_292_800_000n) * 10_000n + 9_999n)
   }
 })
@@ -52,6 +59,10 @@ test("calls that fit no function are refused in Cassandra's words", () => {
   expect(() => call("todate", ["int"])).toThrow(
     "Invalid call to function todate, none of its type signatures match (known type signatures: system.todate : (timestamp) -> date, system.todate : (timeuuid) -> date)",
   )
-  expect(() => call("now", ["int"])).toThrow("Invalid number of arguments in call to function system.now: 0 required but 1 provided")
-  expect(() => call("mintimeuuid", ["int"])).toThrow("Type error: int cannot be passed as argument 0 of function system.mintimeuuid of type timestamp")
+  expect(() => call("now", ["int"])).toThrow(
+    "Invalid number of arguments in call to function system.now: 0 required but 1 provided",
+  )
+  expect(() => call("mintimeuuid", ["int"])).toThrow(
+    "Type error: int cannot be passed as argument 0 of function system.mintimeuuid of type timestamp",
+  )
 })

@@ -76,7 +76,8 @@ export function encodeDate(ms: bigint): Buffer {
   const out = Buffer.allocUnsafe(4)
   // Towards the epoch, as Cassandra counts them: an afternoon of 1969-12-31 is of the day after. Parts of a second do not count.
   const days = Number((ms < 0n ? ms - 999n : ms) / BigInt(MS_PER_DAY)) + DATE_EPOCH
-  if (days < 0 || days > 0xffffffff) throw new InvalidRequestError(`Cannot convert ${ms} ms since epoch to a date: out of range`)
+  if (days < 0 || days > 0xffffffff)
+    throw new InvalidRequestError(`Cannot convert ${ms} ms since epoch to a date: out of range`)
   out.writeUInt32BE(days, 0)
   return out
 }
@@ -89,8 +90,19 @@ function encodeTimeOfDay(context: FunctionContext): Buffer {
   return encodeMs(BigInt(micros * 1000))
 }
 
-function current(name: string, returnType: ScalarFunction["returnType"], body: (context: FunctionContext) => Buffer): ScalarFunction {
-  return { kind: "scalar", name, argumentTypes: [], returnType, deterministic: false, execute: (_args, context) => body(context) }
+function current(
+  name: string,
+  returnType: ScalarFunction["returnType"],
+  body: (context: FunctionContext) => Buffer,
+): ScalarFunction {
+  return {
+    kind: "scalar",
+    name,
+    argumentTypes: [],
+    returnType,
+    deterministic: false,
+    execute: (_args, context) => body(context),
+  }
 }
 
 const nowMs = (context: FunctionContext): bigint => BigInt(Math.floor(context.nowMicros() / 1000))
@@ -102,7 +114,10 @@ const nowMs = (context: FunctionContext): bigint => BigInt(Math.floor(context.no
 function boundary(name: string, steps: bigint, fill: number): ScalarFunction {
   return scalar(name, [TIMESTAMP], TIMEUUID, ([time]) => {
     const uuid = Buffer.alloc(16, fill)
-    const total = BigInt.asUintN(64, (decodeMs(time as Buffer) + BigInt(GREGORIAN_TO_UNIX_MS)) * BigInt(STEPS_PER_MS) + steps)
+    const total = BigInt.asUintN(
+      64,
+      (decodeMs(time as Buffer) + BigInt(GREGORIAN_TO_UNIX_MS)) * BigInt(STEPS_PER_MS) + steps,
+    )
     uuid.writeUInt32BE(Number(total & 0xffffffffn), 0)
     uuid.writeUInt16BE(Number((total >> 32n) & 0xffffn), 4)
     uuid.writeUInt16BE(Number(total >> 48n) | 0x1000, 6)
@@ -137,7 +152,10 @@ function floorFunctions(): ScalarFunction[] {
       checkMillisecondPrecision(length)
       return encodeMs(floorTime(decode(time as Buffer), length, start === undefined ? 0n : decodeMs(start)))
     }
-    return [scalar("floor", [type, DURATION_TYPE], TIMESTAMP, floor), scalar("floor", [type, DURATION_TYPE, TIMESTAMP], TIMESTAMP, floor)]
+    return [
+      scalar("floor", [type, DURATION_TYPE], TIMESTAMP, floor),
+      scalar("floor", [type, DURATION_TYPE, TIMESTAMP], TIMESTAMP, floor),
+    ]
   }
   const ofDate = ([date, duration, start]: readonly Buffer[]): Buffer => {
     const length = decodeDuration(duration as Buffer)
@@ -161,7 +179,10 @@ function floorFunctions(): ScalarFunction[] {
 export function timeFunctions(): [string, readonly Overload[]][] {
   const both = (name: string, family: Family): [string, readonly Overload[]][] => {
     const legacy = name.replaceAll("_", "")
-    return [[name, family(name)], [legacy, family(legacy)]]
+    return [
+      [name, family(name)],
+      [legacy, family(legacy)],
+    ]
   }
   return [
     ["now", [current("now", TIMEUUID, newTimeUuid)]],

@@ -12,12 +12,17 @@ export function tokenFunction(given: readonly FunctionArgument[], site: Function
   const argumentTypes = (table?.partitionKey ?? given).map(({ type }) => type)
   if (argumentTypes.length === 0 || !argumentTypes.every((type) => type !== null)) return null
   return {
-    kind: "scalar", name: "token", argumentTypes, returnType: native("bigint"), deterministic: true,
+    kind: "scalar",
+    name: "token",
+    argumentTypes,
+    returnType: native("bigint"),
+    deterministic: true,
     execute: (args) => {
       if (args.includes(null)) return null
       const values = namedPartition(table?.keyForms.partition ?? null, args as readonly Buffer[])
       const long = values.length === 1 ? undefined : values.find(({ length }) => length > MAX_KEY_SIZE)
-      if (long !== undefined) throw new InvalidRequestError(`Key length of ${long.length} is longer than maximum of ${MAX_KEY_SIZE}`)
+      if (long !== undefined)
+        throw new InvalidRequestError(`Key length of ${long.length} is longer than maximum of ${MAX_KEY_SIZE}`)
       const key = serializePartitionKey(values)
       murmur3Token(key, 0, key.length)
       const token = Buffer.allocUnsafe(8)

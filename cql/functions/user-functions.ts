@@ -9,19 +9,30 @@ import { type Script, ScriptError, type ScriptHost } from "../scripts/script-hos
 import type { FunctionContext } from "./context.ts"
 import type { AggregateFunction, AggregateState, CqlFunction, ScalarFunction } from "./function.ts"
 
-export const DISABLED = "User-defined functions are disabled in cassandra.yaml - set user_defined_functions_enabled=true to enable"
+export const DISABLED =
+  "User-defined functions are disabled in cassandra.yaml - set user_defined_functions_enabled=true to enable"
 
 /** The functions and aggregates of this name. */
-export function userFunctionsOf(keyspace: KeyspaceSchema | null, name: string, context: FunctionContext): readonly CqlFunction[] {
+export function userFunctionsOf(
+  keyspace: KeyspaceSchema | null,
+  name: string,
+  context: FunctionContext,
+): readonly CqlFunction[] {
   if (keyspace === null) return []
   return [
     ...keyspace.functions.filter((each) => each.name === name).map((each) => scalarFunction(keyspace.name, each)),
-    ...keyspace.aggregates.filter((each) => each.name === name).map((each) => aggregateFunction(keyspace, each, context)),
+    ...keyspace.aggregates
+      .filter((each) => each.name === name)
+      .map((each) => aggregateFunction(keyspace, each, context)),
   ]
 }
 
 /** By name and types of the arguments; frozen or not makes no difference. */
-export function findFunction<T extends FunctionDescriptor | AggregateDescriptor>(functions: readonly T[], name: string, types: readonly CqlType[]): T | null {
+export function findFunction<T extends FunctionDescriptor | AggregateDescriptor>(
+  functions: readonly T[],
+  name: string,
+  types: readonly CqlType[],
+): T | null {
   const wanted = signatureOf(types)
   return functions.find((each) => each.name === name && signatureOf(each.argumentTypes) === wanted) ?? null
 }
@@ -35,7 +46,8 @@ function scalarFunction(keyspace: string, descriptor: FunctionDescriptor): Scala
   const { name, argumentTypes, returnType, calledOnNullInput } = descriptor
   let script: Script | null = null
   const execute: ScalarFunction["execute"] = (args, context) => {
-    if (!calledOnNullInput && args.some((value, index) => isNullOrEmpty(argumentTypes[index] as CqlType, value))) return null
+    if (!calledOnNullInput && args.some((value, index) => isNullOrEmpty(argumentTypes[index] as CqlType, value)))
+      return null
     try {
       script ??= loaded(context.scripts, descriptor)
       return script(args)
@@ -49,7 +61,9 @@ function scalarFunction(keyspace: string, descriptor: FunctionDescriptor): Scala
 }
 
 const LEGACY_TIMEUUID: CqlType = {
-  kind: "native", name: "timeuuid", custom: { className: "org.apache.cassandra.db.marshal.LegacyTimeUUIDType" },
+  kind: "native",
+  name: "timeuuid",
+  custom: { className: "org.apache.cassandra.db.marshal.LegacyTimeUUIDType" },
 }
 
 /** Cassandra describes the timeuuid that a Java function returns as a custom type, which drivers read as bytes. */
@@ -58,14 +72,30 @@ function shownTypeOf({ language, returnType }: FunctionDescriptor): CqlType | un
   return language === "java" && isTimeUuid ? LEGACY_TIMEUUID : undefined
 }
 
-function loaded(scripts: ScriptHost | undefined, { argumentNames, argumentTypes, returnType, calledOnNullInput, language, body }: FunctionDescriptor): Script {
+function loaded(
+  scripts: ScriptHost | undefined,
+  { argumentNames, argumentTypes, returnType, calledOnNullInput, language, body }: FunctionDescriptor,
+): Script {
   if (scripts === undefined) throw new InvalidRequestError(DISABLED)
-  return scripts.compile({ language: language === "java" ? "java" : "javascript", argumentNames, argumentTypes, returnType, calledOnNullInput, body })
+  return scripts.compile({
+    language: language === "java" ? "java" : "javascript",
+    argumentNames,
+    argumentTypes,
+    returnType,
+    calledOnNullInput,
+    body,
+  })
 }
 
-function failure(keyspace: string, { name, argumentTypes, returnType }: FunctionDescriptor, { message }: ScriptError): FunctionFailureError {
+function failure(
+  keyspace: string,
+  { name, argumentTypes, returnType }: FunctionDescriptor,
+  { message }: ScriptError,
+): FunctionFailureError {
   // Cassandra says what the body threw and nothing else, but names the function that took too long.
-  const text = message.startsWith("ran longer") ? `User defined function ${keyspace}.${name} : (${signatureOf(argumentTypes)}) -> ${typeName(returnType)} ${message}` : message
+  const text = message.startsWith("ran longer")
+    ? `User defined function ${keyspace}.${name} : (${signatureOf(argumentTypes)}) -> ${typeName(returnType)} ${message}`
+    : message
   return new FunctionFailureError(keyspace, name, argumentTypes.map(typeName), text)
 }
 
@@ -76,7 +106,11 @@ export function isNullOrEmpty(type: CqlType, value: Uint8Array | null): boolean 
   return value === null || (value.length === 0 && !(type.kind === "native" && EMPTY_VALUES.has(type.name)))
 }
 
-function aggregateFunction(keyspace: KeyspaceSchema, descriptor: AggregateDescriptor, context: FunctionContext): AggregateFunction {
+function aggregateFunction(
+  keyspace: KeyspaceSchema,
+  descriptor: AggregateDescriptor,
+  context: FunctionContext,
+): AggregateFunction {
   const { name, argumentTypes, returnType, stateType, stateFunction, finalFunction, initialCondition } = descriptor
   const scalarOf = (called: string, types: readonly CqlType[]): ScalarFunction => {
     const found = findFunction(keyspace.functions, called, types)
@@ -84,11 +118,13 @@ function aggregateFunction(keyspace: KeyspaceSchema, descriptor: AggregateDescri
     return scalarFunction(keyspace.name, found)
   }
   const next = scalarOf(stateFunction, [stateType, ...argumentTypes])
-  const called = findFunction(keyspace.functions, stateFunction, [stateType, ...argumentTypes])?.calledOnNullInput === true
+  const called =
+    findFunction(keyspace.functions, stateFunction, [stateType, ...argumentTypes])?.calledOnNullInput === true
   const final = finalFunction === null ? null : scalarOf(finalFunction, [stateType])
   const initial = initialCondition === null ? null : Buffer.from(initialCondition, "base64")
   const types = [stateType, ...argumentTypes]
-  const skips = (args: readonly (Uint8Array | null)[]): boolean => !called && args.some((value, index) => isNullOrEmpty(types[index] as CqlType, value))
+  const skips = (args: readonly (Uint8Array | null)[]): boolean =>
+    !called && args.some((value, index) => isNullOrEmpty(types[index] as CqlType, value))
   const newState = (): AggregateState => {
     let state: Uint8Array | null = initial
     return {

@@ -15,7 +15,8 @@ const dot: Similarity = (a, b) => a.reduce((sum, value, index) => fround(sum + f
 
 const SIMILARITIES: Readonly<Record<string, Similarity>> = {
   similarity_cosine: (a, b) => {
-    if ([a, b].some((vector) => vector.every((value) => value === 0))) throw new InvalidRequestError("Function system.similarity_cosine doesn't support all-zero vectors.")
+    if ([a, b].some((vector) => vector.every((value) => value === 0)))
+      throw new InvalidRequestError("Function system.similarity_cosine doesn't support all-zero vectors.")
     return (1 + fround(dot(a, b) / Math.sqrt(dot(a, a) * dot(b, b)))) / 2
   },
   similarity_euclidean: (a, b) => {
@@ -27,7 +28,9 @@ const SIMILARITIES: Readonly<Record<string, Similarity>> = {
 
 /** The vector type that an argument names; a list literal is whatever the other argument is. */
 function vectorType(args: readonly FunctionArgument[]): CqlType | null {
-  for (const { type } of args) if (type !== null && type.kind === "vector" && type.element.kind === "native" && type.element.name === "float") return type
+  for (const { type } of args)
+    if (type !== null && type.kind === "vector" && type.element.kind === "native" && type.element.name === "float")
+      return type
   return null
 }
 
@@ -35,7 +38,8 @@ function similarity(name: string, compute: Similarity): Overload {
   return (args) => {
     const type = args.length === 2 ? vectorType(args) : null
     if (type === null) return null
-    if (args.some((argument) => argument.test(type) === "none")) throw new InvalidRequestError("All arguments must have the same vector dimensions")
+    if (args.some((argument) => argument.test(type) === "none"))
+      throw new InvalidRequestError("All arguments must have the same vector dimensions")
     return scalar(name, [type, type], nativeType("float"), ([a, b]) => {
       const out = Buffer.alloc(4)
       out.writeFloatBE(compute(floats(a as Buffer), floats(b as Buffer)))

@@ -20,33 +20,63 @@ interface Choice extends Candidate {
 type Phase = "strict" | "loose" | "variable"
 
 /** `receiver`: null for a static method and a constructor. `expected`: what the result is assigned to, if that is known. */
-export function call(owner: ClassType, name: string, receiver: Value | null, args: readonly Value[], at: JavaNode, expected: JavaType | null = null): Value {
-  const candidates = classes().membersOf(owner, name).filter((each) => !each.member.isField && (name === "new" ? each.owner.name === owner.name : receiver !== null || each.member.isStatic))
+export function call(
+  owner: ClassType,
+  name: string,
+  receiver: Value | null,
+  args: readonly Value[],
+  at: JavaNode,
+  expected: JavaType | null = null,
+): Value {
+  const candidates = classes()
+    .membersOf(owner, name)
+    .filter(
+      (each) =>
+        !each.member.isField &&
+        (name === "new" ? each.owner.name === owner.name : receiver !== null || each.member.isStatic),
+    )
   const chosen = choose(candidates, args, expected)
   if (chosen === null) return refuse(owner, name, candidates, args, at)
   const { member, parameters, bindings } = chosen
-  const codes = spread(chosen, args).map((arg, index) => (Array.isArray(arg) ? packed(arg as readonly Value[], parameters[index] as JavaType, at) : assigned(arg as Value, parameters[index] as JavaType, at, true).code))
+  const codes = spread(chosen, args).map((arg, index) =>
+    Array.isArray(arg)
+      ? packed(arg as readonly Value[], parameters[index] as JavaType, at)
+      : assigned(arg as Value, parameters[index] as JavaType, at, true).code,
+  )
   const erased = member.parameters.map((type) => (type.kind === "variable" ? OBJECT : type))
   const text = methodText(owner, name, erased)
   const object = receiver === null || member.isStatic ? "" : someCode(receiver, `Cannot invoke ${text}`)
   const type = name === "new" ? owner : upper(substitute(member.returns, bindings))
   const isSome = name === "new" || type.kind === "primitive"
-  return { type: type.kind === "variable" ? OBJECT : type, code: filled(member.template, object, codes), origin: `the return value of ${text}`, isSome }
+  return {
+    type: type.kind === "variable" ? OBJECT : type,
+    code: filled(member.template, object, codes),
+    origin: `the return value of ${text}`,
+    isSome,
+  }
 }
 
 function filled(template: string, object: string, codes: readonly string[]): string {
-  return template.replaceAll(/\$(\d)/g, (_, digit: string) => (digit === "0" ? object : (codes[Number(digit) - 1] as string)))
+  return template.replaceAll(/\$(\d)/g, (_, digit: string) =>
+    digit === "0" ? object : (codes[Number(digit) - 1] as string),
+  )
 }
 
 function choose(candidates: readonly Candidate[], args: readonly Value[], expected: JavaType | null): Choice | null {
   for (const phase of ["strict", "loose", "variable"] as const) {
     const fitting = candidates.map((each) => fittingChoice(each, args, phase, expected)).filter((each) => each !== null)
-    if (fitting.length > 0) return fitting.find((one) => fitting.every((other) => takesLess(one, other))) ?? (fitting[0] as Choice)
+    if (fitting.length > 0)
+      return fitting.find((one) => fitting.every((other) => takesLess(one, other))) ?? (fitting[0] as Choice)
   }
   return null
 }
 
-function fittingChoice({ member, owner }: Candidate, args: readonly Value[], phase: Phase, expected: JavaType | null): Choice | null {
+function fittingChoice(
+  { member, owner }: Candidate,
+  args: readonly Value[],
+  phase: Phase,
+  expected: JavaType | null,
+): Choice | null {
   const isSpread = phase === "variable"
   const count = member.parameters.length
   if (isSpread ? !member.isVariable || args.length < count - 1 : args.length !== count) return null
@@ -60,7 +90,8 @@ function fittingChoice({ member, owner }: Candidate, args: readonly Value[], pha
   args.forEach((arg, index) => infer(wanted(index), arg.type, bindings))
   if (expected !== null) infer(member.returns, expected, bindings, true)
   for (const name of member.typeParameters) if (!bindings.has(name)) bindings.set(name, OBJECT)
-  if (!args.every((arg, index) => isAssignable(arg, substitute(wanted(index), bindings), phase === "strict"))) return null
+  if (!args.every((arg, index) => isAssignable(arg, substitute(wanted(index), bindings), phase === "strict")))
+    return null
   return { member, owner, parameters: member.parameters.map((type) => substitute(type, bindings)), bindings, isSpread }
 }
 
@@ -71,20 +102,26 @@ function infer(parameter: JavaType, given: JavaType, bindings: Map<string, JavaT
     if (given.kind === "null" || given.kind === "void") return
     if (before === undefined) bindings.set(parameter.name, upper(boxed(given)))
     else if (!isTarget) bindings.set(parameter.name, commonType(classes(), before, given))
-  } else if (parameter.kind === "array" && given.kind === "array") infer(parameter.element, given.element, bindings, isTarget)
+  } else if (parameter.kind === "array" && given.kind === "array")
+    infer(parameter.element, given.element, bindings, isTarget)
   else if (parameter.kind === "class" && given.kind === "class") {
     const same = isTarget ? classes().asSupertype(parameter, given.name) : classes().asSupertype(given, parameter.name)
     if (same === null) return
     const [open, known] = isTarget ? [same, given] : [parameter, same]
-    open.args.forEach((arg, index) => infer(arg.kind === "wildcard" ? arg.bound : arg, upper(known.args[index] ?? OBJECT), bindings, isTarget))
+    open.args.forEach((arg, index) =>
+      infer(arg.kind === "wildcard" ? arg.bound : arg, upper(known.args[index] ?? OBJECT), bindings, isTarget),
+    )
   }
 }
 
 function takesLess(one: Choice, other: Choice): boolean {
-  return one.parameters.length === other.parameters.length && one.parameters.every((type, index) => {
-    const than = other.parameters[index] as JavaType
-    return classes().isSubtype(type, than) || (type.kind === "primitive" && isReference(than))
-  })
+  return (
+    one.parameters.length === other.parameters.length &&
+    one.parameters.every((type, index) => {
+      const than = other.parameters[index] as JavaType
+      return classes().isSubtype(type, than) || (type.kind === "primitive" && isReference(than))
+    })
+  )
 }
 
 function spread({ member, isSpread }: Choice, args: readonly Value[]): readonly (Value | readonly Value[])[] {
@@ -99,23 +136,43 @@ function packed(args: readonly Value[], type: JavaType, at: JavaNode): string {
   return element.kind === "primitive" ? `J.arrayOf("${element.name}", [${codes}])` : `[${codes}]`
 }
 
-function refuse(owner: ClassType, name: string, candidates: readonly Candidate[], args: readonly Value[], at: JavaNode): never {
+function refuse(
+  owner: ClassType,
+  name: string,
+  candidates: readonly Candidate[],
+  args: readonly Value[],
+  at: JavaNode,
+): never {
   const given = args.map(({ type }) => typeText(type)).join(", ")
   if (name === "new") {
-    throw new JavaError(at, candidates.length > 0 ? `The constructor ${typeText(owner)}(${given}) is undefined` : `Cannot instantiate the type ${typeText(owner)}`)
+    throw new JavaError(
+      at,
+      candidates.length > 0
+        ? `The constructor ${typeText(owner)}(${given}) is undefined`
+        : `Cannot instantiate the type ${typeText(owner)}`,
+    )
   }
   const [only] = candidates
-  if (only === undefined) throw new JavaError(at, `The method ${name}(${given}) is undefined for the type ${typeText(owner)}`)
-  const wanted = only.member.parameters.map((type) => typeText(substitute(type, classes().bindings(only.owner)))).join(", ")
-  throw new JavaError(at, `The method ${name}(${wanted}) in the type ${typeText(only.owner)} is not applicable for the arguments (${given})`)
+  if (only === undefined)
+    throw new JavaError(at, `The method ${name}(${given}) is undefined for the type ${typeText(owner)}`)
+  const wanted = only.member.parameters
+    .map((type) => typeText(substitute(type, classes().bindings(only.owner))))
+    .join(", ")
+  throw new JavaError(
+    at,
+    `The method ${name}(${wanted}) in the type ${typeText(only.owner)} is not applicable for the arguments (${given})`,
+  )
 }
 
 /** A constant of a class, such as Integer.MAX_VALUE. Null: it has none of that name. */
 export function staticField(owner: ClassType, name: string): Value | null {
-  const found = classes().membersOf(owner, name).find(({ member }) => member.isField)?.member
+  const found = classes()
+    .membersOf(owner, name)
+    .find(({ member }) => member.isField)?.member
   if (found === undefined) return null
   const { template, returns } = found
   if (returns.kind !== "primitive") return { type: returns, code: template, isSome: true }
-  const constant = returns.name === "long" ? BigInt(template) : returns.name === "boolean" ? template === "true" : Number(template)
+  const constant =
+    returns.name === "long" ? BigInt(template) : returns.name === "boolean" ? template === "true" : Number(template)
   return { type: returns, constant, code: returns.name === "long" ? `(${template}n)` : `(${template})`, isSome: true }
 }

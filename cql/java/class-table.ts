@@ -7,7 +7,21 @@
 //     new (int) = new J.ArrayList()
 //     static int MAX_VALUE = 2147483647       no parentheses: a field
 import { assert } from "../../runtime/pure.ts"
-import { type ClassType, type JavaType, OBJECT, boxed, classType, primitive, PRIMITIVES, sameType, simpleName, substitute, upper, VOID, widens } from "./java-type.ts"
+import {
+  type ClassType,
+  type JavaType,
+  OBJECT,
+  boxed,
+  classType,
+  primitive,
+  PRIMITIVES,
+  sameType,
+  simpleName,
+  substitute,
+  upper,
+  VOID,
+  widens,
+} from "./java-type.ts"
 
 export interface Member {
   readonly name: string
@@ -43,11 +57,24 @@ export class ClassTable {
       const head = /^class ([\w.]+)(?:<([\w, ]+)>)?(?: : (.*))?/.exec(block)
       assert(head !== null, `a class begins with its name: ${block.slice(0, 60)}`)
       this.#bySimpleName.set(simpleName(head[1] as string), head[1] as string)
-      return { name: head[1] as string, parameters: head[2]?.split(/, */) ?? [], supertypes: head[3] ?? "", lines: block.split("\n").slice(1).filter((line) => line.trim() !== "") }
+      return {
+        name: head[1] as string,
+        parameters: head[2]?.split(/, */) ?? [],
+        supertypes: head[3] ?? "",
+        lines: block
+          .split("\n")
+          .slice(1)
+          .filter((line) => line.trim() !== ""),
+      }
     })
     for (const { name, parameters, supertypes, lines } of heads) {
       const parents = splitTypes(supertypes).map((text) => this.#declared(text, parameters) as ClassType)
-      this.#classes.set(name, { name, parameters, supertypes: parents, members: lines.map((line) => this.#member(line.trim(), parameters)) })
+      this.#classes.set(name, {
+        name,
+        parameters,
+        supertypes: parents,
+        members: lines.map((line) => this.#member(line.trim(), parameters)),
+      })
     }
   }
 
@@ -70,14 +97,20 @@ export class ClassTable {
   supertypesOf(type: ClassType): readonly ClassType[] {
     const found = this.#classes.get(type.name)
     if (found === undefined) return []
-    return found.supertypes.map((parent) => (type.args.length === 0 ? classType(parent.name) : (substitute(parent, bindingsOf(found, type)) as ClassType)))
+    return found.supertypes.map((parent) =>
+      type.args.length === 0 ? classType(parent.name) : (substitute(parent, bindingsOf(found, type)) as ClassType),
+    )
   }
 
   /** Members of that name; those of the class itself first. */
   membersOf(type: ClassType, name: string): { readonly member: Member; readonly owner: ClassType }[] {
     const found = this.#classes.get(type.name)
-    const own = (found?.members ?? []).filter((member) => member.name === name).map((member) => ({ member, owner: type }))
-    const inherited = [...this.supertypesOf(type), ...(type.name === OBJECT.name ? [] : [OBJECT])].flatMap((parent) => this.membersOf(parent, name))
+    const own = (found?.members ?? [])
+      .filter((member) => member.name === name)
+      .map((member) => ({ member, owner: type }))
+    const inherited = [...this.supertypesOf(type), ...(type.name === OBJECT.name ? [] : [OBJECT])].flatMap((parent) =>
+      this.membersOf(parent, name),
+    )
     return [...own, ...inherited]
   }
 
@@ -88,18 +121,30 @@ export class ClassTable {
 
   /** Full names of all classes whose objects are of this one. */
   subclassesOf(name: string): string[] {
-    return [...this.#classes.keys()].filter((each) => name === OBJECT.name || this.asSupertype(classType(each), name) !== null)
+    return [...this.#classes.keys()].filter(
+      (each) => name === OBJECT.name || this.asSupertype(classType(each), name) !== null,
+    )
   }
 
   isSubtype(from: JavaType, to: JavaType): boolean {
-    if (from.kind === "primitive" || to.kind === "primitive") return from.kind === "primitive" && to.kind === "primitive" && widens(from.name, to.name)
+    if (from.kind === "primitive" || to.kind === "primitive")
+      return from.kind === "primitive" && to.kind === "primitive" && widens(from.name, to.name)
     if (from.kind === "null") return to.kind !== "void"
     if (to.kind === "class" && to.name === OBJECT.name) return from.kind !== "void"
-    if (from.kind === "array" && to.kind === "array") return sameType(from.element, to.element) || (from.element.kind !== "primitive" && this.isSubtype(from.element, to.element))
+    if (from.kind === "array" && to.kind === "array")
+      return (
+        sameType(from.element, to.element) ||
+        (from.element.kind !== "primitive" && this.isSubtype(from.element, to.element))
+      )
     if (from.kind !== "class" || to.kind !== "class") return sameType(from, to)
     const found = this.asSupertype(from, to.name)
     // Raw types go both ways, with a warning of the compiler's that nobody sees.
-    return found !== null && (found.args.length === 0 || to.args.length === 0 || found.args.every((arg, index) => this.#contains(to.args[index] as JavaType, arg)))
+    return (
+      found !== null &&
+      (found.args.length === 0 ||
+        to.args.length === 0 ||
+        found.args.every((arg, index) => this.#contains(to.args[index] as JavaType, arg)))
+    )
   }
 
   /** May a value of the one type turn out to be of the other? */
@@ -134,8 +179,14 @@ export class ClassTable {
     const parameters = splitTypes(list ?? "").map((text) => this.#declared(text.replace("...", "[]"), known))
     const given = parameters.map((_, index) => `$${index + 1}`).join(", ")
     return {
-      name, isStatic: isStatic !== undefined, isField: list === undefined, typeParameters, parameters, isVariable: list?.endsWith("...") === true,
-      returns: made === undefined ? this.#declared(type, known) : VOID, template: template ?? `$0.${name}(${given})`,
+      name,
+      isStatic: isStatic !== undefined,
+      isField: list === undefined,
+      typeParameters,
+      parameters,
+      isVariable: list?.endsWith("...") === true,
+      returns: made === undefined ? this.#declared(type, known) : VOID,
+      template: template ?? `$0.${name}(${given})`,
     }
   }
 }
@@ -193,7 +244,14 @@ export function commonType(table: ClassTable, a: JavaType, b: JavaType): JavaTyp
   if (left.kind === "null") return right
   if (table.isSubtype(right, left)) return left
   if (table.isSubtype(left, right)) return right
-  for (const name of ["java.lang.Number", "java.util.List", "java.util.Set", "java.util.Map", "java.util.Collection", "java.lang.CharSequence"]) {
+  for (const name of [
+    "java.lang.Number",
+    "java.util.List",
+    "java.util.Set",
+    "java.util.Map",
+    "java.util.Collection",
+    "java.lang.CharSequence",
+  ]) {
     const common = classType(name)
     if (table.isSubtype(left, common) && table.isSubtype(right, common)) return common
   }

@@ -9,22 +9,29 @@ export type Constant = number | bigint | string | boolean
 const ESCAPES: Readonly<Record<string, string>> = { b: "\b", t: "\t", n: "\n", f: "\f", r: "\r", s: " " }
 
 export function unescaped(node: JavaNode): string {
-  return node.text.slice(1, -1).replaceAll(/\\(u+([0-9a-fA-F]{4})|[0-3]?[0-7]{1,2}|[\s\S])/g, (_, escape: string, code: string | undefined) => {
-    if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16))
-    if (/^[0-7]/.test(escape)) return String.fromCharCode(Number.parseInt(escape, 8))
-    const found = ESCAPES[escape] ?? (/["'\\]/.test(escape) ? escape : undefined)
-    if (found === undefined) throw new JavaError(node, "Invalid escape sequence (valid ones are  \\b  \\t  \\n  \\f  \\r  \\\"  \\'  \\\\ )")
-    return found
-  })
+  return node.text
+    .slice(1, -1)
+    .replaceAll(/\\(u+([0-9a-fA-F]{4})|[0-3]?[0-7]{1,2}|[\s\S])/g, (_, escape: string, code: string | undefined) => {
+      if (code !== undefined) return String.fromCharCode(Number.parseInt(code, 16))
+      if (/^[0-7]/.test(escape)) return String.fromCharCode(Number.parseInt(escape, 8))
+      const found = ESCAPES[escape] ?? (/["'\\]/.test(escape) ? escape : undefined)
+      if (found === undefined)
+        throw new JavaError(node, "Invalid escape sequence (valid ones are  \\b  \\t  \\n  \\f  \\r  \\\"  \\'  \\\\ )")
+      return found
+    })
 }
 
 /** `isNegative`: a minus stands before it, without which the least value could not be written. */
-export function integerLiteral(node: JavaNode, isNegative: boolean): { readonly type: "int" | "long"; readonly value: Constant } {
+export function integerLiteral(
+  node: JavaNode,
+  isNegative: boolean,
+): { readonly type: "int" | "long"; readonly value: Constant } {
   const text = node.text.replaceAll("_", "").toLowerCase()
   const type = text.endsWith("l") ? "long" : "int"
   const digits = text.replace(/l$/, "")
   const isDecimal = /^(?:0|[1-9]\d*)$/.test(digits)
-  if (/^0[89]|^0[0-7]+[89]/.test(digits)) throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range`)
+  if (/^0[89]|^0[0-7]+[89]/.test(digits))
+    throw new JavaError(node, `The literal ${node.text} of type ${type} is out of range`)
   const size = BigInt(/^0\d/.test(digits) ? `0o${digits.slice(1)}` : digits)
   const bits = type === "int" ? 32 : 64
   const most = isDecimal ? 2n ** BigInt(bits - 1) - (isNegative ? 0n : 1n) : 2n ** BigInt(bits) - 1n
@@ -35,7 +42,8 @@ export function integerLiteral(node: JavaNode, isNegative: boolean): { readonly 
 
 export function floatingLiteral(node: JavaNode): { readonly type: "float" | "double"; readonly value: number } {
   const text = node.text.replaceAll("_", "").toLowerCase()
-  if (text.startsWith("0x")) throw new JavaError(node, "Hexadecimal floating point literals are not available in functions")
+  if (text.startsWith("0x"))
+    throw new JavaError(node, "Hexadecimal floating point literals are not available in functions")
   const type = text.endsWith("f") ? "float" : "double"
   const value = Number(text.replace(/[fd]$/, ""))
   return { type, value: type === "float" ? Math.fround(value) : value }
@@ -48,7 +56,12 @@ export function constantCode(value: Constant): string {
   return value < 0 || Object.is(value, -0) ? `(${Object.is(value, -0) ? "-0" : value})` : String(value)
 }
 
-const SMALL: Readonly<Partial<Record<PrimitiveName, readonly [number, number]>>> = { byte: [-128, 127], short: [-32768, 32767], char: [0, 65535], int: [-(2 ** 31), 2 ** 31 - 1] }
+const SMALL: Readonly<Partial<Record<PrimitiveName, readonly [number, number]>>> = {
+  byte: [-128, 127],
+  short: [-32768, 32767],
+  char: [0, 65535],
+  int: [-(2 ** 31), 2 ** 31 - 1],
+}
 
 /** May a constant of type int or smaller be assigned to the smaller type without a cast? */
 export function fits(value: Constant, type: PrimitiveName): boolean {
@@ -77,22 +90,38 @@ function truncated(value: number, bits: number): bigint {
 /** The result of a comparison or of an operation in the type that both sides have been converted to. Undefined: left to run time. */
 export function fold(operator: string, type: PrimitiveName, left: Constant, right: Constant): Constant | undefined {
   switch (operator) {
-    case "==": return left === right
-    case "!=": return left !== right
-    case "<": return left < right
-    case "<=": return left <= right
-    case ">": return left > right
-    case ">=": return left >= right
+    case "==":
+      return left === right
+    case "!=":
+      return left !== right
+    case "<":
+      return left < right
+    case "<=":
+      return left <= right
+    case ">":
+      return left > right
+    case ">=":
+      return left >= right
     default:
   }
-  if (typeof left === "boolean" || typeof right === "boolean") return foldBoolean(operator, left === true, right === true)
+  if (typeof left === "boolean" || typeof right === "boolean")
+    return foldBoolean(operator, left === true, right === true)
   if (type === "float" || type === "double") return foldFloating(operator, type, Number(left), Number(right))
   const bits = type === "int" ? 32 : 64
   const [a, b] = [BigInt(left), BigInt(right)]
   const shift = b & BigInt(bits - 1)
   const operations: Readonly<Record<string, () => bigint>> = {
-    "+": () => a + b, "-": () => a - b, "*": () => a * b, "/": () => a / b, "%": () => a % b, "&": () => a & b, "|": () => a | b, "^": () => a ^ b,
-    "<<": () => a << shift, ">>": () => a >> shift, ">>>": () => BigInt.asUintN(bits, a) >> shift,
+    "+": () => a + b,
+    "-": () => a - b,
+    "*": () => a * b,
+    "/": () => a / b,
+    "%": () => a % b,
+    "&": () => a & b,
+    "|": () => a | b,
+    "^": () => a ^ b,
+    "<<": () => a << shift,
+    ">>": () => a >> shift,
+    ">>>": () => BigInt.asUintN(bits, a) >> shift,
   }
   if ((operator === "/" || operator === "%") && b === 0n) return undefined
   const result = operations[operator]?.()
@@ -108,7 +137,18 @@ function foldBoolean(operator: string, left: boolean, right: boolean): boolean |
 }
 
 function foldFloating(operator: string, type: PrimitiveName, a: number, b: number): number | undefined {
-  const result = operator === "+" ? a + b : operator === "-" ? a - b : operator === "*" ? a * b : operator === "/" ? a / b : operator === "%" ? a % b : undefined
+  const result =
+    operator === "+"
+      ? a + b
+      : operator === "-"
+        ? a - b
+        : operator === "*"
+          ? a * b
+          : operator === "/"
+            ? a / b
+            : operator === "%"
+              ? a % b
+              : undefined
   return result !== undefined && type === "float" ? Math.fround(result) : result
 }
 

@@ -5,7 +5,19 @@
 import { call, staticField } from "./calls.ts"
 import { commonType, parseType } from "./class-table.ts"
 import { constantCode, floatingLiteral, integerLiteral, unescaped } from "./constants.ts"
-import { BOOLEAN, CHAR, type ClassType, INT, type JavaType, NULL, STRING, classType, primitive, primitiveOf, typeText } from "./java-type.ts"
+import {
+  BOOLEAN,
+  CHAR,
+  type ClassType,
+  INT,
+  type JavaType,
+  NULL,
+  STRING,
+  classType,
+  primitive,
+  primitiveOf,
+  typeText,
+} from "./java-type.ts"
 import { binary, conditionalType, unary } from "./operators.ts"
 import type { Local, Scope } from "./scope.ts"
 import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
@@ -13,11 +25,22 @@ import { type Value, assigned, box, cast, classes, constantValue, someCode, toPr
 
 /** What the parser knows and functions do not have, by the node's name. */
 const REFUSED: Readonly<Record<string, string>> = {
-  LambdaExpression: "A lambda expression", MethodReference: "A method reference", SwitchExpression: "A switch expression", TextBlock: "A text block", this: "this", ClassBody: "An anonymous class",
+  LambdaExpression: "A lambda expression",
+  MethodReference: "A method reference",
+  SwitchExpression: "A switch expression",
+  TextBlock: "A text block",
+  this: "this",
+  ClassBody: "An anonymous class",
 }
 
 export function refuseNode(node: JavaNode): never {
-  const words = REFUSED[node.name] ?? node.name.replaceAll(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase().replace(/^(?=[aeiou])/, "An ").replace(/^(?=[^A])/, "A ")
+  const words =
+    REFUSED[node.name] ??
+    node.name
+      .replaceAll(/(?<=[a-z])(?=[A-Z])/g, " ")
+      .toLowerCase()
+      .replace(/^(?=[aeiou])/, "An ")
+      .replace(/^(?=[^A])/, "A ")
   throw new JavaError(node, `${words} is not available in functions`)
 }
 
@@ -86,7 +109,9 @@ export class Expressions {
         return this.#newArray(node)
       case "ClassLiteral": {
         const type = typeOf(child(node, 0))
-        return type.kind === "class" ? { type: classType("java.lang.Class", [type]), code: constantCode(type.name), isSome: true } : refuseNode(node)
+        return type.kind === "class"
+          ? { type: classType("java.lang.Class", [type]), code: constantCode(type.name), isSome: true }
+          : refuseNode(node)
       }
       default:
         return refuseNode(node)
@@ -101,8 +126,14 @@ export class Expressions {
   initial(node: JavaNode, type: JavaType): Value {
     if (node.name !== "ArrayInitializer") return assigned(this.value(node, type), type, node)
     if (type.kind !== "array") throw new JavaError(node, "Array constants can only be used in initializers")
-    const codes = partsOf(node).map((part) => this.initial(part, type.element).code).join(", ")
-    return { type, code: type.element.kind === "primitive" ? `J.arrayOf("${type.element.name}", [${codes}])` : `[${codes}]`, isSome: true }
+    const codes = partsOf(node)
+      .map((part) => this.initial(part, type.element).code)
+      .join(", ")
+    return {
+      type,
+      code: type.element.kind === "primitive" ? `J.arrayOf("${type.element.name}", [${codes}])` : `[${codes}]`,
+      isSome: true,
+    }
   }
 
   #character(node: JavaNode): Value {
@@ -114,7 +145,8 @@ export class Expressions {
   #variable(node: JavaNode): Value {
     const local = this.scope.find(node.text)
     if (local === null) throw new JavaError(node, `${node.text} cannot be resolved to a variable`)
-    if (!this.scope.assigned.has(local)) throw new JavaError(node, `The local variable ${node.text} may not have been initialized`)
+    if (!this.scope.assigned.has(local))
+      throw new JavaError(node, `The local variable ${node.text} may not have been initialized`)
     return read(local)
   }
 
@@ -149,10 +181,12 @@ export class Expressions {
     const common = conditionalType(first, second)
     if (common?.kind === "primitive") {
       const [a, b] = [toPrimitive(first, common.name), toPrimitive(second, common.name)]
-      if (condition.constant !== undefined && a.constant !== undefined && b.constant !== undefined) return condition.constant === true ? a : b
+      if (condition.constant !== undefined && a.constant !== undefined && b.constant !== undefined)
+        return condition.constant === true ? a : b
       return { type: common, code: `(${condition.code} ? ${a.code} : ${b.code})`, isSome: true }
     }
-    const type = expected !== null && expected.kind !== "primitive" ? expected : commonType(classes(), first.type, second.type)
+    const type =
+      expected !== null && expected.kind !== "primitive" ? expected : commonType(classes(), first.type, second.type)
     const [a, b] = [assigned(first, type, ifTrue), assigned(second, type, ifFalse)]
     return { type, code: `(${condition.code} ? ${a.code} : ${b.code})`, isSome: a.isSome === true && b.isSome === true }
   }
@@ -162,7 +196,8 @@ export class Expressions {
     if (more !== undefined) return refuseNode(node)
     // (A) - b is a difference when A is a variable, which the parser cannot know.
     const local = this.scope.find(target.text)
-    if (local !== null && operand.name === "UnaryExpression") return binary(child(operand, 0).text, read(local), this.value(child(operand, 1)), node)
+    if (local !== null && operand.name === "UnaryExpression")
+      return binary(child(operand, 0).text, read(local), this.value(child(operand, 1)), node)
     const type = typeOf(target)
     return cast(this.value(operand, type.kind === "class" ? type : null), type, node)
   }
@@ -172,17 +207,26 @@ export class Expressions {
     if (target.name === "TypePattern") return refuseNode(target)
     const [value, type] = [this.value(operand), typeOf(target)]
     if (type.kind !== "class") return refuseNode(node)
-    if (value.type.kind === "primitive" || !classes().isCastable(value.type, type)) throw new JavaError(node, `Incompatible conditional operand types ${typeText(value.type)} and ${typeText(type)}`)
-    return { type: BOOLEAN, code: `J.is(${value.code}, ${JSON.stringify(classes().subclassesOf(type.name))})`, isSome: true }
+    if (value.type.kind === "primitive" || !classes().isCastable(value.type, type))
+      throw new JavaError(node, `Incompatible conditional operand types ${typeText(value.type)} and ${typeText(type)}`)
+    return {
+      type: BOOLEAN,
+      code: `J.is(${value.code}, ${JSON.stringify(classes().subclassesOf(type.name))})`,
+      isSome: true,
+    }
   }
 
   #assignment(node: JavaNode): Value {
     const [left, operator, right] = partsOf(node) as [JavaNode, JavaNode, JavaNode]
     const target = unwrapped(left)
-    if (operator.text !== "=") return this.#compound(target, operator.text.slice(0, -1), (type) => this.value(right, type), node, false)
+    if (operator.text !== "=")
+      return this.#compound(target, operator.text.slice(0, -1), (type) => this.value(right, type), node, false)
     if (target.name === "ArrayAccess") {
       const { array, index, element } = this.#place(target, "store to")
-      return { type: element, code: `J.store(${array}, ${index}, ${assigned(this.value(right, element), element, node).code})` }
+      return {
+        type: element,
+        code: `J.store(${array}, ${index}, ${assigned(this.value(right, element), element, node).code})`,
+      }
     }
     const local = this.#target(target)
     const value = assigned(this.value(right, local.type), local.type, node)
@@ -194,16 +238,30 @@ export class Expressions {
   update(node: JavaNode, isUsed: boolean): Value {
     const [first, second] = partsOf(node) as [JavaNode, JavaNode]
     const [operator, target] = first.name === "UpdateOp" ? [first, second] : [second, first]
-    return this.#compound(unwrapped(target), operator.text[0] as string, () => constantValue(INT, 1), node, isUsed && operator === second)
+    return this.#compound(
+      unwrapped(target),
+      operator.text[0] as string,
+      () => constantValue(INT, 1),
+      node,
+      isUsed && operator === second,
+    )
   }
 
   /** Reads, works, converts back without asking, writes. `isOld`: what was there before is the value. */
-  #compound(target: JavaNode, operator: string, operand: (type: JavaType) => Value, node: JavaNode, isOld: boolean): Value {
+  #compound(
+    target: JavaNode,
+    operator: string,
+    operand: (type: JavaType) => Value,
+    node: JavaNode,
+    isOld: boolean,
+  ): Value {
     const place = target.name === "ArrayAccess" ? this.#place(target, "load from") : null
     const names = place === null ? null : [this.scope.temporary(), this.scope.temporary()]
     const local = place === null ? this.#target(target) : null
-    if (local !== null && !this.scope.assigned.has(local)) throw new JavaError(target, `The local variable ${local.name} may not have been initialized`)
-    const before: Value = place === null ? read(local as Local) : { type: place.element, code: `J.load(${names?.join(", ")})` }
+    if (local !== null && !this.scope.assigned.has(local))
+      throw new JavaError(target, `The local variable ${local.name} may not have been initialized`)
+    const before: Value =
+      place === null ? read(local as Local) : { type: place.element, code: `J.load(${names?.join(", ")})` }
     const old = isOld ? this.scope.temporary() : null
     const from: Value = old === null ? before : { ...before, code: old }
     const result = binary(operator, from, operand(before.type), node)
@@ -211,24 +269,45 @@ export class Expressions {
     const whole = to === null ? assigned(result, before.type, node) : toPrimitive(result, to)
     const { code } = before.type.kind === "primitive" ? whole : box(whole)
     const written = place === null ? `${(local as Local).code} = ${code}` : `J.store(${names?.join(", ")}, ${code})`
-    const steps = [...(place === null ? [] : [`${names?.[0]} = ${place.array}`, `${names?.[1]} = ${place.index}`]), ...(old === null ? [written] : [`${old} = ${before.code}`, written, old])]
+    const steps = [
+      ...(place === null ? [] : [`${names?.[0]} = ${place.array}`, `${names?.[1]} = ${place.index}`]),
+      ...(old === null ? [written] : [`${old} = ${before.code}`, written, old]),
+    ]
     return { type: before.type, code: `(${steps.join(", ")})` }
   }
 
   #target(node: JavaNode): Local {
-    if (node.name !== "Identifier") throw new JavaError(node, node.name === "FieldAccess" ? `The field ${node.text} cannot be assigned` : "The left-hand side of an assignment must be a variable")
+    if (node.name !== "Identifier")
+      throw new JavaError(
+        node,
+        node.name === "FieldAccess"
+          ? `The field ${node.text} cannot be assigned`
+          : "The left-hand side of an assignment must be a variable",
+      )
     const local = this.scope.find(node.text)
     if (local === null) throw new JavaError(node, `${node.text} cannot be resolved to a variable`)
-    if (local.isFinal && this.scope.assigned.has(local)) throw new JavaError(node, `The final local variable ${node.text} cannot be assigned. It must be blank and not using a compound assignment`)
+    if (local.isFinal && this.scope.assigned.has(local))
+      throw new JavaError(
+        node,
+        `The final local variable ${node.text} cannot be assigned. It must be blank and not using a compound assignment`,
+      )
     return local
   }
 
   #place(node: JavaNode, does: string): { readonly array: string; readonly index: string; readonly element: JavaType } {
     const array = this.value(child(node, 0))
-    if (array.type.kind !== "array") throw new JavaError(node, `The type of the expression must be an array type but it resolved to ${typeText(array.type)}`)
+    if (array.type.kind !== "array")
+      throw new JavaError(
+        node,
+        `The type of the expression must be an array type but it resolved to ${typeText(array.type)}`,
+      )
     const { element } = array.type
     const index = assigned(this.value(child(node, 1)), INT, node)
-    return { array: someCode(array, `Cannot ${does} ${element.kind === "primitive" ? element.name : "object"} array`), index: index.code, element }
+    return {
+      array: someCode(array, `Cannot ${does} ${element.kind === "primitive" ? element.name : "object"} array`),
+      index: index.code,
+      element,
+    }
   }
 
   #element(node: JavaNode): Value {
@@ -244,16 +323,22 @@ export class Expressions {
       if (field === null) throw new JavaError(node, `${name} cannot be resolved or is not a field`)
       return field
     }
-    const isInPackage = /^(?:javax?|org|com)(?:\.\w+)+$/.test(node.text) && this.scope.find(node.text.split(".")[0] as string) === null
+    const isInPackage =
+      /^(?:javax?|org|com)(?:\.\w+)+$/.test(node.text) && this.scope.find(node.text.split(".")[0] as string) === null
     if (isInPackage) throw new JavaError(node, `${node.text} cannot be resolved to a type`)
     const object = this.value(child(node, 0))
-    if (object.type.kind === "array" && name === "length") return { type: INT, code: `${someCode(object, "Cannot read the array length")}.length`, isSome: true }
+    if (object.type.kind === "array" && name === "length")
+      return { type: INT, code: `${someCode(object, "Cannot read the array length")}.length`, isSome: true }
     throw new JavaError(node, `${name} cannot be resolved or is not a field`)
   }
 
   /** The class that a name means when no variable has it. */
   #classNamed(node: JavaNode): ClassType | null {
-    if (!/^[\w$]+(?:\s*\.\s*[\w$]+)*$/.test(node.text) || this.scope.find(node.text.split(".")[0]?.trim() ?? "") !== null) return null
+    if (
+      !/^[\w$]+(?:\s*\.\s*[\w$]+)*$/.test(node.text) ||
+      this.scope.find(node.text.split(".")[0]?.trim() ?? "") !== null
+    )
+      return null
     const found = classes().find(node.text.replaceAll(/\s/g, ""))
     return found === null ? null : classType(found.name)
   }
@@ -264,15 +349,21 @@ export class Expressions {
     const [target] = partsOf(node) as [JavaNode]
     const owner = target.name === "MethodName" ? null : this.#classNamed(target)
     if (target.name === "super") return refuseNode(target)
-    if (owner === null && target.name === "Identifier" && this.scope.find(target.text) === null) throw new JavaError(target, `${target.text} cannot be resolved`)
+    if (owner === null && target.name === "Identifier" && this.scope.find(target.text) === null)
+      throw new JavaError(target, `${target.text} cannot be resolved`)
     const object = target.name === "MethodName" || owner !== null ? null : this.value(target)
     const args = partsOf(list).map((arg) => this.value(arg))
     if (owner !== null) return call(owner, name, null, args, node, expected)
     const given = args.map(({ type }) => typeText(type)).join(", ")
     if (object === null) throw new JavaError(node, `The method ${name}(${given}) is undefined for the type JavaUDF`)
-    if (object.type.kind === "primitive") throw new JavaError(node, `Cannot invoke ${name}(${given}) on the primitive type ${object.type.name}`)
-    if (object.type.kind === "array") return name === "clone" ? { type: object.type, code: `${someCode(object, "Cannot invoke \"Object.clone()\"")}.slice()`, isSome: true } : call(classType("java.lang.Object"), name, object, args, node)
-    if (object.type.kind !== "class") throw new JavaError(node, `Cannot invoke ${name}(${given}) on ${typeText(object.type)}`)
+    if (object.type.kind === "primitive")
+      throw new JavaError(node, `Cannot invoke ${name}(${given}) on the primitive type ${object.type.name}`)
+    if (object.type.kind === "array")
+      return name === "clone"
+        ? { type: object.type, code: `${someCode(object, 'Cannot invoke "Object.clone()"')}.slice()`, isSome: true }
+        : call(classType("java.lang.Object"), name, object, args, node)
+    if (object.type.kind !== "class")
+      throw new JavaError(node, `Cannot invoke ${name}(${given}) on ${typeText(object.type)}`)
     return call(object.type, name, object, args, node, expected)
   }
 
@@ -286,7 +377,13 @@ export class Expressions {
     const type = typeOf({ ...written, text: written.text.replace(/<\s*>$/, "") })
     if (type.kind !== "class") return refuseNode(node)
     const args = partsOf(list).map((arg) => this.value(arg))
-    return call(isDiamond && expected?.kind === "class" ? classType(type.name, expected.args) : type, "new", null, args, node)
+    return call(
+      isDiamond && expected?.kind === "class" ? classType(type.name, expected.args) : type,
+      "new",
+      null,
+      args,
+      node,
+    )
   }
 
   #newArray(node: JavaNode): Value {
@@ -296,14 +393,22 @@ export class Expressions {
     const type = dimensions.reduce<JavaType>((inner) => ({ kind: "array", element: inner }), element)
     const values = partOf(node, "ArrayInitializer")
     if (values !== null) return this.initial(values, type)
-    const lengths = dimensions.flatMap((dimension) => partsOf(dimension)).map((length) => assigned(this.value(length), INT, length).code)
+    const lengths = dimensions
+      .flatMap((dimension) => partsOf(dimension))
+      .map((length) => assigned(this.value(length), INT, length).code)
     const innermost = lengths.length === dimensions.length ? element : null
-    return { type, code: `J.newArray("${innermost?.kind === "primitive" ? innermost.name : ""}", [${lengths.join(", ")}], ${innermost === BOOLEAN ? "false" : "null"})`, isSome: true }
+    return {
+      type,
+      code: `J.newArray("${innermost?.kind === "primitive" ? innermost.name : ""}", [${lengths.join(", ")}], ${innermost === BOOLEAN ? "false" : "null"})`,
+      isSome: true,
+    }
   }
 }
 
 function read({ type, code, constant, origin }: Local): Value {
-  return constant === undefined ? { type, code, ...(origin === undefined ? {} : { origin }), isSome: type.kind === "primitive" } : constantValue(type, constant)
+  return constant === undefined
+    ? { type, code, ...(origin === undefined ? {} : { origin }), isSome: type.kind === "primitive" }
+    : constantValue(type, constant)
 }
 
 function unwrapped(node: JavaNode): JavaNode {

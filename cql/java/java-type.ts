@@ -21,7 +21,16 @@ export interface ClassType {
   readonly args: readonly JavaType[]
 }
 
-export const PRIMITIVES: readonly PrimitiveName[] = ["boolean", "byte", "short", "char", "int", "long", "float", "double"]
+export const PRIMITIVES: readonly PrimitiveName[] = [
+  "boolean",
+  "byte",
+  "short",
+  "char",
+  "int",
+  "long",
+  "float",
+  "double",
+]
 const PRIMITIVE_TYPES = new Map<string, JavaType>(PRIMITIVES.map((name) => [name, { kind: "primitive", name }]))
 
 export const primitive = (name: PrimitiveName): JavaType => {
@@ -42,8 +51,14 @@ export const NULL: JavaType = { kind: "null" }
 export const VOID: JavaType = { kind: "void" }
 
 const BOXES: Readonly<Record<PrimitiveName, string>> = {
-  boolean: "java.lang.Boolean", byte: "java.lang.Byte", short: "java.lang.Short", char: "java.lang.Character", int: "java.lang.Integer", long: "java.lang.Long",
-  float: "java.lang.Float", double: "java.lang.Double",
+  boolean: "java.lang.Boolean",
+  byte: "java.lang.Byte",
+  short: "java.lang.Short",
+  char: "java.lang.Character",
+  int: "java.lang.Integer",
+  long: "java.lang.Long",
+  float: "java.lang.Float",
+  double: "java.lang.Double",
 }
 const UNBOXED = new Map<string, PrimitiveName>(PRIMITIVES.map((name) => [BOXES[name], name]))
 
@@ -61,8 +76,14 @@ export const isString = (type: JavaType): boolean => type.kind === "class" && ty
 
 /** Up to which primitive types may be widened without saying so. */
 const WIDER: Readonly<Record<PrimitiveName, readonly PrimitiveName[]>> = {
-  boolean: [], byte: ["short", "int", "long", "float", "double"], short: ["int", "long", "float", "double"], char: ["int", "long", "float", "double"],
-  int: ["long", "float", "double"], long: ["float", "double"], float: ["double"], double: [],
+  boolean: [],
+  byte: ["short", "int", "long", "float", "double"],
+  short: ["int", "long", "float", "double"],
+  char: ["int", "long", "float", "double"],
+  int: ["long", "float", "double"],
+  long: ["float", "double"],
+  float: ["double"],
+  double: [],
 }
 export const widens = (from: PrimitiveName, to: PrimitiveName): boolean => from === to || WIDER[from].includes(to)
 
@@ -74,7 +95,12 @@ export function promoted(left: PrimitiveName, right: PrimitiveName): PrimitiveNa
 
 export function sameType(a: JavaType, b: JavaType): boolean {
   if (a.kind !== b.kind) return false
-  if (a.kind === "class" && b.kind === "class") return a.name === b.name && a.args.length === b.args.length && a.args.every((arg, index) => sameType(arg, b.args[index] as JavaType))
+  if (a.kind === "class" && b.kind === "class")
+    return (
+      a.name === b.name &&
+      a.args.length === b.args.length &&
+      a.args.every((arg, index) => sameType(arg, b.args[index] as JavaType))
+    )
   if (a.kind === "array" && b.kind === "array") return sameType(a.element, b.element)
   if (a.kind === "wildcard" && b.kind === "wildcard") return sameType(a.bound, b.bound)
   return !("name" in a && "name" in b) || a.name === b.name
@@ -102,7 +128,10 @@ export const simpleName = (name: string): string => name.replace(/^(?:[a-z]\w*\.
 /** A type as the virtual machine names it in messages: without arguments; only Object and String without their package. */
 export function erasedText(type: JavaType): string {
   if (type.kind === "array") return `${erasedText(type.element)}[]`
-  if (type.kind === "class") return type.name === OBJECT.name || type.name === STRING.name ? simpleName(type.name) : type.name.replace("Map.Entry", "Map$Entry")
+  if (type.kind === "class")
+    return type.name === OBJECT.name || type.name === STRING.name
+      ? simpleName(type.name)
+      : type.name.replace("Map.Entry", "Map$Entry")
   return type.kind === "primitive" ? type.name : "Object"
 }
 
@@ -115,7 +144,12 @@ export function substitute(type: JavaType, bindings: ReadonlyMap<string, JavaTyp
     case "wildcard":
       return { kind: "wildcard", bound: upper(substitute(type.bound, bindings)) }
     case "class":
-      return type.args.length === 0 ? type : classType(type.name, type.args.map((arg) => substitute(arg, bindings)))
+      return type.args.length === 0
+        ? type
+        : classType(
+            type.name,
+            type.args.map((arg) => substitute(arg, bindings)),
+          )
     default:
       return type
   }

@@ -2,17 +2,43 @@
 
 /** What UDTValue and TupleValue have a getter and a setter for: name, type, what a getter gives for null. */
 const ACCESSORS: readonly (readonly [string, string, string])[] = [
-  ["Bool", "boolean", "false"], ["Byte", "byte", "0"], ["Short", "short", "0"], ["Int", "int", "0"], ["Long", "long", "0n"], ["Time", "long", "0n"], ["Float", "float", "0"],
-  ["Double", "double", "0"], ["String", "String", ""], ["Timestamp", "Date", ""], ["Date", "LocalDate", ""], ["Bytes", "ByteBuffer", ""], ["Varint", "BigInteger", ""],
-  ["Decimal", "BigDecimal", ""], ["UUID", "UUID", ""], ["Inet", "InetAddress", ""], ["TupleValue", "TupleValue", ""], ["UDTValue", "UDTValue", ""],
+  ["Bool", "boolean", "false"],
+  ["Byte", "byte", "0"],
+  ["Short", "short", "0"],
+  ["Int", "int", "0"],
+  ["Long", "long", "0n"],
+  ["Time", "long", "0n"],
+  ["Float", "float", "0"],
+  ["Double", "double", "0"],
+  ["String", "String", ""],
+  ["Timestamp", "Date", ""],
+  ["Date", "LocalDate", ""],
+  ["Bytes", "ByteBuffer", ""],
+  ["Varint", "BigInteger", ""],
+  ["Decimal", "BigDecimal", ""],
+  ["UUID", "UUID", ""],
+  ["Inet", "InetAddress", ""],
+  ["TupleValue", "TupleValue", ""],
+  ["UDTValue", "UDTValue", ""],
 ]
-const BOXED: Readonly<Record<string, string>> = { boolean: "boolean", byte: "byte", short: "short", int: "int", long: "long", float: "float", double: "double" }
+const BOXED: Readonly<Record<string, string>> = {
+  boolean: "boolean",
+  byte: "byte",
+  short: "short",
+  int: "int",
+  long: "long",
+  float: "float",
+  double: "double",
+}
 
 function accessors(owner: string, key: string): string {
   const lines = ACCESSORS.flatMap(([name, type, none]) => {
     const box = BOXED[type]
     const get = box === undefined ? `$0.get($1, "${name}")` : `J.value($0.get($1, "${name}"), ${none})`
-    return [`  ${type} get${name}(${key}) = ${get}`, `  ${owner} set${name}(${key}, ${type}) = $0.set($1, "${name}", ${box === undefined ? "$2" : `J.box.${box}($2)`})`]
+    return [
+      `  ${type} get${name}(${key}) = ${get}`,
+      `  ${owner} set${name}(${key}, ${type}) = $0.set($1, "${name}", ${box === undefined ? "$2" : `J.box.${box}($2)`})`,
+    ]
   })
   return `${lines.join("\n")}
   boolean isNull(${key})
@@ -33,7 +59,13 @@ function accessors(owner: string, key: string): string {
 }
 
 const BUFFER_PARTS: readonly (readonly [string, string, string])[] = [
-  ["", "byte", "Int8"], ["Char", "char", "Uint16"], ["Short", "short", "Int16"], ["Int", "int", "Int32"], ["Long", "long", "BigInt64"], ["Float", "float", "Float32"], ["Double", "double", "Float64"],
+  ["", "byte", "Int8"],
+  ["Char", "char", "Uint16"],
+  ["Short", "short", "Int16"],
+  ["Int", "int", "Int32"],
+  ["Long", "long", "BigInt64"],
+  ["Float", "float", "Float32"],
+  ["Double", "double", "Float64"],
 ]
 
 const NUMBERS = `
@@ -130,10 +162,12 @@ class java.nio.ByteBuffer : Comparable<ByteBuffer>
   static ByteBuffer allocate(int) = J.buffer($1)
   static ByteBuffer wrap(byte[]) = J.wrapped($1)
   static ByteBuffer wrap(byte[], int, int) = J.wrapped($1, $2, $3)
-${BUFFER_PARTS.map(([name, type, kind]) => `  ${type} get${name}() = $0.read("${kind}")
+${BUFFER_PARTS.map(
+  ([name, type, kind]) => `  ${type} get${name}() = $0.read("${kind}")
   ${type} get${name}(int) = $0.read("${kind}", $1)
   ByteBuffer put${name}(${type}) = $0.write("${kind}", $1)
-  ByteBuffer put${name}(int, ${type}) = J.putAt($0, "${kind}", $1, $2)`).join("\n")}
+  ByteBuffer put${name}(int, ${type}) = J.putAt($0, "${kind}", $1, $2)`,
+).join("\n")}
   ByteBuffer get(byte[]) = $0.readAll($1)
   ByteBuffer get(byte[], int, int) = $0.readAll($1, $2, $3)
   ByteBuffer put(byte[]) = $0.writeAll($1)

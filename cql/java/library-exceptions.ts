@@ -29,19 +29,30 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "java.nio.BufferUnderflowException": "java.lang.RuntimeException",
   "java.nio.ReadOnlyBufferException": "java.lang.UnsupportedOperationException",
   "org.apache.cassandra.cql3.functions.types.exceptions.DriverException": "java.lang.RuntimeException",
-  "org.apache.cassandra.cql3.functions.types.exceptions.InvalidTypeException": "org.apache.cassandra.cql3.functions.types.exceptions.DriverException",
-  "org.apache.cassandra.cql3.functions.types.exceptions.CodecNotFoundException": "org.apache.cassandra.cql3.functions.types.exceptions.DriverException",
+  "org.apache.cassandra.cql3.functions.types.exceptions.InvalidTypeException":
+    "org.apache.cassandra.cql3.functions.types.exceptions.DriverException",
+  "org.apache.cassandra.cql3.functions.types.exceptions.CodecNotFoundException":
+    "org.apache.cassandra.cql3.functions.types.exceptions.DriverException",
 }
 
 /** Whoever throws one of these says so or catches it. */
 export const UNCHECKED: readonly string[] = ["java.lang.RuntimeException", "java.lang.Error"]
 
-const CONSTRUCTORS = (name: string): string => [
-  `  new () = J.thrown("${name}")`, `  new (String) = J.thrown("${name}", $1)`, `  new (String, Throwable) = J.thrown("${name}", $1, $2)`, `  new (Throwable) = J.causedBy("${name}", $1)`,
-].join("\n")
+const CONSTRUCTORS = (name: string): string =>
+  [
+    `  new () = J.thrown("${name}")`,
+    `  new (String) = J.thrown("${name}", $1)`,
+    `  new (String, Throwable) = J.thrown("${name}", $1, $2)`,
+    `  new (Throwable) = J.causedBy("${name}", $1)`,
+  ].join("\n")
 
 /** Declarations for the class table. */
-export const EXCEPTION_CLASSES = Object.entries(EXCEPTIONS).map(([name, parent]) => {
-  const members = name === "java.lang.Throwable" ? "\n  String getMessage()\n  String getLocalizedMessage() = $0.getMessage()\n  Throwable getCause()" : ""
-  return `class ${name} : ${parent.replace(/^(?:[a-z]\w*\.)+/, "")}\n${CONSTRUCTORS(name)}${members}\n`
-}).join("")
+export const EXCEPTION_CLASSES = Object.entries(EXCEPTIONS)
+  .map(([name, parent]) => {
+    const members =
+      name === "java.lang.Throwable"
+        ? "\n  String getMessage()\n  String getLocalizedMessage() = $0.getMessage()\n  Throwable getCause()"
+        : ""
+    return `class ${name} : ${parent.replace(/^(?:[a-z]\w*\.)+/, "")}\n${CONSTRUCTORS(name)}${members}\n`
+  })
+  .join("")

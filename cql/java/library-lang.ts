@@ -81,14 +81,30 @@ const LONG: Range = { least: "-9223372036854775808", most: "9223372036854775807"
 const NUMBERS = [
   wholeBox("Byte", "byte", { least: "-128", most: "127" }, "  static int toUnsignedInt(byte) = ($1 & 255)"),
   wholeBox("Short", "short", { least: "-32768", most: "32767" }, "  static int toUnsignedInt(short) = ($1 & 65535)"),
-  wholeBox("Integer", "int", { least: "-2147483648", most: "2147483647" }, `${bitwise("int")}\n  static long toUnsignedLong(int) = J.unsigned(32, BigInt($1))`),
+  wholeBox(
+    "Integer",
+    "int",
+    { least: "-2147483648", most: "2147483647" },
+    `${bitwise("int")}\n  static long toUnsignedLong(int) = J.unsigned(32, BigInt($1))`,
+  ),
   wholeBox("Long", "long", LONG, bitwise("long")),
-  floatingBox("Float", "float", { least: "1.401298464324817e-45", most: "3.4028234663852886e38" }, "  static int floatToIntBits(float) = J.floatBits($1)\n  static float intBitsToFloat(int) = J.bitsToFloat($1)"),
-  floatingBox("Double", "double", { least: "5e-324", most: "1.7976931348623157e308" }, "  static long doubleToLongBits(double) = J.doubleBits($1)\n  static double longBitsToDouble(long) = J.bitsToDouble($1)"),
+  floatingBox(
+    "Float",
+    "float",
+    { least: "1.401298464324817e-45", most: "3.4028234663852886e38" },
+    "  static int floatToIntBits(float) = J.floatBits($1)\n  static float intBitsToFloat(int) = J.bitsToFloat($1)",
+  ),
+  floatingBox(
+    "Double",
+    "double",
+    { least: "5e-324", most: "1.7976931348623157e308" },
+    "  static long doubleToLongBits(double) = J.doubleBits($1)\n  static double longBitsToDouble(long) = J.bitsToDouble($1)",
+  ),
 ].join("")
 
 /** Math.max and others, once for each type that arithmetic has. */
-const perNumber = (line: (type: string, round: string) => string): string => ["int", "long", "float", "double"].map((type) => line(type, type === "float" ? "Math.fround" : "")).join("\n")
+const perNumber = (line: (type: string, round: string) => string): string =>
+  ["int", "long", "float", "double"].map((type) => line(type, type === "float" ? "Math.fround" : "")).join("\n")
 const perExact = (type: "int" | "long"): string => {
   const one = type === "int" ? "1" : "1n"
   return `
@@ -99,8 +115,13 @@ const perExact = (type: "int" | "long"): string => {
   static ${type} decrementExact(${type}) = J.exact($1 - ${one}, "${type}")
   static ${type} negateExact(${type}) = J.exact(-$1, "${type}")`
 }
-const same = (names: string): string => names.split(" ").map((name) => `  static double ${name}(double) = Math.${name}($1)`).join("\n")
-const character = (name: string, template: string): string => `  static boolean ${name}(char) = ${template}\n  static boolean ${name}(int) = ${template}`
+const same = (names: string): string =>
+  names
+    .split(" ")
+    .map((name) => `  static double ${name}(double) = Math.${name}($1)`)
+    .join("\n")
+const character = (name: string, template: string): string =>
+  `  static boolean ${name}(char) = ${template}\n  static boolean ${name}(int) = ${template}`
 
 const MATH = `
 class java.lang.StrictMath : Math
@@ -160,9 +181,23 @@ ${character("isWhitespace", "J.isWhite($1)")}
   int compareTo(Character)
 `
 
-const appended = (method: string, prefix: string): string => [
-  ["char", "String.fromCharCode(#)"], ["boolean", "#"], ["int", "#"], ["long", "#"], ["float", "J.floatText(#)"], ["double", "J.doubleText(#)"], ["char[]", "J.charsText(#)"], ["Object", "J.text(#)"], ["String", "#"],
-].map(([type, text]) => `  StringBuilder ${method}(${prefix === "" ? "" : "int, "}${type}) = $0.${method}(${prefix}${(text as string).replace("#", prefix === "" ? "$1" : "$2")})`).join("\n")
+const appended = (method: string, prefix: string): string =>
+  [
+    ["char", "String.fromCharCode(#)"],
+    ["boolean", "#"],
+    ["int", "#"],
+    ["long", "#"],
+    ["float", "J.floatText(#)"],
+    ["double", "J.doubleText(#)"],
+    ["char[]", "J.charsText(#)"],
+    ["Object", "J.text(#)"],
+    ["String", "#"],
+  ]
+    .map(
+      ([type, text]) =>
+        `  StringBuilder ${method}(${prefix === "" ? "" : "int, "}${type}) = $0.${method}(${prefix}${(text as string).replace("#", prefix === "" ? "$1" : "$2")})`,
+    )
+    .join("\n")
 
 const TEXTS = `
 class java.lang.CharSequence

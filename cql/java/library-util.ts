@@ -1,38 +1,62 @@
 // java.util for the class table (its header says how to read this).
 
 const MAP_KINDS = ["HashMap", "LinkedHashMap"] as const
-const SET_KINDS = [["HashSet", "HashMap", ""], ["LinkedHashSet", "LinkedHashMap", " : HashSet<E>"]] as const
+const SET_KINDS = [
+  ["HashSet", "HashMap", ""],
+  ["LinkedHashSet", "LinkedHashMap", " : HashSet<E>"],
+] as const
 
-const maps = MAP_KINDS.map((kind) => `
+const maps = MAP_KINDS.map(
+  (kind) => `
 class java.util.${kind}<K, V> : ${kind === "HashMap" ? "Map<K,V>" : "HashMap<K,V>"}
   new () = new J.${kind}()
   new (int) = new J.${kind}($1)
   new (int, float) = new J.${kind}($1, $2)
   new (Map<?,?>) = J.newMap("${kind}", $1)
-`).join("")
+`,
+).join("")
 
-const sets = SET_KINDS.map(([name, kind, parent]) => `
+const sets = SET_KINDS.map(
+  ([name, kind, parent]) => `
 class java.util.${name}<E>${parent === "" ? " : Set<E>" : parent}
   new () = J.newSet("${kind}")
   new (int) = J.newSet("${kind}", null, $1)
   new (Collection<?>) = J.newSet("${kind}", $1)
-`).join("")
+`,
+).join("")
 
 /** What Arrays has for each type of element. */
-const perElement = (line: (type: string, text: string) => string): string => [
-  ["boolean", "String"], ["byte", "String"], ["short", "String"], ["char", "(code) => String.fromCharCode(code)"], ["int", "String"], ["long", "String"], ["float", "J.floatText"], ["double", "J.doubleText"], ["Object", "J.text"],
-].map(([type, text]) => line(type as string, text as string)).join("\n")
+const perElement = (line: (type: string, text: string) => string): string =>
+  [
+    ["boolean", "String"],
+    ["byte", "String"],
+    ["short", "String"],
+    ["char", "(code) => String.fromCharCode(code)"],
+    ["int", "String"],
+    ["long", "String"],
+    ["float", "J.floatText"],
+    ["double", "J.doubleText"],
+    ["Object", "J.text"],
+  ]
+    .map(([type, text]) => line(type as string, text as string))
+    .join("\n")
 
 const ARRAYS = `
 class java.util.Arrays
   static <T> List<T> asList(T...) = new J.List($1, "set")
-${perElement((type, text) => `  static String toString(${type}[]) = J.arrayText($1, ${text})
+${perElement(
+  (type, text) => `  static String toString(${type}[]) = J.arrayText($1, ${text})
   static boolean equals(${type}[], ${type}[]) = J.arraysEqual($1, $2)
-  static void fill(${type}[], ${type}) = J.fill($1, $2)`)}
-${["byte", "short", "char", "int", "long", "float", "double"].map((type) => `  static void sort(${type}[]) = J.sortArray($1)
+  static void fill(${type}[], ${type}) = J.fill($1, $2)`,
+)}
+${["byte", "short", "char", "int", "long", "float", "double"]
+  .map(
+    (type) => `  static void sort(${type}[]) = J.sortArray($1)
   static int binarySearch(${type}[], ${type}) = J.search($1, $2)
   static ${type}[] copyOf(${type}[], int) = J.arrayPart($1, 0, $2)
-  static ${type}[] copyOfRange(${type}[], int, int) = J.arrayPart($1, $2, $3)`).join("\n")}
+  static ${type}[] copyOfRange(${type}[], int, int) = J.arrayPart($1, $2, $3)`,
+  )
+  .join("\n")}
   static void sort(Object[]) = J.sortArray($1)
   static <T> void sort(T[], Comparator<?>) = J.sortArray($1, $2)
   static <T> T[] copyOf(T[], int) = J.arrayPart($1, 0, $2, null)

@@ -1,6 +1,19 @@
 // Operators of Java: on numbers in the type that both sides are promoted to, on text, on boolean, on references.
 import { constantText, constantCode, fold } from "./constants.ts"
-import { BOOLEAN, INT, type JavaType, type PrimitiveName, STRING, erasedText, isReference, isString, primitive, primitiveOf, promoted, typeText } from "./java-type.ts"
+import {
+  BOOLEAN,
+  INT,
+  type JavaType,
+  type PrimitiveName,
+  STRING,
+  erasedText,
+  isReference,
+  isString,
+  primitive,
+  primitiveOf,
+  promoted,
+  typeText,
+} from "./java-type.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
 import { type Value, classes, constantValue, toPrimitive, unboxed } from "./values.ts"
 
@@ -16,24 +29,37 @@ export function binary(operator: string, left: Value, right: Value, at: JavaNode
   if (operator === "==" || operator === "!=") return equality(operator, left, right, at)
   const [a, b] = [primitiveOf(left.type), primitiveOf(right.type)]
   if (a === null || b === null) return undefinedFor(operator, left, right, at)
-  if (a === "boolean" && b === "boolean" && (BITS.has(operator) || operator === "&&" || operator === "||")) return logical(operator, unboxed(left), unboxed(right))
-  if (a === "boolean" || b === "boolean" || operator === "&&" || operator === "||") return undefinedFor(operator, left, right, at)
-  if (SHIFTS.has(operator)) return a === "float" || a === "double" || b === "float" || b === "double" ? undefinedFor(operator, left, right, at) : shift(operator, left, right)
+  if (a === "boolean" && b === "boolean" && (BITS.has(operator) || operator === "&&" || operator === "||"))
+    return logical(operator, unboxed(left), unboxed(right))
+  if (a === "boolean" || b === "boolean" || operator === "&&" || operator === "||")
+    return undefinedFor(operator, left, right, at)
+  if (SHIFTS.has(operator))
+    return a === "float" || a === "double" || b === "float" || b === "double"
+      ? undefinedFor(operator, left, right, at)
+      : shift(operator, left, right)
   const type = promoted(a, b)
   if (BITS.has(operator) && (type === "float" || type === "double")) return undefinedFor(operator, left, right, at)
   const [x, y] = [toPrimitive(left, type), toPrimitive(right, type)]
-  const folded = x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
+  const folded =
+    x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
   const isComparison = COMPARISONS.has(operator)
   if (folded !== undefined) return constantValue(isComparison ? BOOLEAN : primitive(type), folded)
   if (isComparison) return { type: BOOLEAN, code: `(${x.code} ${operator} ${y.code})`, isSome: true }
-  return { type: primitive(type), code: ARITHMETIC.has(operator) ? arithmetic(operator, type, x.code, y.code) : `(${x.code} ${operator} ${y.code})`, isSome: true }
+  return {
+    type: primitive(type),
+    code: ARITHMETIC.has(operator) ? arithmetic(operator, type, x.code, y.code) : `(${x.code} ${operator} ${y.code})`,
+    isSome: true,
+  }
 }
 
 function arithmetic(operator: string, type: PrimitiveName, a: string, b: string): string {
   if (type === "double") return `(${a} ${operator} ${b})`
   if (type === "float") return `fround(${a} ${operator} ${b})`
   const isDivision = operator === "/" || operator === "%"
-  if (type === "long") return isDivision ? `J.${operator === "/" ? "divide" : "remainder"}Long(${a}, ${b})` : `BigInt.asIntN(64, ${a} ${operator} ${b})`
+  if (type === "long")
+    return isDivision
+      ? `J.${operator === "/" ? "divide" : "remainder"}Long(${a}, ${b})`
+      : `BigInt.asIntN(64, ${a} ${operator} ${b})`
   if (isDivision) return `J.${operator === "/" ? "divide" : "remainder"}Int(${a}, ${b})`
   return operator === "*" ? `imul(${a}, ${b})` : `(${a} ${operator} ${b} | 0)`
 }
@@ -44,15 +70,26 @@ function shift(operator: string, left: Value, right: Value): Value {
   const type = promoted(name, name)
   const value = toPrimitive(left, type)
   const by = toPrimitive(right, "int")
-  const folded = value.constant === undefined || by.constant === undefined ? undefined : fold(operator, type, value.constant, by.constant)
+  const folded =
+    value.constant === undefined || by.constant === undefined
+      ? undefined
+      : fold(operator, type, value.constant, by.constant)
   if (folded !== undefined) return constantValue(primitive(type), folded)
   const long = { "<<": "shiftLeft", ">>": "shiftRight", ">>>": "shiftRightUnsigned" }[operator] as string
-  const code = type === "long" ? `J.${long}(${value.code}, ${by.code})` : operator === ">>>" ? `(${value.code} >>> ${by.code} | 0)` : `(${value.code} ${operator} ${by.code})`
+  const code =
+    type === "long"
+      ? `J.${long}(${value.code}, ${by.code})`
+      : operator === ">>>"
+        ? `(${value.code} >>> ${by.code} | 0)`
+        : `(${value.code} ${operator} ${by.code})`
   return { type: primitive(type), code, isSome: true }
 }
 
 function logical(operator: string, left: Value, right: Value): Value {
-  const folded = left.constant === undefined || right.constant === undefined ? undefined : fold(operator, "boolean", left.constant, right.constant)
+  const folded =
+    left.constant === undefined || right.constant === undefined
+      ? undefined
+      : fold(operator, "boolean", left.constant, right.constant)
   if (folded !== undefined) return constantValue(BOOLEAN, folded)
   const code = `(${left.code} ${operator} ${right.code})`
   // Both sides of & and | are worked out, and JavaScript makes a number of them.
@@ -69,14 +106,19 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
     if (a === null || b === null || (a === "boolean") !== (b === "boolean")) return refuse()
     const type = a === "boolean" ? "boolean" : promoted(a, b)
     const [x, y] = [toPrimitive(left, type), toPrimitive(right, type)]
-    const folded = x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
-    return folded !== undefined ? constantValue(BOOLEAN, folded) : { type: BOOLEAN, code: `(${x.code} ${operator}= ${y.code})`, isSome: true }
+    const folded =
+      x.constant === undefined || y.constant === undefined ? undefined : fold(operator, type, x.constant, y.constant)
+    return folded !== undefined
+      ? constantValue(BOOLEAN, folded)
+      : { type: BOOLEAN, code: `(${x.code} ${operator}= ${y.code})`, isSome: true }
   }
   if (!classes().isCastable(left.type, right.type)) return refuse()
   const isNullTest = left.type.kind === "null" || right.type.kind === "null"
-  if (typeof left.constant === "string" && typeof right.constant === "string") return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
+  if (typeof left.constant === "string" && typeof right.constant === "string")
+    return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
   // Java asks whether two texts are one object, which a text here cannot tell.
-  if (!isNullTest && mayBeText(left.type) && mayBeText(right.type)) throw new JavaError(at, `${operator} between texts is not available in functions: use equals`)
+  if (!isNullTest && mayBeText(left.type) && mayBeText(right.type))
+    throw new JavaError(at, `${operator} between texts is not available in functions: use equals`)
   return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isSome: true }
 }
 
@@ -85,9 +127,13 @@ const mayBeText = (type: JavaType): boolean => classes().isCastable(type, STRING
 /** Texts are appended without parentheses between them: long chains stay flat. */
 function concatenated(left: Value, right: Value, at: JavaNode): Value {
   if (left.type.kind === "void" || right.type.kind === "void") return undefinedFor("+", left, right, at)
-  const [a, b] = [left, right].map((value) => (value.constant === undefined ? undefined : constantText(value.type, value.constant)))
-  if (a !== undefined && b !== undefined && a.length + b.length <= MAX_CONSTANT_LENGTH) return constantValue(STRING, a + b)
-  const before = isString(left.type) && left.code.startsWith('("" + ') ? left.code.slice(1, -1) : `"" + ${textCode(left)}`
+  const [a, b] = [left, right].map((value) =>
+    value.constant === undefined ? undefined : constantText(value.type, value.constant),
+  )
+  if (a !== undefined && b !== undefined && a.length + b.length <= MAX_CONSTANT_LENGTH)
+    return constantValue(STRING, a + b)
+  const before =
+    isString(left.type) && left.code.startsWith('("" + ') ? left.code.slice(1, -1) : `"" + ${textCode(left)}`
   return { type: STRING, code: `(${before} + ${textCode(right)})`, isSome: true }
 }
 
@@ -101,18 +147,27 @@ export function textCode({ type, code, constant }: Value): string {
 
 export function unary(operator: string, operand: Value, at: JavaNode): Value {
   const name = primitiveOf(operand.type)
-  const isRight = operator === "!" ? name === "boolean" : name !== null && name !== "boolean" && !(operator === "~" && (name === "float" || name === "double"))
-  if (!isRight) throw new JavaError(at, `The operator ${operator} is undefined for the argument type(s) ${typeText(operand.type)}`)
+  const isRight =
+    operator === "!"
+      ? name === "boolean"
+      : name !== null && name !== "boolean" && !(operator === "~" && (name === "float" || name === "double"))
+  if (!isRight)
+    throw new JavaError(at, `The operator ${operator} is undefined for the argument type(s) ${typeText(operand.type)}`)
   if (operator === "!") {
     const { code, constant } = unboxed(operand)
-    return constant === undefined ? { type: BOOLEAN, code: `(!${code})`, isSome: true } : constantValue(BOOLEAN, constant !== true)
+    return constant === undefined
+      ? { type: BOOLEAN, code: `(!${code})`, isSome: true }
+      : constantValue(BOOLEAN, constant !== true)
   }
   const type = promoted(name as PrimitiveName, name as PrimitiveName)
   const value = toPrimitive(operand, type)
   if (operator === "+") return value
   const isFloating = type === "float" || type === "double"
   // The negative of 0.0 is -0.0, which 0.0 - 0.0 is not.
-  if (isFloating) return value.constant === undefined ? { type: value.type, code: `(-${value.code})`, isSome: true } : constantValue(value.type, -Number(value.constant))
+  if (isFloating)
+    return value.constant === undefined
+      ? { type: value.type, code: `(-${value.code})`, isSome: true }
+      : constantValue(value.type, -Number(value.constant))
   const one = constantValue(value.type, type === "long" ? (operator === "~" ? -1n : 0n) : operator === "~" ? -1 : 0)
   return operator === "~" ? binary("^", value, one, at) : binary("-", one, value, at)
 }
@@ -123,12 +178,25 @@ export function conditionalType(a: Value, b: Value): JavaType | null {
   if (left === null || right === null) return null
   if (left === right) return isReference(a.type) && isReference(b.type) ? null : primitive(left)
   if (left === "boolean" || right === "boolean") return null
-  for (const [value, type] of [[a, right], [b, left]] as const) {
-    if (value.constant !== undefined && value.type === INT && ((type === "char" && Number(value.constant) >= 0 && Number(value.constant) < 65536) || (type === "short" && Math.abs(Number(value.constant) + 0.5) < 32768) || (type === "byte" && Math.abs(Number(value.constant) + 0.5) < 128))) return primitive(type)
+  for (const [value, type] of [
+    [a, right],
+    [b, left],
+  ] as const) {
+    if (
+      value.constant !== undefined &&
+      value.type === INT &&
+      ((type === "char" && Number(value.constant) >= 0 && Number(value.constant) < 65536) ||
+        (type === "short" && Math.abs(Number(value.constant) + 0.5) < 32768) ||
+        (type === "byte" && Math.abs(Number(value.constant) + 0.5) < 128))
+    )
+      return primitive(type)
   }
   return [left, right].toSorted().join() === "byte,short" ? primitive("short") : primitive(promoted(left, right))
 }
 
 function undefinedFor(operator: string, left: Value, right: Value, at: JavaNode): never {
-  throw new JavaError(at, `The operator ${operator} is undefined for the argument type(s) ${[left, right].map(({ type }) => (type.kind === "class" ? erasedText(type).replace(/^.*\./, "") : typeText(type))).join(", ")}`)
+  throw new JavaError(
+    at,
+    `The operator ${operator} is undefined for the argument type(s) ${[left, right].map(({ type }) => (type.kind === "class" ? erasedText(type).replace(/^.*\./, "") : typeText(type))).join(", ")}`,
+  )
 }

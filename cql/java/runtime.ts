@@ -8,6 +8,12 @@ import { TEXT_RUNTIME } from "./runtime-text.ts"
 import { VALUES_RUNTIME } from "./runtime-values.ts"
 
 export const JAVA_RUNTIME = [
-  `(() => {"use strict"; const J = {}`, VALUES_RUNTIME, TEXT_RUNTIME, PATTERNS_RUNTIME, COLLECTIONS_RUNTIME, DECIMALS_RUNTIME, CASSANDRA_RUNTIME,
+  `(() => {"use strict"; const J = {}`,
+  VALUES_RUNTIME,
+  TEXT_RUNTIME,
+  PATTERNS_RUNTIME,
+  COLLECTIONS_RUNTIME,
+  DECIMALS_RUNTIME,
+  CASSANDRA_RUNTIME,
   "Object.freeze(J); return J.make })()",
 ].join("\n")

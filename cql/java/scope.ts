@@ -51,18 +51,41 @@ export class Scope {
   }
 
   parameter(name: string, type: JavaType, index: number): Local {
-    return this.#add({ name, type, code: `p${index}`, origin: `"<parameter${index + 1}>"`, isFinal: false, constant: undefined, isCaught: false }, true)
+    return this.#add(
+      {
+        name,
+        type,
+        code: `p${index}`,
+        origin: `"<parameter${index + 1}>"`,
+        isFinal: false,
+        constant: undefined,
+        isCaught: false,
+      },
+      true,
+    )
   }
 
   /** A field of the class around the body, which local variables may hide. */
   field(name: string, type: JavaType): Local {
-    return this.#add({ name, type, code: name, origin: `"this.${name}"`, isFinal: true, constant: undefined, isCaught: false }, false)
+    return this.#add(
+      { name, type, code: name, origin: `"this.${name}"`, isFinal: true, constant: undefined, isCaught: false },
+      false,
+    )
   }
 
-  declare(name: string, type: JavaType, at: JavaNode, more: Partial<Pick<Local, "isFinal" | "constant" | "isCaught">> = {}): Local {
-    if (this.#blocks.some((block, index) => index > 0 && block.has(name))) throw new JavaError(at, `Duplicate local variable ${name}`)
+  declare(
+    name: string,
+    type: JavaType,
+    at: JavaNode,
+    more: Partial<Pick<Local, "isFinal" | "constant" | "isCaught">> = {},
+  ): Local {
+    if (this.#blocks.some((block, index) => index > 0 && block.has(name)))
+      throw new JavaError(at, `Duplicate local variable ${name}`)
     const origin = `"<local${this.#slot}>"`
-    return this.#add({ name, type, code: this.temporary(), origin, isFinal: false, constant: undefined, isCaught: false, ...more }, this.#read.has(name))
+    return this.#add(
+      { name, type, code: this.temporary(), origin, isFinal: false, constant: undefined, isCaught: false, ...more },
+      this.#read.has(name),
+    )
   }
 
   /** A variable of the translation's own. */

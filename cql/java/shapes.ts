@@ -6,17 +6,35 @@ import { type JavaType, type PrimitiveName, boxName, classType, primitive } from
 export type JavaShape = readonly (string | number | JavaShape)[]
 
 const PRIMITIVE: Readonly<Partial<Record<NativeTypeName, PrimitiveName>>> = {
-  boolean: "boolean", tinyint: "byte", smallint: "short", int: "int", bigint: "long", counter: "long", time: "long", float: "float", double: "double",
+  boolean: "boolean",
+  tinyint: "byte",
+  smallint: "short",
+  int: "int",
+  bigint: "long",
+  counter: "long",
+  time: "long",
+  float: "float",
+  double: "double",
 }
 const TYPES = "org.apache.cassandra.cql3.functions.types"
 const CLASSES: Readonly<Partial<Record<NativeTypeName, string>>> = {
-  ascii: "java.lang.String", text: "java.lang.String", blob: "java.nio.ByteBuffer", varint: "java.math.BigInteger", decimal: "java.math.BigDecimal", uuid: "java.util.UUID",
-  timeuuid: "java.util.UUID", inet: "java.net.InetAddress", timestamp: "java.util.Date", date: `${TYPES}.LocalDate`, duration: `${TYPES}.Duration`,
+  ascii: "java.lang.String",
+  text: "java.lang.String",
+  blob: "java.nio.ByteBuffer",
+  varint: "java.math.BigInteger",
+  decimal: "java.math.BigDecimal",
+  uuid: "java.util.UUID",
+  timeuuid: "java.util.UUID",
+  inet: "java.net.InetAddress",
+  timestamp: "java.util.Date",
+  date: `${TYPES}.LocalDate`,
+  duration: `${TYPES}.Duration`,
 }
 
 /** `isPrimitive`: the value is never null, and Cassandra hands it over without a box. */
 export function javaTypeOf(type: CqlType, isPrimitive: boolean): JavaType {
-  const inner = (element: CqlType): JavaType => (element.kind === "native" && element.name === "timeuuid" ? classType("java.util.UUID") : javaTypeOf(element, false))
+  const inner = (element: CqlType): JavaType =>
+    element.kind === "native" && element.name === "timeuuid" ? classType("java.util.UUID") : javaTypeOf(element, false)
   switch (type.kind) {
     case "native": {
       const name = PRIMITIVE[type.name]
@@ -52,7 +70,11 @@ export function javaShapeOf(type: CqlType): JavaShape {
     case "tuple":
       return ["tuple", ...type.elements.map(javaShapeOf)]
     case "udt":
-      return ["udt", `${type.keyspace}.${type.name}`, ...type.fields.map((field): JavaShape => [field.name, javaShapeOf(field.type)])]
+      return [
+        "udt",
+        `${type.keyspace}.${type.name}`,
+        ...type.fields.map((field): JavaShape => [field.name, javaShapeOf(field.type)]),
+      ]
   }
 }
 
@@ -61,7 +83,16 @@ export function userTypesIn(types: readonly CqlType[]): Record<string, JavaShape
   const found: Record<string, JavaShape> = {}
   const look = (type: CqlType): void => {
     if (type.kind === "udt") found[type.name] = javaShapeOf(type)
-    const inner = type.kind === "native" ? [] : type.kind === "map" ? [type.key, type.value] : type.kind === "tuple" ? type.elements : type.kind === "udt" ? type.fields.map((field) => field.type) : [type.element]
+    const inner =
+      type.kind === "native"
+        ? []
+        : type.kind === "map"
+          ? [type.key, type.value]
+          : type.kind === "tuple"
+            ? type.elements
+            : type.kind === "udt"
+              ? type.fields.map((field) => field.type)
+              : [type.element]
     inner.forEach(look)
   }
   types.forEach(look)

@@ -6,7 +6,18 @@
 import { pushAll } from "../../data/arrays.ts"
 import { UNCHECKED } from "./library-exceptions.ts"
 import { commonType } from "./class-table.ts"
-import { BOOLEAN, type ClassType, type JavaType, OBJECT, VOID, classType, erasedText, primitiveOf, typeText, upper } from "./java-type.ts"
+import {
+  BOOLEAN,
+  type ClassType,
+  type JavaType,
+  OBJECT,
+  VOID,
+  classType,
+  erasedText,
+  primitiveOf,
+  typeText,
+  upper,
+} from "./java-type.ts"
 import { type Constant, constantCode, fits } from "./constants.ts"
 import { Expressions, refuseNode, typeOf } from "./expressions.ts"
 import { type Local, type Scope, common } from "./scope.ts"
@@ -30,7 +41,12 @@ interface Left {
   readonly prefix: string
 }
 
-const EXPRESSION_STATEMENTS = new Set(["AssignmentExpression", "UpdateExpression", "MethodInvocation", "ObjectCreationExpression"])
+const EXPRESSION_STATEMENTS = new Set([
+  "AssignmentExpression",
+  "UpdateExpression",
+  "MethodInvocation",
+  "ObjectCreationExpression",
+])
 
 export class Statements {
   readonly #scope: Scope
@@ -51,12 +67,19 @@ export class Statements {
   /** The code of a whole body. */
   body(program: JavaNode): string {
     const code = this.#all(program.children)
-    if (this.#isReached) throw new JavaError({ line: program.text.split("\n").length }, `This method must return a result of type ${typeText(this.#returns)}`)
+    if (this.#isReached)
+      throw new JavaError(
+        { line: program.text.split("\n").length },
+        `This method must return a result of type ${typeText(this.#returns)}`,
+      )
     return code
   }
 
   #all(nodes: readonly JavaNode[]): string {
-    return nodes.filter(({ name }) => name !== "{" && name !== "}").map((node) => this.#statement(node)).join("\n")
+    return nodes
+      .filter(({ name }) => name !== "{" && name !== "}")
+      .map((node) => this.#statement(node))
+      .join("\n")
   }
 
   #statement(node: JavaNode): string {
@@ -107,24 +130,37 @@ export class Statements {
   }
 
   #effect(node: JavaNode): string {
-    if (!EXPRESSION_STATEMENTS.has(node.name)) throw new JavaError(node, "The left-hand side of an assignment must be a variable")
-    return (node.name === "UpdateExpression" ? this.#expressions.update(node, false) : this.#expressions.value(node)).code
+    if (!EXPRESSION_STATEMENTS.has(node.name))
+      throw new JavaError(node, "The left-hand side of an assignment must be a variable")
+    return (node.name === "UpdateExpression" ? this.#expressions.update(node, false) : this.#expressions.value(node))
+      .code
   }
 
   #declaration(node: JavaNode): string {
     const modifiers = partOf(node, "Modifiers")
-    if (modifiers !== null && modifiers.text !== "final") throw new JavaError(node, "Illegal modifier for a local variable; only final is permitted")
+    if (modifiers !== null && modifiers.text !== "final")
+      throw new JavaError(node, "Illegal modifier for a local variable; only final is permitted")
     const written = partsOf(node).find(({ name }) => name !== "Modifiers") as JavaNode
-    return node.children.filter(({ name }) => name === "VariableDeclarator").map((declarator) => {
-      const name = child(declarator, 0).text
-      const dimensions = declarator.children.filter((each) => each.name === "Dimension").length
-      const initializer = partOf(declarator, "AssignOp") === null ? null : (partsOf(declarator).at(-1) as JavaNode)
-      return this.#declared(name, this.#declaredType(written, dimensions, initializer), initializer, { node, isFinal: modifiers !== null })
-    }).join(" ")
+    return node.children
+      .filter(({ name }) => name === "VariableDeclarator")
+      .map((declarator) => {
+        const name = child(declarator, 0).text
+        const dimensions = declarator.children.filter((each) => each.name === "Dimension").length
+        const initializer = partOf(declarator, "AssignOp") === null ? null : (partsOf(declarator).at(-1) as JavaNode)
+        return this.#declared(name, this.#declaredType(written, dimensions, initializer), initializer, {
+          node,
+          isFinal: modifiers !== null,
+        })
+      })
+      .join(" ")
   }
 
   #declaredType(written: JavaNode, dimensions: number, initializer: JavaNode | null): JavaType {
-    if (written.name !== "var") return Array.from({ length: dimensions }).reduce<JavaType>((element) => ({ kind: "array", element }), typeOf(written))
+    if (written.name !== "var")
+      return Array.from({ length: dimensions }).reduce<JavaType>(
+        (element) => ({ kind: "array", element }),
+        typeOf(written),
+      )
     if (initializer === null) throw new JavaError(written, "Cannot use 'var' on variable without initializer")
     const before = new Set(this.#scope.assigned)
     const { type } = this.#expressions.value(initializer)
@@ -132,7 +168,12 @@ export class Statements {
     return type.kind === "null" || type.kind === "void" ? OBJECT : type
   }
 
-  #declared(name: string, type: JavaType, initializer: JavaNode | null, { node, isFinal }: { readonly node: JavaNode; readonly isFinal: boolean }): string {
+  #declared(
+    name: string,
+    type: JavaType,
+    initializer: JavaNode | null,
+    { node, isFinal }: { readonly node: JavaNode; readonly isFinal: boolean },
+  ): string {
     if (type === VOID) throw new JavaError(node, `void is an invalid type for the variable ${name}`)
     // The initializer is looked at first: a variable is not seen in its own.
     const value = initializer === null ? null : this.#expressions.initial(initializer, type)
@@ -158,14 +199,27 @@ export class Statements {
   }
 
   #if(node: JavaNode): string {
-    const [, test, ifTrue, , ifFalse] = node.children as [JavaNode, JavaNode, JavaNode, JavaNode | undefined, JavaNode | undefined]
+    const [, test, ifTrue, , ifFalse] = node.children as [
+      JavaNode,
+      JavaNode,
+      JavaNode,
+      JavaNode | undefined,
+      JavaNode | undefined,
+    ]
     const condition = this.#expressions.condition(test)
-    const [a, b] = this.#either(() => this.#scoped(() => this.#statement(ifTrue)), () => (ifFalse === undefined ? "" : this.#scoped(() => this.#statement(ifFalse))))
+    const [a, b] = this.#either(
+      () => this.#scoped(() => this.#statement(ifTrue)),
+      () => (ifFalse === undefined ? "" : this.#scoped(() => this.#statement(ifFalse))),
+    )
     return `if (${condition.code}) { ${a} }${ifFalse === undefined ? "" : ` else { ${b} }`}`
   }
 
   /** Translates what a break may leave, and says whether one does. */
-  #leavable(more: Pick<Jump, "isLoop" | "isSwitch">, translate: () => string, label: string | null = this.#takeLabel()): Left {
+  #leavable(
+    more: Pick<Jump, "isLoop" | "isSwitch">,
+    translate: () => string,
+    label: string | null = this.#takeLabel(),
+  ): Left {
     const jump: Jump = { label, ...more, breaks: [], isContinued: false }
     this.#jumps.push(jump)
     const code = translate()
@@ -185,7 +239,14 @@ export class Statements {
     if (this.#isReached) this.#scope.assigned = common(ways)
   }
 
-  #loop(node: JavaNode, { test, body, update = [] }: { readonly test: JavaNode | null; readonly body: JavaNode; readonly update?: readonly JavaNode[] }): string {
+  #loop(
+    node: JavaNode,
+    {
+      test,
+      body,
+      update = [],
+    }: { readonly test: JavaNode | null; readonly body: JavaNode; readonly update?: readonly JavaNode[] },
+  ): string {
     const condition = test === null ? constantValue(BOOLEAN, true) : this.#expressions.condition(test)
     if (condition.constant === false) throw new JavaError(node, "Unreachable code")
     const after = new Set(this.#scope.assigned)
@@ -221,8 +282,14 @@ export class Statements {
       const rest = declaration === null ? inside : inside.slice(1)
       const firstEnd = declaration === null ? rest.findIndex(({ name }) => name === ";") : -1
       const testEnd = rest.findIndex(({ name }, index) => name === ";" && index > firstEnd)
-      const expressions = (from: number, to: number): readonly JavaNode[] => rest.slice(from, to).filter(({ name }) => name !== ",")
-      const start = declaration === null ? expressions(0, firstEnd).map((each) => `${this.#effect(each)};`).join(" ") : this.#declaration(declaration)
+      const expressions = (from: number, to: number): readonly JavaNode[] =>
+        rest.slice(from, to).filter(({ name }) => name !== ",")
+      const start =
+        declaration === null
+          ? expressions(0, firstEnd)
+              .map((each) => `${this.#effect(each)};`)
+              .join(" ")
+          : this.#declaration(declaration)
       return `${start} ${this.#loop(node, { test: expressions(firstEnd + 1, testEnd)[0] ?? null, body, update: expressions(testEnd + 1, rest.length) })}`
     })
   }
@@ -242,12 +309,23 @@ export class Statements {
       const value = assigned({ type: element, code: one }, type, node)
       const after = new Set(this.#scope.assigned)
       this.#scope.assigned.add(local)
-      const { code, jump, prefix } = this.#leavable({ isLoop: true, isSwitch: false }, () => this.#scoped(() => this.#statement(body)))
+      const { code, jump, prefix } = this.#leavable({ isLoop: true, isSwitch: false }, () =>
+        this.#scoped(() => this.#statement(body)),
+      )
       this.#scope.assigned = after
       this.#leave(jump, true)
-      const [start, test, next] = values.type.kind === "array"
-        ? [`${from} = ${someCode(values, "Cannot read the array length")}, ${at} = 0`, `${at} < ${from}.length`, `${from}[${at}++]`]
-        : [`${from} = ${someCode(values, `Cannot invoke "${erasedText(values.type)}.iterator()"`)}.iterator()`, `${from}.hasNext()`, `${from}.next()`]
+      const [start, test, next] =
+        values.type.kind === "array"
+          ? [
+              `${from} = ${someCode(values, "Cannot read the array length")}, ${at} = 0`,
+              `${at} < ${from}.length`,
+              `${from}[${at}++]`,
+            ]
+          : [
+              `${from} = ${someCode(values, `Cannot invoke "${erasedText(values.type)}.iterator()"`)}.iterator()`,
+              `${from}.hasNext()`,
+              `${from}.next()`,
+            ]
       return `${prefix}for (${start}; ${test};) { ${one} = ${next}; ${local.code} = ${value.code}; ${code} }`
     })
   }
@@ -255,7 +333,8 @@ export class Statements {
   #elementOf({ type }: Value, at: JavaNode): JavaType {
     if (type.kind === "array") return type.element
     const iterable = type.kind === "class" ? classes().asSupertype(type, "java.lang.Iterable") : null
-    if (iterable === null) throw new JavaError(at, "Can only iterate over an array or an instance of java.lang.Iterable")
+    if (iterable === null)
+      throw new JavaError(at, "Can only iterate over an array or an instance of java.lang.Iterable")
     return upper(iterable.args[0] ?? OBJECT)
   }
 
@@ -263,20 +342,29 @@ export class Statements {
     const value = this.#expressions.value(child(node, 1))
     const type = primitiveOf(value.type)
     if (type === null || !["byte", "short", "char", "int"].includes(type)) {
-      throw new JavaError(child(node, 1), `Cannot switch on a value of type ${typeText(value.type)}. Only convertible int values, strings or enum variables are permitted`)
+      throw new JavaError(
+        child(node, 1),
+        `Cannot switch on a value of type ${typeText(value.type)}. Only convertible int values, strings or enum variables are permitted`,
+      )
     }
     const before = new Set(this.#scope.assigned)
     const cases = new Set<Constant | null>()
-    const { code, jump } = this.#leavable({ isLoop: false, isSwitch: true }, () => this.#scoped(() => {
-      this.#isReached = false
-      return (partOf(node, "SwitchBlock") as JavaNode).children.filter(({ name }) => !["{", "}", ":"].includes(name)).map((part) => {
-        if (part.name === "SwitchRule") throw new JavaError(part, "Arrow in case statement supported from Java 14 onwards only")
-        if (part.name !== "SwitchLabel") return this.#statement(part)
-        this.#scope.assigned = this.#isReached ? common([before, this.#scope.assigned]) : new Set(before)
-        this.#isReached = true
-        return this.#case(part, type, cases)
-      }).join("\n")
-    }))
+    const { code, jump } = this.#leavable({ isLoop: false, isSwitch: true }, () =>
+      this.#scoped(() => {
+        this.#isReached = false
+        return (partOf(node, "SwitchBlock") as JavaNode).children
+          .filter(({ name }) => !["{", "}", ":"].includes(name))
+          .map((part) => {
+            if (part.name === "SwitchRule")
+              throw new JavaError(part, "Arrow in case statement supported from Java 14 onwards only")
+            if (part.name !== "SwitchLabel") return this.#statement(part)
+            this.#scope.assigned = this.#isReached ? common([before, this.#scope.assigned]) : new Set(before)
+            this.#isReached = true
+            return this.#case(part, type, cases)
+          })
+          .join("\n")
+      }),
+    )
     const isReached = this.#isReached || !cases.has(null) || cases.size === 0
     if (!cases.has(null)) this.#scope.assigned = before
     this.#leave(jump, isReached)
@@ -290,14 +378,17 @@ export class Statements {
       cases.add(null)
       return "default:"
     }
-    return values.map((each) => {
-      const { constant, type: own } = this.#expressions.value(each)
-      if (constant === undefined) throw new JavaError(each, "case expressions must be constant expressions")
-      if (!fits(constant, type as "int")) throw new JavaError(each, `Type mismatch: cannot convert from ${typeText(own)} to ${type}`)
-      if (cases.has(constant)) throw new JavaError(each, "Duplicate case")
-      cases.add(constant)
-      return `case ${constantCode(constant)}:`
-    }).join(" ")
+    return values
+      .map((each) => {
+        const { constant, type: own } = this.#expressions.value(each)
+        if (constant === undefined) throw new JavaError(each, "case expressions must be constant expressions")
+        if (!fits(constant, type as "int"))
+          throw new JavaError(each, `Type mismatch: cannot convert from ${typeText(own)} to ${type}`)
+        if (cases.has(constant)) throw new JavaError(each, "Duplicate case")
+        cases.add(constant)
+        return `case ${constantCode(constant)}:`
+      })
+      .join(" ")
   }
 
   #labeled(node: JavaNode): string {
@@ -308,7 +399,11 @@ export class Statements {
       this.#label = label
       return this.#statement(body)
     }
-    const { code, jump, prefix } = this.#leavable({ isLoop: false, isSwitch: false }, () => this.#scoped(() => this.#statement(body)), label)
+    const { code, jump, prefix } = this.#leavable(
+      { isLoop: false, isSwitch: false },
+      () => this.#scoped(() => this.#statement(body)),
+      label,
+    )
     this.#leave(jump, this.#isReached)
     return `${prefix}{ ${code} }`
   }
@@ -316,8 +411,16 @@ export class Statements {
   #jump(node: JavaNode): string {
     const isBreak = node.name === "BreakStatement"
     const label = partOf(node, "Label")?.text ?? null
-    const target = this.#jumps.findLast((jump) => (label === null ? jump.isLoop || (isBreak && jump.isSwitch) : jump.label === label))
-    if (target === undefined) throw new JavaError(node, label === null ? `${isBreak ? "break" : "continue"} cannot be used outside of a loop${isBreak ? " or a switch" : ""}` : `The label ${label} is missing`)
+    const target = this.#jumps.findLast((jump) =>
+      label === null ? jump.isLoop || (isBreak && jump.isSwitch) : jump.label === label,
+    )
+    if (target === undefined)
+      throw new JavaError(
+        node,
+        label === null
+          ? `${isBreak ? "break" : "continue"} cannot be used outside of a loop${isBreak ? " or a switch" : ""}`
+          : `The label ${label} is missing`,
+      )
     if (!isBreak && !target.isLoop) throw new JavaError(node, "continue cannot be used outside of a loop")
     if (isBreak) target.breaks.push(new Set(this.#scope.assigned))
     else target.isContinued = true
@@ -327,7 +430,8 @@ export class Statements {
 
   #return(node: JavaNode): string {
     const [, written] = partsOf(node)
-    if (written === undefined) throw new JavaError(node, `This method must return a result of type ${typeText(this.#returns)}`)
+    if (written === undefined)
+      throw new JavaError(node, `This method must return a result of type ${typeText(this.#returns)}`)
     const value = assigned(this.#expressions.value(written, this.#returns), this.#returns, written)
     this.#isReached = false
     return `return ${value.code};`
@@ -336,10 +440,15 @@ export class Statements {
   #throw(node: JavaNode): string {
     const value = this.#expressions.value(child(node, 1))
     const { type } = value
-    if (type.kind !== "null" && !classes().isSubtype(type, THROWABLE)) throw new JavaError(node, `No exception of type ${typeText(type)} can be thrown; an exception type must be a subclass of Throwable`)
+    if (type.kind !== "null" && !classes().isSubtype(type, THROWABLE))
+      throw new JavaError(
+        node,
+        `No exception of type ${typeText(type)} can be thrown; an exception type must be a subclass of Throwable`,
+      )
     const local = child(node, 1).name === "Identifier" ? this.#scope.find(child(node, 1).text) : null
     const isChecked = type.kind !== "null" && !UNCHECKED.some((name) => classes().isSubtype(type, classType(name)))
-    if (isChecked && local?.isCaught !== true && !this.#caught.some((caught) => classes().isSubtype(type, caught))) throw new JavaError(node, `Unhandled exception type ${typeText(type)}`)
+    if (isChecked && local?.isCaught !== true && !this.#caught.some((caught) => classes().isSubtype(type, caught)))
+      throw new JavaError(node, `Unhandled exception type ${typeText(type)}`)
     this.#isReached = false
     return `throw ${someCode(value, "Cannot throw exception")};`
   }
@@ -347,8 +456,11 @@ export class Statements {
   #try(node: JavaNode): string {
     const clauses = node.children.filter(({ name }) => name === "CatchClause")
     const last = partOf(node, "FinallyClause")
-    if (clauses.length === 0 && last === null) throw new JavaError(node, 'Syntax error, insert "Finally" to complete BlockStatements')
-    const types = clauses.map((clause) => partsOf(partOf(child(clause, 1), "CatchType") as JavaNode).map((each) => this.#thrownType(each)))
+    if (clauses.length === 0 && last === null)
+      throw new JavaError(node, 'Syntax error, insert "Finally" to complete BlockStatements')
+    const types = clauses.map((clause) =>
+      partsOf(partOf(child(clause, 1), "CatchType") as JavaNode).map((each) => this.#thrownType(each)),
+    )
     const before = new Set(this.#scope.assigned)
     pushAll(this.#caught, types.flat())
     let code = `try ${this.#statement(child(node, 1))}`
@@ -362,7 +474,8 @@ export class Statements {
       if (this.#isReached) ways.push(this.#scope.assigned)
       return branch
     })
-    if (branches.length > 0) code += ` catch (thrown) { ${name} = thrown; ${branches.join(" else ")} else throw thrown }`
+    if (branches.length > 0)
+      code += ` catch (thrown) { ${name} = thrown; ${branches.join(" else ")} else throw thrown }`
     this.#isReached = ways.length > 0
     this.#scope.assigned = ways.length > 0 ? common(ways) : before
     return last === null ? code : `${code} finally ${this.#finally(last, before)}`
@@ -382,8 +495,16 @@ export class Statements {
     const names = types.flatMap((type) => classes().subclassesOf(type.name))
     return this.#scoped(() => {
       const definition = partOf(child(clause, 1), "Definition") as JavaNode
-      const type = types.reduce<JavaType>((all, each) => (classes().isSubtype(each, all) ? all : commonType(classes(), all, each)), types[0] as JavaType)
-      const local = this.#scope.declare(definition.text, classes().isSubtype(type, THROWABLE) ? type : classType("java.lang.Exception"), clause, { isCaught: true })
+      const type = types.reduce<JavaType>(
+        (all, each) => (classes().isSubtype(each, all) ? all : commonType(classes(), all, each)),
+        types[0] as JavaType,
+      )
+      const local = this.#scope.declare(
+        definition.text,
+        classes().isSubtype(type, THROWABLE) ? type : classType("java.lang.Exception"),
+        clause,
+        { isCaught: true },
+      )
       this.#scope.assigned.add(local)
       return `if (J.isThrown(${name}, ${JSON.stringify(names)})) { ${local.code} = ${name}; ${this.#statement(child(clause, 2))} }`
     })
@@ -391,11 +512,16 @@ export class Statements {
 
   #thrownType(node: JavaNode): ClassType {
     const type = typeOf(node)
-    if (type.kind !== "class" || !classes().isSubtype(type, THROWABLE)) throw new JavaError(node, `No exception of type ${typeText(type)} can be thrown; an exception type must be a subclass of Throwable`)
+    if (type.kind !== "class" || !classes().isSubtype(type, THROWABLE))
+      throw new JavaError(
+        node,
+        `No exception of type ${typeText(type)} can be thrown; an exception type must be a subclass of Throwable`,
+      )
     return type
   }
 }
 
 const THROWABLE = classType("java.lang.Throwable")
 /** Labels may be words of JavaScript's, or have letters that it does not take. */
-const nameOf = (label: string): string => `label_${label.replaceAll(/[^A-Za-z0-9]/gu, (character) => `$${character.codePointAt(0)}_`)}`
+const nameOf = (label: string): string =>
+  `label_${label.replaceAll(/[^A-Za-z0-9]/gu, (character) => `$${character.codePointAt(0)}_`)}`

@@ -97,7 +97,12 @@ function firstError(text: string, parser: JavaParser): number {
 }
 
 function syntaxError(line: number, text: string): JavaError {
-  return new JavaError({ line }, text === "" ? 'Syntax error, insert ";" to complete BlockStatements' : `Syntax error on token "${text}", delete this token`)
+  return new JavaError(
+    { line },
+    text === ""
+      ? 'Syntax error, insert ";" to complete BlockStatements'
+      : `Syntax error on token "${text}", delete this token`,
+  )
 }
 
 /**
@@ -107,19 +112,23 @@ function syntaxError(line: number, text: string): JavaError {
 function withoutJoinedBrackets(body: string): string {
   if (!body.includes(">>")) return body
   let depth = 0
-  return body.replaceAll(/"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|[\w$.,?&[\]\s]+|<|>+|[\s\S]/g, (token) => {
-    if (token === "<") depth++
-    else if (token[0] === ">") {
-      const isEnd = token.length > 1 && depth >= token.length
-      depth = Math.max(0, depth - token.length)
-      return isEnd ? token.split("").join(" ") : token
-    } else if (!/^[\w$.,?&[\]\s]/.test(token)) depth = 0
-    return token
-  })
+  return body.replaceAll(
+    /"(?:\\.|[^"\\\n])*"?|'(?:\\.|[^'\\\n])*'?|\/\/.*|\/\*[\s\S]*?(?:\*\/|$)|[\w$.,?&[\]\s]+|<|>+|[\s\S]/g,
+    (token) => {
+      if (token === "<") depth++
+      else if (token[0] === ">") {
+        const isEnd = token.length > 1 && depth >= token.length
+        depth = Math.max(0, depth - token.length)
+        return isEnd ? token.split("").join(" ") : token
+      } else if (!/^[\w$.,?&[\]\s]/.test(token)) depth = 0
+      return token
+    },
+  )
 }
 
 /** Children that are more than punctuation. */
-export const partsOf = (node: JavaNode): readonly JavaNode[] => node.children.filter(({ name }) => /^[A-Za-z]/.test(name))
+export const partsOf = (node: JavaNode): readonly JavaNode[] =>
+  node.children.filter(({ name }) => /^[A-Za-z]/.test(name))
 
 export function partOf(node: JavaNode, name: string): JavaNode | null {
   return node.children.find((child) => child.name === name) ?? null

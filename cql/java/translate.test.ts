@@ -18,7 +18,14 @@ const strict = newSandbox(20)
 /** An int made of an int, or what went wrong. */
 function run(body: string, value = 1, sandbox = strict): number | string | undefined {
   try {
-    const script = sandbox.compile({ language: "java", calledOnNullInput: false, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body })
+    const script = sandbox.compile({
+      language: "java",
+      calledOnNullInput: false,
+      argumentNames: ["x"],
+      argumentTypes: [type("int")],
+      returnType: type("int"),
+      body,
+    })
     return script([encodeValue(type("int"), value)])?.readInt32BE(0)
   } catch (error) {
     if (error instanceof ScriptError) return error.message
@@ -35,12 +42,15 @@ describe("what functions do not have is refused by name, with its line", () => {
     ["assert x > 1; return 1;", "Line 1: An assert statement is not available in functions\n"],
     ["synchronized (this) { return 1; }", "Line 1: A synchronized statement is not available in functions\n"],
     ["\n\nreturn this.hashCode();", "Line 3: this is not available in functions\n"],
-    ["return (int) System.currentTimeMillis();", "Line 1: The method currentTimeMillis() is undefined for the type System\n"],
+    [
+      "return (int) System.currentTimeMillis();",
+      "Line 1: The method currentTimeMillis() is undefined for the type System\n",
+    ],
     ["return (int) new Date().getTime();", "Line 1: The constructor Date() is undefined\n"],
     ["return UUID.randomUUID().hashCode();", "Line 1: The method randomUUID() is undefined for the type UUID\n"],
     ["return Runtime.getRuntime().availableProcessors();", "Line 1: Runtime cannot be resolved\n"],
-    ["return \"a\" == new String(\"a\") ? 1 : 2;", "Line 1: == between texts is not available in functions: use equals\n"],
-    ["return 1", "Line 1: Syntax error, insert \";\" to complete BlockStatements\n"],
+    ['return "a" == new String("a") ? 1 : 2;', "Line 1: == between texts is not available in functions: use equals\n"],
+    ["return 1", 'Line 1: Syntax error, insert ";" to complete BlockStatements\n'],
     [`return ${"(".repeat(500)}x${")".repeat(500)};`, "Line 1: The body is nested too deeply\n"],
   ])("%s", (body, message) => {
     expect(run(body)).toBe(message)
@@ -49,33 +59,66 @@ describe("what functions do not have is refused by name, with its line", () => {
 
 test.each([
   ["run for ever", "while (true) { x++; }", "ran longer than 20ms"],
-  ["catch that it was stopped", "while (true) { try { while (true) { x++; } } catch (Throwable e) { } finally { x = 0; } }", "ran longer than 20ms"],
-  ["take all memory", "List<long[]> all = new ArrayList<long[]>(); while (true) { all.add(new long[100000]); }", "InternalError: out of memory"],
-  ["take it by text", "String s = \"ab\"; while (true) { s += s + x; }", /^InternalError: (?:out of memory|string too long)$/],
+  [
+    "catch that it was stopped",
+    "while (true) { try { while (true) { x++; } } catch (Throwable e) { } finally { x = 0; } }",
+    "ran longer than 20ms",
+  ],
+  [
+    "take all memory",
+    "List<long[]> all = new ArrayList<long[]>(); while (true) { all.add(new long[100000]); }",
+    "InternalError: out of memory",
+  ],
+  [
+    "take it by text",
+    'String s = "ab"; while (true) { s += s + x; }',
+    /^InternalError: (?:out of memory|string too long)$/,
+  ],
 ])("a body cannot %s, and the next call is as good as ever", (_what, body, message) => {
   expect(run(body)).toEqual(typeof message === "string" ? message : expect.stringMatching(message))
   expect(run("return x + 1;", 2_147_483_647)).toBe(-2_147_483_648)
 })
 
 test("constants that double are not worked out here, but where memory is bounded", () => {
-  const doubled = Array.from({ length: 31 }, (_, index) => `final String s${index + 1} = s${index} + s${index};`).join(" ")
-  expect(run(`final String s0 = "ab"; ${doubled} return s31.length();`)).toEqual(expect.stringMatching(/^(?:InternalError: (?:out of memory|string too long)|RangeError)/))
-  expect(run("final String a = \"ab\"; final String b = a + a; return (b == \"abab\") ? b.length() : 0;")).toBe(4)
+  const doubled = Array.from({ length: 31 }, (_, index) => `final String s${index + 1} = s${index} + s${index};`).join(
+    " ",
+  )
+  expect(run(`final String s0 = "ab"; ${doubled} return s31.length();`)).toEqual(
+    expect.stringMatching(/^(?:InternalError: (?:out of memory|string too long)|RangeError)/),
+  )
+  expect(run('final String a = "ab"; final String b = a + a; return (b == "abab") ? b.length() : 0;')).toBe(4)
 })
 
 test("names and texts of a body reach the sandbox as data only", () => {
-  expect(run("int J = 1, v0 = 2, p0 = 3, undefined = 4, arguments = 5, let = 6; return J + v0 + p0 + undefined + arguments + let + x;", 100)).toBe(121)
+  expect(
+    run(
+      "int J = 1, v0 = 2, p0 = 3, undefined = 4, arguments = 5, let = 6; return J + v0 + p0 + undefined + arguments + let + x;",
+      100,
+    ),
+  ).toBe(121)
   expect(run("return \"\\\"); throw 1; (\\u2028${x}`'\".length() + (\"\" + '\\'' + '\\n').length();")).toBe(23)
-  for (const label of ["label", "in", "$a_1", "\u00e9\u00d7\u2028throw"]) expect(run(`${label}: for (int i = 0; ; i++) { if (i > x) break ${label}; }\nreturn x;`)).toBe(1)
+  for (const label of ["label", "in", "$a_1", "\u00e9\u00d7\u2028throw"])
+    expect(run(`${label}: for (int i = 0; ; i++) { if (i > x) break ${label}; }\nreturn x;`)).toBe(1)
 })
 
 test("brackets that close two lists of types are no shift, and shifts stay shifts", () => {
-  expect(run("Map<String,List<Integer>> m = new HashMap<>(); Map<String,Map<String,List<Integer>>> n = null; m.put(\">>\", Arrays.asList(x >> 1, x >>> 1)); return m.get(\">>\").size() + (n == null ? 64 >> 2 : 0);")).toBe(18)
+  expect(
+    run(
+      'Map<String,List<Integer>> m = new HashMap<>(); Map<String,Map<String,List<Integer>>> n = null; m.put(">>", Arrays.asList(x >> 1, x >>> 1)); return m.get(">>").size() + (n == null ? 64 >> 2 : 0);',
+    ),
+  ).toBe(18)
 })
 
 test("CALLED ON NULL INPUT makes arguments and the result boxes, which may be null", () => {
   const call = (calledOnNullInput: boolean, body: string): Buffer | null =>
-    strict.compile({ language: "java", calledOnNullInput, argumentNames: ["x"], argumentTypes: [type("int")], returnType: type("int"), body })([encodeValue(type("int"), 7)])
+    strict.compile({
+      language: "java",
+      calledOnNullInput,
+      argumentNames: ["x"],
+      argumentTypes: [type("int")],
+      returnType: type("int"),
+      body,
+    })([encodeValue(type("int"), 7)])
   expect(call(true, "Integer y = x; return y;")?.readInt32BE(0)).toBe(7)
   expect(call(false, "Integer y = x; return y;")?.readInt32BE(0)).toBe(7)
   expect(call(true, "return null;")).toBeNull()
@@ -98,8 +141,13 @@ describe("a body that is no Java is refused at once, however long it is", () => 
 test("numbers whose digits would take seconds are refused", () => {
   const begun = process.cpuUsage()
   const sandbox = newSandbox(1000)
-  for (const number of ["java.math.BigInteger.valueOf(7).pow(300000)", 'new java.math.BigDecimal("1e200000").add(java.math.BigDecimal.ONE)']) {
-    expect(run(`return ${number}.toString().length();`, 1, sandbox)).toBe("java.lang.ArithmeticException: BigInteger would overflow supported range")
+  for (const number of [
+    "java.math.BigInteger.valueOf(7).pow(300000)",
+    'new java.math.BigDecimal("1e200000").add(java.math.BigDecimal.ONE)',
+  ]) {
+    expect(run(`return ${number}.toString().length();`, 1, sandbox)).toBe(
+      "java.lang.ArithmeticException: BigInteger would overflow supported range",
+    )
   }
   expect(run("return java.math.BigInteger.valueOf(10).pow(60000).toString().length();", 1, sandbox)).toBe(60_001)
   expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
@@ -109,8 +157,16 @@ test("a body has a greatest length", () => {
   expect(run(`return 1; ${" ".repeat(100_000)}`)).toBe("Line 1: The body is longer than 100000 characters\n")
 })
 
-test.each([["a*+", "*+"], ["[a[b]]", "["], ["[a&&b]", "&&"], ["a(?i)b", "(?i"], ["(?>a)", "(?>"]])("the pattern %s is refused, not read otherwise", (pattern, piece) => {
-  expect(run(`return "a".split("${pattern}").length;`)).toContain(`PatternSyntaxException: ${piece} is not available in patterns`)
+test.each([
+  ["a*+", "*+"],
+  ["[a[b]]", "["],
+  ["[a&&b]", "&&"],
+  ["a(?i)b", "(?i"],
+  ["(?>a)", "(?>"],
+])("the pattern %s is refused, not read otherwise", (pattern, piece) => {
+  expect(run(`return "a".split("${pattern}").length;`)).toContain(
+    `PatternSyntaxException: ${piece} is not available in patterns`,
+  )
 })
 
 test("a pattern that backtracks without end is stopped", () => {

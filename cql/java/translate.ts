@@ -25,7 +25,10 @@ export interface JavaFunction {
 const CONTEXT: ClassType = classType("org.apache.cassandra.cql3.functions.UDFContext")
 
 /** A function expression that takes the runtime, the context and the arguments. Throws JavaError. */
-export function translateJava({ argumentNames, argumentTypes, returnType, calledOnNullInput, body }: JavaFunction, parser: JavaParser): string {
+export function translateJava(
+  { argumentNames, argumentTypes, returnType, calledOnNullInput, body }: JavaFunction,
+  parser: JavaParser,
+): string {
   const program = parseBody(body, parser)
   const scope = new Scope(namesRead(program))
   scope.assigned.add(scope.field("udfContext", CONTEXT))
@@ -41,10 +44,17 @@ export function translateJava({ argumentNames, argumentTypes, returnType, called
 }
 
 /** What the runtime's `make` is told about a function, as JSON. */
-export function describeFunction({ argumentNames, argumentTypes, returnType, calledOnNullInput }: JavaFunction, isEncoded: boolean): string {
+export function describeFunction(
+  { argumentNames, argumentTypes, returnType, calledOnNullInput }: JavaFunction,
+  isEncoded: boolean,
+): string {
   return JSON.stringify({
-    names: argumentNames, types: argumentTypes.map(javaShapeOf), primitives: argumentTypes.map((type) => javaTypeOf(type, !calledOnNullInput).kind === "primitive"),
-    returned: javaShapeOf(returnType), isEncoded, userTypes: userTypesIn([...argumentTypes, returnType]),
+    names: argumentNames,
+    types: argumentTypes.map(javaShapeOf),
+    primitives: argumentTypes.map((type) => javaTypeOf(type, !calledOnNullInput).kind === "primitive"),
+    returned: javaShapeOf(returnType),
+    isEncoded,
+    userTypes: userTypesIn([...argumentTypes, returnType]),
   })
 }
 

@@ -7,7 +7,19 @@ import { EXCEPTION_CLASSES } from "./library-exceptions.ts"
 import { LANG_LIBRARY } from "./library-lang.ts"
 import { UTIL_LIBRARY } from "./library-util.ts"
 import { type Constant, constantCode, convertConstant, fits } from "./constants.ts"
-import { type JavaType, type PrimitiveName, boxName, boxed, classType, erasedText, isReference, primitive, primitiveOf, typeText, widens } from "./java-type.ts"
+import {
+  type JavaType,
+  type PrimitiveName,
+  boxName,
+  boxed,
+  classType,
+  erasedText,
+  isReference,
+  primitive,
+  primitiveOf,
+  typeText,
+  widens,
+} from "./java-type.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
 
 export interface Value {
@@ -27,7 +39,12 @@ export function classes(): ClassTable {
   return table
 }
 
-export const constantValue = (type: JavaType, constant: Constant): Value => ({ type, constant, code: constantCode(constant), isSome: true })
+export const constantValue = (type: JavaType, constant: Constant): Value => ({
+  type,
+  constant,
+  code: constantCode(constant),
+  isSome: true,
+})
 
 /** The value's code, which throws Java's exception when it is null. */
 export function someCode({ code, origin, isSome }: Value, what: string): string {
@@ -76,7 +93,11 @@ export function unboxed(value: Value): Value {
 export function box(value: Value): Value {
   if (value.type.kind !== "primitive") return value
   const { name } = value.type
-  return { type: boxed(value.type), code: name === "boolean" ? value.code : `J.box.${name}(${value.code})`, isSome: true }
+  return {
+    type: boxed(value.type),
+    code: name === "boolean" ? value.code : `J.box.${name}(${value.code})`,
+    isSome: true,
+  }
 }
 
 /** May the value be assigned to a variable of this type? `isStrict`: without boxes, as the first search for a method wants it. */
@@ -87,7 +108,10 @@ export function isAssignable(value: Value, to: JavaType, isStrict = false): bool
   if (from.kind === "primitive") {
     if (isStrict) return false
     const target = primitiveOf(to)
-    return classes().isSubtype(boxed(from), to) || (target !== null && target !== "int" && constant !== undefined && from.name !== "long" && fits(constant, target))
+    return (
+      classes().isSubtype(boxed(from), to) ||
+      (target !== null && target !== "int" && constant !== undefined && from.name !== "long" && fits(constant, target))
+    )
   }
   if (to.kind !== "primitive") return classes().isSubtype(from, to)
   const name = primitiveOf(from)
@@ -97,8 +121,17 @@ export function isAssignable(value: Value, to: JavaType, isStrict = false): bool
 /** As an assignment, a return and an argument convert it. */
 export function assigned(value: Value, to: JavaType, at: JavaNode, isArgument = false): Value {
   const { type: from, constant } = value
-  if (from.kind === "primitive" && to.kind === "primitive" && !isArgument && constant !== undefined && from.name !== "long" && fits(constant, to.name)) return toPrimitive(value, to.name)
-  if (!isAssignable(value, to)) throw new JavaError(at, `Type mismatch: cannot convert from ${typeText(from)} to ${typeText(to)}`)
+  if (
+    from.kind === "primitive" &&
+    to.kind === "primitive" &&
+    !isArgument &&
+    constant !== undefined &&
+    from.name !== "long" &&
+    fits(constant, to.name)
+  )
+    return toPrimitive(value, to.name)
+  if (!isAssignable(value, to))
+    throw new JavaError(at, `Type mismatch: cannot convert from ${typeText(from)} to ${typeText(to)}`)
   if (to.kind === "primitive") return toPrimitive(value, to.name)
   if (from.kind !== "primitive") return from.kind === "null" ? { ...value, type: to } : value
   const target = primitiveOf(to)
@@ -112,15 +145,27 @@ export function cast(value: Value, to: JavaType, at: JavaNode): Value {
   }
   const from = primitiveOf(value.type)
   if (to.kind === "primitive") {
-    if (from !== null) return (from === "boolean") === (to.name === "boolean") && (value.type.kind === "primitive" || widens(from, to.name)) ? toPrimitive(value, to.name) : refuse()
-    return isReference(value.type) && classes().isCastable(value.type, classType(boxName(to.name))) ? unboxed(cast(value, classType(boxName(to.name)), at)) : refuse()
+    if (from !== null)
+      return (from === "boolean") === (to.name === "boolean") &&
+        (value.type.kind === "primitive" || widens(from, to.name))
+        ? toPrimitive(value, to.name)
+        : refuse()
+    return isReference(value.type) && classes().isCastable(value.type, classType(boxName(to.name)))
+      ? unboxed(cast(value, classType(boxName(to.name)), at))
+      : refuse()
   }
-  if (value.type.kind === "primitive") return classes().isSubtype(boxed(value.type), to) ? { ...box(value), type: to } : refuse()
+  if (value.type.kind === "primitive")
+    return classes().isSubtype(boxed(value.type), to) ? { ...box(value), type: to } : refuse()
   if (classes().isSubtype(value.type, to)) return { ...value, type: to }
   if (to.kind !== "class") throw new JavaError(at, `A cast to ${typeText(to)} is not available in functions`)
   if (!classes().isCastable(value.type, to)) return refuse()
-  return { ...value, type: to, code: `J.cast(${value.code}, ${JSON.stringify(classes().subclassesOf(to.name))}, ${JSON.stringify(to.name)})` }
+  return {
+    ...value,
+    type: to,
+    code: `J.cast(${value.code}, ${JSON.stringify(classes().subclassesOf(to.name))}, ${JSON.stringify(to.name)})`,
+  }
 }
 
 /** "java.util.Map.get(Object)", as messages about null name a method. */
-export const methodText = (owner: JavaType, name: string, parameters: readonly JavaType[]): string => `"${erasedText(owner)}.${name}(${parameters.map(erasedText).join(", ")})"`
+export const methodText = (owner: JavaType, name: string, parameters: readonly JavaType[]): string =>
+  `"${erasedText(owner)}.${name}(${parameters.map(erasedText).join(", ")})"`

@@ -52,7 +52,12 @@ export type Resource =
   | { readonly kind: "role"; readonly role: string }
   /** `keyspace` null: of all keyspaces. */
   | { readonly kind: "allFunctions"; readonly keyspace: string | null }
-  | { readonly kind: "function"; readonly keyspace: string | null; readonly name: string; readonly argumentTypes: readonly TypeNode[] }
+  | {
+      readonly kind: "function"
+      readonly keyspace: string | null
+      readonly name: string
+      readonly argumentTypes: readonly TypeNode[]
+    }
   | { readonly kind: "allMbeans" }
   | { readonly kind: "mbean"; readonly name: string; readonly pattern: boolean }
 

@@ -68,8 +68,17 @@ export interface CreateTableStatement {
 export type TableAlteration =
   | { readonly kind: "add"; readonly ifNotExists: boolean; readonly columns: readonly ColumnDefinition[] }
   /** `usingTimestamp`: decimal text of microseconds, or null. */
-  | { readonly kind: "drop"; readonly ifExists: boolean; readonly columns: readonly string[]; readonly usingTimestamp: string | null }
-  | { readonly kind: "rename"; readonly ifExists: boolean; readonly columns: readonly { readonly from: string; readonly to: string }[] }
+  | {
+      readonly kind: "drop"
+      readonly ifExists: boolean
+      readonly columns: readonly string[]
+      readonly usingTimestamp: string | null
+    }
+  | {
+      readonly kind: "rename"
+      readonly ifExists: boolean
+      readonly columns: readonly { readonly from: string; readonly to: string }[]
+    }
   | { readonly kind: "alterType"; readonly column: string; readonly type: TypeNode }
   /** `mask` null: DROP MASKED. */
   | { readonly kind: "mask"; readonly ifExists: boolean; readonly column: string; readonly mask: ColumnMask | null }
@@ -148,7 +157,11 @@ export interface AlterTypeStatement {
   readonly alteration:
     | { readonly kind: "add"; readonly ifNotExists: boolean; readonly field: TypeField }
     | { readonly kind: "alterField"; readonly field: TypeField }
-    | { readonly kind: "rename"; readonly ifExists: boolean; readonly fields: readonly { readonly from: string; readonly to: string }[] }
+    | {
+        readonly kind: "rename"
+        readonly ifExists: boolean
+        readonly fields: readonly { readonly from: string; readonly to: string }[]
+      }
 }
 export interface DropTypeStatement {
   readonly kind: "dropType"
@@ -241,7 +254,11 @@ export type DescribeTarget =
   /** `keyspace` null: the session's; `only`: without what is in it. */
   | { readonly kind: "keyspace"; readonly keyspace: string | null; readonly only: boolean }
   /** `any`: DESCRIBE [ks.]name, whatever has that name. */
-  | { readonly kind: "table" | "index" | "view" | "type" | "function" | "aggregate" | "any"; readonly keyspace: string | null; readonly name: string }
+  | {
+      readonly kind: "table" | "index" | "view" | "type" | "function" | "aggregate" | "any"
+      readonly keyspace: string | null
+      readonly name: string
+    }
 
 export interface DescribeStatement {
   readonly kind: "describe"

@@ -39,7 +39,9 @@ function classOf(code: number): number {
 }
 
 /** The one-character symbols by code; "" where there is none. Those of two characters start with one of them, but `!=`. */
-const SYMBOLS: string[] = Array.from({ length: 128 }, (_, code) => ("()[]{},;:?.=<>+-*/%".includes(String.fromCharCode(code)) ? String.fromCharCode(code) : ""))
+const SYMBOLS: string[] = Array.from({ length: 128 }, (_, code) =>
+  "()[]{},;:?.=<>+-*/%".includes(String.fromCharCode(code)) ? String.fromCharCode(code) : "",
+)
 const TWO_CHARACTERS = new Set(["<=", ">=", "!=", "+=", "-=", ".."])
 
 /**
@@ -91,7 +93,10 @@ class Lexer {
   }
 
   #push(kind: TokenKind, text: string, start: number, end: number): number {
-    if (this.#list.length > MOST_TOKENS) throw new InvalidRequestError(`The statement has more than ${MOST_TOKENS} words, literals and symbols: bind large values instead`)
+    if (this.#list.length > MOST_TOKENS)
+      throw new InvalidRequestError(
+        `The statement has more than ${MOST_TOKENS} words, literals and symbols: bind large values instead`,
+      )
     this.#list.push({ kind, text, start, end })
     return end
   }
@@ -106,7 +111,8 @@ class Lexer {
       classes |= kind
       end++
     }
-    if (end - start === 8 && this.#codeAt(end) === MINUS && this.#isUuid(start)) return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
+    if (end - start === 8 && this.#codeAt(end) === MINUS && this.#isUuid(start))
+      return this.#push(TOKEN.uuid, source.slice(start, start + 36), start, start + 36)
     if (source.charCodeAt(start) === 80 && end > start + 1) {
       const durationStop = durationEnd(source, start)
       if (durationStop >= end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)
@@ -181,14 +187,16 @@ class Lexer {
       doubled = true
       end = source.indexOf(mark, end + 2)
     }
-    if (end < 0) throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '${mark}'`)
+    if (end < 0)
+      throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '${mark}'`)
     const content = source.slice(start + 1, end)
     return this.#push(kind, doubled ? content.replaceAll(mark + mark, mark) : content, start, end + 1)
   }
 
   #dollarString(start: number): number {
     const source = this.#source
-    if (this.#codeAt(start + 1) !== DOLLAR) throw new SyntaxError(`${position(source, start)} no viable alternative at character '$'`)
+    if (this.#codeAt(start + 1) !== DOLLAR)
+      throw new SyntaxError(`${position(source, start)} no viable alternative at character '$'`)
     const end = source.indexOf("$$", start + 2)
     if (end < 0) throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '$'`)
     return this.#push(TOKEN.string, source.slice(start + 2, end), start, end + 2)
@@ -200,7 +208,8 @@ class Lexer {
     if ((code === MINUS && next === MINUS) || (code === SLASH && next === SLASH)) return this.#lineEnd(start)
     if (code === SLASH && next === STAR) {
       const end = source.indexOf("*/", start + 2)
-      if (end < 0) throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '*'`)
+      if (end < 0)
+        throw new SyntaxError(`${position(source, source.length)} mismatched character '<EOF>' expecting '*'`)
       return end + 2
     }
     if (next === 61 || (code === DOT && next === DOT)) {
@@ -208,7 +217,10 @@ class Lexer {
       if (TWO_CHARACTERS.has(pair)) return this.#push(TOKEN.symbol, pair, start, start + 2)
     }
     const symbol = code < 128 ? (SYMBOLS[code] as string) : ""
-    if (symbol === "") throw new SyntaxError(`${position(source, start)} no viable alternative at character '${String.fromCodePoint(source.codePointAt(start) as number)}'`)
+    if (symbol === "")
+      throw new SyntaxError(
+        `${position(source, start)} no viable alternative at character '${String.fromCodePoint(source.codePointAt(start) as number)}'`,
+      )
     return this.#push(TOKEN.symbol, symbol, start, start + 1)
   }
 
@@ -232,5 +244,6 @@ function checkExponent(source: string, text: string): void {
   if (exponent.replace(/^[+-]?0*/, "").length > 10) refuse("Too many nonzero exponent digits.")
   if (Number(exponent) !== (Number(exponent) | 0)) refuse("Exponent overflow.")
   if (scale !== (scale | 0)) refuse("Scale out of range.")
-  if (double === Infinity) refuse('Character I is neither a decimal digit number, decimal point, nor "e" notation exponential mark.')
+  if (double === Infinity)
+    refuse('Character I is neither a decimal digit number, decimal point, nor "e" notation exponential mark.')
 }

@@ -26,7 +26,8 @@ function parseTarget(stream: TokenStream): DescribeTarget {
     return { kind: "schema", full }
   }
   const only = stream.isWord("keyspace", 1) && stream.takeWord("only")
-  if (stream.takeWord("keyspace")) return { kind: "keyspace", keyspace: stream.isIdentifier() ? stream.identifier() : null, only }
+  if (stream.takeWord("keyspace"))
+    return { kind: "keyspace", keyspace: stream.isIdentifier() ? stream.identifier() : null, only }
   return parseNamedTarget(stream)
 }
 
@@ -53,5 +54,9 @@ function parseNamedTarget(stream: TokenStream): DescribeTarget {
 }
 
 function isKindBeforeName(stream: TokenStream, word: string): boolean {
-  return stream.isWord(word) && (stream.kind(1) === TOKEN.word || stream.kind(1) === TOKEN.quoted) && !stream.isWord("with", 1)
+  return (
+    stream.isWord(word) &&
+    (stream.kind(1) === TOKEN.word || stream.kind(1) === TOKEN.quoted) &&
+    !stream.isWord("with", 1)
+  )
 }

@@ -44,8 +44,14 @@ export function parseQualifiedColumn(stream: TokenStream): string {
 
 /** The first that fits a statement's words and symbols, which are separated by blanks. */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
-  [/\( select /, "Materialized views cannot have subqueries: make the subquery a view of its own and select from that, or use JOIN"],
-  [/\) over /, "Materialized views cannot have window functions: use GROUP BY, or a clustering order and PER PARTITION LIMIT when reading"],
+  [
+    /\( select /,
+    "Materialized views cannot have subqueries: make the subquery a view of its own and select from that, or use JOIN",
+  ],
+  [
+    /\) over /,
+    "Materialized views cannot have window functions: use GROUP BY, or a clustering order and PER PARTITION LIMIT when reading",
+  ],
   [/ (union|intersect|except)( all)? select /, "Materialized views cannot combine queries: make a view of each"],
   [/ right( outer)? join /, "Materialized views cannot have RIGHT JOIN: swap the tables and use LEFT JOIN"],
   [/ full( outer)? join /, "Materialized views cannot have FULL JOIN: make two views with LEFT JOIN"],

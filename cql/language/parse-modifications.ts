@@ -1,8 +1,17 @@
 // INSERT, UPDATE, DELETE, BATCH and TRUNCATE.
 import { SyntaxError } from "../errors.ts"
 import type {
-  Assignment, BatchStatement, DeleteStatement, DeleteTarget, InsertJsonStatement, InsertStatement, ModificationStatement, TableName, TruncateStatement,
-  UpdateStatement, UsingClause,
+  Assignment,
+  BatchStatement,
+  DeleteStatement,
+  DeleteTarget,
+  InsertJsonStatement,
+  InsertStatement,
+  ModificationStatement,
+  TableName,
+  TruncateStatement,
+  UpdateStatement,
+  UsingClause,
 } from "./ast-dml.ts"
 import type { Condition } from "./ast-relations.ts"
 import { TOKEN } from "./tokens.ts"
@@ -84,7 +93,10 @@ export function parseUpdate(stream: TokenStream): UpdateStatement {
 function parseIf(stream: TokenStream): { ifExists: boolean; conditions: Condition[] } {
   if (!stream.takeWord("if")) return { ifExists: false, conditions: [] }
   // EXISTS may be a column: then an operator follows.
-  if (stream.isWord("exists") && (stream.kind(1) === TOKEN.end || stream.isSymbol(";", 1) || stream.kind(1) === TOKEN.word)) {
+  if (
+    stream.isWord("exists") &&
+    (stream.kind(1) === TOKEN.end || stream.isSymbol(";", 1) || stream.kind(1) === TOKEN.word)
+  ) {
     stream.next()
     return { ifExists: true, conditions: [] }
   }
@@ -113,12 +125,14 @@ function parseNormalAssignment(stream: TokenStream, column: string): Assignment 
   if (stream.isIdentifier() && (stream.isSymbol("+", 1) || stream.isSymbol("-", 1))) {
     const operand = stream.next()
     const kind = stream.next() === "+" ? "add" : "subtract"
-    if (operand !== column) throw new SyntaxError(`Only expressions of the form X = X ${kind === "add" ? "+" : "-"}<value> are supported.`)
+    if (operand !== column)
+      throw new SyntaxError(`Only expressions of the form X = X ${kind === "add" ? "+" : "-"}<value> are supported.`)
     return { kind, column, value: parseTerm(stream) }
   }
   const value = parseTerm(stream)
   if (!stream.takeSymbol("+")) return { kind: "set", column, value }
-  if (stream.identifier() !== column) throw new SyntaxError("Only expressions of the form X = <value> + X are supported.")
+  if (stream.identifier() !== column)
+    throw new SyntaxError("Only expressions of the form X = <value> + X are supported.")
   return { kind: "prepend", column, value }
 }
 
@@ -128,12 +142,14 @@ function checkCompatible(assignments: readonly Assignment[]): void {
   for (const assignment of assignments) {
     const other = first.get(assignment.column)
     if (other === undefined) first.set(assignment.column, assignment)
-    else if (!areCompatible(assignment, other)) throw new SyntaxError(`Multiple incompatible setting of column ${assignment.column}`)
+    else if (!areCompatible(assignment, other))
+      throw new SyntaxError(`Multiple incompatible setting of column ${assignment.column}`)
   }
 }
 
 function areCompatible(a: Assignment, b: Assignment): boolean {
-  if (a.kind === "setField" || b.kind === "setField") return a.kind === "setField" && b.kind === "setField" && a.field !== b.field
+  if (a.kind === "setField" || b.kind === "setField")
+    return a.kind === "setField" && b.kind === "setField" && a.field !== b.field
   return a.kind !== "set" && b.kind !== "set"
 }
 

@@ -15,7 +15,8 @@ export function parseProperties(stream: TokenStream): Property[] {
 
 /** Refuses a property that is there already. */
 export function addProperty(properties: Property[], property: Property): void {
-  if (properties.some(({ name }) => name === property.name)) throw new SyntaxError(`Multiple definitions for property '${property.name}'`)
+  if (properties.some(({ name }) => name === property.name))
+    throw new SyntaxError(`Multiple definitions for property '${property.name}'`)
   properties.push(property)
 }
 

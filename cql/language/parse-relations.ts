@@ -24,7 +24,8 @@ function parseRelation(stream: TokenStream, parseName: typeof parseColumn): Rela
     return { kind: "element", column, key, operator: parseOperator(stream), value: parseTerm(stream) }
   }
   if (stream.takeWord("in")) return { kind: "in", column, values: parseInValues(stream, parseTerm, start) }
-  if (stream.takeWord("contains")) return { kind: "contains", column, key: stream.takeWord("key"), value: parseTerm(stream) }
+  if (stream.takeWord("contains"))
+    return { kind: "contains", column, key: stream.takeWord("key"), value: parseTerm(stream) }
   if (stream.takeWord("like")) return { kind: "like", column, value: parseTerm(stream) }
   if (stream.takeWord("is")) {
     stream.expectWord("not")
@@ -109,7 +110,8 @@ function parseCondition(stream: TokenStream): Condition {
   const target = parseTarget(stream)
   if (stream.takeWord("in")) return { kind: "in", column, target, values: parseInValues(stream, parseTerm) }
   // Elements and fields are only compared.
-  if (target.kind === "column" && stream.takeWord("contains")) return { kind: "contains", column, target, key: stream.takeWord("key"), value: parseTerm(stream) }
+  if (target.kind === "column" && stream.takeWord("contains"))
+    return { kind: "contains", column, target, key: stream.takeWord("key"), value: parseTerm(stream) }
   return { kind: "comparison", column, target, operator: parseOperator(stream), value: parseTerm(stream) }
 }
 

@@ -2,8 +2,18 @@
 import type { Permission } from "../../data/roles.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
-  AlterRoleStatement, CreateRoleStatement, DropRoleStatement, GrantPermissionsStatement, GrantRoleStatement, IdentityStatement, ListPermissionsStatement,
-  ListRolesStatement, ListUsersStatement, Resource, RevokeRoleStatement, RoleOptions,
+  AlterRoleStatement,
+  CreateRoleStatement,
+  DropRoleStatement,
+  GrantPermissionsStatement,
+  GrantRoleStatement,
+  IdentityStatement,
+  ListPermissionsStatement,
+  ListRolesStatement,
+  ListUsersStatement,
+  Resource,
+  RevokeRoleStatement,
+  RoleOptions,
 } from "./ast-roles.ts"
 import { APPLICABLE_PERMISSIONS } from "./resource-permissions.ts"
 import { TOKEN } from "./tokens.ts"
@@ -15,7 +25,15 @@ import type { TokenStream } from "./token-stream.ts"
 
 type Mutable<T> = { -readonly [K in keyof T]: T[K] }
 
-const noOptions = (): Mutable<RoleOptions> => ({ password: null, hashedPassword: null, superuser: null, login: null, options: null, dataCenters: null, cidrGroups: null })
+const noOptions = (): Mutable<RoleOptions> => ({
+  password: null,
+  hashedPassword: null,
+  superuser: null,
+  login: null,
+  options: null,
+  dataCenters: null,
+  cidrGroups: null,
+})
 
 /** A role's name: a word, a quoted name or a string. */
 function parseRoleName(stream: TokenStream): string {
@@ -27,7 +45,12 @@ export function parseCreateRole(stream: TokenStream): CreateRoleStatement {
   const ifNotExists = takeIfNotExists(stream)
   const role = parseRoleName(stream)
   const options = parseRoleOptions(stream)
-  return { kind: "createRole", role, ifNotExists, options: { ...options, login: options.login ?? false, superuser: options.superuser ?? false } }
+  return {
+    kind: "createRole",
+    role,
+    ifNotExists,
+    options: { ...options, login: options.login ?? false, superuser: options.superuser ?? false },
+  }
 }
 /** Behind ALTER ROLE. */
 export function parseAlterRole(stream: TokenStream): AlterRoleStatement {
@@ -39,7 +62,12 @@ export function parseCreateUser(stream: TokenStream): CreateRoleStatement {
   const ifNotExists = takeIfNotExists(stream)
   const role = parseRoleName(stream)
   const options = parseUserOptions(stream)
-  return { kind: "createRole", role, ifNotExists, options: { ...options, login: true, superuser: options.superuser ?? false } }
+  return {
+    kind: "createRole",
+    role,
+    ifNotExists,
+    options: { ...options, login: true, superuser: options.superuser ?? false },
+  }
 }
 /** Behind ALTER USER. */
 export function parseAlterUser(stream: TokenStream): AlterRoleStatement {
@@ -70,7 +98,8 @@ function parseRoleOptions(stream: TokenStream): RoleOptions {
   if (!stream.takeWord("with")) return options
   do parseRoleOption(stream, options)
   while (stream.takeWord("and"))
-  if (options.password !== null && options.hashedPassword !== null) throw new SyntaxError("Options 'password' and 'hashed password' are mutually exclusive")
+  if (options.password !== null && options.hashedPassword !== null)
+    throw new SyntaxError("Options 'password' and 'hashed password' are mutually exclusive")
   return options
 }
 
@@ -90,7 +119,8 @@ function parseRoleOption(stream: TokenStream, options: Mutable<RoleOptions>): vo
     return
   }
   const name = stream.text()
-  if (name !== "password" && name !== "options" && name !== "superuser" && name !== "login") throw stream.noAlternative()
+  if (name !== "password" && name !== "options" && name !== "superuser" && name !== "login")
+    throw stream.noAlternative()
   stream.next()
   stream.expectSymbol("=")
   if (name === "password") setOption(options, name, stream.string())
@@ -98,7 +128,13 @@ function parseRoleOption(stream: TokenStream, options: Mutable<RoleOptions>): vo
   else setOption(options, name, stream.boolean())
 }
 
-const OPTION_NAMES: Readonly<Record<string, string>> = { hashedPassword: "HASHED_PASSWORD", login: "LOGIN", options: "OPTIONS", password: "PASSWORD", superuser: "SUPERUSER" }
+const OPTION_NAMES: Readonly<Record<string, string>> = {
+  hashedPassword: "HASHED_PASSWORD",
+  login: "LOGIN",
+  options: "OPTIONS",
+  password: "PASSWORD",
+  superuser: "SUPERUSER",
+}
 
 function setOption<K extends keyof RoleOptions>(options: Mutable<RoleOptions>, name: K, value: RoleOptions[K]): void {
   if (options[name] !== null) throw new SyntaxError(`Multiple definition for property '${OPTION_NAMES[name] ?? name}'`)
@@ -117,11 +153,23 @@ function parseNames(stream: TokenStream, word: string): "all" | string[] {
 }
 
 const PERMISSIONS: ReadonlySet<string> = new Set<Permission>([
-  "CREATE", "ALTER", "DROP", "SELECT", "MODIFY", "AUTHORIZE", "DESCRIBE", "EXECUTE", "UNMASK", "SELECT_MASKED",
+  "CREATE",
+  "ALTER",
+  "DROP",
+  "SELECT",
+  "MODIFY",
+  "AUTHORIZE",
+  "DESCRIBE",
+  "EXECUTE",
+  "UNMASK",
+  "SELECT_MASKED",
 ])
 
 /** Behind GRANT or REVOKE: permissions ON a resource, or a role; then TO or FROM a role. */
-export function parseGrant(stream: TokenStream, revoke: boolean): GrantPermissionsStatement | GrantRoleStatement | RevokeRoleStatement {
+export function parseGrant(
+  stream: TokenStream,
+  revoke: boolean,
+): GrantPermissionsStatement | GrantRoleStatement | RevokeRoleStatement {
   const preposition = revoke ? "from" : "to"
   if (!startsPermissions(stream) || stream.isWord(preposition, 1)) {
     const role = parseRoleName(stream)

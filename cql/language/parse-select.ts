@@ -26,7 +26,20 @@ export function parseSelect(stream: TokenStream): SelectStatement {
   const limit = stream.takeWord("limit") ? parseIntegerOrMarker(stream) : null
   const allowFiltering = stream.takeWord("allow")
   if (allowFiltering) stream.expectWord("filtering")
-  return { kind: "select", json, distinct, selectors, table, where, groupBy, ...having, orderBy, perPartitionLimit, limit, allowFiltering }
+  return {
+    kind: "select",
+    json,
+    distinct,
+    selectors,
+    table,
+    where,
+    groupBy,
+    ...having,
+    orderBy,
+    perPartitionLimit,
+    limit,
+    allowFiltering,
+  }
 }
 
 /** Nothing when no HAVING follows. */
@@ -51,7 +64,8 @@ export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"
 function takeModifier(stream: TokenStream, word: string): boolean {
   if (!stream.isWord(word) || stream.isWord("from", 1) || stream.isWord("as", 1)) return false
   const isOperand = stream.isSymbol(",", 1) || stream.isSymbol(".", 1) || stream.isSymbol("+", 1) || isSlice(stream, 1)
-  const isFactor = stream.isSymbol("/", 1) || stream.isSymbol("%", 1) || (stream.isSymbol("*", 1) && !stream.isWord("from", 2))
+  const isFactor =
+    stream.isSymbol("/", 1) || stream.isSymbol("%", 1) || (stream.isSymbol("*", 1) && !stream.isWord("from", 2))
   return !isOperand && !isFactor && stream.takeWord(word)
 }
 

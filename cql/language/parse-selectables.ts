@@ -14,7 +14,8 @@ export function parseSelectors(stream: TokenStream): Selector[] | null {
 function parseSelector(stream: TokenStream): Selector {
   const from = stream.at
   const selectable = parseSelectable(stream)
-  if (selectable.kind === "column" && stream.isIdentifier() && !stream.isWord("as")) throw stream.noAlternative(stream.at - 1)
+  if (selectable.kind === "column" && stream.isIdentifier() && !stream.isWord("as"))
+    throw stream.noAlternative(stream.at - 1)
   const text = stream.sourceSince(from)
   return { selectable, alias: stream.takeWord("as") ? stream.identifier() : null, text }
 }

@@ -2,8 +2,18 @@
 import { pushAll } from "../../data/arrays.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
-  AlterKeyspaceStatement, AlterTableStatement, AlterViewStatement, ClusteringOrder, ColumnDefinition, ColumnMask, CreateKeyspaceStatement,
-  CreateTableStatement, CreateViewStatement, PrimaryKeyDefinition, Property, TableAlteration,
+  AlterKeyspaceStatement,
+  AlterTableStatement,
+  AlterViewStatement,
+  ClusteringOrder,
+  ColumnDefinition,
+  ColumnMask,
+  CreateKeyspaceStatement,
+  CreateTableStatement,
+  CreateViewStatement,
+  PrimaryKeyDefinition,
+  Property,
+  TableAlteration,
 } from "./ast-schema.ts"
 import { parseFrom, parseQualifiedColumn, withAdvice } from "./parse-joins.ts"
 import { takeIfExists, takeIfNotExists } from "./parse-modifications.ts"
@@ -131,7 +141,8 @@ function parseTableAlteration(stream: TokenStream): TableAlteration {
     return { kind: "add", ifNotExists, columns: oneOrParenthesised(stream, parse) }
   }
   if (stream.takeWord("drop")) return parseDropColumns(stream)
-  if (stream.takeWord("rename")) return { kind: "rename", ifExists: takeIfExists(stream), columns: parseRenames(stream) }
+  if (stream.takeWord("rename"))
+    return { kind: "rename", ifExists: takeIfExists(stream), columns: parseRenames(stream) }
   if (stream.takeWord("alter")) return parseAlterColumn(stream)
   if (stream.takeWord("with")) return { kind: "options", properties: parseProperties(stream) }
   throw stream.noAlternative()
@@ -198,7 +209,8 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const where = stream.takeWord("where") ? parseWhere(stream, parseName) : []
   const groupBy = takeClause(stream, "group") ? stream.list(parseSelectable) : []
   const having = parseHaving(stream)
-  const hasGroups = groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
+  const hasGroups =
+    groupBy.length > 0 || selectors?.some(({ text }) => /\b(count|sum|avg|min|max)\s*\(/i.test(text)) === true
   const hasKey = !hasGroups || stream.isWord("primary")
   if (hasKey) stream.expectWord("primary")
   if (hasKey) stream.expectWord("key")
@@ -206,7 +218,18 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   const properties = parseTableProperties(stream, parseName)
   // Here, so that whatever is left over gets advice too.
   stream.expectEnd()
-  return { kind: "createView", view, ifNotExists, selectors, ...from, where, groupBy, ...having, primaryKey, ...properties }
+  return {
+    kind: "createView",
+    view,
+    ifNotExists,
+    selectors,
+    ...from,
+    where,
+    groupBy,
+    ...having,
+    primaryKey,
+    ...properties,
+  }
 }
 
 /** Behind ALTER MATERIALIZED VIEW. */

@@ -37,7 +37,9 @@ function parseSum(stream: TokenStream): Term {
 }
 
 const WORDS_BEHIND_TERMS = new Set(
-  "allow and apply as asc desc delete dry group having if insert limit order per primary update using where with".split(" "),
+  "allow and apply as asc desc delete dry group having if insert limit order per primary update using where with".split(
+    " ",
+  ),
 )
 
 /** Other words and constants end a statement here. */
@@ -86,10 +88,13 @@ export function takeNegativeConstant(stream: TokenStream): Constant | null {
 }
 
 /** Numbers and durations take the sign themselves. */
-export function negate<E extends { readonly kind: string }>(operand: E | Constant): Constant | { readonly kind: "negation"; readonly operand: E } {
+export function negate<E extends { readonly kind: string }>(
+  operand: E | Constant,
+): Constant | { readonly kind: "negation"; readonly operand: E } {
   if (operand.kind === "constant") {
     const constant = operand as Constant
-    if (SIGNED.has(constant.type) && !constant.text.startsWith("-")) return { kind: "constant", type: constant.type, text: "-" + constant.text }
+    if (SIGNED.has(constant.type) && !constant.text.startsWith("-"))
+      return { kind: "constant", type: constant.type, text: "-" + constant.text }
   }
   return { kind: "negation", operand: operand as E }
 }
@@ -108,7 +113,8 @@ function parseComposite(stream: TokenStream): Term {
   if (stream.takeSymbol("{")) return parseBraces(stream)
   if (stream.takeSymbol("(")) {
     const type = parseTypeHint(stream)
-    if (type !== null) return { kind: "typeHint", type, operand: takeNegativeConstant(stream) ?? parseSimpleTerm(stream) }
+    if (type !== null)
+      return { kind: "typeHint", type, operand: takeNegativeConstant(stream) ?? parseSimpleTerm(stream) }
     const elements = stream.list(parseTerm)
     stream.expectSymbol(")")
     return { kind: "tuple", elements }
@@ -177,7 +183,10 @@ function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
       // These two may be names, but begin clauses: k = ('a') GROUP BY.
       if (stream.isWord("group", ahead) && stream.isWord("by", ahead + 1)) return false
       if (stream.isWord("per", ahead) && stream.isWord("partition", ahead + 1)) return false
-      return !stream.isWord("as", ahead) && (stream.isIdentifier(ahead) || ["null", "nan", "infinity", "token"].includes(stream.text(ahead)))
+      return (
+        !stream.isWord("as", ahead) &&
+        (stream.isIdentifier(ahead) || ["null", "nan", "infinity", "token"].includes(stream.text(ahead)))
+      )
     default:
       return true
   }
@@ -198,7 +207,10 @@ function parseBraces(stream: TokenStream): Term {
 }
 
 /** Behind "{", not empty: the first separator decides. */
-export function parseSetOrMap<E>(stream: TokenStream, parse: (stream: TokenStream) => E): { kind: "set"; elements: E[] } | { kind: "map"; entries: MapEntryNode<E>[] } {
+export function parseSetOrMap<E>(
+  stream: TokenStream,
+  parse: (stream: TokenStream) => E,
+): { kind: "set"; elements: E[] } | { kind: "map"; entries: MapEntryNode<E>[] } {
   const first = parse(stream)
   if (stream.takeSymbol(":")) {
     const entries = [{ key: first, value: parse(stream) }]
@@ -224,7 +236,19 @@ export function parseLeaf(stream: TokenStream): Constant | { readonly kind: "nul
   return parseMarker(stream)
 }
 
-const CONSTANT_TYPES: readonly (ConstantType | null)[] = [null, null, null, "string", "integer", "float", "hex", "uuid", "duration", "boolean", null]
+const CONSTANT_TYPES: readonly (ConstantType | null)[] = [
+  null,
+  null,
+  null,
+  "string",
+  "integer",
+  "float",
+  "hex",
+  "uuid",
+  "duration",
+  "boolean",
+  null,
+]
 
 function parseWordLeaf(stream: TokenStream): Constant | { readonly kind: "null" } | null {
   switch (stream.text()) {
@@ -255,6 +279,7 @@ export function parseMarker(stream: TokenStream): BindMarker | null {
 export function parseIntegerOrMarker(stream: TokenStream): Term {
   const marker = parseMarker(stream)
   if (marker !== null) return marker
-  if (stream.kind() !== TOKEN.integer && !(stream.isSymbol("-") && stream.kind(1) === TOKEN.integer)) throw stream.noAlternative()
+  if (stream.kind() !== TOKEN.integer && !(stream.isSymbol("-") && stream.kind(1) === TOKEN.integer))
+    throw stream.noAlternative()
   return { kind: "constant", type: "integer", text: stream.integer() }
 }

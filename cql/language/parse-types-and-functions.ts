@@ -1,8 +1,17 @@
 // CREATE, ALTER and DROP of types, indexes, functions, aggregates and triggers.
 import { SyntaxError } from "../errors.ts"
 import type {
-  AlterTypeStatement, CreateAggregateStatement, CreateFunctionStatement, CreateIndexStatement, CreateTriggerStatement, CreateTypeStatement,
-  DropAggregateStatement, DropFunctionStatement, DropTriggerStatement, IndexTarget, TypeField,
+  AlterTypeStatement,
+  CreateAggregateStatement,
+  CreateFunctionStatement,
+  CreateIndexStatement,
+  CreateTriggerStatement,
+  CreateTypeStatement,
+  DropAggregateStatement,
+  DropFunctionStatement,
+  DropTriggerStatement,
+  IndexTarget,
+  TypeField,
 } from "./ast-schema.ts"
 import type { TableName } from "./ast-dml.ts"
 import type { TypeNode } from "./ast-terms.ts"
@@ -72,7 +81,8 @@ export function parseCreateIndex(stream: TokenStream, custom: boolean): CreateIn
 function parseIndexTarget(stream: TokenStream): IndexTarget {
   const word = stream.text()
   const isKind = word === "keys" || word === "values" || word === "entries" || word === "full"
-  if (!isKind || !stream.isWord(word) || !stream.isSymbol("(", 1)) return { kind: "simple", column: stream.identifier() }
+  if (!isKind || !stream.isWord(word) || !stream.isSymbol("(", 1))
+    return { kind: "simple", column: stream.identifier() }
   stream.next()
   stream.expectSymbol("(")
   const column = stream.identifier()
@@ -96,7 +106,17 @@ export function parseCreateFunction(stream: TokenStream, orReplace: boolean): Cr
   stream.expectWord("language")
   const language = stream.identifier()
   stream.expectWord("as")
-  return { kind: "createFunction", function: name, orReplace, ifNotExists, arguments: parameters, calledOnNullInput, returnType, language, body: stream.string() }
+  return {
+    kind: "createFunction",
+    function: name,
+    orReplace,
+    ifNotExists,
+    arguments: parameters,
+    calledOnNullInput,
+    returnType,
+    language,
+    body: stream.string(),
+  }
 }
 
 /** Behind CREATE [OR REPLACE] AGGREGATE. */
@@ -110,19 +130,39 @@ export function parseCreateAggregate(stream: TokenStream, orReplace: boolean): C
   const stateType = parseType(stream)
   const finalFunction = stream.takeWord("finalfunc") ? stream.identifier() : null
   const initialCondition = stream.takeWord("initcond") ? parseTerm(stream) : null
-  return { kind: "createAggregate", aggregate, orReplace, ifNotExists, argumentTypes, stateFunction, stateType, finalFunction, initialCondition }
+  return {
+    kind: "createAggregate",
+    aggregate,
+    orReplace,
+    ifNotExists,
+    argumentTypes,
+    stateFunction,
+    stateType,
+    finalFunction,
+    initialCondition,
+  }
 }
 
 /** Behind DROP FUNCTION. */
 export function parseDropFunction(stream: TokenStream): DropFunctionStatement {
   const ifExists = takeIfExists(stream)
-  return { kind: "dropFunction", ifExists, function: parseFunctionName(stream), argumentTypes: parseArgumentTypes(stream) }
+  return {
+    kind: "dropFunction",
+    ifExists,
+    function: parseFunctionName(stream),
+    argumentTypes: parseArgumentTypes(stream),
+  }
 }
 
 /** Behind DROP AGGREGATE. */
 export function parseDropAggregate(stream: TokenStream): DropAggregateStatement {
   const ifExists = takeIfExists(stream)
-  return { kind: "dropAggregate", ifExists, aggregate: parseFunctionName(stream), argumentTypes: parseArgumentTypes(stream) }
+  return {
+    kind: "dropAggregate",
+    ifExists,
+    aggregate: parseFunctionName(stream),
+    argumentTypes: parseArgumentTypes(stream),
+  }
 }
 
 /** `(type, ...)`, or null when there is no list. */

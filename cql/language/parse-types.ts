@@ -5,7 +5,9 @@ import { TOKEN } from "./tokens.ts"
 import type { TokenStream } from "./token-stream.ts"
 
 const NATIVE_TYPES: ReadonlySet<string> = new Set(
-  "ascii bigint blob boolean counter date decimal double duration float inet int smallint text time timestamp timeuuid tinyint uuid varchar varint".split(" "),
+  "ascii bigint blob boolean counter date decimal double duration float inet int smallint text time timestamp timeuuid tinyint uuid varchar varint".split(
+    " ",
+  ),
 )
 
 /** `int`, `map<text, frozen<list<int>>>`, `tuple<a, b>`, `vector<float, 3>`, `ks.name`, `'class name'`. */
@@ -44,7 +46,9 @@ function parseTypeArguments(stream: TokenStream, name: string): TypeNode {
   if (name === "list" || name === "set") return { kind: name, element: first }
   if (name === "frozen") return { kind: "frozen", type: first }
   stream.expectSymbol(",")
-  return name === "map" ? { kind: "map", key: first, value: parseType(stream) } : { kind: "vector", element: first, dimension: Number(stream.integer()) }
+  return name === "map"
+    ? { kind: "map", key: first, value: parseType(stream) }
+    : { kind: "vector", element: first, dimension: Number(stream.integer()) }
 }
 
 export function isNativeTypeName(stream: TokenStream): boolean {
@@ -59,19 +63,25 @@ export function parseNativeType(stream: TokenStream): TypeNode {
 
 /** `name` or `keyspace.name`. `of`: what the name is of, where the parser says that none can be bound. */
 export function parseQualifiedName(stream: TokenStream, of: "table" | "index" | null = null): TableName {
-  const name = (part: "keyspace" | "table" | "index" | null): string => (part === null ? stream.identifier() : stream.nameOf(part))
+  const name = (part: "keyspace" | "table" | "index" | null): string =>
+    part === null ? stream.identifier() : stream.nameOf(part)
   const first = name(of !== null && stream.isSymbol(".", 1) ? "keyspace" : of)
   return stream.takeSymbol(".") ? { keyspace: first, name: name(of) } : { keyspace: null, name: first }
 }
 
 const WORDS_BEHIND_TABLES = new Set(
-  ("add allow alter and apply as delete drop from group having if insert json limit norecursive of on order per primary rename set to update using where with").split(" "),
+  "add allow alter and apply as delete drop from group having if insert json limit norecursive of on order per primary rename set to update using where with".split(
+    " ",
+  ),
 )
 
 /** Tables and views. Without a keyspace, what follows must be what may follow a table somewhere. */
 export function parseTableName(stream: TokenStream): TableName {
   const table = parseQualifiedName(stream, "table")
-  const follows = stream.kind() === TOKEN.word ? WORDS_BEHIND_TABLES.has(stream.text()) : stream.kind() === TOKEN.end || stream.isSymbol("(") || stream.isSymbol(";")
+  const follows =
+    stream.kind() === TOKEN.word
+      ? WORDS_BEHIND_TABLES.has(stream.text())
+      : stream.kind() === TOKEN.end || stream.isSymbol("(") || stream.isSymbol(";")
   if (!follows && table.keyspace === null) throw stream.noAlternative(stream.at - 1)
   return table
 }
@@ -79,7 +89,9 @@ export function parseTableName(stream: TokenStream): TableName {
 /** As a table's name, but `token` is a function too. */
 export function parseFunctionName(stream: TokenStream): FunctionName {
   const first = functionIdentifier(stream)
-  return stream.takeSymbol(".") ? { keyspace: first, name: functionIdentifier(stream) } : { keyspace: null, name: first }
+  return stream.takeSymbol(".")
+    ? { keyspace: first, name: functionIdentifier(stream) }
+    : { keyspace: null, name: first }
 }
 
 function functionIdentifier(stream: TokenStream): string {

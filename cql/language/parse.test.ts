@@ -13,7 +13,9 @@ function treeText(node: unknown): string {
   if (Array.isArray(node)) return `[${node.map(treeText).join(", ")}]`
   if (typeof node !== "object" || node === null) return JSON.stringify(node)
   const { kind, ...members } = node as Record<string, unknown>
-  const shown = Object.entries(members).filter(([, value]) => value !== null && value !== false && !(Array.isArray(value) && value.length === 0))
+  const shown = Object.entries(members).filter(
+    ([, value]) => value !== null && value !== false && !(Array.isArray(value) && value.length === 0),
+  )
   return `${typeof kind === "string" ? kind : ""}(${shown.map(([name, value]) => `${name}=${treeText(value)}`).join(", ")})`
 }
 
@@ -54,7 +56,10 @@ function casesOf(text: string): Case[] {
   const cases: Case[] = []
   for (const block of text.split(/\n\n+/)) {
     const lines = block.split("\n")
-    const comments = lines.slice(0, lines.findIndex((line) => !line.startsWith("#")))
+    const comments = lines.slice(
+      0,
+      lines.findIndex((line) => !line.startsWith("#")),
+    )
     const divider = lines.indexOf("----")
     const comment = comments.length === 0 ? "" : comments.join("\n") + "\n"
     if (divider >= 0) cases.push({ comment, input: lines.slice(comments.length, divider).join("\n") })
@@ -67,10 +72,14 @@ describe.each(["literals", "select", "modifications", "schema", "roles", "errors
   test("gives the trees of the golden file", () => {
     const file = new URL(name + ".txt", TESTDATA)
     const golden = readFileSync(file, "utf8")
-    const text = casesOf(golden).map(({ comment, input }) => (input === "" ? comment : `${comment}${input}\n----\n${statementText(input)}\n`)).join("\n")
+    const text = casesOf(golden)
+      .map(({ comment, input }) => (input === "" ? comment : `${comment}${input}\n----\n${statementText(input)}\n`))
+      .join("\n")
     if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(file, text)
     expect(text).toBe(readFileSync(file, "utf8"))
-    expect(text.includes("line ") || text.includes("Multiple"), "only the file of errors has errors").toBe(name === "errors")
+    expect(text.includes("line ") || text.includes("Multiple"), "only the file of errors has errors").toBe(
+      name === "errors",
+    )
   })
 })
 
@@ -86,23 +95,37 @@ function parses(text: string): boolean {
 }
 
 const STATEMENTS = ["literals", "select", "modifications", "schema", "roles", "errors"].flatMap((name) =>
-  casesOf(readFileSync(new URL(name + ".txt", TESTDATA), "utf8")).map(({ input }) => input))
+  casesOf(readFileSync(new URL(name + ".txt", TESTDATA), "utf8")).map(({ input }) => input),
+)
 const PIECES = [...new Set(STATEMENTS.flatMap((text) => text.match(/\w+|'[^']*'|\s+|\S/g) ?? []))]
 
 test("any text is a statement or a SyntaxError", () => {
-  fc.assert(fc.property(fc.string({ unit: "binary-ascii", maxLength: 60 }), (text) => { parses(text) }), { seed: 1, numRuns: 1000 })
+  fc.assert(
+    fc.property(fc.string({ unit: "binary-ascii", maxLength: 60 }), (text) => {
+      parses(text)
+    }),
+    { seed: 1, numRuns: 1000 },
+  )
 })
 
 test("any words and signs of CQL are a statement or a SyntaxError", () => {
-  fc.assert(fc.property(fc.array(fc.constantFrom(...PIECES), { maxLength: 30 }), (pieces) => { parses(pieces.join(" ")) }), { seed: 2, numRuns: 5000 })
+  fc.assert(
+    fc.property(fc.array(fc.constantFrom(...PIECES), { maxLength: 30 }), (pieces) => {
+      parses(pieces.join(" "))
+    }),
+    { seed: 2, numRuns: 5000 },
+  )
 })
 
 test("a damaged statement is a statement or a SyntaxError", () => {
   const damaged = fc.tuple(fc.constantFrom(...STATEMENTS), fc.nat(), fc.nat(20), fc.constantFrom("", ...PIECES))
-  fc.assert(fc.property(damaged, ([text, place, length, piece]) => {
-    const at = place % (text.length + 1)
-    parses(text.slice(0, at) + piece + text.slice(at + length))
-  }), { seed: 3, numRuns: 10_000 })
+  fc.assert(
+    fc.property(damaged, ([text, place, length, piece]) => {
+      const at = place % (text.length + 1)
+      parses(text.slice(0, at) + piece + text.slice(at + length))
+    }),
+    { seed: 3, numRuns: 10_000 },
+  )
 })
 
 test("long chains of operators are refused, not a broken stack", () => {
@@ -120,11 +143,21 @@ test("long chains of operators are refused, not a broken stack", () => {
     expect(parses(chain(1001)), chain(2)).toBe(false)
   }
   // One behind the other they are as many as one likes.
-  expect(parses(`INSERT INTO t (a) VALUES ([${Array.from({ length: 50 }, () => `1${"+1".repeat(500)}`).join(", ")}])`)).toBe(true)
+  expect(
+    parses(`INSERT INTO t (a) VALUES ([${Array.from({ length: 50 }, () => `1${"+1".repeat(500)}`).join(", ")}])`),
+  ).toBe(true)
 })
 
 test("deep nesting is refused, not a broken stack", () => {
-  for (const [open, close] of [["(", ")"], ["[", "]"], ["{", "}"], ["- ", ""], ["f(", ")"], ["(int) ", ""], ["{a: ", "}"]] as const) {
+  for (const [open, close] of [
+    ["(", ")"],
+    ["[", "]"],
+    ["{", "}"],
+    ["- ", ""],
+    ["f(", ")"],
+    ["(int) ", ""],
+    ["{a: ", "}"],
+  ] as const) {
     const nested = (depth: number): string => `INSERT INTO t (a) VALUES (${open.repeat(depth)}1${close.repeat(depth)})`
     expect(parses(nested(50)), open).toBe(true)
     expect(parses(nested(20_000)), open).toBe(false)
@@ -138,7 +171,12 @@ test("white space and comments change nothing", () => {
   const gap = fc.constantFrom(" ", "\n", "\t", " /* c */ ", " -- c\n", "//c\n", "\r\n")
   const words = "UPDATE ks . t SET a = ? , m [ 'k' ] = - 5 WHERE k IN ( 1 , 2 ) AND ( c , d ) > ( 3 , :x )".split(" ")
   const plain = JSON.stringify(parseStatement(words.join(" ")))
-  fc.assert(fc.property(fc.array(gap, { minLength: words.length, maxLength: words.length }), (gaps) => {
-    expect(JSON.stringify(parseStatement(words.map((word, index) => word + (gaps[index] ?? "")).join("")))).toBe(plain)
-  }), { seed: 4, numRuns: 300 })
+  fc.assert(
+    fc.property(fc.array(gap, { minLength: words.length, maxLength: words.length }), (gaps) => {
+      expect(JSON.stringify(parseStatement(words.map((word, index) => word + (gaps[index] ?? "")).join("")))).toBe(
+        plain,
+      )
+    }),
+    { seed: 4, numRuns: 300 },
+  )
 })

@@ -2,16 +2,46 @@
 import type { Statement } from "./ast.ts"
 import type { SelectStatement } from "./ast-dml.ts"
 import { parseDescribe } from "./parse-describe.ts"
-import { parseBatch, parseDelete, parseInsert, parseTruncate, parseUpdate, takeIfExists } from "./parse-modifications.ts"
 import {
-  parseAddIdentity, parseAlterRole, parseAlterUser, parseCreateRole, parseCreateUser, parseDropIdentity, parseDropRole, parseGrant, parseList,
+  parseBatch,
+  parseDelete,
+  parseInsert,
+  parseTruncate,
+  parseUpdate,
+  takeIfExists,
+} from "./parse-modifications.ts"
+import {
+  parseAddIdentity,
+  parseAlterRole,
+  parseAlterUser,
+  parseCreateRole,
+  parseCreateUser,
+  parseDropIdentity,
+  parseDropRole,
+  parseGrant,
+  parseList,
 } from "./parse-roles.ts"
 import { parseSelect } from "./parse-select.ts"
-import { parseAlterKeyspace, parseAlterTable, parseAlterView, parseCreateKeyspace, parseCreateTable, parseCreateView } from "./parse-tables.ts"
+import {
+  parseAlterKeyspace,
+  parseAlterTable,
+  parseAlterView,
+  parseCreateKeyspace,
+  parseCreateTable,
+  parseCreateView,
+} from "./parse-tables.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import {
-  parseAlterType, parseCreateAggregate, parseCreateFunction, parseCreateIndex, parseCreateTrigger, parseCreateType, parseDropAggregate, parseDropFunction,
-  parseDropTrigger, parseUserTypeName,
+  parseAlterType,
+  parseCreateAggregate,
+  parseCreateFunction,
+  parseCreateIndex,
+  parseCreateTrigger,
+  parseCreateType,
+  parseDropAggregate,
+  parseDropFunction,
+  parseDropTrigger,
+  parseUserTypeName,
 } from "./parse-types-and-functions.ts"
 import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
@@ -103,10 +133,13 @@ function parseAlter(stream: TokenStream): Statement {
 
 function parseDrop(stream: TokenStream): Statement {
   if (takeTable(stream)) return { kind: "dropTable", ifExists: takeIfExists(stream), table: parseTableName(stream) }
-  if (stream.takeWord("keyspace")) return { kind: "dropKeyspace", ifExists: takeIfExists(stream), keyspace: stream.nameOf("keyspace") }
+  if (stream.takeWord("keyspace"))
+    return { kind: "dropKeyspace", ifExists: takeIfExists(stream), keyspace: stream.nameOf("keyspace") }
   if (takeView(stream)) return { kind: "dropView", ifExists: takeIfExists(stream), view: parseTableName(stream) }
-  if (stream.takeWord("type")) return { kind: "dropType", ifExists: takeIfExists(stream), type: parseUserTypeName(stream) }
-  if (stream.takeWord("index")) return { kind: "dropIndex", ifExists: takeIfExists(stream), index: parseQualifiedName(stream, "index") }
+  if (stream.takeWord("type"))
+    return { kind: "dropType", ifExists: takeIfExists(stream), type: parseUserTypeName(stream) }
+  if (stream.takeWord("index"))
+    return { kind: "dropIndex", ifExists: takeIfExists(stream), index: parseQualifiedName(stream, "index") }
   if (stream.takeWord("function")) return parseDropFunction(stream)
   if (stream.takeWord("aggregate")) return parseDropAggregate(stream)
   if (stream.takeWord("trigger")) return parseDropTrigger(stream)

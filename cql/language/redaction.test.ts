@@ -2,8 +2,22 @@ import { expect, test } from "vitest"
 import { withoutPasswords } from "./redaction.ts"
 
 test.each([
-  '"hunter"', "hunter", "‘hunter’", "`hunter`", "'it's hunter'", "'a' hunter", "$hunter$", "$$a$$hunter$$", "'hunter",
-  "a-hunter AND LOGIN = true", "'a'--hunter'", "'a'/*hunter*/", "/*hunter", "N'hunter'", "'a\\'hunter'", "= 'hunter'",
+  '"hunter"',
+  "hunter",
+  "‘hunter’",
+  "`hunter`",
+  "'it's hunter'",
+  "'a' hunter",
+  "$hunter$",
+  "$$a$$hunter$$",
+  "'hunter",
+  "a-hunter AND LOGIN = true",
+  "'a'--hunter'",
+  "'a'/*hunter*/",
+  "/*hunter",
+  "N'hunter'",
+  "'a\\'hunter'",
+  "= 'hunter'",
 ])("PASSWORD = %s", (literal) => {
   for (const start of ["ALTER ROLE u WITH PASSWORD =", "create user 'u' with hashed password"]) {
     expect(withoutPasswords(`${start} ${literal}`)).not.toContain("hunter")
@@ -11,14 +25,25 @@ test.each([
 })
 
 test.each([
-  "CREATE ROLE u WITH PASWORD = 'hunter'", "CREATE USER u IDENTIFIED BY 'hunter'", "ALTER ROLE u 'hunter'",
-  "ALTER ROLE u WITH PASSWORDhunter", "ALTER ROLE 'u WITH PASSWORD = 'hunter'", "ALTR ROLE u WITH PASWD 'hunter'",
-  "ALTER ROLE u WITH 'hunter' AS PASSWORD", "SET PASSWORD FOR u = 'hunter'", "CREATE USER u/hunter",
-  "CREATE ROLE u WITH OPTIONS = {'secret': 'hunter'}", "-- ALTER ROLE u WITH PASSWORD = 'hunter'\nLIST ROLES",
-  "BEGIN BATCH ALTER ROLE u WITH PASSWORD = hunter APPLY BATCH", "UPDATE t SET password = 'hunter' WHERE k = 1",
-  "LOGIN u 'hunter';", " login u hunter", "GRANT ALL ON ks TO u IDENTIFIED BY 'hunter'",
+  "CREATE ROLE u WITH PASWORD = 'hunter'",
+  "CREATE USER u IDENTIFIED BY 'hunter'",
+  "ALTER ROLE u 'hunter'",
+  "ALTER ROLE u WITH PASSWORDhunter",
+  "ALTER ROLE 'u WITH PASSWORD = 'hunter'",
+  "ALTR ROLE u WITH PASWD 'hunter'",
+  "ALTER ROLE u WITH 'hunter' AS PASSWORD",
+  "SET PASSWORD FOR u = 'hunter'",
+  "CREATE USER u/hunter",
+  "CREATE ROLE u WITH OPTIONS = {'secret': 'hunter'}",
+  "-- ALTER ROLE u WITH PASSWORD = 'hunter'\nLIST ROLES",
+  "BEGIN BATCH ALTER ROLE u WITH PASSWORD = hunter APPLY BATCH",
+  "UPDATE t SET password = 'hunter' WHERE k = 1",
+  "LOGIN u 'hunter';",
+  " login u hunter",
+  "GRANT ALL ON ks TO u IDENTIFIED BY 'hunter'",
   "CREATE ROLE u WITH OPTIONS = {'rounds': 1, 'secret': 'hunter'}",
-  `ALTER ROLE "a b" WITH PASSWORD = '''hunter'''`, "ALTER ROLE $$u$$ WITH PASSWORD/* a */=--b\n$$'hunter$$",
+  `ALTER ROLE "a b" WITH PASSWORD = '''hunter'''`,
+  "ALTER ROLE $$u$$ WITH PASSWORD/* a */=--b\n$$'hunter$$",
   "ALTER ROLE u WITH PASSWORD = 'a' AND PASSWORD = 'hunter'",
 ])("%s", (statement) => {
   expect(withoutPasswords(statement)).not.toContain("hunter")

@@ -9,7 +9,8 @@ import { parseStatement } from "./parse.ts"
 /** Stands where a password was. */
 export const REDACTED = "*******"
 
-const PIECES = /(?<comment>(?:--|\/\/)[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$))|(?<literal>'[^']*'?|\$\$[\s\S]*?(?:\$\$|$))|"[^"]*"?|\w+/g
+const PIECES =
+  /(?<comment>(?:--|\/\/)[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$))|(?<literal>'[^']*'?|\$\$[\s\S]*?(?:\$\$|$))|"[^"]*"?|\w+/g
 
 /** The start of a role statement in which one keyword may be misspelled. */
 const ROLE_HEAD = [
@@ -19,8 +20,10 @@ const ROLE_HEAD = [
 /** Not CQL, but sent by mistake: cqlsh's `LOGIN name password`, and SQL's `IDENTIFIED BY password`. */
 const FOREIGN_HEAD = String.raw`^\s*login\s+\S+(?=\s+\S)|\bidentified\s+by\b`
 /** Ends where a password could begin. */
-const BEFORE_PASSWORD =
-  new RegExp(String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?|${FOREIGN_HEAD}`, "i")
+const BEFORE_PASSWORD = new RegExp(
+  String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?|${FOREIGN_HEAD}`,
+  "i",
+)
 
 /** The text with asterisks for everything that may be a password. It need not be a valid statement. */
 export function withoutPasswords(text: string): string {

@@ -5,7 +5,9 @@ const OF_DATA: readonly Permission[] = ["ALTER", "DROP", "SELECT", "MODIFY", "AU
 const OF_JMX: readonly Permission[] = ["AUTHORIZE", "DESCRIBE", "EXECUTE", "MODIFY", "SELECT"]
 
 /** What may be granted on a resource, and what Cassandra calls it. */
-export const APPLICABLE_PERMISSIONS: Readonly<Record<Resource["kind"], readonly [type: string, permissions: readonly Permission[]]>> = {
+export const APPLICABLE_PERMISSIONS: Readonly<
+  Record<Resource["kind"], readonly [type: string, permissions: readonly Permission[]]>
+> = {
   allKeyspaces: ["DataResource", ["CREATE", ...OF_DATA]],
   keyspace: ["DataResource", ["CREATE", ...OF_DATA]],
   allTables: ["DataResource", ["CREATE", ...OF_DATA]],

@@ -1,9 +1,11 @@
 // A script cut into its statements: at semicolons, but not those in texts, names, bodies of functions and comments, nor those between
 // BEGIN BATCH and APPLY BATCH. What is not closed goes on to the end. Commands of cqlsh's own end with their line.
 
-const PIECE = /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
+const PIECE =
+  /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
 const IS_COMMENT = /^(--|\/\/|\/\*)/
-const OWN = /^(consistency|serial\s+consistency|describe|desc|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
+const OWN =
+  /^(consistency|serial\s+consistency|describe|desc|tracing|paging|expand|show|source|exit|quit|help|clear|cls|unicode|capture|login)\b/i
 
 export interface Split {
   readonly statements: readonly string[]

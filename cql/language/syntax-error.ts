@@ -16,10 +16,17 @@ export function position(source: string, at: number): string {
 }
 
 /** An error at token `index`: `problem` gets the token as messages quote it. `decision`: the token in brackets. The end has no place. */
-export function syntaxError(tokens: Tokens, index: number, problem: (token: string) => string, decision = index): SyntaxError {
+export function syntaxError(
+  tokens: Tokens,
+  index: number,
+  problem: (token: string) => string,
+  decision = index,
+): SyntaxError {
   if (index === tokens.list.length - 1) return new SyntaxError(`line 0:-1 ${problem("<EOF>")}`)
   const start = tokenAt(tokens, index).start
-  return new SyntaxError(`${position(tokens.source, start)} ${problem(tokenText(tokens, index))}${snippet(tokens, decision, index)}`)
+  return new SyntaxError(
+    `${position(tokens.source, start)} ${problem(tokenText(tokens, index))}${snippet(tokens, decision, index)}`,
+  )
 }
 
 /** Strings and quoted names without their quotes, as Cassandra's lexer makes them. */

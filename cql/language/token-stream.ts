@@ -82,7 +82,11 @@ export class TokenStream {
   /** A minus that touches its number, as a negative constant is written. */
   isNegativeConstant(ahead = 0): boolean {
     const behind = this.kind(ahead + 1)
-    return this.isSymbol("-", ahead) && this.#token(ahead).end === this.#token(ahead + 1).start && (behind === TOKEN.integer || behind === TOKEN.float || behind === TOKEN.duration)
+    return (
+      this.isSymbol("-", ahead) &&
+      this.#token(ahead).end === this.#token(ahead + 1).start &&
+      (behind === TOKEN.integer || behind === TOKEN.float || behind === TOKEN.duration)
+    )
   }
 
   isWord(word: string, ahead = 0): boolean {
@@ -107,7 +111,9 @@ export class TokenStream {
   /** A name: a word that is not reserved, or a quoted one. */
   isIdentifier(ahead = 0): boolean {
     const kind = this.kind(ahead)
-    return kind === TOKEN.word ? !RESERVED_WORDS.has(this.text(ahead)) : kind === TOKEN.quoted && this.text(ahead) !== ""
+    return kind === TOKEN.word
+      ? !RESERVED_WORDS.has(this.text(ahead))
+      : kind === TOKEN.quoted && this.text(ahead) !== ""
   }
   identifier(): string {
     if (!this.isIdentifier()) throw this.noAlternative()

@@ -19,4 +19,6 @@ export interface Needs {
   metBy: KnownRole | null
 }
 
-export type SchemaNeed = { readonly permission: Permission; readonly resource: string } | { readonly superuserFor: string }
+export type SchemaNeed =
+  | { readonly permission: Permission; readonly resource: string }
+  | { readonly superuserFor: string }

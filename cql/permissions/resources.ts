@@ -5,7 +5,14 @@
 //   roles   roles/r        mbean   mbean/a:b=c
 //
 // A permission on a resource holds for everything below it. Cassandra writes types in functions as its classes, we as CQL.
-import { type Permission, type RolesDescriptor, findRole, withGrant, withRole, withoutResources } from "../../data/roles.ts"
+import {
+  type Permission,
+  type RolesDescriptor,
+  findRole,
+  withGrant,
+  withRole,
+  withoutResources,
+} from "../../data/roles.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -104,20 +111,32 @@ export function resourceText(resource: string): string {
 export function schemaResources({ keyspaces }: SchemaDescriptor): Map<string, boolean> {
   const resources = new Map<string, boolean>()
   for (const { name: keyspace, tables, functions = [], aggregates = [] } of keyspaces) {
-    resources.set(keyspaceResource(keyspace), true).set(allTablesResource(keyspace), false).set(allFunctionsResource(keyspace), true)
+    resources
+      .set(keyspaceResource(keyspace), true)
+      .set(allTablesResource(keyspace), false)
+      .set(allFunctionsResource(keyspace), true)
     for (const { name, view } of tables) resources.set(tableResource(keyspace, name), view === null)
-    for (const { name, argumentTypes } of [...functions, ...aggregates]) resources.set(functionResource(keyspace, name, argumentTypes), true)
+    for (const { name, argumentTypes } of [...functions, ...aggregates])
+      resources.set(functionResource(keyspace, name, argumentTypes), true)
   }
   return resources
 }
 
 /** The roles after a schema change: nobody has a permission on what is gone, and `owner` has all on what is new. */
-export function rolesAfterSchema(roles: RolesDescriptor, before: SchemaDescriptor, after: SchemaDescriptor, owner: string | null): RolesDescriptor {
+export function rolesAfterSchema(
+  roles: RolesDescriptor,
+  before: SchemaDescriptor,
+  after: SchemaDescriptor,
+  owner: string | null,
+): RolesDescriptor {
   const had = schemaResources(before)
   const has = schemaResources(after)
   const next = withoutResources(roles, (resource) => had.has(resource) && !has.has(resource))
   const role = owner === null ? null : findRole(next, owner)
   const made = [...has].filter(([resource, isOwned]) => isOwned && !had.has(resource)).map(([resource]) => resource)
   if (role === null || made.length === 0) return next
-  return withRole(next, made.reduce((owned, resource) => withGrant(owned, resource, applicablePermissions(resource)), role))
+  return withRole(
+    next,
+    made.reduce((owned, resource) => withGrant(owned, resource, applicablePermissions(resource)), role),
+  )
 }

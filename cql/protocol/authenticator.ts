@@ -27,7 +27,8 @@ export function decodeCredentials(token: Buffer | null): Credentials {
   const nameAt = passwordAt < 2 ? 0 : token.lastIndexOf(0, passwordAt - 2) + 1
   if (passwordAt === 0 || passwordAt === token.length) throw refused("Password must not be null")
   if (nameAt === 0 || nameAt === passwordAt - 1) throw refused("Authentication ID must not be null")
-  if (nameAt >= 2 && token.lastIndexOf(0, nameAt - 2) >= 0) throw refused("Credential format error: username or password is empty or contains NUL(\\0) character")
+  if (nameAt >= 2 && token.lastIndexOf(0, nameAt - 2) >= 0)
+    throw refused("Credential format error: username or password is empty or contains NUL(\\0) character")
   return { name: token.toString("utf8", nameAt, passwordAt - 1), password: token.toString("utf8", passwordAt) }
 }
 

@@ -51,7 +51,10 @@ export function frameBytes(opcode: number, body: Uint8Array, options: FrameOptio
   return Buffer.concat([header, content])
 }
 
-export function startupFrame(map: Readonly<Record<string, string>> = { CQL_VERSION: "3.0.0" }, options: FrameOptions = {}): Buffer {
+export function startupFrame(
+  map: Readonly<Record<string, string>> = { CQL_VERSION: "3.0.0" },
+  options: FrameOptions = {},
+): Buffer {
   const out = new ByteWriter()
   const entries = Object.entries(map)
   out.uint16(entries.length)
@@ -95,7 +98,12 @@ export function prepareFrame(text: string, keyspace: string | null = null, optio
   return frameBytes(OPCODE.prepare, out.view(), options)
 }
 
-export function executeFrame(id: Uint8Array, resultMetadataId: Uint8Array, parameters: QueryParameters = {}, options: FrameOptions = {}): Buffer {
+export function executeFrame(
+  id: Uint8Array,
+  resultMetadataId: Uint8Array,
+  parameters: QueryParameters = {},
+  options: FrameOptions = {},
+): Buffer {
   const out = new ByteWriter()
   writeShortBytes(out, id)
   if (hasResultMetadataId(options.version ?? 4)) writeShortBytes(out, resultMetadataId)
@@ -108,7 +116,12 @@ export interface BatchStatement {
   values: readonly (Uint8Array | null | undefined)[]
 }
 
-export function batchFrame(type: number, statements: readonly BatchStatement[], parameters: QueryParameters = {}, options: FrameOptions = {}): Buffer {
+export function batchFrame(
+  type: number,
+  statements: readonly BatchStatement[],
+  parameters: QueryParameters = {},
+  options: FrameOptions = {},
+): Buffer {
   const out = new ByteWriter()
   out.uint8(type)
   out.uint16(statements.length)
@@ -125,14 +138,21 @@ export function batchFrame(type: number, statements: readonly BatchStatement[], 
 /** One segment around whole envelopes, or around a part of one. */
 export function segmentBytes(payload: Buffer, options: { selfContained?: boolean; compressed?: boolean } = {}): Buffer {
   const out = Buffer.alloc(payload.length + 12)
-  return out.subarray(0, writeSegment(out, 0, payload, 0, payload.length, options.selfContained ?? true, options.compressed ?? false))
+  return out.subarray(
+    0,
+    writeSegment(out, 0, payload, 0, payload.length, options.selfContained ?? true, options.compressed ?? false),
+  )
 }
 
 function writeLongString(out: ByteWriter, text: string): void {
   writeBytes(out, Buffer.from(text))
 }
 
-function writeValues(out: ByteWriter, values: readonly (Uint8Array | null | undefined)[], names?: readonly string[]): void {
+function writeValues(
+  out: ByteWriter,
+  values: readonly (Uint8Array | null | undefined)[],
+  names?: readonly string[],
+): void {
   out.uint16(values.length)
   values.forEach((value, i) => {
     if (names !== undefined) writeString(out, names[i] as string)
@@ -177,7 +197,8 @@ export interface Answer {
 /** Code and message of an ERROR. */
 export function errorOf(answer: Answer): { code: number; message: string; rest: ByteReader } {
   const reader = new ByteReader(answer.body)
-  if ((answer.flags & FRAME_FLAG.warning) !== 0) for (let count = reader.uint16("count"); count > 0; count--) readString(reader)
+  if ((answer.flags & FRAME_FLAG.warning) !== 0)
+    for (let count = reader.uint16("count"); count > 0; count--) readString(reader)
   const code = reader.int32("code")
   return { code, message: readString(reader), rest: reader }
 }
@@ -201,7 +222,13 @@ export function parseFrames(bytes: Buffer, compression: FrameCompression | null 
     if (version < 5 && (flags & FRAME_FLAG.compressed) !== 0) {
       body = compression === "snappy" ? snappyDecompress(body, 1 << 28) : decompressLz4(body)
     }
-    answers.push({ version, flags, stream: isShort ? bytes.readInt8(at + 2) : bytes.readInt16BE(at + 2), opcode: bytes[at + headerSize - 5] as number, body })
+    answers.push({
+      version,
+      flags,
+      stream: isShort ? bytes.readInt8(at + 2) : bytes.readInt16BE(at + 2),
+      opcode: bytes[at + headerSize - 5] as number,
+      body,
+    })
     at += headerSize + size
   }
   return answers

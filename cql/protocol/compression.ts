@@ -31,12 +31,19 @@ export function compressFrame(out: ByteWriter, start: number, compression: Frame
 }
 
 /** The uncompressed body of `bytes[from, to)`. Throws ProtocolError. */
-export function decompressBody(bytes: Buffer, from: number, to: number, maxSize: number, compression: FrameCompression): Buffer {
+export function decompressBody(
+  bytes: Buffer,
+  from: number,
+  to: number,
+  maxSize: number,
+  compression: FrameCompression,
+): Buffer {
   if (to === from) return Buffer.alloc(0)
   if (compression === "snappy") return decompressSnappy(bytes.subarray(from, to), maxSize)
   if (to - from < LENGTH_SIZE) throw new ProtocolError("Not enough bytes to read the uncompressed length of a frame")
   const size = bytes.readUInt32BE(from)
-  if (size > maxSize) throw new ProtocolError(`Request is too big: length ${size} exceeds maximum allowed length ${maxSize}.`)
+  if (size > maxSize)
+    throw new ProtocolError(`Request is too big: length ${size} exceeds maximum allowed length ${maxSize}.`)
   if (size === 0) return Buffer.alloc(0)
   return decompressBlock(bytes, from + LENGTH_SIZE, to, size)
 }

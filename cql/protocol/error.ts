@@ -2,8 +2,18 @@
 // not know are told as the nearest it knows, as Cassandra does.
 import type { ByteWriter } from "../../data/bytes.ts"
 import {
-  AlreadyExistsError, FunctionFailureError, InvalidRequestError, CasWriteUnknownError, ReadFailureError, ReadTimeoutError, type ReplicaFailure, type RequestError, UnavailableError,
-  UnpreparedError, WriteFailureError, WriteTimeoutError,
+  AlreadyExistsError,
+  FunctionFailureError,
+  InvalidRequestError,
+  CasWriteUnknownError,
+  ReadFailureError,
+  ReadTimeoutError,
+  type ReplicaFailure,
+  type RequestError,
+  UnavailableError,
+  UnpreparedError,
+  WriteFailureError,
+  WriteTimeoutError,
 } from "../errors.ts"
 import { parseInetAddress, writeInetAddress } from "./inet.ts"
 import { writeMessage, writeShortBytes, writeString, writeStringList } from "./primitives.ts"
@@ -24,8 +34,10 @@ function translate(error: RequestError, version: number): RequestError {
     return new WriteTimeoutError(error.consistency, error.received, error.required, "CAS", 0, error.message)
   }
   if (hasFailureErrors(version)) return error
-  if (error instanceof ReadFailureError) return new ReadTimeoutError(error.consistency, error.received, error.required, error.dataPresent)
-  if (error instanceof WriteFailureError) return new WriteTimeoutError(error.consistency, error.received, error.required, error.writeType)
+  if (error instanceof ReadFailureError)
+    return new ReadTimeoutError(error.consistency, error.received, error.required, error.dataPresent)
+  if (error instanceof WriteFailureError)
+    return new WriteTimeoutError(error.consistency, error.received, error.required, error.writeType)
   if (error instanceof FunctionFailureError) return new InvalidRequestError(error.message)
   return error
 }
@@ -64,7 +76,10 @@ function writeFields(out: ByteWriter, version: number, error: RequestError): voi
   }
 }
 
-function writeCounts(out: ByteWriter, error: { readonly consistency: number; readonly received: number; readonly required: number }): void {
+function writeCounts(
+  out: ByteWriter,
+  error: { readonly consistency: number; readonly received: number; readonly required: number },
+): void {
   out.uint16(error.consistency)
   out.int32(error.received)
   out.int32(error.required)

@@ -26,7 +26,8 @@ export class IdTexts {
     const slot = d & (SLOTS - 1)
     const words = this.#words
     const base = slot * 4
-    if (words[base] === a && words[base + 1] === b && words[base + 2] === c && words[base + 3] === d) return this.#texts[slot] as string
+    if (words[base] === a && words[base + 1] === b && words[base + 2] === c && words[base + 3] === d)
+      return this.#texts[slot] as string
     words[base] = a
     words[base + 1] = b
     words[base + 2] = c

@@ -177,7 +177,8 @@ export class FrameInput {
   #segment(segment: SegmentDecoder, bytes: Buffer, at: number, end: number): void {
     segment.open(bytes, at, end)
     if (!segment.isSelfContained) this.#envelopePart(segment, segment.payload, segment.from, segment.to)
-    else if (this.#envelope.length > 0 || this.#skip > 0) throw segment.fatal("A self-contained frame interrupts an envelope that spans several")
+    else if (this.#envelope.length > 0 || this.#skip > 0)
+      throw segment.fatal("A self-contained frame interrupts an envelope that spans several")
     else this.#envelopes(segment.payload, segment.from, segment.to)
   }
 
@@ -189,7 +190,8 @@ export class FrameInput {
         return
       }
       const size = frameSize(bytes, at, end)
-      if (size === 0 || size > end - at) throw (this.#segments as SegmentDecoder).fatal("A self-contained frame ends within an envelope")
+      if (size === 0 || size > end - at)
+        throw (this.#segments as SegmentDecoder).fatal("A self-contained frame ends within an envelope")
       if (size > this.#maxFrameSize) this.#sink.tooLarge((bytes[at] as number) & 0x7f, frameStream(bytes, at), size)
       else this.#sink.frame(bytes, at, at + size)
       at += size

@@ -18,7 +18,13 @@ import { hasShortHeader, isSupportedVersion, NEWEST_VERSION, unsupportedVersionM
 
 export const FRAME_HEADER_SIZE = 9
 export const DEFAULT_MAX_FRAME_SIZE = 16 * 1024 * 1024
-export const FRAME_FLAG = { compressed: 0x01, tracing: 0x02, customPayload: 0x04, warning: 0x08, useBeta: 0x10 } as const
+export const FRAME_FLAG = {
+  compressed: 0x01,
+  tracing: 0x02,
+  customPayload: 0x04,
+  warning: 0x08,
+  useBeta: 0x10,
+} as const
 export const RESPONSE_BIT = 0x80
 
 /** The stream cannot be read any further: the client is told and the connection is closed. */
@@ -45,7 +51,11 @@ export function frameSize(bytes: Buffer, at: number, end: number): number {
   if (available < FRAME_HEADER_SIZE) return 0
   const length = readInt32(bytes, at + 5)
   if (length < 0) {
-    throw new FatalProtocolError("Invalid value for envelope header body length field: " + length, frameStream(bytes, at), version)
+    throw new FatalProtocolError(
+      "Invalid value for envelope header body length field: " + length,
+      frameStream(bytes, at),
+      version,
+    )
   }
   return FRAME_HEADER_SIZE + length
 }
@@ -58,7 +68,7 @@ function failVersion(bytes: Buffer, at: number, version: number): never {
 }
 
 export function frameStream(bytes: Buffer, at: number): number {
-  return ((bytes[at + 2] as number) << 24 >> 16) | (bytes[at + 3] as number)
+  return (((bytes[at + 2] as number) << 24) >> 16) | (bytes[at + 3] as number)
 }
 
 /** Writes the header of an answer and returns where the frame starts, for `endFrame`. */

@@ -16,7 +16,18 @@ import { FRAME_HEADER_SIZE } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { setup } from "./testing-server.ts"
 import {
-  type Answer, batchFrame, errorOf, executeFrame, frameBytes, openSegments, optionsFrame, parseFrames, prepareFrame, queryFrame, registerFrame, segmentBytes,
+  type Answer,
+  batchFrame,
+  errorOf,
+  executeFrame,
+  frameBytes,
+  openSegments,
+  optionsFrame,
+  parseFrames,
+  prepareFrame,
+  queryFrame,
+  registerFrame,
+  segmentBytes,
   startupFrame,
 } from "./client-side.ts"
 
@@ -46,7 +57,12 @@ class Dice {
 }
 
 function randomFrame(dice: Dice, version: number, compression: FrameCompression | null): Buffer {
-  const options = { version, stream: dice.roll(65536) - 32768, flags: dice.roll(6) === 0 ? dice.roll(32) & ~1 : 0, compress: version < 5 && dice.roll(3) === 0 ? compression : null }
+  const options = {
+    version,
+    stream: dice.roll(65536) - 32768,
+    flags: dice.roll(6) === 0 ? dice.roll(32) & ~1 : 0,
+    compress: version < 5 && dice.roll(3) === 0 ? compression : null,
+  }
   const values = Array.from({ length: dice.roll(5) }, () => dice.pick([null, undefined, dice.bytes(dice.roll(40))]))
   const parameters = {
     consistency: dice.roll(12),
@@ -64,11 +80,23 @@ function randomFrame(dice: Dice, version: number, compression: FrameCompression 
     case 2:
       return prepareFrame("SELECT " + dice.roll(9), dice.pick([null, "ks"]), options)
     case 3:
-      return batchFrame(dice.roll(4), [{ query: "INSERT", values }, { query: dice.bytes(16), values: [] }], parameters, options)
+      return batchFrame(
+        dice.roll(4),
+        [
+          { query: "INSERT", values },
+          { query: dice.bytes(16), values: [] },
+        ],
+        parameters,
+        options,
+      )
     case 4:
       return frameBytes(dice.roll(0x13), dice.bytes(dice.roll(60)), options)
     case 5:
-      return queryFrame("SELECT " + "x".repeat(dice.roll(dice.pick([200, 2000, MAX_FRAME_SIZE * 2]))), parameters, options)
+      return queryFrame(
+        "SELECT " + "x".repeat(dice.roll(dice.pick([200, 2000, MAX_FRAME_SIZE * 2]))),
+        parameters,
+        options,
+      )
     default:
       return executeFrame(dice.bytes(dice.pick([16, 16, 3])), dice.bytes(16), parameters, options)
   }
@@ -87,7 +115,8 @@ function damage(dice: Dice, bytes: Buffer): Buffer {
       copy[at] = dice.pick([0, 1, 0x7f, 0x80, 0xff, 3, 4, 5, 66])
       return copy
     case 2:
-      if (at + 4 <= copy.length) copy.writeInt32BE(dice.pick([-1, -2, -3, 0, 1, 0x7fffffff, -0x80000000, 70_000, 20_000_000]), at)
+      if (at + 4 <= copy.length)
+        copy.writeInt32BE(dice.pick([-1, -2, -3, 0, 1, 0x7fffffff, -0x80000000, 70_000, 20_000_000]), at)
       return copy
     case 3:
       return Buffer.concat([bytes.subarray(0, at), bytes.subarray(at + size)])
@@ -130,7 +159,9 @@ function randomInput(seed: number): Input {
       frames.flatMap((frame) => {
         if (dice.roll(4) > 0 || frame.length === 0) return [segmentBytes(frame, { compressed: compression !== null })]
         const cut = dice.roll(frame.length)
-        return [frame.subarray(0, cut), frame.subarray(cut)].map((part) => segmentBytes(part, { compressed: compression !== null, selfContained: false }))
+        return [frame.subarray(0, cut), frame.subarray(cut)].map((part) =>
+          segmentBytes(part, { compressed: compression !== null, selfContained: false }),
+        )
       }),
     )
   }
@@ -148,9 +179,14 @@ interface Outcome {
 function converse(input: Input, cut: () => number, slow: () => boolean): Outcome {
   const { handler, connect, server, start } = setup({ maxFrameSize: MAX_FRAME_SIZE, earlyFlushBytes: 40 })
   const client = connect()
-  client.send(startupFrame({ CQL_VERSION: "3.0.0", ...(input.compression === null ? {} : { COMPRESSION: input.compression }) }, { version: input.version }))
+  client.send(
+    startupFrame(
+      { CQL_VERSION: "3.0.0", ...(input.compression === null ? {} : { COMPRESSION: input.compression }) },
+      { version: input.version },
+    ),
+  )
   expect(client.takeBytes()).toHaveLength(READY_SIZE)
-  for (let at = 0; at < input.bytes.length; ) {
+  for (let at = 0; at < input.bytes.length;) {
     const size = cut()
     if (slow()) client.writable = false
     client.send(input.bytes.subarray(at, at + size))
@@ -159,7 +195,10 @@ function converse(input: Input, cut: () => number, slow: () => boolean): Outcome
   }
   const calls = handler.calls.map((call) => [call.kind, call.text, call.options])
   const sent = client.takeBytes()
-  const answers = parseFrames(input.version === 5 ? openSegments(sent, input.compression !== null) : sent, input.compression)
+  const answers = parseFrames(
+    input.version === 5 ? openSegments(sent, input.compression !== null) : sent,
+    input.compression,
+  )
   const witness = start()
   witness.send(queryFrame("still there?"))
   expect(witness.takeAnswers().map((answer) => answer.opcode)).toEqual([OPCODE.result])
@@ -170,8 +209,16 @@ function converse(input: Input, cut: () => number, slow: () => boolean): Outcome
 function check(seed: number): Outcome {
   const input = randomInput(seed)
   const dice = new Dice(~seed)
-  const whole = converse(input, () => input.bytes.length, () => false)
-  const pieces = converse(input, () => 1 + dice.roll(dice.pick([1, 10, 300, 3000])), () => dice.roll(3) === 0)
+  const whole = converse(
+    input,
+    () => input.bytes.length,
+    () => false,
+  )
+  const pieces = converse(
+    input,
+    () => 1 + dice.roll(dice.pick([1, 10, 300, 3000])),
+    () => dice.roll(3) === 0,
+  )
   expect(pieces).toEqual(whole)
   if (whole.ended) {
     const last = whole.answers.at(-1) as Answer
@@ -191,7 +238,10 @@ test(`${COUNT} damaged conversations`, () => {
       seen.calls += outcome.calls.length
       seen.errors += outcome.answers.filter((answer) => answer.opcode === OPCODE.error).length
     } catch (error) {
-      throw new Error(`FUZZ_SEED=${seed} FUZZ_COUNT=1 repeats this: ${error instanceof Error ? error.stack : String(error)}`, { cause: error })
+      throw new Error(
+        `FUZZ_SEED=${seed} FUZZ_COUNT=1 repeats this: ${error instanceof Error ? error.stack : String(error)}`,
+        { cause: error },
+      )
     }
   }
   // The damage must neither spare everything nor drown it.

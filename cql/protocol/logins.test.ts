@@ -5,15 +5,31 @@ import { ERROR_CODE } from "../errors.ts"
 import { type Authenticator, refused } from "./authenticator.ts"
 import { OPCODE } from "./opcode.ts"
 import { only, setup } from "./testing-server.ts"
-import { type Answer, type TestConnection, authResponseFrame, errorOf, optionsFrame, queryFrame, segmentBytes, startupFrame } from "./client-side.ts"
+import {
+  type Answer,
+  type TestConnection,
+  authResponseFrame,
+  errorOf,
+  optionsFrame,
+  queryFrame,
+  segmentBytes,
+  startupFrame,
+} from "./client-side.ts"
 
 const CLASS = "org.apache.cassandra.auth.PasswordAuthenticator"
 const authenticator: Authenticator = {
   className: CLASS,
-  logIn: (name, password) => (password === "right" ? Promise.resolve(name) : Promise.reject(refused(`Provided username ${name} and/or password are incorrect`))),
+  logIn: (name, password) =>
+    password === "right"
+      ? Promise.resolve(name)
+      : Promise.reject(refused(`Provided username ${name} and/or password are incorrect`)),
 }
 
-function begin(version = 4): { client: TestConnection; say: (frame: Buffer) => Promise<Answer>; parts: ReturnType<typeof setup> } {
+function begin(version = 4): {
+  client: TestConnection
+  say: (frame: Buffer) => Promise<Answer>
+  parts: ReturnType<typeof setup>
+} {
   const parts = setup({ authenticator })
   const client = parts.connect()
   client.send(startupFrame(undefined, { version }))
@@ -32,19 +48,31 @@ const token = (text: string, version = 4): Buffer => authResponseFrame(Buffer.fr
 
 test.each([3, 4, 5])("version %i: a wrong password, then the right one, then requests", async (version) => {
   const { say, parts } = begin(version)
-  expect(errorOf(await say(token("\0u\0wrong", version)))).toMatchObject({ code: ERROR_CODE.badCredentials, message: "Provided username u and/or password are incorrect" })
+  expect(errorOf(await say(token("\0u\0wrong", version)))).toMatchObject({
+    code: ERROR_CODE.badCredentials,
+    message: "Provided username u and/or password are incorrect",
+  })
   expect(parts.server.clients()).toEqual([])
-  expect(await say(token("\0u\0right", version))).toMatchObject({ opcode: OPCODE.authSuccess, stream: 3, body: Buffer.from("ffffffff", "hex") })
+  expect(await say(token("\0u\0right", version))).toMatchObject({
+    opcode: OPCODE.authSuccess,
+    stream: 3,
+    body: Buffer.from("ffffffff", "hex"),
+  })
   expect(parts.server.clients()).toMatchObject([{ role: "u" }])
   expect(await say(queryFrame("SELECT", {}, { version }))).toMatchObject({ opcode: OPCODE.result })
   expect(parts.handler.calls).toHaveLength(1)
 })
 
 test.each([
-  [queryFrame("SELECT"), "QUERY"], [optionsFrame(), "OPTIONS"], [startupFrame(), "STARTUP"],
+  [queryFrame("SELECT"), "QUERY"],
+  [optionsFrame(), "OPTIONS"],
+  [startupFrame(), "STARTUP"],
 ])("before that nothing else is understood: %#", async (frame, name) => {
   const { say, parts } = begin()
-  expect(errorOf(await say(frame))).toMatchObject({ code: ERROR_CODE.protocol, message: `Unexpected message ${name}, expecting SASL_RESPONSE` })
+  expect(errorOf(await say(frame))).toMatchObject({
+    code: ERROR_CODE.protocol,
+    message: `Unexpected message ${name}, expecting SASL_RESPONSE`,
+  })
   expect(parts.handler.calls).toEqual([])
   expect((await say(token("\0u\0right"))).opcode).toBe(OPCODE.authSuccess)
 })
@@ -54,7 +82,12 @@ test("requests sent behind the password, not waiting for the answer, are refused
   client.send(Buffer.concat([token("\0u\0right"), queryFrame("DROP KEYSPACE ks")]))
   await new Promise(setImmediate)
   parts.endTurn()
-  expect(client.takeAnswers().map(({ opcode }) => opcode).toSorted()).toEqual([OPCODE.error, OPCODE.authSuccess])
+  expect(
+    client
+      .takeAnswers()
+      .map(({ opcode }) => opcode)
+      .toSorted(),
+  ).toEqual([OPCODE.error, OPCODE.authSuccess])
   expect(parts.handler.calls).toEqual([])
 })
 
@@ -108,6 +141,7 @@ test("connections in all and of one address have their limits, and room is made 
     expect(connect().destroyed).toBe(true)
   }
   expect(told).toEqual([
-    ...Array.from({ length: 2 }, () => "Exceeded maximum native connection limit of 2"), ...Array.from({ length: 2 }, () => "Exceeded maximum native connection limit per ip of 2 by 127.0.0.1"),
+    ...Array.from({ length: 2 }, () => "Exceeded maximum native connection limit of 2"),
+    ...Array.from({ length: 2 }, () => "Exceeded maximum native connection limit per ip of 2 by 127.0.0.1"),
   ])
 })

@@ -37,7 +37,9 @@ export class OutputBuffer {
   /** Everything that is pending, for the socket. REQUIRES: only whole frames are pending; `taken` follows. */
   take(): Buffer {
     const { writer } = this
-    return this.#inSegments ? encodeSegments(writer.buffer, this.#from, writer.length, this.#compressed) : writer.buffer.subarray(this.#from, writer.length)
+    return this.#inSegments
+      ? encodeSegments(writer.buffer, this.#from, writer.length, this.#compressed)
+      : writer.buffer.subarray(this.#from, writer.length)
   }
 
   /** The socket has what `take` gave; `isFree`: nobody looks at it, or at anything taken before it, any more. */

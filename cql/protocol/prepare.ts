@@ -5,7 +5,10 @@ import { hasRequestKeyspace } from "./version.ts"
 const KEYSPACE_FLAG = 0x01
 
 /** Throws ProtocolError. */
-export function decodePrepare(body: BodyReader, version: number): { readonly text: string; readonly keyspace: string | null } {
+export function decodePrepare(
+  body: BodyReader,
+  version: number,
+): { readonly text: string; readonly keyspace: string | null } {
   const text = body.longString()
   if (!hasRequestKeyspace(version)) return { text, keyspace: null }
   const flags = body.int("the prepare flags")

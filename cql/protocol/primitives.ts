@@ -86,7 +86,10 @@ export class BodyReader {
   skipBytesMap(): void {
     const count = this.short("the size of a bytes map")
     for (let i = 0; i < count; i++) {
-      this.take(this.short("the 2 bytes length of a string"), "an UTF8 serialized string preceded by its 2 bytes length")
+      this.take(
+        this.short("the 2 bytes length of a string"),
+        "an UTF8 serialized string preceded by its 2 bytes length",
+      )
       this.bytes()
     }
   }

@@ -12,13 +12,24 @@ import type { BodyReader } from "./primitives.ts"
 import { hasRequestKeyspace, hasWideQueryFlags } from "./version.ts"
 
 export const QUERY_FLAG = {
-  values: 0x01, skipMetadata: 0x02, pageSize: 0x04, pagingState: 0x08, serialConsistency: 0x10, defaultTimestamp: 0x20,
-  namesForValues: 0x40, keyspace: 0x80, nowInSeconds: 0x100,
+  values: 0x01,
+  skipMetadata: 0x02,
+  pageSize: 0x04,
+  pagingState: 0x08,
+  serialConsistency: 0x10,
+  defaultTimestamp: 0x20,
+  namesForValues: 0x40,
+  keyspace: 0x80,
+  nowInSeconds: 0x100,
 } as const
 
 const SERVER_TIME = -1
 const OPTIONAL_FLAGS =
-  QUERY_FLAG.pageSize | QUERY_FLAG.pagingState | QUERY_FLAG.serialConsistency | QUERY_FLAG.keyspace | QUERY_FLAG.nowInSeconds
+  QUERY_FLAG.pageSize |
+  QUERY_FLAG.pagingState |
+  QUERY_FLAG.serialConsistency |
+  QUERY_FLAG.keyspace |
+  QUERY_FLAG.nowInSeconds
 
 export class PooledQueryOptions implements QueryOptions {
   consistency: Consistency = CONSISTENCY.one

@@ -17,12 +17,17 @@ export function requestOpcode(bytes: Buffer, at: number, established: number): O
 
 function failDirection(version: number, opcode: Opcode, stream: number): never {
   const [expected, got] = isRequestOpcode(opcode) ? ["REQUEST", "RESPONSE"] : ["RESPONSE", "REQUEST"]
-  throw new FatalProtocolError(`Wrong protocol direction (expected ${expected}, got ${got}) for opcode ${opcode} (${opcodeName(opcode)})`, stream, version)
+  throw new FatalProtocolError(
+    `Wrong protocol direction (expected ${expected}, got ${got}) for opcode ${opcode} (${opcodeName(opcode)})`,
+    stream,
+    version,
+  )
 }
 
 function failVersionChange(version: number, established: number, stream: number): never {
   throw new FatalProtocolError(
     `Invalid message version. Got ${versionName(version)} but previous messages on this connection had version ${versionName(established)}`,
-    stream, established,
+    stream,
+    established,
   )
 }

@@ -12,7 +12,12 @@ import { RESULT_KIND } from "./result-kind.ts"
 import { type ColumnsCache, encodeColumns, METADATA_FLAG, writeResultMetadata } from "./result-rows.ts"
 import { hasPartitionKeyIndexes, hasResultMetadataId } from "./version.ts"
 
-export function encodePrepared(out: ByteWriter, version: number, cache: ColumnsCache, statement: PreparedDescription): void {
+export function encodePrepared(
+  out: ByteWriter,
+  version: number,
+  cache: ColumnsCache,
+  statement: PreparedDescription,
+): void {
   const { resultMetadata } = statement
   out.int32(RESULT_KIND.prepared)
   writeShortBytes(out, statement.id)

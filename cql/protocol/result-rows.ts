@@ -13,7 +13,12 @@ import { RESULT_KIND } from "./result-kind.ts"
 import { writeTypeOption } from "./type-option.ts"
 import { hasResultMetadataId, NEWEST_VERSION } from "./version.ts"
 
-export const METADATA_FLAG = { globalTablesSpec: 0x01, hasMorePages: 0x02, noMetadata: 0x04, metadataChanged: 0x08 } as const
+export const METADATA_FLAG = {
+  globalTablesSpec: 0x01,
+  hasMorePages: 0x02,
+  noMetadata: 0x04,
+  metadataChanged: 0x08,
+} as const
 
 /** Columns as they go out: the flags they need, and `[<keyspace><table>]<column>...`. */
 export interface EncodedColumns {
@@ -26,7 +31,8 @@ const NO_COLUMNS: EncodedColumns = { flags: METADATA_FLAG.noMetadata, bytes: Buf
 export function encodeColumns(columns: readonly ColumnSpecification[], version: number): EncodedColumns {
   const out = new ByteWriter(64)
   const first = columns[0]
-  const isGlobal = first !== undefined && columns.every((column) => column.keyspace === first.keyspace && column.table === first.table)
+  const isGlobal =
+    first !== undefined && columns.every((column) => column.keyspace === first.keyspace && column.table === first.table)
   if (isGlobal) {
     writeString(out, first.keyspace)
     writeString(out, first.table)
@@ -60,15 +66,26 @@ export class ColumnsCache {
 
 /** Writes the metadata of a page; `encodeRows` writes all of it. */
 export function writeResultMetadata(
-  out: ByteWriter, version: number, cache: ColumnsCache, metadata: ResultMetadata,
-  skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null,
+  out: ByteWriter,
+  version: number,
+  cache: ColumnsCache,
+  metadata: ResultMetadata,
+  skipMetadata: boolean,
+  metadataChanged: boolean,
+  pagingState: Buffer | null,
 ): void {
   const changed = metadataChanged && hasResultMetadataId(version)
   const skip = skipMetadata && !changed
   const columns = skip ? NO_COLUMNS : cache.get(metadata, version)
   const at = out.grow(8)
   const { buffer } = out
-  writeInt32(buffer, at, columns.flags | (pagingState === null ? 0 : METADATA_FLAG.hasMorePages) | (changed ? METADATA_FLAG.metadataChanged : 0))
+  writeInt32(
+    buffer,
+    at,
+    columns.flags |
+      (pagingState === null ? 0 : METADATA_FLAG.hasMorePages) |
+      (changed ? METADATA_FLAG.metadataChanged : 0),
+  )
   writeInt32(buffer, at + 4, metadata.columns.length)
   if (pagingState !== null) writeBytes(out, pagingState)
   if (changed) writeShortBytes(out, metadata.id)
@@ -79,7 +96,14 @@ export function writeResultMetadata(
 }
 
 /** The same in parts, for whoever appends rows himself: everything in front of them. Returns where their number belongs. */
-export function beginRows(out: ByteWriter, version: number, cache: ColumnsCache, metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean): number {
+export function beginRows(
+  out: ByteWriter,
+  version: number,
+  cache: ColumnsCache,
+  metadata: ResultMetadata,
+  skipMetadata: boolean,
+  metadataChanged: boolean,
+): number {
   const at = out.grow(4)
   writeInt32(out.buffer, at, RESULT_KIND.rows)
   writeResultMetadata(out, version, cache, metadata, skipMetadata, metadataChanged, null)
@@ -87,7 +111,13 @@ export function beginRows(out: ByteWriter, version: number, cache: ColumnsCache,
 }
 
 /** `from`: where `beginRows` began. */
-export function endRows(out: ByteWriter, from: number, countAt: number, pagingState: Buffer | null, count: number): void {
+export function endRows(
+  out: ByteWriter,
+  from: number,
+  countAt: number,
+  pagingState: Buffer | null,
+  count: number,
+): void {
   writeInt32(out.buffer, countAt, count)
   if (pagingState === null) return
   // Known only now, and in front of columns and rows, which make way.
@@ -104,8 +134,15 @@ export function endRows(out: ByteWriter, from: number, countAt: number, pagingSt
 
 /** `rows`: `count` rows of [bytes] values. */
 export function encodeRows(
-  out: ByteWriter, version: number, cache: ColumnsCache, metadata: ResultMetadata,
-  skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null, count: number, rows: Buffer,
+  out: ByteWriter,
+  version: number,
+  cache: ColumnsCache,
+  metadata: ResultMetadata,
+  skipMetadata: boolean,
+  metadataChanged: boolean,
+  pagingState: Buffer | null,
+  count: number,
+  rows: Buffer,
 ): void {
   const at = out.grow(4)
   writeInt32(out.buffer, at, RESULT_KIND.rows)

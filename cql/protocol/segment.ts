@@ -97,7 +97,9 @@ export class SegmentDecoder {
     const computed = payloadCrc(bytes.subarray(from, to))
     if (expected !== computed) this.#failCrc("body", expected, computed)
     const plainSize = this.#compressed ? uncompressedLength(bytes, at) : 0
-    this.isSelfContained = this.#compressed ? ((bytes[at + 4] as number) & 0x04) !== 0 : ((bytes[at + 2] as number) & 0x02) !== 0
+    this.isSelfContained = this.#compressed
+      ? ((bytes[at + 4] as number) & 0x04) !== 0
+      : ((bytes[at + 2] as number) & 0x02) !== 0
     if (plainSize === 0) {
       this.payload = bytes
       this.from = from
@@ -120,7 +122,9 @@ export class SegmentDecoder {
     }
   }
   #failCrc(where: string, expected: number, computed: number): never {
-    throw this.fatal(`Invalid frame, unrecoverable CRC mismatch detected in frame ${where}. Read ${expected}, Computed ${computed}`)
+    throw this.fatal(
+      `Invalid frame, unrecoverable CRC mismatch detected in frame ${where}. Read ${expected}, Computed ${computed}`,
+    )
   }
   fatal(message: string): FatalProtocolError {
     return new FatalProtocolError(message, SEGMENT_STREAM, this.#version)
@@ -147,7 +151,15 @@ export function encodeSegments(bytes: Buffer, from: number, to: number, compress
     } else {
       const envelopeEnd = at + envelopeSize(bytes, at)
       for (; at < envelopeEnd; at = Math.min(at + MAX_SEGMENT_PAYLOAD, envelopeEnd)) {
-        written = writeSegment(out, written, bytes, at, Math.min(at + MAX_SEGMENT_PAYLOAD, envelopeEnd), false, compressed)
+        written = writeSegment(
+          out,
+          written,
+          bytes,
+          at,
+          Math.min(at + MAX_SEGMENT_PAYLOAD, envelopeEnd),
+          false,
+          compressed,
+        )
       }
     }
   }
@@ -188,7 +200,13 @@ function countSegments(bytes: Buffer, from: number, to: number): number {
 
 /** Writes one segment with the payload `bytes[from, to)` to `out` at `at`; returns its end. */
 export function writeSegment(
-  out: Buffer, at: number, bytes: Buffer, from: number, to: number, isSelfContained: boolean, compressed: boolean,
+  out: Buffer,
+  at: number,
+  bytes: Buffer,
+  from: number,
+  to: number,
+  isSelfContained: boolean,
+  compressed: boolean,
 ): number {
   let payloadAt: number
   let sent = to - from

@@ -8,13 +8,28 @@ import { FRAME_FLAG } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { METADATA, only, setup } from "./testing-server.ts"
 import {
-  type Answer, errorOf, frameBytes, openSegments, optionsFrame, parseFrames, queryFrame, readString, registerFrame, segmentBytes, startupFrame,
+  type Answer,
+  errorOf,
+  frameBytes,
+  openSegments,
+  optionsFrame,
+  parseFrames,
+  queryFrame,
+  readString,
+  registerFrame,
+  segmentBytes,
+  startupFrame,
 } from "./client-side.ts"
 
 describe("compression", () => {
   const text = "SELECT " + "x".repeat(3000)
 
-  test.each([[3, "lz4"], [4, "lz4"], [3, "snappy"], [4, "snappy"]] as const)("frames of version %i, %s", (version, compress) => {
+  test.each([
+    [3, "lz4"],
+    [4, "lz4"],
+    [3, "snappy"],
+    [4, "snappy"],
+  ] as const)("frames of version %i, %s", (version, compress) => {
     const { handler, start } = setup()
     handler.answer = ({ reply }) => reply.setKeyspace("k".repeat(2000))
     const client = start(version, { CQL_VERSION: "3.0.0", COMPRESSION: compress.toUpperCase() })
@@ -22,7 +37,10 @@ describe("compression", () => {
     expect(handler.calls.map((call) => call.text)).toEqual([text, text])
     const bytes = client.takeBytes()
     expect(bytes.length).toBeLessThan(300)
-    expect(parseFrames(bytes, compress).map((answer) => [answer.stream, answer.flags, answer.body.length])).toEqual([[1, 1, 2006], [2, 1, 2006]])
+    expect(parseFrames(bytes, compress).map((answer) => [answer.stream, answer.flags, answer.body.length])).toEqual([
+      [1, 1, 2006],
+      [2, 1, 2006],
+    ])
   })
 
   test.each([
@@ -34,7 +52,10 @@ describe("compression", () => {
     const client = start(4, { CQL_VERSION: "3.0.0", COMPRESSION: "snappy" })
     client.send(frameBytes(OPCODE.query, body, { flags: FRAME_FLAG.compressed }), optionsFrame({ stream: 2 }))
     const answers = client.takeAnswers()
-    expect(errorOf(answers[0] as Answer)).toMatchObject({ code: ERROR_CODE.protocol, message: `Cannot decompress a Snappy block of ${body.length} bytes into at most 16777216` })
+    expect(errorOf(answers[0] as Answer)).toMatchObject({
+      code: ERROR_CODE.protocol,
+      message: `Cannot decompress a Snappy block of ${body.length} bytes into at most 16777216`,
+    })
     expect(answers[1]?.opcode).toBe(OPCODE.supported)
   })
 
@@ -48,9 +69,21 @@ describe("compression", () => {
   })
 
   test.each([
-    ["not enough for a length", Buffer.from("0000", "hex"), "Not enough bytes to read the uncompressed length of a frame"],
-    ["a length over the maximum", Buffer.from("7fffffff00", "hex"), "Request is too big: length 2147483647 exceeds maximum allowed length 16777216."],
-    ["more than LZ4 can hold", Buffer.from("00ffffff1f41010050", "hex"), "Cannot decompress an LZ4 block of 5 bytes into 16777215"],
+    [
+      "not enough for a length",
+      Buffer.from("0000", "hex"),
+      "Not enough bytes to read the uncompressed length of a frame",
+    ],
+    [
+      "a length over the maximum",
+      Buffer.from("7fffffff00", "hex"),
+      "Request is too big: length 2147483647 exceeds maximum allowed length 16777216.",
+    ],
+    [
+      "more than LZ4 can hold",
+      Buffer.from("00ffffff1f41010050", "hex"),
+      "Cannot decompress an LZ4 block of 5 bytes into 16777215",
+    ],
     ["no LZ4", Buffer.from("00000010ffffffff", "hex"), "Cannot decompress an LZ4 block of 4 bytes into 16"],
   ])("a damaged compressed body: %s", (_name, body, message) => {
     const { start } = setup()
@@ -64,17 +97,29 @@ describe("compression", () => {
 
 describe("segments of v5", () => {
   const v5 = { version: 5 }
-  const both = [{ compressed: false, map: { CQL_VERSION: "3.0.0" } }, { compressed: true, map: { CQL_VERSION: "3.0.0", COMPRESSION: "lz4" } }]
+  const both = [
+    { compressed: false, map: { CQL_VERSION: "3.0.0" } },
+    { compressed: true, map: { CQL_VERSION: "3.0.0", COMPRESSION: "lz4" } },
+  ]
 
   test.each(both)("whole envelopes, envelopes over several segments, split at odd places %#", ({ compressed, map }) => {
     const { handler, start } = setup()
     const large = Buffer.from(Array.from({ length: 300_000 }, (_, i) => (i * 31 + (i >> 8)) & 0x7f)).toString("latin1")
-    handler.answer = ({ reply, text }) => (text.length > 10 ? reply.rows(METADATA, false, false, null, 1, Buffer.from(text)) : reply.void())
+    handler.answer = ({ reply, text }) =>
+      text.length > 10 ? reply.rows(METADATA, false, false, null, 1, Buffer.from(text)) : reply.void()
     const client = start(5, map)
     const envelope = queryFrame(large, {}, { ...v5, stream: 3 })
-    const parts = [envelope.subarray(0, 5), envelope.subarray(5, 120_000), envelope.subarray(120_000, 250_000), envelope.subarray(250_000)]
+    const parts = [
+      envelope.subarray(0, 5),
+      envelope.subarray(5, 120_000),
+      envelope.subarray(120_000, 250_000),
+      envelope.subarray(250_000),
+    ]
     const bytes = Buffer.concat([
-      segmentBytes(Buffer.concat([queryFrame("a", {}, { ...v5, stream: 1 }), queryFrame("b", {}, { ...v5, stream: 2 })]), { compressed }),
+      segmentBytes(
+        Buffer.concat([queryFrame("a", {}, { ...v5, stream: 1 }), queryFrame("b", {}, { ...v5, stream: 2 })]),
+        { compressed },
+      ),
       ...parts.map((part) => segmentBytes(part, { compressed, selfContained: false })),
       segmentBytes(queryFrame("c", {}, { ...v5, stream: 4 }), { compressed }),
     ])
@@ -110,13 +155,22 @@ describe("segments of v5", () => {
   })
 
   test.each([
-    ["an envelope cut off in a self-contained segment", [segmentBytes(queryFrame("abc", {}, v5).subarray(0, -1))], "A self-contained frame ends within an envelope"],
     [
-      "an envelope interrupted", [segmentBytes(queryFrame("abc", {}, v5).subarray(0, 4), { selfContained: false }), segmentBytes(queryFrame("b", {}, v5))],
+      "an envelope cut off in a self-contained segment",
+      [segmentBytes(queryFrame("abc", {}, v5).subarray(0, -1))],
+      "A self-contained frame ends within an envelope",
+    ],
+    [
+      "an envelope interrupted",
+      [
+        segmentBytes(queryFrame("abc", {}, v5).subarray(0, 4), { selfContained: false }),
+        segmentBytes(queryFrame("b", {}, v5)),
+      ],
       "A self-contained frame interrupts an envelope that spans several",
     ],
     [
-      "more than an envelope", [segmentBytes(Buffer.concat([queryFrame("abc", {}, v5), Buffer.alloc(1)]), { selfContained: false })],
+      "more than an envelope",
+      [segmentBytes(Buffer.concat([queryFrame("abc", {}, v5), Buffer.alloc(1)]), { selfContained: false })],
       "More bytes than the envelope has that spans these frames",
     ],
   ])("%s", (_name, segments, message) => {
@@ -133,12 +187,16 @@ describe("segments of v5", () => {
     const large = queryFrame("x".repeat(2000), {}, { ...v5, stream: 2 })
     client.send(
       segmentBytes(Buffer.concat([large, queryFrame("a", {}, v5)])),
-      segmentBytes(large.subarray(0, 1500), { selfContained: false }), segmentBytes(large.subarray(1500), { selfContained: false }),
+      segmentBytes(large.subarray(0, 1500), { selfContained: false }),
+      segmentBytes(large.subarray(1500), { selfContained: false }),
       segmentBytes(queryFrame("b", {}, v5)),
     )
     expect(handler.calls.map((call) => call.text)).toEqual(["a", "b"])
     expect(client.takeSegmentedAnswers().map((answer) => [answer.stream, answer.opcode])).toEqual([
-      [2, OPCODE.error], [1, OPCODE.result], [2, OPCODE.error], [1, OPCODE.result],
+      [2, OPCODE.error],
+      [1, OPCODE.result],
+      [2, OPCODE.error],
+      [1, OPCODE.result],
     ])
   })
 
@@ -183,7 +241,7 @@ describe("back pressure", () => {
     handler.calls[5]?.reply.void()
     endTurn()
     expect(handler.calls).toHaveLength(17)
-    for (let answered = 6; answered < handler.calls.length; ) {
+    for (let answered = 6; answered < handler.calls.length;) {
       handler.calls[answered++]?.reply.void()
       endTurn()
     }
@@ -203,7 +261,15 @@ describe("back pressure", () => {
       }
     }
     const outcomes = (client: ReturnType<typeof start>): string[] =>
-      client.takeAnswers().map((answer) => (answer.opcode === OPCODE.error ? `error ${errorOf(answer).code}` : answer.body.length > 1000 ? "rows" : "void"))
+      client
+        .takeAnswers()
+        .map((answer) =>
+          answer.opcode === OPCODE.error
+            ? `error ${errorOf(answer).code}`
+            : answer.body.length > 1000
+              ? "rows"
+              : "void",
+        )
     const overloaded = `error ${ERROR_CODE.overloaded}`
     const texts = ["a", "b", "c", "d", "small", "e", "f"]
     const clients = Array.from({ length: 10 }, () => start())
@@ -214,8 +280,24 @@ describe("back pressure", () => {
       states.push((handler.calls[0] as (typeof handler.calls)[0]).reply.client)
       answerAll()
     }
-    expect(outcomes(clients[0] as (typeof clients)[0])).toEqual(["rows", "rows", "rows", "rows", "void", overloaded, overloaded])
-    expect(outcomes(clients[9] as (typeof clients)[0])).toEqual(["rows", overloaded, overloaded, overloaded, "void", overloaded, overloaded])
+    expect(outcomes(clients[0] as (typeof clients)[0])).toEqual([
+      "rows",
+      "rows",
+      "rows",
+      "rows",
+      "void",
+      overloaded,
+      overloaded,
+    ])
+    expect(outcomes(clients[9] as (typeof clients)[0])).toEqual([
+      "rows",
+      overloaded,
+      overloaded,
+      overloaded,
+      "void",
+      overloaded,
+      overloaded,
+    ])
     const reader = start()
     reader.send(...texts.map((text) => queryFrame(text)))
     answerAll()
@@ -237,7 +319,8 @@ describe("back pressure", () => {
     const large = queryFrame("x".repeat(50_000), {}, { version })
     const bytes = version === 5 ? segmentBytes(large, { selfContained: false }) : large
     const clients = Array.from({ length: 4 }, () => start(version))
-    for (let at = 0; at < 45_000; at += 5000) for (const client of clients) if (!client.destroyed) client.send(bytes.subarray(at, at + 5000))
+    for (let at = 0; at < 45_000; at += 5000)
+      for (const client of clients) if (!client.destroyed) client.send(bytes.subarray(at, at + 5000))
     const left = clients.filter((client) => !client.destroyed)
     expect(left.length).toBe(2)
     // Those that are left may end their requests, and then there is room again.
@@ -258,10 +341,13 @@ describe("back pressure", () => {
     handler.answer = () => {}
     const client = start(5)
     const texts = Array.from({ length: 10 }, (_, i) => "q" + i + "x".repeat(900))
-    client.send(segmentBytes(Buffer.concat(texts.map((text) => queryFrame(text, {}, { version: 5 })))), segmentBytes(queryFrame("end", {}, { version: 5 })))
+    client.send(
+      segmentBytes(Buffer.concat(texts.map((text) => queryFrame(text, {}, { version: 5 })))),
+      segmentBytes(queryFrame("end", {}, { version: 5 })),
+    )
     expect(handler.calls).toHaveLength(3)
     expect(client.paused).toBe(true)
-    for (let answered = 0; answered < handler.calls.length; ) {
+    for (let answered = 0; answered < handler.calls.length;) {
       handler.calls[answered++]?.reply.void()
       endTurn()
     }
@@ -277,7 +363,10 @@ test("when the requests of all connections take too much, new ones are refused a
   for (const client of [first, second, last]) client.send(queryFrame("q" + "x".repeat(2500)))
   endTurn()
   expect(handler.calls).toHaveLength(2)
-  expect(errorOf(only(last.takeAnswers()))).toMatchObject({ code: ERROR_CODE.overloaded, message: "Server is in overloaded state. Cannot accept more requests at this point" })
+  expect(errorOf(only(last.takeAnswers()))).toMatchObject({
+    code: ERROR_CODE.overloaded,
+    message: "Server is in overloaded state. Cannot accept more requests at this point",
+  })
   last.send(optionsFrame())
   endTurn()
   expect(only(last.takeAnswers()).opcode).toBe(OPCODE.supported)
@@ -313,7 +402,11 @@ describe("events and shutdown", () => {
     expect(none.writes).toHaveLength(0)
     expect(only(schema.takeAnswers())).toMatchObject({ version: 4, stream: -1, opcode: OPCODE.event })
     expect(all.writes).toHaveLength(1)
-    expect(all.takeAnswers().map((answer) => readString(new ByteReader(answer.body)))).toEqual(["SCHEMA_CHANGE", "STATUS_CHANGE", "TOPOLOGY_CHANGE"])
+    expect(all.takeAnswers().map((answer) => readString(new ByteReader(answer.body)))).toEqual([
+      "SCHEMA_CHANGE",
+      "STATUS_CHANGE",
+      "TOPOLOGY_CHANGE",
+    ])
   })
 
   test("drain answers what is in flight, then ends", async () => {
@@ -341,7 +434,9 @@ describe("events and shutdown", () => {
     const client = start(4, { CQL_VERSION: "3.0.0", DRIVER_NAME: "d", DRIVER_VERSION: "9", APPLICATION_NAME: "app" })
     client.send(queryFrame("a"), queryFrame("b"))
     expect(server.connectionCount).toBe(2)
-    expect(server.clients()).toMatchObject([{ remote: "127.0.0.1:50000", version: 4, driverName: "d", driverVersion: "9", requestCount: 2, keyspace: null }])
+    expect(server.clients()).toMatchObject([
+      { remote: "127.0.0.1:50000", version: 4, driverName: "d", driverVersion: "9", requestCount: 2, keyspace: null },
+    ])
     expect(server.clients()[0]?.options.get("APPLICATION_NAME")).toBe("app")
     client.disconnect()
     expect(server.clients()).toEqual([])

@@ -79,11 +79,28 @@ export class ServerReply implements Reply {
     encodeVoid(this.#owner.beginReply(this, OPCODE.result))
     this.#owner.endReply(this)
   }
-  rows(metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null, count: number, rows: Buffer): void {
+  rows(
+    metadata: ResultMetadata,
+    skipMetadata: boolean,
+    metadataChanged: boolean,
+    pagingState: Buffer | null,
+    count: number,
+    rows: Buffer,
+  ): void {
     const owner = this.#owner
     const out = owner.beginReply(this, OPCODE.result)
     try {
-      encodeRows(out, owner.version, owner.columns, metadata, skipMetadata && this.skipMetadata, metadataChanged, pagingState, count, rows)
+      encodeRows(
+        out,
+        owner.version,
+        owner.columns,
+        metadata,
+        skipMetadata && this.skipMetadata,
+        metadataChanged,
+        pagingState,
+        count,
+        rows,
+      )
     } catch (error) {
       owner.failReply(this, error)
       return
@@ -96,7 +113,14 @@ export class ServerReply implements Reply {
     this.#out = out
     this.#rowsFrom = out.length
     try {
-      this.#rowCountAt = beginRows(out, owner.version, owner.columns, metadata, skipMetadata && this.skipMetadata, metadataChanged)
+      this.#rowCountAt = beginRows(
+        out,
+        owner.version,
+        owner.columns,
+        metadata,
+        skipMetadata && this.skipMetadata,
+        metadataChanged,
+      )
     } catch (error) {
       owner.dropReply(this)
       throw error

@@ -8,8 +8,18 @@ import { FRAME_FLAG } from "./frame.ts"
 import { OPCODE } from "./opcode.ts"
 import { ID, METADATA, ONE_ROW, only, setup } from "./testing-server.ts"
 import {
-  type Answer, batchFrame, errorOf, executeFrame, frameBytes, optionsFrame, prepareFrame, queryFrame, readString, registerFrame,
-  segmentBytes, startupFrame,
+  type Answer,
+  batchFrame,
+  errorOf,
+  executeFrame,
+  frameBytes,
+  optionsFrame,
+  prepareFrame,
+  queryFrame,
+  readString,
+  registerFrame,
+  segmentBytes,
+  startupFrame,
 } from "./client-side.ts"
 
 describe("negotiation", () => {
@@ -32,7 +42,9 @@ describe("negotiation", () => {
     client.send(optionsFrame({ version, stream: 300 }))
     const answer = only(client.takeAnswers())
     expect(answer).toMatchObject({ version: 5, stream: 300, opcode: OPCODE.error })
-    expect(errorOf(answer).message).toBe(`Invalid or unsupported protocol version (${version}); supported versions are (3/v3, 4/v4, 5/v5)`)
+    expect(errorOf(answer).message).toBe(
+      `Invalid or unsupported protocol version (${version}); supported versions are (3/v3, 4/v4, 5/v5)`,
+    )
     expect(client.ended).toBe(true)
   })
 
@@ -44,12 +56,23 @@ describe("negotiation", () => {
     expect(supported).toMatchObject({ version, stream: 7, opcode: OPCODE.supported })
     const reader = new ByteReader(supported.body)
     const map = Object.fromEntries(
-      Array.from({ length: reader.uint16("size") }, () => [readString(reader), Array.from({ length: reader.uint16("n") }, () => readString(reader))]),
+      Array.from({ length: reader.uint16("size") }, () => [
+        readString(reader),
+        Array.from({ length: reader.uint16("n") }, () => readString(reader)),
+      ]),
     )
-    expect(map).toEqual({ CQL_VERSION: ["3.4.7"], COMPRESSION: ["snappy", "lz4"], PROTOCOL_VERSIONS: ["3/v3", "4/v4", "5/v5"] })
-    client.send(startupFrame({ cql_version: "3.4.5", DRIVER_NAME: "a driver", DRIVER_VERSION: "1.2" }, { version, stream: 8 }))
+    expect(map).toEqual({
+      CQL_VERSION: ["3.4.7"],
+      COMPRESSION: ["snappy", "lz4"],
+      PROTOCOL_VERSIONS: ["3/v3", "4/v4", "5/v5"],
+    })
+    client.send(
+      startupFrame({ cql_version: "3.4.5", DRIVER_NAME: "a driver", DRIVER_VERSION: "1.2" }, { version, stream: 8 }),
+    )
     expect(only(client.takeAnswers())).toMatchObject({ version, stream: 8, opcode: OPCODE.ready })
-    expect(server.clients()).toMatchObject([{ remote: "127.0.0.1:50000", version, driverName: "a driver", driverVersion: "1.2" }])
+    expect(server.clients()).toMatchObject([
+      { remote: "127.0.0.1:50000", version, driverName: "a driver", driverVersion: "1.2" },
+    ])
     const again = optionsFrame({ version, stream: 9 })
     client.send(version === 5 ? segmentBytes(again) : again)
     const answers = version === 5 ? client.takeSegmentedAnswers() : client.takeAnswers()
@@ -59,9 +82,15 @@ describe("negotiation", () => {
   test.each([
     [queryFrame("SELECT"), "Unexpected message QUERY, expecting STARTUP or OPTIONS"],
     [startupFrame({}), "Missing value CQL_VERSION in STARTUP message"],
-    [startupFrame({ CQL_VERSION: "2.0.0" }), "CQL version 2.0.0 is not supported by the binary protocol (supported version are >= 3.0.0)"],
+    [
+      startupFrame({ CQL_VERSION: "2.0.0" }),
+      "CQL version 2.0.0 is not supported by the binary protocol (supported version are >= 3.0.0)",
+    ],
     [startupFrame({ CQL_VERSION: "new" }), "Invalid version value: new"],
-    [startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: "snappy" }, { version: 5 }), "Snappy compression is not supported in protocol V5"],
+    [
+      startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: "snappy" }, { version: 5 }),
+      "Snappy compression is not supported in protocol V5",
+    ],
     [startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: "zip" }), "Unknown compression algorithm: zip"],
   ])("a wrong first message is a protocol error, and the client may try again %#", (frame, message) => {
     const { connect } = setup()
@@ -75,7 +104,9 @@ describe("negotiation", () => {
   test("a second STARTUP is a protocol error", () => {
     const client = setup().start()
     client.send(startupFrame())
-    expect(errorOf(only(client.takeAnswers())).message).toBe("Unexpected message STARTUP, the connection is already initialized")
+    expect(errorOf(only(client.takeAnswers())).message).toBe(
+      "Unexpected message STARTUP, the connection is already initialized",
+    )
   })
 })
 
@@ -84,32 +115,67 @@ describe("requests", () => {
     const { handler, start } = setup()
     const client = start(version)
     const parameters = {
-      consistency: CONSISTENCY.quorum, values: [Buffer.from("x"), null, Buffer.alloc(0)], skipMetadata: true, pageSize: 100, pagingState: Buffer.from("page"),
-      serialConsistency: CONSISTENCY.localSerial, timestamp: [-2, 0xfffffffe] as const, ...(version === 5 ? { keyspace: "ks", nowSeconds: 0xffffffff } : {}),
+      consistency: CONSISTENCY.quorum,
+      values: [Buffer.from("x"), null, Buffer.alloc(0)],
+      skipMetadata: true,
+      pageSize: 100,
+      pagingState: Buffer.from("page"),
+      serialConsistency: CONSISTENCY.localSerial,
+      timestamp: [-2, 0xfffffffe] as const,
+      ...(version === 5 ? { keyspace: "ks", nowSeconds: 0xffffffff } : {}),
     }
     const frame = queryFrame("SELECT é", parameters, { version, stream: -7 })
     client.send(version === 5 ? segmentBytes(frame) : frame)
     const answers = version === 5 ? client.takeSegmentedAnswers() : client.takeAnswers()
     expect(only(answers)).toMatchObject({ version, stream: -7, opcode: OPCODE.result })
-    expect(handler.calls).toMatchObject([{
-      kind: "query", text: "SELECT é", options: {
-        consistency: CONSISTENCY.quorum, serialConsistency: CONSISTENCY.localSerial, values: ["x", null, ""], names: null, skipMetadata: true, pageSize: 100,
-        pagingState: Buffer.from("page"), hasTimestamp: true, timestampHigh: -2, timestampLow: 0xfffffffe,
-        keyspace: version === 5 ? "ks" : null, nowSeconds: version === 5 ? 0xffffffff : -1,
+    expect(handler.calls).toMatchObject([
+      {
+        kind: "query",
+        text: "SELECT é",
+        options: {
+          consistency: CONSISTENCY.quorum,
+          serialConsistency: CONSISTENCY.localSerial,
+          values: ["x", null, ""],
+          names: null,
+          skipMetadata: true,
+          pageSize: 100,
+          pagingState: Buffer.from("page"),
+          hasTimestamp: true,
+          timestampHigh: -2,
+          timestampLow: 0xfffffffe,
+          keyspace: version === 5 ? "ks" : null,
+          nowSeconds: version === 5 ? 0xffffffff : -1,
+        },
       },
-    }])
+    ])
   })
 
   test("options do not leak into the next request", () => {
     const { handler, start } = setup()
     const client = start()
     client.send(
-      queryFrame("a", { values: [Buffer.from("x")], names: ["n"], skipMetadata: true, pageSize: 5, pagingState: ID, serialConsistency: 9, timestamp: [1, 2] }),
+      queryFrame("a", {
+        values: [Buffer.from("x")],
+        names: ["n"],
+        skipMetadata: true,
+        pageSize: 5,
+        pagingState: ID,
+        serialConsistency: 9,
+        timestamp: [1, 2],
+      }),
       queryFrame("b"),
     )
     expect(handler.calls[0]?.options).toMatchObject({ names: ["n"], values: ["x"] })
     expect(handler.calls[1]?.options).toMatchObject({
-      names: null, values: [], skipMetadata: false, pageSize: 0, pagingState: null, serialConsistency: CONSISTENCY.serial, hasTimestamp: false, keyspace: null, nowSeconds: -1,
+      names: null,
+      values: [],
+      skipMetadata: false,
+      pageSize: 0,
+      pagingState: null,
+      serialConsistency: CONSISTENCY.serial,
+      hasTimestamp: false,
+      keyspace: null,
+      nowSeconds: -1,
     })
   })
 
@@ -144,13 +210,29 @@ describe("requests", () => {
   test("BATCH", () => {
     const { handler, start } = setup()
     const client = start()
-    client.send(batchFrame(1, [{ query: "INSERT", values: [Buffer.from("x"), null] }, { query: ID, values: [] }], { consistency: 6, timestamp: [0, 9] }))
+    client.send(
+      batchFrame(
+        1,
+        [
+          { query: "INSERT", values: [Buffer.from("x"), null] },
+          { query: ID, values: [] },
+        ],
+        { consistency: 6, timestamp: [0, 9] },
+      ),
+    )
     client.send(batchFrame(0, [], { consistency: 6 }))
     expect(handler.calls).toMatchObject([
       {
-        kind: "batch", text: "UNLOGGED", options: {
-          consistency: 6, hasTimestamp: true, timestampLow: 9,
-          statements: [{ query: "INSERT", id: null, values: ["x", null] }, { query: null, id: "0123456789abcdef", values: [] }],
+        kind: "batch",
+        text: "UNLOGGED",
+        options: {
+          consistency: 6,
+          hasTimestamp: true,
+          timestampLow: 9,
+          statements: [
+            { query: "INSERT", id: null, values: ["x", null] },
+            { query: null, id: "0123456789abcdef", values: [] },
+          ],
         },
       },
       { text: "LOGGED", options: { statements: [], hasTimestamp: false } },
@@ -158,14 +240,26 @@ describe("requests", () => {
   })
 
   test.each([
-    [queryFrame("x", { values: [Buffer.alloc(9)] }).subarray(0, -1), "Not enough bytes to read a value preceded by its 4 bytes length"],
+    [
+      queryFrame("x", { values: [Buffer.alloc(9)] }).subarray(0, -1),
+      "Not enough bytes to read a value preceded by its 4 bytes length",
+    ],
     [queryFrame("x", { consistency: 11 }), "Unknown code 11 for a consistency level"],
-    [queryFrame("x", { timestamp: [-0x80000000, 0] }), "Out of bound timestamp, must be in [-9223372036854775807, 9223372036854775807] (got -9223372036854775808)"],
+    [
+      queryFrame("x", { timestamp: [-0x80000000, 0] }),
+      "Out of bound timestamp, must be in [-9223372036854775807, 9223372036854775807] (got -9223372036854775808)",
+    ],
     [batchFrame(3, []), "Invalid BATCH message type 3"],
     [registerFrame(["NONSENSE"]), "Invalid value 'NONSENSE' for Type"],
     [frameBytes(OPCODE.query, Buffer.from("00000001ff000100", "hex")), "Cannot decode string as UTF8: 'ff'"],
-    [frameBytes(OPCODE.authResponse, Buffer.from("00000000", "hex")), "Unexpected message AUTH_RESPONSE, the connection needs no authentication"],
-    [frameBytes(OPCODE.query, Buffer.alloc(9), { flags: FRAME_FLAG.compressed }), "Received a compressed frame, but no compression was negotiated"],
+    [
+      frameBytes(OPCODE.authResponse, Buffer.from("00000000", "hex")),
+      "Unexpected message AUTH_RESPONSE, the connection needs no authentication",
+    ],
+    [
+      frameBytes(OPCODE.query, Buffer.alloc(9), { flags: FRAME_FLAG.compressed }),
+      "Received a compressed frame, but no compression was negotiated",
+    ],
   ])("a broken request is a protocol error and the next one is served %#", (broken, message) => {
     const { handler, start } = setup()
     const client = start()
@@ -180,11 +274,23 @@ describe("requests", () => {
 
   test.each([
     [frameBytes(0x11, Buffer.alloc(0)), "Unknown opcode 17"],
-    [frameBytes(OPCODE.result, Buffer.alloc(0)), "Wrong protocol direction (expected RESPONSE, got REQUEST) for opcode 8 (RESULT)"],
-    [frameBytes(OPCODE.query, Buffer.alloc(0), { version: 0x84 }), "Wrong protocol direction (expected REQUEST, got RESPONSE) for opcode 7 (QUERY)"],
-    [queryFrame("x", {}, { version: 3 }), "Invalid message version. Got 3/v3 but previous messages on this connection had version 4/v4"],
+    [
+      frameBytes(OPCODE.result, Buffer.alloc(0)),
+      "Wrong protocol direction (expected RESPONSE, got REQUEST) for opcode 8 (RESULT)",
+    ],
+    [
+      frameBytes(OPCODE.query, Buffer.alloc(0), { version: 0x84 }),
+      "Wrong protocol direction (expected REQUEST, got RESPONSE) for opcode 7 (QUERY)",
+    ],
+    [
+      queryFrame("x", {}, { version: 3 }),
+      "Invalid message version. Got 3/v3 but previous messages on this connection had version 4/v4",
+    ],
     [Buffer.from("0400000107ffffffff", "hex"), "Invalid value for envelope header body length field: -1"],
-    [Buffer.from("GET / HTTP/1.1\r\n\r\n"), "Invalid or unsupported protocol version (71); supported versions are (3/v3, 4/v4, 5/v5)"],
+    [
+      Buffer.from("GET / HTTP/1.1\r\n\r\n"),
+      "Invalid or unsupported protocol version (71); supported versions are (3/v3, 4/v4, 5/v5)",
+    ],
   ])("what cannot be trusted ends the connection, and no other %#", (garbage, message) => {
     const { handler, start } = setup()
     const client = start()
@@ -209,7 +315,8 @@ describe("requests", () => {
     const answers = client.takeAnswers()
     expect(answers.map((answer) => answer.stream)).toEqual([1, 3, 4])
     expect(errorOf(answers[1] as Answer)).toMatchObject({
-      code: ERROR_CODE.invalid, message: `Request is too big: length ${large.length} exceeds maximum allowed length 1000.`,
+      code: ERROR_CODE.invalid,
+      message: `Request is too big: length ${large.length} exceeds maximum allowed length 1000.`,
     })
     expect(handler.calls.map((call) => call.text)).toEqual(["a", "b"])
   })
@@ -217,13 +324,27 @@ describe("requests", () => {
   test("frames split at every byte", () => {
     const { handler, start } = setup()
     const client = start()
-    client.sendEachByte(Buffer.concat([queryFrame("a"), executeFrame(ID, ID, { values: [Buffer.from("value")] }, { stream: 2 }), optionsFrame({ stream: 3 })]))
-    expect(client.takeAnswers().map((answer) => [answer.stream, answer.opcode])).toEqual([[1, OPCODE.result], [2, OPCODE.result], [3, OPCODE.supported]])
+    client.sendEachByte(
+      Buffer.concat([
+        queryFrame("a"),
+        executeFrame(ID, ID, { values: [Buffer.from("value")] }, { stream: 2 }),
+        optionsFrame({ stream: 3 }),
+      ]),
+    )
+    expect(client.takeAnswers().map((answer) => [answer.stream, answer.opcode])).toEqual([
+      [1, OPCODE.result],
+      [2, OPCODE.result],
+      [3, OPCODE.supported],
+    ])
     expect(handler.calls.map((call) => call.options["values"])).toEqual([[], ["value"]])
   })
 
   test("three frames split into two reads at each place", () => {
-    const frames = Buffer.concat([queryFrame("a"), queryFrame("bb", { values: [ID] }, { stream: 2 }), queryFrame("ccc", {}, { stream: 3 })])
+    const frames = Buffer.concat([
+      queryFrame("a"),
+      queryFrame("bb", { values: [ID] }, { stream: 2 }),
+      queryFrame("ccc", {}, { stream: 3 }),
+    ])
     const { handler, start } = setup()
     for (let at = 0; at <= frames.length; at++) {
       const client = start()
@@ -389,7 +510,9 @@ describe("answers", () => {
     expect(handler.calls.map((call) => call.text)).toEqual(["a"])
     const client = start(3)
     client.send(frameBytes(OPCODE.query, body, { version: 3, flags: FRAME_FLAG.customPayload }))
-    expect(errorOf(only(client.takeAnswers())).message).toBe("Must not send frame with CUSTOM_PAYLOAD flag for native protocol version < 4")
+    expect(errorOf(only(client.takeAnswers())).message).toBe(
+      "Must not send frame with CUSTOM_PAYLOAD flag for native protocol version < 4",
+    )
   })
 
   test("NO_METADATA only when the client asked and the metadata are those it knows", () => {
@@ -405,7 +528,9 @@ describe("answers", () => {
     for (const [asked, skip, changed, expected] of cases) {
       handler.answer = ({ reply }) => reply.rows(METADATA, skip, changed, null, 1, ONE_ROW)
       client.send(segmentBytes(executeFrame(ID, METADATA.id, { skipMetadata: asked }, { version: 5 })))
-      expect(only(client.takeSegmentedAnswers()).body.toString("hex")).toBe("00000002" + expected + "00000001" + ONE_ROW.toString("hex"))
+      expect(only(client.takeSegmentedAnswers()).body.toString("hex")).toBe(
+        "00000002" + expected + "00000001" + ONE_ROW.toString("hex"),
+      )
     }
   })
 

@@ -132,7 +132,11 @@ class Server implements ProtocolServer {
   }
 
   readonly accept = (connection: ByteConnection): ByteHandlers => {
-    const accepted = new ServerConnection(connection, new ClientSession(connection.remote, connection.encryption ?? null), this.#context)
+    const accepted = new ServerConnection(
+      connection,
+      new ClientSession(connection.remote, connection.encryption ?? null),
+      this.#context,
+    )
     this.#connections.add(accepted)
     if (!this.#isAccepting || !this.#hasRoom(addressOf(connection.remote))) connection.destroy()
     else if (this.#isHeld) accepted.hold(true)
@@ -146,7 +150,11 @@ class Server implements ProtocolServer {
     this.#perAddress.set(address, count)
     const isOver = this.#connections.size > maxConnections || count > maxConnectionsPerAddress
     if (isOver && !this.#isOverLimit) {
-      overLimit?.(count > maxConnectionsPerAddress ? `Exceeded maximum native connection limit per ip of ${maxConnectionsPerAddress} by ${address}` : `Exceeded maximum native connection limit of ${maxConnections}`)
+      overLimit?.(
+        count > maxConnectionsPerAddress
+          ? `Exceeded maximum native connection limit per ip of ${maxConnectionsPerAddress} by ${address}`
+          : `Exceeded maximum native connection limit of ${maxConnections}`,
+      )
     }
     this.#isOverLimit = isOver
     return !isOver

@@ -28,7 +28,9 @@ function checkCqlVersion(text: string): void {
   const major = Number(match[1])
   // 2.99 was the name of CQL 3 before it was released.
   if (major < OLDEST_CQL_MAJOR && !(major === 2 && Number(match[2]) >= 99)) {
-    throw new ProtocolError(`CQL version ${text} is not supported by the binary protocol (supported version are >= 3.0.0)`)
+    throw new ProtocolError(
+      `CQL version ${text} is not supported by the binary protocol (supported version are >= 3.0.0)`,
+    )
   }
 }
 

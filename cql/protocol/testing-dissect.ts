@@ -4,11 +4,33 @@ import { assert, Buffer } from "../../runtime/pure.ts"
 
 const BYTES_PER_LINE = 12
 const OPCODES = [
-  "ERROR", "STARTUP", "READY", "AUTHENTICATE", "CREDENTIALS", "OPTIONS", "SUPPORTED", "QUERY", "RESULT", "PREPARE", "EXECUTE", "REGISTER",
-  "EVENT", "BATCH",
+  "ERROR",
+  "STARTUP",
+  "READY",
+  "AUTHENTICATE",
+  "CREDENTIALS",
+  "OPTIONS",
+  "SUPPORTED",
+  "QUERY",
+  "RESULT",
+  "PREPARE",
+  "EXECUTE",
+  "REGISTER",
+  "EVENT",
+  "BATCH",
 ]
 const CONSISTENCIES = [
-  "ANY", "ONE", "TWO", "THREE", "QUORUM", "ALL", "LOCAL_QUORUM", "EACH_QUORUM", "SERIAL", "LOCAL_SERIAL", "LOCAL_ONE",
+  "ANY",
+  "ONE",
+  "TWO",
+  "THREE",
+  "QUORUM",
+  "ALL",
+  "LOCAL_QUORUM",
+  "EACH_QUORUM",
+  "SERIAL",
+  "LOCAL_SERIAL",
+  "LOCAL_ONE",
 ]
 const RESULT_KINDS = ["", "Void", "Rows", "Set_keyspace", "Prepared", "Schema_change"]
 
@@ -28,7 +50,12 @@ class Dissector {
     assert(size <= this.rest, `${meaning} needs ${size} bytes, ${this.rest} are left`)
     const field = this.#bytes.subarray(this.at, this.at + size)
     for (let from = 0; from === 0 || from < size; from += BYTES_PER_LINE) {
-      const hex = (field.subarray(from, from + BYTES_PER_LINE).toString("hex").match(/../g) ?? []).join(" ")
+      const hex = (
+        field
+          .subarray(from, from + BYTES_PER_LINE)
+          .toString("hex")
+          .match(/../g) ?? []
+      ).join(" ")
       const offset = (this.at + from).toString().padStart(5)
       this.lines.push(`${offset}  ${hex.padEnd(BYTES_PER_LINE * 3 - 1)}  ${from === 0 ? meaning : ""}`.trimEnd())
     }
@@ -67,7 +94,9 @@ class Dissector {
     this.field(size, `${name}: "${this.#bytes.toString("utf8", this.at, this.at + size)}"`)
   }
   bytes(name: string): void {
-    const size = this.int(name + ", size", (value) => (value === -1 ? "-1, null" : value === -2 ? "-2, not set" : String(value)))
+    const size = this.int(name + ", size", (value) =>
+      value === -1 ? "-1, null" : value === -2 ? "-2, not set" : String(value),
+    )
     if (size > 0) this.field(size, name)
   }
   shortBytes(name: string): void {
@@ -145,7 +174,15 @@ function dissectBody(d: Dissector, opcode: string, version: number): void {
 function dissectParameters(d: Dissector, version: number): void {
   d.consistency()
   const flags = d.flags(version >= 5 ? 4 : 1, "flags", [
-    "values", "skip metadata", "page size", "paging state", "serial consistency", "default timestamp", "names for values", "keyspace", "now in seconds",
+    "values",
+    "skip metadata",
+    "page size",
+    "paging state",
+    "serial consistency",
+    "default timestamp",
+    "names for values",
+    "keyspace",
+    "now in seconds",
   ])
   if ((flags & 0x01) !== 0) dissectValues(d, (flags & 0x40) !== 0)
   if ((flags & 0x04) !== 0) d.int("page size")
@@ -193,9 +230,11 @@ function dissectError(d: Dissector, version: number): void {
     }
   }
   if (code === 0x1000) counts("required", "alive")
-  if (code === 0x1100 || code === 0x1200 || code === 0x1300 || code === 0x1500 || code === 0x1700) counts("received", "required")
+  if (code === 0x1100 || code === 0x1200 || code === 0x1300 || code === 0x1500 || code === 0x1700)
+    counts("received", "required")
   if (code === 0x1300 || code === 0x1500) failures()
-  if ((code === 0x1100 || code === 0x1500) && d.string("write type") === "CAS" && version >= 5 && code === 0x1100) d.short("contentions")
+  if ((code === 0x1100 || code === 0x1500) && d.string("write type") === "CAS" && version >= 5 && code === 0x1100)
+    d.short("contentions")
   if (code === 0x1200 || code === 0x1300) d.byte("data present")
   if (code === 0x2400) {
     d.string("keyspace")
@@ -223,7 +262,8 @@ function dissectResult(d: Dissector, version: number): void {
     case "Rows": {
       const columns = dissectMetadata(d, version, false)
       const rows = d.int("rows")
-      for (let row = 0; row < rows; row++) for (let column = 0; column < columns; column++) d.bytes(`row ${row}, value ${column}`)
+      for (let row = 0; row < rows; row++)
+        for (let column = 0; column < columns; column++) d.bytes(`row ${row}, value ${column}`)
       return
     }
     case "Set_keyspace":
@@ -266,9 +306,32 @@ function dissectTable(d: Dissector): void {
 }
 
 const TYPE_NAMES: Readonly<Record<number, string>> = {
-  0: "custom", 1: "ascii", 2: "bigint", 3: "blob", 4: "boolean", 5: "counter", 6: "decimal", 7: "double", 8: "float", 9: "int", 11: "timestamp",
-  12: "uuid", 13: "varchar", 14: "varint", 15: "timeuuid", 16: "inet", 17: "date", 18: "time", 19: "smallint", 20: "tinyint", 21: "duration",
-  32: "list of", 33: "map of", 34: "set of", 48: "user-defined type", 49: "tuple",
+  0: "custom",
+  1: "ascii",
+  2: "bigint",
+  3: "blob",
+  4: "boolean",
+  5: "counter",
+  6: "decimal",
+  7: "double",
+  8: "float",
+  9: "int",
+  11: "timestamp",
+  12: "uuid",
+  13: "varchar",
+  14: "varint",
+  15: "timeuuid",
+  16: "inet",
+  17: "date",
+  18: "time",
+  19: "smallint",
+  20: "tinyint",
+  21: "duration",
+  32: "list of",
+  33: "map of",
+  34: "set of",
+  48: "user-defined type",
+  49: "tuple",
 }
 
 function dissectType(d: Dissector): void {
@@ -299,7 +362,10 @@ export function dissectSegment(bytes: Buffer, compressed: boolean): string[] {
   const rest = Number(words >> 17n)
   const isSelfContained = ((compressed ? rest >> 17 : rest) & 1) === 1
   const plain = compressed ? `, ${rest & 0x1ffff} uncompressed` : ""
-  d.field(compressed ? 5 : 3, `payload: ${sent} bytes${plain}; ${isSelfContained ? "self-contained" : "part of an envelope"}`)
+  d.field(
+    compressed ? 5 : 3,
+    `payload: ${sent} bytes${plain}; ${isSelfContained ? "self-contained" : "part of an envelope"}`,
+  )
   d.field(3, "CRC24 of the header")
   d.field(sent, "payload")
   d.field(4, "CRC32 of the payload")

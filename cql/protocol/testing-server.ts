@@ -23,7 +23,12 @@ export interface Call {
 /** Copies what is valid during the call only. */
 function copyOptions(options: QueryOptions): Record<string, unknown> {
   const { values, pagingState, ...rest } = options as QueryOptions & Record<string, unknown>
-  return { ...rest, pagingState: pagingState === null ? null : Buffer.from(pagingState), values: copyValues(values), names: values.names === null ? null : [...values.names] }
+  return {
+    ...rest,
+    pagingState: pagingState === null ? null : Buffer.from(pagingState),
+    values: copyValues(values),
+    names: values.names === null ? null : [...values.names],
+  }
 }
 function copyValues(values: QueryOptions["values"]): (string | null)[] {
   return Array.from({ length: values.count }, (_, i) => {
@@ -47,7 +52,11 @@ export class Recorder implements RequestHandler {
     this.#add({ kind: "execute", text: id, options: { ...copyOptions(options), resultMetadataId }, reply })
   }
   batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
-    const statements = entries.map((entry) => ({ query: entry.query, id: entry.preparedId, values: copyValues(entry.values) }))
+    const statements = entries.map((entry) => ({
+      query: entry.query,
+      id: entry.preparedId,
+      values: copyValues(entry.values),
+    }))
     this.#add({ kind: "batch", text: type, options: { ...copyOptions(options), statements }, reply })
   }
   #add(call: Call): void {
@@ -65,7 +74,13 @@ export function setup(options: Partial<ProtocolServerOptions> = {}) {
   const handler = new Recorder()
   const turn: (() => void)[] = []
   const trace: string[] = []
-  const server = createProtocolServer({ handler, atTurnEnd: (fn) => turn.push(fn), beforeWrite: () => trace.push("beforeWrite"), reportBug: throwOn, ...options })
+  const server = createProtocolServer({
+    handler,
+    atTurnEnd: (fn) => turn.push(fn),
+    beforeWrite: () => trace.push("beforeWrite"),
+    reportBug: throwOn,
+    ...options,
+  })
   const endTurn = () => turn.splice(0).forEach((fn) => fn())
   const connect = () => new TestConnection(server.accept)
   const start = (version = 4, map: Record<string, string> = { CQL_VERSION: "3.0.0" }) => {

@@ -13,16 +13,49 @@ const UDT = 0x30
 const TUPLE = 0x31
 
 const NATIVE: Record<NativeTypeName, number> = {
-  ascii: 0x01, bigint: 0x02, blob: 0x03, boolean: 0x04, counter: 0x05, decimal: 0x06, double: 0x07, float: 0x08, int: 0x09,
-  timestamp: 0x0b, uuid: 0x0c, text: 0x0d, varint: 0x0e, timeuuid: 0x0f, inet: 0x10, date: 0x11, time: 0x12, smallint: 0x13,
-  tinyint: 0x14, duration: 0x15,
+  ascii: 0x01,
+  bigint: 0x02,
+  blob: 0x03,
+  boolean: 0x04,
+  counter: 0x05,
+  decimal: 0x06,
+  double: 0x07,
+  float: 0x08,
+  int: 0x09,
+  timestamp: 0x0b,
+  uuid: 0x0c,
+  text: 0x0d,
+  varint: 0x0e,
+  timeuuid: 0x0f,
+  inet: 0x10,
+  date: 0x11,
+  time: 0x12,
+  smallint: 0x13,
+  tinyint: 0x14,
+  duration: 0x15,
 }
 export const CLASS_PREFIX = "org.apache.cassandra.db.marshal."
 export const NATIVE_CLASS: Record<NativeTypeName, string> = {
-  ascii: "AsciiType", bigint: "LongType", blob: "BytesType", boolean: "BooleanType", counter: "CounterColumnType",
-  decimal: "DecimalType", double: "DoubleType", float: "FloatType", int: "Int32Type", timestamp: "TimestampType", uuid: "UUIDType",
-  text: "UTF8Type", varint: "IntegerType", timeuuid: "TimeUUIDType", inet: "InetAddressType", date: "SimpleDateType", time: "TimeType",
-  smallint: "ShortType", tinyint: "ByteType", duration: "DurationType",
+  ascii: "AsciiType",
+  bigint: "LongType",
+  blob: "BytesType",
+  boolean: "BooleanType",
+  counter: "CounterColumnType",
+  decimal: "DecimalType",
+  double: "DoubleType",
+  float: "FloatType",
+  int: "Int32Type",
+  timestamp: "TimestampType",
+  uuid: "UUIDType",
+  text: "UTF8Type",
+  varint: "IntegerType",
+  timeuuid: "TimeUUIDType",
+  inet: "InetAddressType",
+  date: "SimpleDateType",
+  time: "TimeType",
+  smallint: "ShortType",
+  tinyint: "ByteType",
+  duration: "DurationType",
 }
 
 export function writeTypeOption(out: ByteWriter, type: CqlType, version: number): void {
@@ -84,7 +117,8 @@ function writeCustom(out: ByteWriter, type: CqlType): void {
 /** Cassandra's class, with those of its parameters. `isWithin`: within a tuple or something frozen, which say nothing of what is frozen in them, since all is. */
 export function className(type: CqlType, isWithin = false): string {
   const inner = (part: CqlType): string => className(part, isWithin || ("frozen" in type && type.frozen))
-  const frozen = (isFrozen: boolean, name: string): string => (isFrozen && !isWithin ? `${CLASS_PREFIX}FrozenType(${CLASS_PREFIX}${name})` : CLASS_PREFIX + name)
+  const frozen = (isFrozen: boolean, name: string): string =>
+    isFrozen && !isWithin ? `${CLASS_PREFIX}FrozenType(${CLASS_PREFIX}${name})` : CLASS_PREFIX + name
   switch (type.kind) {
     case "native":
       return type.custom?.className ?? CLASS_PREFIX + NATIVE_CLASS[type.name]

@@ -17,10 +17,14 @@ export interface Comparison {
 
 /** The view's filters that compare. REQUIRES: none is of a computed column. */
 export function filterComparisons(base: TableSchema, filters: readonly ViewFilter[]): Comparison[] {
-  return filters.filter(({ operator }) => operator !== "IS NOT NULL").map(({ column: id, operator, value }) => {
-    const [column, bytes] = [base.columnById[id] as ColumnSchema, Buffer.from(value, "base64")]
-    return operator === "IN" ? { column, operator: "=", values: unpackCollection(bytes) } : { column, operator, values: [bytes] }
-  })
+  return filters
+    .filter(({ operator }) => operator !== "IS NOT NULL")
+    .map(({ column: id, operator, value }) => {
+      const [column, bytes] = [base.columnById[id] as ColumnSchema, Buffer.from(value, "base64")]
+      return operator === "IN"
+        ? { column, operator: "=", values: unpackCollection(bytes) }
+        : { column, operator, values: [bytes] }
+    })
 }
 
 /**
@@ -28,15 +32,22 @@ export function filterComparisons(base: TableSchema, filters: readonly ViewFilte
  * treat those differently. Both steps throw InvalidRequestError.
  */
 export function compileComparisons(
-  table: TableSchema, relations: readonly Relation[], context: CompileContext,
+  table: TableSchema,
+  relations: readonly Relation[],
+  context: CompileContext,
 ): (values: BoundValues) => Comparison[] | null {
   const compiled = relations.flatMap((relation) => {
     if (relation.kind !== "comparison" && relation.kind !== "in") return []
     const column = table.columnByName.get(relation.column) as ColumnSchema
     const given = relation.kind === "in" ? relation.values : { kind: "values" as const, values: [relation.value] }
     const isList = given.kind === "marker"
-    const receiver = columnReceiver(table, isList ? { name: column.name, type: { kind: "list", element: column.type, frozen: true } } : column)
-    const terms = (isList ? [given.marker] : given.values).map((term) => compileTerm(term, receiver, { ...context, table }))
+    const receiver = columnReceiver(
+      table,
+      isList ? { name: column.name, type: { kind: "list", element: column.type, frozen: true } } : column,
+    )
+    const terms = (isList ? [given.marker] : given.values).map((term) =>
+      compileTerm(term, receiver, { ...context, table }),
+    )
     return [{ column, operator: relation.kind === "in" ? "=" : relation.operator, isList, terms }]
   })
   return (bound) => {
@@ -63,9 +74,11 @@ export function impliesAll(given: readonly Comparison[], wanted: readonly Compar
 function implies(given: Comparison, wanted: Comparison): boolean {
   if (given.operator !== "=" && given.operator[0] !== wanted.operator[0]) return false
   const compare = compareValues(given.column.type)
-  return given.values.every((value) => wanted.values.some((limit) => {
-    const order = compare(value, 0, value.length, limit, 0, limit.length)
-    if (order === 0) return wanted.operator.endsWith("=") || !given.operator.endsWith("=")
-    return wanted.operator.startsWith(order < 0 ? "<" : ">")
-  }))
+  return given.values.every((value) =>
+    wanted.values.some((limit) => {
+      const order = compare(value, 0, value.length, limit, 0, limit.length)
+      if (order === 0) return wanted.operator.endsWith("=") || !given.operator.endsWith("=")
+      return wanted.operator.startsWith(order < 0 ? "<" : ">")
+    }),
+  )
 }

@@ -35,25 +35,36 @@ export function queryOnView(query: Query, base: TableSchema, view: TableSchema):
   const shown = shownAs(base, view)
   let isComplete = true
   let hidesFailures = false
-  const inView = (expression: Selectable): Selectable => replaceNodes(expression, (node) => {
-    const column = shown.get(expressionCql(node))
-    if (column === undefined && node.kind === "column") isComplete = false
-    if (column?.hidesFailures === true) hidesFailures = true
-    return column === undefined ? null : columnNode(column.name)
-  })
-  const nameInView = (column: string): string => (inView(columnNode(column)) as Extract<Selectable, { kind: "column" }>).name
-  const compared = filters.filter(({ operator }) => operator !== "IS NOT NULL").map(({ column }) => base.columnById[column]?.name)
-  const dropped = query.where.filter((relation) =>
-    isComparison(relation) && compared.includes(relation.column) && !shown.has(expressionCql(columnNode(relation.column))))
+  const inView = (expression: Selectable): Selectable =>
+    replaceNodes(expression, (node) => {
+      const column = shown.get(expressionCql(node))
+      if (column === undefined && node.kind === "column") isComplete = false
+      if (column?.hidesFailures === true) hidesFailures = true
+      return column === undefined ? null : columnNode(column.name)
+    })
+  const nameInView = (column: string): string =>
+    (inView(columnNode(column)) as Extract<Selectable, { kind: "column" }>).name
+  const compared = filters
+    .filter(({ operator }) => operator !== "IS NOT NULL")
+    .map(({ column }) => base.columnById[column]?.name)
+  const dropped = query.where.filter(
+    (relation) =>
+      isComparison(relation) &&
+      compared.includes(relation.column) &&
+      !shown.has(expressionCql(columnNode(relation.column))),
+  )
   const renamed: Query = {
     ...query,
     table: { keyspace: view.keyspace, name: view.name },
     selectors: query.selectors.map((selector) => ({ ...selector, selectable: inView(selector.selectable) })),
-    where: query.where.filter((relation) => !dropped.includes(relation)).map((relation) => ({ ...relation, column: nameInView(relation.column) })),
+    where: query.where
+      .filter((relation) => !dropped.includes(relation))
+      .map((relation) => ({ ...relation, column: nameInView(relation.column) })),
     groupBy: query.groupBy.map(inView),
     orderBy: query.orderBy.map((ordering) => ({ ...ordering, column: nameInView(ordering.column) })),
   }
-  const isNamed = ({ name }: ColumnSchema): boolean => renamed.where.some((each) => each.column === name && (each.kind === "in" || isEquality(each)))
+  const isNamed = ({ name }: ColumnSchema): boolean =>
+    renamed.where.some((each) => each.column === name && (each.kind === "in" || isEquality(each)))
   if (!isComplete || (groups?.isWhole !== true && !view.partitionKey.every(isNamed))) return null
   const statement = groups === undefined ? ofRows(renamed) : isAggregating(query) ? ofGroups(renamed, view) : null
   return statement === null ? null : { statement, unseen: new Set(dropped.map(({ column }) => column)), hidesFailures }
@@ -92,16 +103,21 @@ interface ShownColumn {
 function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
   const selectors = view.view?.groups?.selectors
   const isComputed = (name: string): boolean => view.columnByName.get(name)?.computed !== undefined
-  return new Map(shownTable(view).columns.filter(({ computed }) => computed === undefined).map(({ id, name }) => {
-    const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
-    const hidesFailures = columnsIn(expression).some(isComputed)
-    return [expressionCql(overBase(expression, view, base)), { name, hidesFailures }]
-  }))
+  return new Map(
+    shownTable(view)
+      .columns.filter(({ computed }) => computed === undefined)
+      .map(({ id, name }) => {
+        const expression = selectors === undefined ? columnNode(name) : parseExpression(selectors[id] as string)
+        const hidesFailures = columnsIn(expression).some(isComputed)
+        return [expressionCql(overBase(expression, view, base)), { name, hidesFailures }]
+      }),
+  )
 }
 
 /** A column beside an aggregate shows the first row, which is another one in the view. */
 function ofRows(query: Query): Query | null {
-  const dependsOnOrder = isAggregating(query) && query.selectors.some(({ selectable }) => bareColumns(selectable).length > 0)
+  const dependsOnOrder =
+    isAggregating(query) && query.selectors.some(({ selectable }) => bareColumns(selectable).length > 0)
   return query.groupBy.length > 0 || dependsOnOrder ? null : query
 }
 
@@ -111,7 +127,11 @@ function ofGroups(query: Query, view: TableSchema): Query | null {
   const key = view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => name)
   const grouped = query.groupBy.map((node) => (node.kind === "column" ? node.name : ""))
   const fixed = query.where.filter(isEquality).map(({ column }) => column)
-  if (!grouped.every((name) => key.includes(name)) || !key.every((name) => grouped.includes(name) || fixed.includes(name))) return null
+  if (
+    !grouped.every((name) => key.includes(name)) ||
+    !key.every((name) => grouped.includes(name) || fixed.includes(name))
+  )
+    return null
   return { ...query, groupBy: [], isRewritten: true, isTotal: grouped.length === 0 }
 }
 

@@ -44,14 +44,19 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
   const own = attempt(statement, context)
   // What only a view can do is left out, to learn the variables and result columns.
-  const described = own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
+  const described =
+    own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan)) throw own
   const query = spelledOut(statement, table, context)
   const needsHelp = !(attempt({ ...statement, allowFiltering: false }, aside(context)) instanceof SelectPlan)
   const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
   // An aggregate of a user may depend on the order of rows.
-  const dependsOnOrder = described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
-  const useful = [...views.filter((view) => hasGroups(view) && isAggregating(query)), ...views.filter((view) => !hasGroups(view) && needsHelp)]
+  const dependsOnOrder =
+    described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
+  const useful = [
+    ...views.filter((view) => hasGroups(view) && isAggregating(query)),
+    ...views.filter((view) => !hasGroups(view) && needsHelp),
+  ]
   const original: Original = { query, described, isAccepted: own instanceof SelectPlan }
   const rewrites = dependsOnOrder ? [] : useful.flatMap((view) => rewriteTo(view, original, context) ?? [])
   const refusal = own instanceof SelectPlan ? null : own.message
@@ -61,16 +66,24 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
 }
 
 /** Not what speaks of the table's partitions or of the order of its rows; nor what an index compares, perhaps in its own way. */
-function isRewritable({ distinct, perPartitionLimit, limit, orderBy, having, where }: SelectStatement, table: TableSchema): boolean {
+function isRewritable(
+  { distinct, perPartitionLimit, limit, orderBy, having, where }: SelectStatement,
+  table: TableSchema,
+): boolean {
   if (distinct || perPartitionLimit !== null || having !== undefined || table.descriptor.compact === true) return false
   if ((limit !== null && orderBy.length === 0) || orderBy.some(({ ann }) => ann !== null)) return false
-  return where.every((relation) => "column" in relation && !table.indexes.some(({ column }) => column.name === relation.column))
+  return where.every(
+    (relation) => "column" in relation && !table.indexes.some(({ column }) => column.name === relation.column),
+  )
 }
 
 /** Aliases keep the keys of SELECT JSON what they are on the table. */
 function spelledOut(statement: SelectStatement, table: TableSchema, context: CompileContext): Query {
   const { columns } = compileSelection(table, { ...statement, json: false }, { ...aside(context), table })
-  const selectors = columns.map(({ name }, index) => ({ ...(statement.selectors?.[index] ?? selectorOf(columnNode(name), name)), alias: name }))
+  const selectors = columns.map(({ name }, index) => ({
+    ...(statement.selectors?.[index] ?? selectorOf(columnNode(name), name)),
+    alias: name,
+  }))
   return { ...statement, selectors, where: statement.where as Query["where"] }
 }
 
@@ -83,7 +96,9 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   const { statement, unseen, hidesFailures } = found
   const ofView = filterComparisons(base, descriptor.filters)
   // Conditions on what the view's own WHERE compares need no ALLOW FILTERING: the query has to repeat them.
-  const repeated = view.regulars.filter(({ id }) => ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)))
+  const repeated = view.regulars.filter(({ id }) =>
+    ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)),
+  )
   const others = statement.where.filter(({ column }) => !repeated.some(({ name }) => name === column))
   const onView = (select: SelectStatement): SelectPlan | InvalidRequestError =>
     attempt(select, { ...aside(context), tokenTable: base })
@@ -98,7 +113,13 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   const covers = (values: BoundValues): boolean => {
     const ofQuery = comparisonsOf(orderValues(values, context.variables.specifications()))
     if (ofQuery === null || (isAccepted && !fitsKeys(ofQuery, descriptor))) return false
-    return impliesAll(ofQuery, ofView) && impliesAll(ofView, ofQuery.filter(({ column }) => unseen.has(column.name)))
+    return (
+      impliesAll(ofQuery, ofView) &&
+      impliesAll(
+        ofView,
+        ofQuery.filter(({ column }) => unseen.has(column.name)),
+      )
+    )
   }
   return {
     plan: new SelectPlan({ ...plan.definition, figureIndexes, metadata: described.resultMetadata }, context.variables),

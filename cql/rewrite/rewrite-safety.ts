@@ -14,8 +14,19 @@ import { type Query, isEquality } from "./query-on-view.ts"
 
 /** The types whose values are always short enough for a key. */
 const SHORT_TYPES: ReadonlySet<string> = new Set([
-  "boolean", "tinyint", "smallint", "int", "bigint", "float", "double",
-  "date", "time", "timestamp", "uuid", "timeuuid", "inet",
+  "boolean",
+  "tinyint",
+  "smallint",
+  "int",
+  "bigint",
+  "float",
+  "double",
+  "date",
+  "time",
+  "timestamp",
+  "uuid",
+  "timeuuid",
+  "inet",
 ])
 
 /** One query, compiled for the table and for one of its views. */
@@ -58,19 +69,23 @@ function keepsOrder(pair: PlanPair): boolean {
   if (clustering.length === 0) return true
   const key = keyParts(pair).filter(({ inTable }) => varies(query, inTable))
   const keepsPartitionsTogether = key.slice(0, partition.length).every(({ inTable }) => partition.includes(inTable))
-  return keepsPartitionsTogether && clustering.every((column, index) => {
-    const part = key[partition.length + index]
-    if (part?.inTable !== column || part.inView.kind !== "clustering") return false
-    return (part.inView.reversed !== onView.reversed) === (column.reversed !== onTable.reversed)
-  })
+  return (
+    keepsPartitionsTogether &&
+    clustering.every((column, index) => {
+      const part = key[partition.length + index]
+      if (part?.inTable !== column || part.inView.kind !== "clustering") return false
+      return (part.inView.reversed !== onView.reversed) === (column.reversed !== onTable.reversed)
+    })
+  )
 }
 
 /** Whether the view's plan reads one partition for each that the table's plan reads, in the same order. */
 function namesSamePartitions(pair: PlanPair): boolean {
   const { query, onTable } = pair
   const ofTable = onTable.table.partitionKey.filter((column) => varies(query, column))
-  const ofView = keyParts(pair)
-    .filter(({ inView, inTable }) => inView.kind === "partition_key" && varies(query, inTable))
+  const ofView = keyParts(pair).filter(
+    ({ inView, inTable }) => inView.kind === "partition_key" && varies(query, inTable),
+  )
   return ofTable.length === ofView.length && ofTable.every((column, index) => column === ofView[index]?.inTable)
 }
 
@@ -88,8 +103,9 @@ function keepsKeyBytes(pair: PlanPair): boolean {
 function holdsLongValues(pair: PlanPair): boolean {
   const isListed = ({ name }: ColumnSchema): boolean =>
     pair.query.where.some((relation) => relation.column === name && (relation.kind === "in" || isEquality(relation)))
-  return keyParts(pair).every(({ inTable }) =>
-    inTable.kind !== "regular" || SHORT_TYPES.has(typeName(inTable.type)) || isListed(inTable))
+  return keyParts(pair).every(
+    ({ inTable }) => inTable.kind !== "regular" || SHORT_TYPES.has(typeName(inTable.type)) || isListed(inTable),
+  )
 }
 
 /** Whether the view's plan reads a subset of the rows that the table's would. Nothing beats a lookup of single rows. */
@@ -100,7 +116,9 @@ function readsNoMore(pair: PlanPair): boolean {
     if (namedColumns === table.clustering.length || !namesSamePartitions(pair)) return false
   }
   const soughtInView = soughtColumns(pair.onView)
-  const sought = keyParts(pair).filter(({ inView }) => soughtInView.includes(inView)).map(({ inTable }) => inTable)
+  const sought = keyParts(pair)
+    .filter(({ inView }) => soughtInView.includes(inView))
+    .map(({ inTable }) => inTable)
   return soughtColumns(pair.onTable).every((column) => sought.includes(column))
 }
 

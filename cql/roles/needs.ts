@@ -14,10 +14,20 @@ import { baseTablesOf } from "../../data/view-shape.ts"
 const READABLE_KEYSPACES: ReadonlySet<string> = new Set(["system_schema", "system_traces", "system_virtual_schema"])
 const READABLE_TABLES: ReadonlySet<string> = new Set(["local", "peers", "peers_v2"])
 
-export function needsOf(statement: Statement, plan: Plan, schema: Schema, userFunctions: readonly { readonly keyspace: string; readonly name: string }[]): Needs {
+export function needsOf(
+  statement: Statement,
+  plan: Plan,
+  schema: Schema,
+  userFunctions: readonly { readonly keyspace: string; readonly name: string }[],
+): Needs {
   const tables = tableNeeds(plan, schema)
   const masked = maskedColumns(statement, plan, schema)
-  return { tables, masked, metBy: null, functions: userFunctions.flatMap(({ keyspace, name }) => functionsOf(schema, keyspace, name)) }
+  return {
+    tables,
+    masked,
+    metBy: null,
+    functions: userFunctions.flatMap(({ keyspace, name }) => functionsOf(schema, keyspace, name)),
+  }
 }
 
 function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readonly string[] | null {
@@ -33,9 +43,12 @@ function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readon
 /** Those about whose values the answer tells something, even when it does not show them. */
 function testedColumns(statement: Statement): readonly string[] {
   if (statement.kind === "batch") return statement.statements.flatMap(testedColumns)
-  if (statement.kind === "update" || statement.kind === "delete") return statement.conditions.map(({ column }) => column)
+  if (statement.kind === "update" || statement.kind === "delete")
+    return statement.conditions.map(({ column }) => column)
   if (statement.kind !== "select") return []
-  const restricted = statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : []))
+  const restricted = statement.where.flatMap((relation) =>
+    "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
+  )
   // With floor(column, ...) the client chooses the boundaries of groups.
   const bucketed = statement.groupBy.filter(({ kind }) => kind !== "column").flatMap(bareColumns)
   const ranked = statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)
@@ -53,8 +66,14 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
       return basesOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.action === "wait" || plan.settings.isDryRun
         // The counts that a job is answered with tell of the rows.
-        const unmask = table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait" ? ["SELECT_MASKED" as const] : []
-        return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({ permission, table }))
+        const unmask =
+          table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait"
+            ? ["SELECT_MASKED" as const]
+            : []
+        return ["SELECT" as const, ...(isReading ? [] : ["MODIFY" as const]), ...unmask].map((permission) => ({
+          permission,
+          table,
+        }))
       })
     case "truncate":
       return [{ permission: "MODIFY", table: plan.table }]
@@ -90,6 +109,11 @@ function functionsOf(schema: Schema, keyspaceName: string, called: string): stri
   const keyspace = schema.keyspaces.get(keyspaceName)
   if (keyspace === undefined) return []
   const aggregates = keyspace.aggregates.filter(({ name }) => name === called)
-  const names = new Set([called, ...aggregates.flatMap(({ stateFunction, finalFunction }) => [stateFunction, finalFunction ?? stateFunction])])
-  return [...aggregates, ...keyspace.functions.filter(({ name }) => names.has(name))].map(({ name, argumentTypes }) => functionResource(keyspaceName, name, argumentTypes))
+  const names = new Set([
+    called,
+    ...aggregates.flatMap(({ stateFunction, finalFunction }) => [stateFunction, finalFunction ?? stateFunction]),
+  ])
+  return [...aggregates, ...keyspace.functions.filter(({ name }) => names.has(name))].map(({ name, argumentTypes }) =>
+    functionResource(keyspaceName, name, argumentTypes),
+  )
 }

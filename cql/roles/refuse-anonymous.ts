@@ -13,18 +13,22 @@ const DEFAULT_SUPERUSER = "cassandra"
 export function refuseRoleStatement(statement: RoleStatement): never {
   switch (statement.kind) {
     case "createRole":
-      if (statement.options.superuser === true) throw unauthorized("Only superusers can create a role with superuser status")
+      if (statement.options.superuser === true)
+        throw unauthorized("Only superusers can create a role with superuser status")
       checkOptions(statement.options)
       if (statement.role === "") throw new InvalidRequestError("Role name can't be an empty string")
       break
     case "alterRole":
-      if (statement.options.superuser !== null) throw unauthorized("Only superusers are allowed to alter superuser status")
-      if (statement.options.dataCenters !== null) throw unauthorized("Only superusers are allowed to alter access to datacenters.")
+      if (statement.options.superuser !== null)
+        throw unauthorized("Only superusers are allowed to alter superuser status")
+      if (statement.options.dataCenters !== null)
+        throw unauthorized("Only superusers are allowed to alter access to datacenters.")
       if (isEmpty(statement.options)) throw new InvalidRequestError("ALTER [ROLE|USER] can't be empty")
       checkOptions(statement.options)
       break
     case "dropRole":
-      if (statement.role === DEFAULT_SUPERUSER) throw unauthorized("Only superusers can drop a role with superuser status")
+      if (statement.role === DEFAULT_SUPERUSER)
+        throw unauthorized("Only superusers can drop a role with superuser status")
       break
     default:
       break
@@ -33,9 +37,11 @@ export function refuseRoleStatement(statement: RoleStatement): never {
 }
 
 function checkOptions({ password, hashedPassword, options, cidrGroups }: RoleOptions): void {
-  const unsupported = password !== null ? "PASSWORD" : hashedPassword !== null ? "HASHED_PASSWORD" : options !== null ? "OPTIONS" : null
+  const unsupported =
+    password !== null ? "PASSWORD" : hashedPassword !== null ? "HASHED_PASSWORD" : options !== null ? "OPTIONS" : null
   if (unsupported !== null) throw new InvalidRequestError(`${MANAGER} doesn't support ${unsupported}`)
-  if (cidrGroups !== null && cidrGroups !== "all") throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: []`)
+  if (cidrGroups !== null && cidrGroups !== "all")
+    throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: []`)
 }
 
 function isEmpty(options: RoleOptions): boolean {

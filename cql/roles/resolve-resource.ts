@@ -7,7 +7,15 @@ import type { Resource } from "../language/ast-roles.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
 import { resolveType } from "../values/types.ts"
 import {
-  ALL_KEYSPACES, ALL_ROLES, allFunctionsResource, allTablesResource, functionResource, keyspaceResource, resourceText, roleResource, tableResource,
+  ALL_KEYSPACES,
+  ALL_ROLES,
+  allFunctionsResource,
+  allTablesResource,
+  functionResource,
+  keyspaceResource,
+  resourceText,
+  roleResource,
+  tableResource,
 } from "../permissions/resources.ts"
 
 export interface ResourceContext {
@@ -39,8 +47,13 @@ function resourceName(named: Resource, context: ResourceContext): string {
       return named.keyspace === null ? "functions" : allFunctionsResource(named.keyspace)
     case "function": {
       const { keyspace } = named
-      if (keyspace === null) throw new InvalidRequestError("In this context function name must be explictly qualified by a keyspace")
-      return functionResource(keyspace, named.name, named.argumentTypes.map((type) => argumentType(type, keyspace, schema)))
+      if (keyspace === null)
+        throw new InvalidRequestError("In this context function name must be explictly qualified by a keyspace")
+      return functionResource(
+        keyspace,
+        named.name,
+        named.argumentTypes.map((type) => argumentType(type, keyspace, schema)),
+      )
     }
     case "allRoles":
       return ALL_ROLES
@@ -59,7 +72,10 @@ function argumentType(node: TypeNode, keyspace: string, schema: Schema): CqlType
 }
 
 function sessionKeyspace(keyspace: string | null): string {
-  if (keyspace === null) throw new InvalidRequestError("No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename")
+  if (keyspace === null)
+    throw new InvalidRequestError(
+      "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename",
+    )
   return keyspace
 }
 
@@ -74,7 +90,9 @@ function exists(named: Resource, resource: string, { roles, schema, keyspace: se
       return named.keyspace === null || schema.keyspaces.has(named.keyspace)
     case "function": {
       const keyspace = schema.keyspaces.get(named.keyspace ?? sessionKeyspace(session))
-      return [...(keyspace?.functions ?? []), ...(keyspace?.aggregates ?? [])].some(({ name, argumentTypes }) => functionResource(keyspace?.name ?? "", name, argumentTypes) === resource)
+      return [...(keyspace?.functions ?? []), ...(keyspace?.aggregates ?? [])].some(
+        ({ name, argumentTypes }) => functionResource(keyspace?.name ?? "", name, argumentTypes) === resource,
+      )
     }
     case "role":
       return findRole(roles, named.role) !== null

@@ -1,12 +1,27 @@
 // CREATE, ALTER, DROP, GRANT and REVOKE of roles, permissions and identities: what they make of the roles. Pure: worked out again when
 // somebody else was faster. As in Cassandra a statement is refused first for what its user may not, then for what is wrong with it.
 import {
-  type Permission, type RoleDescriptor, type RolesDescriptor, findRole, rolesOf, withGrant, withRole, withoutGrant, withoutResources,
+  type Permission,
+  type RoleDescriptor,
+  type RolesDescriptor,
+  findRole,
+  rolesOf,
+  withGrant,
+  withRole,
+  withoutGrant,
+  withoutResources,
 } from "../../data/roles.ts"
 import type { Schema } from "../../data/schema.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type {
-  AlterRoleStatement, CreateRoleStatement, DropRoleStatement, GrantPermissionsStatement, GrantRoleStatement, IdentityStatement, RevokeRoleStatement, RoleOptions,
+  AlterRoleStatement,
+  CreateRoleStatement,
+  DropRoleStatement,
+  GrantPermissionsStatement,
+  GrantRoleStatement,
+  IdentityStatement,
+  RevokeRoleStatement,
+  RoleOptions,
 } from "../language/ast-roles.ts"
 import type { KnownRole } from "../permissions/known-roles.ts"
 import { passwordRefusal } from "./password-rules.ts"
@@ -70,7 +85,8 @@ export function changeRoles(statement: RoleChange, context: RoleContext): RolesD
 function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, context: RoleContext): RolesDescriptor {
   const { user, roles, saltedHash, createdAfter } = context
   requirePermission(context, "CREATE", ALL_ROLES)
-  if (options.superuser === true && !user.isSuper) throw unauthorized("Only superusers can create a role with superuser status")
+  if (options.superuser === true && !user.isSuper)
+    throw unauthorized("Only superusers can create a role with superuser status")
   checkOptions(options, context)
   if (name === "") throw new InvalidRequestError("Role name can't be an empty string")
   if (findRole(roles, name) !== null) {
@@ -78,7 +94,12 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
     throw new InvalidRequestError(`${name} already exists`)
   }
   const role: RoleDescriptor = {
-    name, canLogin: options.login === true, isSuperuser: options.superuser === true, saltedHash: options.hashedPassword ?? saltedHash, memberOf: [], grants: [],
+    name,
+    canLogin: options.login === true,
+    isSuperuser: options.superuser === true,
+    saltedHash: options.hashedPassword ?? saltedHash,
+    memberOf: [],
+    grants: [],
     dataCenters: options.dataCenters === "all" ? null : options.dataCenters,
     ...cidrGroupsOf(options),
     ...(createdAfter === undefined ? {} : { createdAfter }),
@@ -87,14 +108,17 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
   if (!context.hasPermissions) return next
   // Who makes a role may do everything with it.
   const creator = findRole(next, user.own.name)
-  return creator === null ? next : withRole(next, withGrant(creator, roleResource(name), applicablePermissions(roleResource(name))))
+  return creator === null
+    ? next
+    : withRole(next, withGrant(creator, roleResource(name), applicablePermissions(roleResource(name))))
 }
 
 function alterRole({ role: name, ifExists, options }: AlterRoleStatement, context: RoleContext): RolesDescriptor {
   const { roles, saltedHash } = context
   checkMayAlter(name, options, context)
   checkOptions(options, context)
-  if (Object.values(options).every((value) => value === null)) throw new InvalidRequestError("ALTER [ROLE|USER] can't be empty")
+  if (Object.values(options).every((value) => value === null))
+    throw new InvalidRequestError("ALTER [ROLE|USER] can't be empty")
   const role = findRole(roles, name)
   if (role === null) {
     if (ifExists) return roles
@@ -105,7 +129,8 @@ function alterRole({ role: name, ifExists, options }: AlterRoleStatement, contex
     canLogin: options.login ?? role.canLogin,
     isSuperuser: options.superuser ?? role.isSuperuser,
     saltedHash: options.hashedPassword ?? saltedHash ?? role.saltedHash,
-    dataCenters: options.dataCenters === null ? role.dataCenters : options.dataCenters === "all" ? null : options.dataCenters,
+    dataCenters:
+      options.dataCenters === null ? role.dataCenters : options.dataCenters === "all" ? null : options.dataCenters,
     ...cidrGroupsOf(options),
   })
 }
@@ -117,7 +142,8 @@ function cidrGroupsOf({ cidrGroups }: RoleOptions): Pick<RoleDescriptor, "cidrGr
 function checkMayAlter(name: string, options: RoleOptions, context: RoleContext): void {
   const { user } = context
   if (options.superuser !== null) {
-    if (user.names.has(name)) throw unauthorized("You aren't allowed to alter your own superuser status or that of a role granted to you")
+    if (user.names.has(name))
+      throw unauthorized("You aren't allowed to alter your own superuser status or that of a role granted to you")
     if (!user.isSuper) throw unauthorized("Only superusers are allowed to alter superuser status")
   }
   if (user.isSuper) return
@@ -125,7 +151,8 @@ function checkMayAlter(name: string, options: RoleOptions, context: RoleContext)
   if (options.cidrGroups !== null) throw unauthorized("Only superusers are allowed to alter access from CIDR groups.")
   if (user.own.name !== name) return requirePermission(context, "ALTER", roleResource(name))
   for (const [option, value] of Object.entries(options)) {
-    if (value !== null && !OWN_OPTIONS.has(option)) throw unauthorized(`You aren't allowed to alter ${OPTION_NAMES[option] ?? option}`)
+    if (value !== null && !OWN_OPTIONS.has(option))
+      throw unauthorized(`You aren't allowed to alter ${OPTION_NAMES[option] ?? option}`)
   }
 }
 
@@ -134,16 +161,21 @@ function checkOptions(given: RoleOptions, context: RoleContext): void {
   const refusal = password === null ? null : passwordRefusal(password)
   if (refusal !== null) throw new InvalidRequestError(refusal)
   if (options !== null) throw new InvalidRequestError(`${MANAGER} doesn't support OPTIONS`)
-  if (hashedPassword !== null && !isHash(hashedPassword)) throw new InvalidRequestError("Invalid hashed password value. Please use jBcrypt.")
+  if (hashedPassword !== null && !isHash(hashedPassword))
+    throw new InvalidRequestError("Invalid hashed password value. Please use jBcrypt.")
   if (hashedPassword !== null && Number(hashedPassword.split("$")[2]) > MAX_ORDINARY_COST && !context.user.isSuper) {
     throw unauthorized(`Only superusers are allowed to set a hashed password with a cost above ${MAX_ORDINARY_COST}`)
   }
   if (Array.isArray(dataCenters) && !dataCenters.every((name) => context.dataCenters.has(name))) {
-    throw new InvalidRequestError(`Invalid value(s) for DATACENTERS '[${dataCenters.join(", ")}]',All values must be valid datacenters`)
+    throw new InvalidRequestError(
+      `Invalid value(s) for DATACENTERS '[${dataCenters.join(", ")}]',All values must be valid datacenters`,
+    )
   }
   const available = (context.roles.cidrGroups ?? []).map(({ name }) => name)
   if (Array.isArray(cidrGroups) && !cidrGroups.every((name) => available.includes(name))) {
-    throw new InvalidRequestError(`Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: [${available.join(", ")}]`)
+    throw new InvalidRequestError(
+      `Invalid CIDR group(s): [${cidrGroups.join(", ")}]. Available CIDR Groups are: [${available.join(", ")}]`,
+    )
   }
 }
 
@@ -157,18 +189,24 @@ function dropRole({ role: name, ifExists }: DropRoleStatement, context: RoleCont
   const { user, roles } = context
   requirePermission(context, "DROP", roleResource(name))
   const role = findRole(roles, name)
-  if (role?.isSuperuser === true && !user.isSuper) throw unauthorized("Only superusers can drop a role with superuser status")
+  if (role?.isSuperuser === true && !user.isSuper)
+    throw unauthorized("Only superusers can drop a role with superuser status")
   if (role === null) {
     if (ifExists) return roles
     throw new InvalidRequestError(`${name} doesn't exist`)
   }
   if (user.own.name === name) throw new InvalidRequestError("Cannot DROP primary role for current login")
-  const others = roles.roles.filter((other) => other !== role).map((other) => ({ ...other, memberOf: other.memberOf.filter((granted) => granted !== name) }))
+  const others = roles.roles
+    .filter((other) => other !== role)
+    .map((other) => ({ ...other, memberOf: other.memberOf.filter((granted) => granted !== name) }))
   const identities = roles.identities.filter((identity) => identity.role !== name)
   return withoutResources({ ...roles, roles: others, identities }, (resource) => resource === roleResource(name))
 }
 
-function changeMembership({ kind, role: name, grantee: granteeName }: GrantRoleStatement | RevokeRoleStatement, context: RoleContext): RolesDescriptor {
+function changeMembership(
+  { kind, role: name, grantee: granteeName }: GrantRoleStatement | RevokeRoleStatement,
+  context: RoleContext,
+): RolesDescriptor {
   const { roles } = context
   requirePermission(context, "AUTHORIZE", roleResource(name))
   const role = existingRole(roles, name)
@@ -193,26 +231,43 @@ function isMember(roles: RolesDescriptor, role: RoleDescriptor, of: string): boo
   return rolesOf(roles, role.name).some(({ name }) => name === of)
 }
 
-function changePermissions({ kind, permissions, resource: named, grantee }: GrantPermissionsStatement, context: RoleContext): RolesDescriptor {
+function changePermissions(
+  { kind, permissions, resource: named, grantee }: GrantPermissionsStatement,
+  context: RoleContext,
+): RolesDescriptor {
   const { user, roles, hasPermissions } = context
   const operation = kind === "grantPermissions" ? "GRANT" : "REVOKE"
   if (!hasPermissions) throw new InvalidRequestError(`${operation} operation is not supported by AllowAllAuthorizer`)
   const resource = existingResource(named, context, (text) => `Resource ${text} doesn't exist`)
   const role = findRole(roles, grantee)
   if (role === null) throw new InvalidRequestError(`Role ${grantee} doesn't exist`)
-  const asked = applicablePermissions(resource).filter((permission) => permissions === null || permissions.includes(permission))
+  const asked = applicablePermissions(resource).filter(
+    (permission) => permissions === null || permissions.includes(permission),
+  )
   // Nobody gives away what they do not have themselves.
   for (const permission of ["AUTHORIZE", ...asked] as const) {
-    if (!user.may(permission, resource)) throw unauthorized(`User ${user.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`)
+    if (!user.may(permission, resource))
+      throw unauthorized(
+        `User ${user.own.name} has no ${permission} permission on ${resourceText(resource)} or any of its parents`,
+      )
   }
   const had = role.grants.find((grant) => grant.resource === resource)?.permissions ?? []
   const idle = asked.filter((permission) => had.includes(permission) === (kind === "grantPermissions"))
-  if (idle.length > 0) context.warnings.push(`Role '${grantee}' was ${kind === "grantPermissions" ? "already" : "not"} granted ${idle.join(", ")} on ${resourceText(resource)}`)
+  if (idle.length > 0)
+    context.warnings.push(
+      `Role '${grantee}' was ${kind === "grantPermissions" ? "already" : "not"} granted ${idle.join(", ")} on ${resourceText(resource)}`,
+    )
   if (idle.length === asked.length) return roles
-  return withRole(roles, kind === "grantPermissions" ? withGrant(role, resource, asked) : withoutGrant(role, resource, asked))
+  return withRole(
+    roles,
+    kind === "grantPermissions" ? withGrant(role, resource, asked) : withoutGrant(role, resource, asked),
+  )
 }
 
-function changeIdentity({ kind, identity, role, conditional }: IdentityStatement, context: RoleContext): RolesDescriptor {
+function changeIdentity(
+  { kind, identity, role, conditional }: IdentityStatement,
+  context: RoleContext,
+): RolesDescriptor {
   const { roles } = context
   requirePermission(context, kind === "addIdentity" ? "CREATE" : "DROP", ALL_ROLES)
   const exists = roles.identities.some((known) => known.identity === identity)
@@ -220,7 +275,8 @@ function changeIdentity({ kind, identity, role, conditional }: IdentityStatement
     if (!exists && !conditional) throw new InvalidRequestError(`identity '${identity}' doesn't exist`)
     return exists ? { ...roles, identities: roles.identities.filter((known) => known.identity !== identity) } : roles
   }
-  if (role === null || findRole(roles, role) === null) throw new InvalidRequestError(`Can not add identity for non-existent role '${role}'`)
+  if (role === null || findRole(roles, role) === null)
+    throw new InvalidRequestError(`Can not add identity for non-existent role '${role}'`)
   if (exists && !conditional) throw new InvalidRequestError(`${identity} already exists`)
   return exists ? roles : { ...roles, identities: [...roles.identities, { identity, role }] }
 }

@@ -36,10 +36,26 @@ function columns(table: string, types: Readonly<Record<string, CqlType>>): Resul
 export function listRoles(statement: RoleList, context: RoleContext): RoleRows | null {
   switch (statement.kind) {
     case "listRoles":
-      return encodedRows(ROLES, visibleRoles(statement.grantee, statement.recursive, context).map((role) => [role.name, role.isSuperuser, role.canLogin, new Map(), dataCentersText(role)]))
+      return encodedRows(
+        ROLES,
+        visibleRoles(statement.grantee, statement.recursive, context).map((role) => [
+          role.name,
+          role.isSuperuser,
+          role.canLogin,
+          new Map(),
+          dataCentersText(role),
+        ]),
+      )
     case "listUsers": {
       const users = visibleRoles(null, true, context).filter(({ canLogin }) => canLogin)
-      return encodedRows(USERS, users.map((role) => [role.name, rolesOf(context.roles, role.name).some(({ isSuperuser }) => isSuperuser), dataCentersText(role)]))
+      return encodedRows(
+        USERS,
+        users.map((role) => [
+          role.name,
+          rolesOf(context.roles, role.name).some(({ isSuperuser }) => isSuperuser),
+          dataCentersText(role),
+        ]),
+      )
     }
     case "listPermissions":
       return listPermissions(statement, context)
@@ -51,33 +67,51 @@ function dataCentersText({ canLogin, dataCenters }: RoleDescriptor): string {
   return dataCenters === null ? "ALL" : dataCenters.join(", ")
 }
 
-function visibleRoles(grantee: string | null, recursive: boolean, { user, roles, hasPermissions }: RoleContext): RoleDescriptor[] {
-  if (grantee !== null && findRole(roles, grantee) === null) throw new InvalidRequestError(`<role ${grantee}> doesn't exist`)
+function visibleRoles(
+  grantee: string | null,
+  recursive: boolean,
+  { user, roles, hasPermissions }: RoleContext,
+): RoleDescriptor[] {
+  if (grantee !== null && findRole(roles, grantee) === null)
+    throw new InvalidRequestError(`<role ${grantee}> doesn't exist`)
   const seesAll = !hasPermissions || user.may("DESCRIBE", ALL_ROLES)
   if (seesAll && grantee === null) return [...roles.roles]
   const name = grantee ?? user.own.name
   if (!seesAll && !user.names.has(name)) throw unauthorized(`You are not authorized to view roles granted to ${name} `)
   const all = rolesOf(roles, name)
   const own = findRole(roles, name)
-  return all.filter((role) => recursive || role === own || own?.memberOf.includes(role.name) === true).sort((a, b) => (a.name < b.name ? -1 : 1))
+  return all
+    .filter((role) => recursive || role === own || own?.memberOf.includes(role.name) === true)
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-function listPermissions({ permissions, resource: named, grantee, recursive }: ListPermissionsStatement, context: RoleContext): RoleRows | null {
+function listPermissions(
+  { permissions, resource: named, grantee, recursive }: ListPermissionsStatement,
+  context: RoleContext,
+): RoleRows | null {
   const { user, roles, hasPermissions } = context
-  if (!hasPermissions) throw new InvalidRequestError("LIST PERMISSIONS operation is not supported by AllowAllAuthorizer")
+  if (!hasPermissions)
+    throw new InvalidRequestError("LIST PERMISSIONS operation is not supported by AllowAllAuthorizer")
   const resource = named === null ? null : existingResource(named, context, (text) => `${text} doesn't exist`)
-  if (grantee !== null && findRole(roles, grantee) === null) throw new InvalidRequestError(`<role ${grantee}> doesn't exist`)
+  if (grantee !== null && findRole(roles, grantee) === null)
+    throw new InvalidRequestError(`<role ${grantee}> doesn't exist`)
   if (!user.isSuper && !user.may("DESCRIBE", ALL_ROLES) && (grantee === null || !user.names.has(grantee))) {
-    throw unauthorized(grantee === null ? "You are not authorized to view everyone's permissions" : `You are not authorized to view ${grantee}'s permissions`)
+    throw unauthorized(
+      grantee === null
+        ? "You are not authorized to view everyone's permissions"
+        : `You are not authorized to view ${grantee}'s permissions`,
+    )
   }
   const wanted = resource === null ? null : recursive ? chainOf(resource) : [resource]
-  const holders = grantee === null ? roles.roles : recursive ? rolesOf(roles, grantee) : [findRole(roles, grantee) as RoleDescriptor]
+  const holders =
+    grantee === null ? roles.roles : recursive ? rolesOf(roles, grantee) : [findRole(roles, grantee) as RoleDescriptor]
   const rows: CqlValue[][] = []
   for (const { name, grants } of holders.toSorted((a, b) => (a.name < b.name ? -1 : 1))) {
     for (const grant of grants) {
       if (wanted !== null && !wanted.includes(grant.resource)) continue
       for (const permission of PERMISSIONS) {
-        if (grant.permissions.includes(permission) && (permissions === null || permissions.includes(permission))) rows.push([name, name, resourceText(grant.resource), permission])
+        if (grant.permissions.includes(permission) && (permissions === null || permissions.includes(permission)))
+          rows.push([name, name, resourceText(grant.resource), permission])
       }
     }
   }

@@ -1,17 +1,40 @@
 // ALTER TABLE and DROP TABLE. Views follow their base: a new regular column is selected by views that select all columns
 // and otherwise, where the view has no key column of its own, watched as evidence of life; renamed key columns are renamed.
-import type { ColumnDescriptor, DroppedColumn, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  DroppedColumn,
+  KeyspaceDescriptor,
+  TableDescriptor,
+  ViewDescriptor,
+} from "../../data/schema.ts"
 import { type CqlType, type NativeTypeName, isMultiCell } from "../../data/cql-type.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
-import type { AlterTableStatement, ColumnDefinition, DropTableStatement, TableAlteration } from "../language/ast-schema.ts"
+import type {
+  AlterTableStatement,
+  ColumnDefinition,
+  DropTableStatement,
+  TableAlteration,
+} from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
 import { dropCompactStorage } from "../writes/compact.ts"
 import { checkColumnName } from "./columns.ts"
 import { checkNestedCollections, refuseStatics, refuseTimeToLive } from "./create-table.ts"
-import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, typeScope, unchanged, viewsOf, withKeyspace, withTables, withoutTable } from "./edit.ts"
+import {
+  changed,
+  checkModifiable,
+  findKeyspace,
+  findTable,
+  keyspaceOf,
+  typeScope,
+  unchanged,
+  viewsOf,
+  withKeyspace,
+  withTables,
+  withoutTable,
+} from "./edit.ts"
 import { dependentIndexes } from "./indexes.ts"
 import { type MaskScope, checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { alteredOptions } from "./options.ts"
@@ -34,7 +57,11 @@ interface Alteree {
   readonly masks: MaskScope
 }
 
-export function alterTable(statement: AlterTableStatement, session: string | null, functions: FunctionContext): Transform {
+export function alterTable(
+  statement: AlterTableStatement,
+  session: string | null,
+  functions: FunctionContext,
+): Transform {
   const keyspaceName = keyspaceOf(statement.table, session)
   const name = statement.table.name
   return (schema, descriptor, nowMicros) => {
@@ -45,9 +72,22 @@ export function alterTable(statement: AlterTableStatement, session: string | nul
       if (statement.ifExists) return unchanged(descriptor)
       throw new InvalidRequestError(`Table '${keyspaceName}.${name}' doesn't exist`)
     }
-    if (table.view !== null) throw new InvalidRequestError("Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead")
-    const next = altered(statement.alteration, { keyspace, table, views: viewsOf(keyspace, table), masks: { schema, keyspace: keyspaceName, functions } }, nowMicros)
-    return changed(withKeyspace(descriptor, withJoinMasks(withTables(keyspace, next))), "UPDATED", "TABLE", keyspaceName, name)
+    if (table.view !== null)
+      throw new InvalidRequestError(
+        "Cannot use ALTER TABLE on a materialized view; use ALTER MATERIALIZED VIEW instead",
+      )
+    const next = altered(
+      statement.alteration,
+      { keyspace, table, views: viewsOf(keyspace, table), masks: { schema, keyspace: keyspaceName, functions } },
+      nowMicros,
+    )
+    return changed(
+      withKeyspace(descriptor, withJoinMasks(withTables(keyspace, next))),
+      "UPDATED",
+      "TABLE",
+      keyspaceName,
+      name,
+    )
   }
 }
 
@@ -71,11 +111,18 @@ function altered(alteration: TableAlteration, alteree: Alteree, nowMicros: numbe
 }
 
 /** Views that have the column mask it, too. */
-function alterMask({ mask, column: name, ifExists }: Alteration<"mask">, { table, views, masks }: Alteree): TableDescriptor[] {
+function alterMask(
+  { mask, column: name, ifExists }: Alteration<"mask">,
+  { table, views, masks }: Alteree,
+): TableDescriptor[] {
   if (mask !== null) checkMasksEnabled(masks.functions)
-  if (visible(table, name) === undefined && !ifExists) throw new InvalidRequestError(`Column with name '${name}' doesn't exist on table '${table.name}'`)
+  if (visible(table, name) === undefined && !ifExists)
+    throw new InvalidRequestError(`Column with name '${name}' doesn't exist on table '${table.name}'`)
   const masked = visible(table, name)
-  const next = { ...table, columns: table.columns.map((column) => (column === masked ? withMask(column, mask, masks) : column)) }
+  const next = {
+    ...table,
+    columns: table.columns.map((column) => (column === masked ? withMask(column, mask, masks) : column)),
+  }
   return [next, ...views.map((view) => withMasksOf(next, view))]
 }
 
@@ -119,7 +166,10 @@ interface TableFacts {
 }
 
 function newColumn(
-  definition: ColumnDefinition, table: TableDescriptor, keyspace: KeyspaceDescriptor, facts: TableFacts,
+  definition: ColumnDefinition,
+  table: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  facts: TableFacts,
 ): Omit<ColumnDescriptor, "id"> {
   const { name } = definition
   checkColumnName(name)
@@ -128,7 +178,8 @@ function newColumn(
   checkNestedCollections(type, ` for column ${name}`)
   const kind = definition.static ? "static" : "regular"
   const dropped = facts.dropped.get(name)
-  if (dropped !== undefined && isCounter(dropped.type)) throw new InvalidRequestError(`Cannot re-add previously dropped counter column ${name}`)
+  if (dropped !== undefined && isCounter(dropped.type))
+    throw new InvalidRequestError(`Cannot re-add previously dropped counter column ${name}`)
   if (dropped !== undefined) checkReadded(dropped, { name, type, kind })
   checkCounters(table, facts.hasCounters, name, type)
   return { name, type, kind, position: -1, reversed: false, hidden: null }
@@ -137,8 +188,10 @@ function newColumn(
 /** A table has counters only, or none, outside its key. */
 function checkCounters(table: TableDescriptor, hasCounters: boolean, name: string, type: CqlType): void {
   const where = `${table.keyspace}.${table.name}`
-  if (isCounter(type) && !hasCounters) throw new ConfigurationError(`${where}: Cannot have a counter column ("${name}") in a non counter table`)
-  if (!isCounter(type) && hasCounters) throw new ConfigurationError(`${where}: Cannot have a non counter column ("${name}") in a counter table`)
+  if (isCounter(type) && !hasCounters)
+    throw new ConfigurationError(`${where}: Cannot have a counter column ("${name}") in a non counter table`)
+  if (!isCounter(type) && hasCounters)
+    throw new ConfigurationError(`${where}: Cannot have a non counter column ("${name}") in a counter table`)
 }
 
 function checkReadded(dropped: DroppedColumn, added: Pick<ColumnDescriptor, "name" | "type" | "kind">): void {
@@ -157,7 +210,9 @@ function checkReadded(dropped: DroppedColumn, added: Pick<ColumnDescriptor, "nam
 /** Could values of the old type that are still stored be read as values of the new one? */
 function isReadableAs(old: CqlType, added: CqlType): boolean {
   if (typeName(old) === typeName(added)) return true
-  return isMultiCell(old) === isMultiCell(added) && fixedSize(old) === fixedSize(added) && testType(old, added) !== "none"
+  return (
+    isMultiCell(old) === isMultiCell(added) && fixedSize(old) === fixedSize(added) && testType(old, added) !== "none"
+  )
 }
 
 /** Bytes of every value, where Cassandra relies on it; 0: they differ, or might. */
@@ -166,7 +221,17 @@ function fixedSize(type: CqlType): number {
   return type.kind === "native" ? (FIXED_SIZES[type.name] ?? 0) : 0
 }
 
-const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = { boolean: 1, int: 4, float: 4, bigint: 8, counter: 8, double: 8, timestamp: 8, uuid: 16, timeuuid: 16 }
+const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = {
+  boolean: 1,
+  int: 4,
+  float: 4,
+  bigint: 8,
+  counter: 8,
+  double: 8,
+  timestamp: 8,
+  uuid: 16,
+  timeuuid: 16,
+}
 
 /** The view once its base has the regular columns `added`. */
 function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescriptor[]): TableDescriptor {
@@ -183,9 +248,14 @@ function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescripto
   return { ...table, columns: [...table.columns, ...columns], nextColumnId, view: { ...view, ...held } }
 }
 
-function dropColumns(alteration: Alteration<"drop">, { keyspace, table, masks }: Alteree, nowMicros: number): TableDescriptor {
+function dropColumns(
+  alteration: Alteration<"drop">,
+  { keyspace, table, masks }: Alteree,
+  nowMicros: number,
+): TableDescriptor {
   const droppedAtMicros = alteration.usingTimestamp === null ? nowMicros : Number(alteration.usingTimestamp)
-  if (!Number.isSafeInteger(droppedAtMicros)) throw new InvalidRequestError(`Invalid timestamp ${alteration.usingTimestamp ?? ""}`)
+  if (!Number.isSafeInteger(droppedAtMicros))
+    throw new InvalidRequestError(`Invalid timestamp ${alteration.usingTimestamp ?? ""}`)
   const hasExtensions = masks.functions.hasViewExtensions === true
   const byName = visibleByName(table)
   const dropped: DroppedColumn[] = []
@@ -193,7 +263,9 @@ function dropColumns(alteration: Alteration<"drop">, { keyspace, table, masks }:
     const column = byName.get(name)
     if (column === undefined) {
       if (alteration.ifExists) continue
-      throw new InvalidRequestError(`Column ${quoteIdentifier(name)} was not found in table '${table.keyspace}.${table.name}'`)
+      throw new InvalidRequestError(
+        `Column ${quoteIdentifier(name)} was not found in table '${table.keyspace}.${table.name}'`,
+      )
     }
     checkDroppable(column, table, keyspace, hasExtensions)
     dropped.push({ id: column.id, name, type: expandUserTypes(column.type), kind: column.kind, droppedAtMicros })
@@ -203,19 +275,28 @@ function dropColumns(alteration: Alteration<"drop">, { keyspace, table, masks }:
   return { ...table, columns, droppedColumns: [...table.droppedColumns, ...dropped] }
 }
 
-function checkDroppable(column: ColumnDescriptor, table: TableDescriptor, keyspace: KeyspaceDescriptor, hasViewExtensions: boolean): void {
+function checkDroppable(
+  column: ColumnDescriptor,
+  table: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  hasViewExtensions: boolean,
+): void {
   const name = quoteIdentifier(column.name)
-  if (table.compact === true && column.kind === "regular") throw new InvalidRequestError("Cannot drop columns from a COMPACT STORAGE table with clustering columns")
+  if (table.compact === true && column.kind === "regular")
+    throw new InvalidRequestError("Cannot drop columns from a COMPACT STORAGE table with clustering columns")
   if (isKey(column)) throw new InvalidRequestError(`Cannot drop PRIMARY KEY column ${name}`)
   if (column.type.kind === "udt" && isMultiCell(column.type)) {
     throw new InvalidRequestError(`Cannot drop non-frozen column ${column.name} of user type ${typeName(column.type)}`)
   }
   const indexes = dependentIndexes(table, column)
-  if (indexes !== null) throw new InvalidRequestError(`Cannot drop column ${name} because it has dependent secondary indexes (${indexes})`)
+  if (indexes !== null)
+    throw new InvalidRequestError(`Cannot drop column ${name} because it has dependent secondary indexes (${indexes})`)
   const using = dependentViews(keyspace, table, hasViewExtensions ? column : undefined)
   if (using.length > 0) {
     const which = hasViewExtensions ? ` that use it (${using.map((view) => view.name).join(", ")})` : ""
-    throw new InvalidRequestError(`Cannot drop column ${name} on base table ${table.name} with materialized views${which}`)
+    throw new InvalidRequestError(
+      `Cannot drop column ${name} on base table ${table.name} with materialized views${which}`,
+    )
   }
 }
 
@@ -229,7 +310,10 @@ function renameColumns(alteration: Alteration<"rename">, { keyspace, table, view
     if (column === undefined) throw undefinedColumn(from, table)
     if (!isKey(column)) throw new InvalidRequestError(`Cannot rename non PRIMARY KEY column ${quoteIdentifier(from)}`)
     const indexes = dependentIndexes(table, column)
-    if (indexes !== null) throw new InvalidRequestError(`Can't rename column ${quoteIdentifier(from)} because it has dependent secondary indexes (${indexes})`)
+    if (indexes !== null)
+      throw new InvalidRequestError(
+        `Can't rename column ${quoteIdentifier(from)} because it has dependent secondary indexes (${indexes})`,
+      )
     if (byName.has(to)) {
       throw new InvalidRequestError(
         `Cannot rename column ${quoteIdentifier(from)} to ${quoteIdentifier(to)} in table '${table.keyspace}.${table.name}'; another column with that name already exists`,
@@ -249,7 +333,9 @@ function changeOptions(alteration: Alteration<"options">, { keyspace, table }: A
   const options = alteredOptions(table.options, alteration.properties)
   if (table.columns.some(({ type }) => isCounter(type))) refuseTimeToLive(options)
   if (dependentViews(keyspace, table).length > 0 && options.gcGraceSeconds === 0) {
-    throw new InvalidRequestError(`Cannot alter gc_grace_seconds of the base table of a materialized view to 0, ${LOW_GC_GRACE}`)
+    throw new InvalidRequestError(
+      `Cannot alter gc_grace_seconds of the base table of a materialized view to 0, ${LOW_GC_GRACE}`,
+    )
   }
   return { ...table, options }
 }
@@ -277,10 +363,15 @@ export function dropTable(statement: DropTableStatement, session: string | null)
       if (statement.ifExists) return unchanged(descriptor)
       throw new InvalidRequestError(`Table '${keyspaceName}.${name}' doesn't exist`)
     }
-    if (table.view !== null) throw new InvalidRequestError("Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.")
+    if (table.view !== null)
+      throw new InvalidRequestError(
+        "Cannot use DROP TABLE on a materialized view. Please use DROP MATERIALIZED VIEW instead.",
+      )
     const views = dependentViews(keyspace, table)
     if (views.length > 0) {
-      throw new InvalidRequestError(`Cannot drop a table when materialized views still depend on it (${views.map((view) => view.name).join(", ")})`)
+      throw new InvalidRequestError(
+        `Cannot drop a table when materialized views still depend on it (${views.map((view) => view.name).join(", ")})`,
+      )
     }
     return changed(withKeyspace(descriptor, withoutTable(keyspace, name)), "DROPPED", "TABLE", keyspaceName, name)
   }

@@ -5,14 +5,28 @@ import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
 import type { AlterViewStatement, DropViewStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, withoutTable } from "./edit.ts"
+import {
+  changed,
+  checkModifiable,
+  findKeyspace,
+  findTable,
+  keyspaceOf,
+  unchanged,
+  withKeyspace,
+  withTables,
+  withoutTable,
+} from "./edit.ts"
 import { alteredOptions, refuseCdcOfView } from "./options.ts"
 import { LOW_GC_GRACE } from "./view.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 import { checkNoViewsOn, partsOf, storedParts } from "./view-dependencies.ts"
 import { checkAlteredRules } from "./view-rules.ts"
 
-export function alterView(statement: AlterViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
+export function alterView(
+  statement: AlterViewStatement,
+  session: string | null,
+  functions: FunctionContext,
+): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.view, session)
   return (schema, descriptor, nowMicros) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.view.name}>`)
@@ -31,8 +45,9 @@ export function alterView(statement: AlterViewStatement, session: string | null,
         "Forbidden default_time_to_live detected for a materialized view. Data in a materialized view always expire at the same time than the corresponding data in the parent table. default_time_to_live must be set to zero, see CASSANDRA-12868 for more information",
       )
     }
-    const parts = storedParts(found.keyspace, found.view)
-      .map((part) => withMaintenance({ ...part, options }, statement.properties, nowMicros))
+    const parts = storedParts(found.keyspace, found.view).map((part) =>
+      withMaintenance({ ...part, options }, statement.properties, nowMicros),
+    )
     const warnings = checkAlteredRules(found.keyspace, found.view, parts[0] as TableDescriptor)
     const next = withKeyspace(descriptor, withTables(found.keyspace, parts))
     return changed(next, "UPDATED", "TABLE", keyspaceName, found.view.name, warnings)
@@ -46,13 +61,19 @@ export function dropView(statement: DropViewStatement, session: string | null): 
     const found = existingView(descriptor, keyspaceName, statement.view.name, statement.ifExists)
     if (found === null) return unchanged(descriptor)
     checkNoViewsOn(found.keyspace, found.view)
-    const rest = partsOf(found.keyspace, found.view).reduce((keyspace, { name }) => withoutTable(keyspace, name), found.keyspace)
+    const rest = partsOf(found.keyspace, found.view).reduce(
+      (keyspace, { name }) => withoutTable(keyspace, name),
+      found.keyspace,
+    )
     return changed(withKeyspace(descriptor, rest), "DROPPED", "TABLE", keyspaceName, found.view.name)
   }
 }
 
 function existingView(
-  descriptor: SchemaDescriptor, keyspaceName: string, name: string, ifExists: boolean,
+  descriptor: SchemaDescriptor,
+  keyspaceName: string,
+  name: string,
+  ifExists: boolean,
 ): { readonly keyspace: KeyspaceDescriptor; readonly view: TableDescriptor } | null {
   const keyspace = findKeyspace(descriptor, keyspaceName)
   const view = findTable(keyspace, name)

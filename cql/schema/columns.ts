@@ -28,7 +28,8 @@ export function checkNameSize(what: "Column" | "Type" | "Field" | "Function" | "
 export function checkClusteringOrder(order: readonly ClusteringOrder[], where: string): ReadonlyMap<string, boolean> {
   const descending = new Map<string, boolean>()
   for (const { column, descending: isDescending } of order) {
-    if (descending.has(column)) throw new InvalidRequestError(`Duplicate column '${column}' in CLUSTERING ORDER BY clause for ${where}`)
+    if (descending.has(column))
+      throw new InvalidRequestError(`Duplicate column '${column}' in CLUSTERING ORDER BY clause for ${where}`)
     descending.set(column, isDescending)
   }
   return descending

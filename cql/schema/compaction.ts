@@ -14,7 +14,10 @@ const anything: Check = () => undefined
 function parsable(what: string, value: string, name: string): number {
   const number = value.trim() === "" ? Number.NaN : Number(value)
   const isWhole = what === "float" || /^[+-]?\d+$/.test(value)
-  if (Number.isNaN(number) || !isWhole) throw new ConfigurationError(`${value} is not a parsable ${what === "float" ? what : `${what} (base10)`} for ${name}`)
+  if (Number.isNaN(number) || !isWhole)
+    throw new ConfigurationError(
+      `${value} is not a parsable ${what === "float" ? what : `${what} (base10)`} for ${name}`,
+    )
   return number
 }
 
@@ -63,29 +66,40 @@ const window: Check = (value, name) => {
 const notNegative: Check = (value, name) => {
   if (parsable("int", value, name) < 0) throw new ConfigurationError(`${name} must not be negative, but was ${value}`)
 }
-const positive = (what: string): Check => (value, name) => {
-  if (parsable(what, value, name) < 1) throw new ConfigurationError(`Invalid configuration, ${name} should be positive: ${value}`)
-}
-const oneOf = (...words: readonly string[]): Check => (value, name) => {
-  if (!words.includes(value)) throw new ConfigurationError(`${value} is not valid for ${name}`)
-}
+const positive =
+  (what: string): Check =>
+  (value, name) => {
+    if (parsable(what, value, name) < 1)
+      throw new ConfigurationError(`Invalid configuration, ${name} should be positive: ${value}`)
+  }
+const oneOf =
+  (...words: readonly string[]): Check =>
+  (value, name) => {
+    if (!words.includes(value)) throw new ConfigurationError(`${value} is not valid for ${name}`)
+  }
 const growth: Check = (value, name) => {
   const number = value.trim() === "" ? Number.NaN : Number(value)
-  if (Number.isNaN(number)) throw new ConfigurationError(`${name} is not a valid number between 0 and 1: For input string: "${value}"`)
+  if (Number.isNaN(number))
+    throw new ConfigurationError(`${name} is not a valid number between 0 and 1: For input string: "${value}"`)
   if (number < 0 || number > 1) throw new ConfigurationError(`${name} ${value} must be between 0 and 1`)
 }
 const overlap: Check = (value) => {
   if (!["NONE", "SINGLE", "TRANSITIVE"].includes(value.toUpperCase())) {
-    throw new ConfigurationError(`Invalid overlap inclusion method ${value}. The valid options are [NONE, SINGLE, TRANSITIVE].`)
+    throw new ConfigurationError(
+      `Invalid overlap inclusion method ${value}. The valid options are [NONE, SINGLE, TRANSITIVE].`,
+    )
   }
 }
 const byteSize: Check = (value, name) => {
-  if (bytesOf(value) === null) throw new ConfigurationError(`${name} ${value} is not a valid size in bytes: ${value} does not end in unit B`)
+  if (bytesOf(value) === null)
+    throw new ConfigurationError(`${name} ${value} is not a valid size in bytes: ${value} does not end in unit B`)
 }
 const scaling: Check = (value) => {
   for (const parameter of value.split(",").map((text) => text.trim())) {
-    if (!/^(N|L\d+|T\d+|[+-]?\d+)$/.test(parameter)) throw new ConfigurationError(`Scaling parameter ${parameter} must match N|L[0-9]+|T[0-9]+|[+-]?[0-9]+`)
-    if (/^[LT]/.test(parameter) && Number(parameter.slice(1)) < 2) throw new ConfigurationError(`Fan factor cannot be lower than 2 in ${parameter}`)
+    if (!/^(N|L\d+|T\d+|[+-]?\d+)$/.test(parameter))
+      throw new ConfigurationError(`Scaling parameter ${parameter} must match N|L[0-9]+|T[0-9]+|[+-]?[0-9]+`)
+    if (/^[LT]/.test(parameter) && Number(parameter.slice(1)) < 2)
+      throw new ConfigurationError(`Fan factor cannot be lower than 2 in ${parameter}`)
   }
 }
 
@@ -107,27 +121,55 @@ function sizeText(bytes: number): string {
 }
 
 const COMMON: Readonly<Record<string, Check>> = {
-  tombstone_threshold: threshold, tombstone_compaction_interval: interval, unchecked_tombstone_compaction: quotedBoolean, log_all: loggedBoolean,
-  only_purge_repaired_tombstones: anything, provide_overlapping_tombstones: anything, enabled: plainBoolean,
+  tombstone_threshold: threshold,
+  tombstone_compaction_interval: interval,
+  unchecked_tombstone_compaction: quotedBoolean,
+  log_all: loggedBoolean,
+  only_purge_repaired_tombstones: anything,
+  provide_overlapping_tombstones: anything,
+  enabled: plainBoolean,
 }
-const SIZE_TIERED: Readonly<Record<string, Check>> = { min_threshold: anything, max_threshold: anything, min_sstable_size: sizeOrZero, bucket_low: fraction, bucket_high: fraction }
+const SIZE_TIERED: Readonly<Record<string, Check>> = {
+  min_threshold: anything,
+  max_threshold: anything,
+  min_sstable_size: sizeOrZero,
+  bucket_low: fraction,
+  bucket_high: fraction,
+}
 
 const STRATEGIES: Readonly<Record<string, Readonly<Record<string, Check>>>> = {
   SizeTieredCompactionStrategy: SIZE_TIERED,
-  LeveledCompactionStrategy: { ...SIZE_TIERED, sstable_size_in_mb: larger, fanout_size: fanOut, single_sstable_uplevel: anything },
+  LeveledCompactionStrategy: {
+    ...SIZE_TIERED,
+    sstable_size_in_mb: larger,
+    fanout_size: fanOut,
+    single_sstable_uplevel: anything,
+  },
   TimeWindowCompactionStrategy: {
-    ...SIZE_TIERED, timestamp_resolution: oneOf("SECONDS", "MILLISECONDS", "MICROSECONDS", "NANOSECONDS"), compaction_window_unit: oneOf("MINUTES", "HOURS", "DAYS"),
-    compaction_window_size: window, expired_sstable_check_frequency_seconds: notNegative, unsafe_aggressive_sstable_expiration: strictBoolean,
+    ...SIZE_TIERED,
+    timestamp_resolution: oneOf("SECONDS", "MILLISECONDS", "MICROSECONDS", "NANOSECONDS"),
+    compaction_window_unit: oneOf("MINUTES", "HOURS", "DAYS"),
+    compaction_window_size: window,
+    expired_sstable_check_frequency_seconds: notNegative,
+    unsafe_aggressive_sstable_expiration: strictBoolean,
   },
   UnifiedCompactionStrategy: {
-    scaling_parameters: scaling, base_shard_count: positive("int"), target_sstable_size: byteSize, min_sstable_size: minimumSize, sstable_growth: growth,
-    flush_size_override: byteSize, max_sstables_to_compact: whole, overlap_inclusion_method: overlap, expired_sstable_check_frequency_seconds: positive("long"),
+    scaling_parameters: scaling,
+    base_shard_count: positive("int"),
+    target_sstable_size: byteSize,
+    min_sstable_size: minimumSize,
+    sstable_growth: growth,
+    flush_size_override: byteSize,
+    max_sstables_to_compact: whole,
+    overlap_inclusion_method: overlap,
+    expired_sstable_check_frequency_seconds: positive("long"),
     unsafe_aggressive_sstable_expiration: plainBoolean,
   },
 }
 
 function minimumSize(value: string, name: string): void {
-  if (value.toLowerCase() !== "auto" && bytesOf(value) === null) throw new ConfigurationError(`${value} is not a valid size in bytes for ${name}`)
+  if (value.toLowerCase() !== "auto" && bytesOf(value) === null)
+    throw new ConfigurationError(`${value} is not a valid size in bytes for ${name}`)
 }
 
 export function compactionOption(given: Options): StoredOptions {
@@ -150,7 +192,8 @@ function checkOptions(options: Map<string, string>, own: Readonly<Record<string,
     if (check !== undefined) check(value, name)
     else if (name !== "class") unknown.push(name)
   }
-  if (unknown.length > 0) throw new ConfigurationError(`Properties specified [${unknown.join(", ")}] are not understood by ${strategy}`)
+  if (unknown.length > 0)
+    throw new ConfigurationError(`Properties specified [${unknown.join(", ")}] are not understood by ${strategy}`)
   if (own["bucket_low"] !== undefined) checkBuckets(options)
   if (own["target_sstable_size"] !== undefined) checkSizes(options)
   if (own["min_threshold"] !== undefined) checkThresholds(options)
@@ -160,7 +203,10 @@ function checkOptions(options: Map<string, string>, own: Readonly<Record<string,
 function checkBuckets(options: Options): void {
   const low = Number(options.get("bucket_low") ?? 0.5)
   const high = Number(options.get("bucket_high") ?? 1.5)
-  if (high <= low) throw new ConfigurationError(`bucket_high value (${formatDouble(high)}) is less than or equal to the bucket_low value (${formatDouble(low)})`)
+  if (high <= low)
+    throw new ConfigurationError(
+      `bucket_high value (${formatDouble(high)}) is less than or equal to the bucket_low value (${formatDouble(low)})`,
+    )
 }
 
 const TARGET_SIZE = "1GiB"
@@ -169,7 +215,9 @@ function checkSizes(options: Options): void {
   const smallest = bytesOf(options.get("min_sstable_size") ?? "") ?? 0
   const target = bytesOf(options.get("target_sstable_size") ?? TARGET_SIZE) ?? 0
   if (smallest < target * 0.7) return
-  throw new ConfigurationError(`Invalid configuration, min_sstable_size (${sizeText(smallest)}) should be less than 70% of the targetSSTableSize (${sizeText(target)})`)
+  throw new ConfigurationError(
+    `Invalid configuration, min_sstable_size (${sizeText(smallest)}) should be less than 70% of the targetSSTableSize (${sizeText(target)})`,
+  )
 }
 
 function checkThresholds(options: Map<string, string>): void {
@@ -184,14 +232,17 @@ function checkThresholds(options: Map<string, string>): void {
   }
   if (minimum <= 1) throw new ConfigurationError(`Min compaction threshold cannot be less than 2 (got ${minimum})`)
   if (minimum > maximum) {
-    throw new ConfigurationError(`Min compaction threshold (got ${minimum}) cannot be greater than max compaction threshold (got ${maximum})`)
+    throw new ConfigurationError(
+      `Min compaction threshold (got ${minimum}) cannot be greater than max compaction threshold (got ${maximum})`,
+    )
   }
 }
 
 function thresholdOf(options: Options, name: string): number {
   const text = options.get(name) ?? ""
   const value = parseJavaInteger(text)
-  if (value === null) throw new ConfigurationError(`Invalid value ${text} for '${name}' compaction sub-option - must be an integer`)
+  if (value === null)
+    throw new ConfigurationError(`Invalid value ${text} for '${name}' compaction sub-option - must be an integer`)
   return value
 }
 

@@ -11,7 +11,17 @@ import type { ColumnDefinition, CreateTableStatement, PrimaryKeyDefinition } fro
 import type { SchemaPlan } from "../plan.ts"
 import { checkClusteringOrder, checkColumnName } from "./columns.ts"
 import {
-  changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, typeScope, unchanged, withKeyspace, withTables, writtenName,
+  changed,
+  checkModifiable,
+  checkTableName,
+  findKeyspace,
+  findTable,
+  keyspaceOf,
+  typeScope,
+  unchanged,
+  withKeyspace,
+  withTables,
+  writtenName,
 } from "./edit.ts"
 import { compactColumns } from "../writes/compact.ts"
 import { isReversedClass } from "../values/custom-types.ts"
@@ -19,7 +29,11 @@ import { checkMasksEnabled, withMask } from "../terms/masks.ts"
 import { newOptions } from "./options.ts"
 import { isCounter, referencesDuration, resolveType } from "../values/types.ts"
 
-export function createTable(statement: CreateTableStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
+export function createTable(
+  statement: CreateTableStatement,
+  session: string | null,
+  functions: FunctionContext,
+): SchemaPlan["transform"] {
   const keyspaceName = keyspaceOf(statement.table, session)
   const name = statement.table.name
   const primaryKey = primaryKeyOf(statement)
@@ -31,10 +45,18 @@ export function createTable(statement: CreateTableStatement, session: string | n
     const given = newOptions(statement.properties)
     if (findTable(keyspace, name) !== null) {
       if (statement.ifNotExists) return unchanged(descriptor)
-      throw new AlreadyExistsError(keyspaceName, name, `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`)
+      throw new AlreadyExistsError(
+        keyspaceName,
+        name,
+        `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`,
+      )
     }
-    const masks = new Map(statement.columns.flatMap(({ name: column, mask }) => (mask === null ? [] : [[column, mask]])))
-    const declared = buildColumns(statement, primaryKey, keyspace).map((column) => withMask(column, masks.get(column.name) ?? null, { schema, keyspace: keyspaceName, functions }))
+    const masks = new Map(
+      statement.columns.flatMap(({ name: column, mask }) => (mask === null ? [] : [[column, mask]])),
+    )
+    const declared = buildColumns(statement, primaryKey, keyspace).map((column) =>
+      withMask(column, masks.get(column.name) ?? null, { schema, keyspace: keyspaceName, functions }),
+    )
     const columns = statement.compactStorage ? compactColumns(declared) : declared
     checkTableName(keyspaceName, name)
     if (columns.some(({ type }) => isCounter(type))) refuseTimeToLive(given.options)
@@ -58,12 +80,16 @@ export function createTable(statement: CreateTableStatement, session: string | n
 }
 
 function primaryKeyOf(statement: CreateTableStatement): PrimaryKeyDefinition {
-  const inline = statement.columns.filter((column) => column.primaryKey).map((column) => ({ partitionKey: [column.name], clustering: [] }))
+  const inline = statement.columns
+    .filter((column) => column.primaryKey)
+    .map((column) => ({ partitionKey: [column.name], clustering: [] }))
   const keys: PrimaryKeyDefinition[] = [...inline, ...statement.primaryKeys]
   const table = writtenName(statement.table)
-  if (keys.length > 1) throw new InvalidRequestError(`Multiple PRIMARY KEY specified for table '${table}' (exactly one required)`)
+  if (keys.length > 1)
+    throw new InvalidRequestError(`Multiple PRIMARY KEY specified for table '${table}' (exactly one required)`)
   const [key] = keys
-  if (key === undefined) throw new InvalidRequestError(`No PRIMARY KEY specifed for table '${table}' (exactly one required)`)
+  if (key === undefined)
+    throw new InvalidRequestError(`No PRIMARY KEY specifed for table '${table}' (exactly one required)`)
   return key
 }
 
@@ -72,7 +98,10 @@ function checkDeclarations(statement: CreateTableStatement, functions: FunctionC
   const names = new Set<string>()
   for (const { name, mask } of statement.columns) {
     checkColumnName(name)
-    if (names.has(name)) throw new InvalidRequestError(`Duplicate column '${name}' declaration for table '${writtenName(statement.table)}'`)
+    if (names.has(name))
+      throw new InvalidRequestError(
+        `Duplicate column '${name}' declaration for table '${writtenName(statement.table)}'`,
+      )
     names.add(name)
     if (mask !== null) checkMasksEnabled(functions)
   }
@@ -80,14 +109,19 @@ function checkDeclarations(statement: CreateTableStatement, functions: FunctionC
 
 /** Of a table with counters. */
 export function refuseTimeToLive(options: Pick<TableDescriptor["options"], "defaultTimeToLive">): void {
-  if (options.defaultTimeToLive > 0) throw new InvalidRequestError("Cannot set default_time_to_live on a table with counters")
+  if (options.defaultTimeToLive > 0)
+    throw new InvalidRequestError("Cannot set default_time_to_live on a table with counters")
 }
 
 interface TypedColumn extends ColumnDefinition {
   readonly cqlType: CqlType
 }
 
-function buildColumns(statement: CreateTableStatement, primaryKey: PrimaryKeyDefinition, keyspace: KeyspaceDescriptor): ColumnDescriptor[] {
+function buildColumns(
+  statement: CreateTableStatement,
+  primaryKey: PrimaryKeyDefinition,
+  keyspace: KeyspaceDescriptor,
+): ColumnDescriptor[] {
   const scope = typeScope(keyspace)
   const byName = new Map<string, TypedColumn>()
   for (const column of statement.columns) {
@@ -98,17 +132,28 @@ function buildColumns(statement: CreateTableStatement, primaryKey: PrimaryKeyDef
   checkPrimaryKey(statement.table.name, primaryKey, byName)
   const order = clusteringDirections(statement, primaryKey)
   const keyNames = new Set([...primaryKey.partitionKey, ...primaryKey.clustering])
-  const others = [...byName.values()].filter(({ name }) => !keyNames.has(name)).sort((a, b) => (a.name < b.name ? -1 : 1))
+  const others = [...byName.values()]
+    .filter(({ name }) => !keyNames.has(name))
+    .sort((a, b) => (a.name < b.name ? -1 : 1))
   const statics = others.filter((column) => column.static)
   const regulars = others.filter((column) => !column.static)
   if (statics.length > 0 && primaryKey.clustering.length === 0) refuseStatics()
   const counters = others.filter((column) => isCounter(column.cqlType))
-  if (counters.length > 0 && counters.length < others.length) throw new InvalidRequestError("Cannot mix counter and non counter columns in the same table")
+  if (counters.length > 0 && counters.length < others.length)
+    throw new InvalidRequestError("Cannot mix counter and non counter columns in the same table")
   const columns: ColumnDescriptor[] = []
   const add = (name: string, kind: ColumnDescriptor["kind"], position: number): void => {
     const { cqlType, type } = byName.get(name) as TypedColumn
     const isReversed = kind === "clustering" && type.kind === "custom" && isReversedClass(type.className)
-    columns.push({ id: columns.length, name, type: cqlType, kind, position, reversed: order.get(name) ?? isReversed, hidden: null })
+    columns.push({
+      id: columns.length,
+      name,
+      type: cqlType,
+      kind,
+      position,
+      reversed: order.get(name) ?? isReversed,
+      hidden: null,
+    })
   }
   primaryKey.partitionKey.forEach((name, position) => add(name, "partition_key", position))
   primaryKey.clustering.forEach((name, position) => add(name, "clustering", position))
@@ -118,7 +163,9 @@ function buildColumns(statement: CreateTableStatement, primaryKey: PrimaryKeyDef
 }
 
 export function refuseStatics(): never {
-  throw new InvalidRequestError("Static columns are only useful (and thus allowed) if the table has at least one clustering column")
+  throw new InvalidRequestError(
+    "Static columns are only useful (and thus allowed) if the table has at least one clustering column",
+  )
 }
 
 /** A user type that is not frozen cannot hold another value of several cells. */
@@ -128,37 +175,52 @@ export function checkNestedCollections(type: CqlType, where: string): void {
   }
 }
 
-function checkPrimaryKey(table: string, primaryKey: PrimaryKeyDefinition, columns: ReadonlyMap<string, TypedColumn>): void {
+function checkPrimaryKey(
+  table: string,
+  primaryKey: PrimaryKeyDefinition,
+  columns: ReadonlyMap<string, TypedColumn>,
+): void {
   const seen = new Set<string>()
   for (const name of [...primaryKey.partitionKey, ...primaryKey.clustering]) {
     const column = columns.get(name)
-    if (column === undefined) throw new InvalidRequestError(`Unknown column '${name}' referenced in PRIMARY KEY for table '${table}'`)
-    if (seen.has(name)) throw new InvalidRequestError(`Duplicate column '${name}' in PRIMARY KEY clause for table '${table}'`)
+    if (column === undefined)
+      throw new InvalidRequestError(`Unknown column '${name}' referenced in PRIMARY KEY for table '${table}'`)
+    if (seen.has(name))
+      throw new InvalidRequestError(`Duplicate column '${name}' in PRIMARY KEY clause for table '${table}'`)
     seen.add(name)
     const type = column.cqlType
     if (isMultiCell(type)) {
       const what = type.kind === "udt" ? "user-defined" : "collection"
-      throw new InvalidRequestError(`Invalid non-frozen ${what} type ${typeName(type)} for PRIMARY KEY column '${name}'`)
+      throw new InvalidRequestError(
+        `Invalid non-frozen ${what} type ${typeName(type)} for PRIMARY KEY column '${name}'`,
+      )
     }
     if (isCounter(type)) throw new InvalidRequestError(`counter type is not supported for PRIMARY KEY column '${name}'`)
-    if (referencesDuration(type)) throw new InvalidRequestError(`duration type is not supported for PRIMARY KEY column '${name}'`)
+    if (referencesDuration(type))
+      throw new InvalidRequestError(`duration type is not supported for PRIMARY KEY column '${name}'`)
     if (column.static) throw new InvalidRequestError(`Static column '${name}' cannot be part of the PRIMARY KEY`)
   }
 }
 
 /** Clustering column to whether it descends. */
-function clusteringDirections(statement: CreateTableStatement, primaryKey: PrimaryKeyDefinition): ReadonlyMap<string, boolean> {
+function clusteringDirections(
+  statement: CreateTableStatement,
+  primaryKey: PrimaryKeyDefinition,
+): ReadonlyMap<string, boolean> {
   const order = checkClusteringOrder(statement.clusteringOrder, `table '${writtenName(statement.table)}'`)
   const clustering = new Set(primaryKey.clustering)
   const strangers = [...order.keys()].filter((name) => !clustering.has(name))
   if (strangers.length > 0) {
-    throw new InvalidRequestError(`Only clustering key columns can be defined in CLUSTERING ORDER directive: [${strangers.join(", ")}] are not clustering columns`)
+    throw new InvalidRequestError(
+      `Only clustering key columns can be defined in CLUSTERING ORDER directive: [${strangers.join(", ")}] are not clustering columns`,
+    )
   }
   let position = 0
   for (const name of order.keys()) {
     const expected = primaryKey.clustering[position] as string
     if (name !== expected) {
-      if (!order.has(expected)) throw new InvalidRequestError(`Missing CLUSTERING ORDER for column ${quoteIdentifier(expected)}`)
+      if (!order.has(expected))
+        throw new InvalidRequestError(`Missing CLUSTERING ORDER for column ${quoteIdentifier(expected)}`)
       throw new InvalidRequestError(
         `The order of columns in the CLUSTERING ORDER directive must match that of the clustering columns (${quoteIdentifier(expected)} must appear before ${quoteIdentifier(name)})`,
       )

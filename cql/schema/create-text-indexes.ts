@@ -13,6 +13,8 @@ export function createIndexText(table: TableSchema, { name, column, descriptor }
   const { class_name: className, ...options } = descriptor.options
   const on = `INDEX ${quoteIdentifier(name)} ON ${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)} (${indexTargetText(column.name, descriptor.part)})`
   if (className === undefined) return `CREATE ${on};`
-  const entries = Object.entries(options).toSorted(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => `${quoteString(key)}: ${quoteString(value)}`)
+  const entries = Object.entries(options)
+    .toSorted(([a], [b]) => (a < b ? -1 : 1))
+    .map(([key, value]) => `${quoteString(key)}: ${quoteString(value)}`)
   return `CREATE CUSTOM ${on} USING ${quoteString(className)}${entries.length === 0 ? "" : ` WITH OPTIONS = {${entries.join(", ")}}`};`
 }

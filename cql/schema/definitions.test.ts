@@ -19,9 +19,17 @@ function described({ schema }: SchemaSandbox): string[] {
 
 /** Everything about the views but the numbers that tables got. */
 function viewsOf({ descriptor, schema }: SchemaSandbox): unknown {
-  const views = descriptor.keyspaces[0]!.tables.filter(({ view }) => view !== null).map(({ name, columns, view }) => ({ name, columns, view }))
+  const views = descriptor.keyspaces[0]!.tables.filter(({ view }) => view !== null).map(({ name, columns, view }) => ({
+    name,
+    columns,
+    view,
+  }))
   const isTable = (key: string): boolean => ["baseTable", "from", "right", "rightTable", "partOf"].includes(key)
-  return JSON.parse(JSON.stringify(views, (key, value: unknown) => (isTable(key) && typeof value === "number" ? schema.tableById(value)!.name : value)))
+  return JSON.parse(
+    JSON.stringify(views, (key, value: unknown) =>
+      isTable(key) && typeof value === "number" ? schema.tableById(value)!.name : value,
+    ),
+  )
 }
 
 test("what DESCRIBE prints makes the same views again, in an order that works", () => {
@@ -54,14 +62,27 @@ test("what DESCRIBE prints makes the same views again, in an order that works", 
 })
 
 test.each([
-  "a - -1", "- -a", "(a + b) * c", "(int) -1", "(frozen<list<int>>) [a, 1]", "m[1 .. 2]", "m[..'it''s']", '"A"."select"', "{a, b}",
-  "floor(t, 1h30m)", "system.token(a, 0xff)", "CAST(a / 1e3 AS text)", "(a, NULL, -Infinity)",
+  "a - -1",
+  "- -a",
+  "(a + b) * c",
+  "(int) -1",
+  "(frozen<list<int>>) [a, 1]",
+  "m[1 .. 2]",
+  "m[..'it''s']",
+  '"A"."select"',
+  "{a, b}",
+  "floor(t, 1h30m)",
+  "system.token(a, 0xff)",
+  "CAST(a / 1e3 AS text)",
+  "(a, NULL, -Infinity)",
 ])("%s is printed as it is read", (text) => {
   expect(parseExpression(expressionCql(parseExpression(text)))).toEqual(parseExpression(text))
 })
 
 test("case is mapped code point by code point", () => {
   const text = Buffer.from("aZ@[`{ ÄÿĂă Σς ßİ Яё 𐐀𐐨")
-  const mapped = textFunctions().map(([, [only]]) => String((only as ScalarFunction).execute([text], new SchemaSandbox().functions)))
+  const mapped = textFunctions().map(([, [only]]) =>
+    String((only as ScalarFunction).execute([text], new SchemaSandbox().functions)),
+  )
   expect(mapped).toEqual(["az@[`{ äÿăă σς ßİ яё 𐐨𐐨", "AZ@[`{ ÄŸĂĂ ΣΣ ßİ ЯЁ 𐐀𐐀"])
 })

@@ -1,6 +1,12 @@
 // Small changes of schema descriptors, and the checks that every schema statement begins with. Nothing is changed in
 // place: each function gives a new descriptor that shares what stayed the same.
-import type { KeyspaceDescriptor, Schema, SchemaDescriptor, TableDescriptor, TypeDescriptor } from "../../data/schema.ts"
+import type {
+  KeyspaceDescriptor,
+  Schema,
+  SchemaDescriptor,
+  TableDescriptor,
+  TypeDescriptor,
+} from "../../data/schema.ts"
 import { AlreadyExistsError, ConfigurationError, ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
 import type { SchemaOutcome } from "../plan.ts"
@@ -20,7 +26,9 @@ const REPLICATED_SYSTEM: ReadonlySet<string> = new Set(["system_auth", "system_d
 export function keyspaceOf(name: TableName, session: string | null): string {
   const keyspace = name.keyspace ?? session
   if (keyspace === null) {
-    throw new InvalidRequestError("No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename")
+    throw new InvalidRequestError(
+      "No keyspace has been specified. USE a keyspace, or explicitly specify keyspace.tablename",
+    )
   }
   return keyspace
 }
@@ -32,26 +40,37 @@ export function writtenName(name: TableName): string {
 
 export function checkKeyspaceName(name: string): void {
   if (!VALID_NAME.test(name)) {
-    throw new InvalidRequestError(`Keyspace name must not be empty and must contain alphanumeric or underscore characters only (got "${name}")`)
+    throw new InvalidRequestError(
+      `Keyspace name must not be empty and must contain alphanumeric or underscore characters only (got "${name}")`,
+    )
   }
   if (name.length > MAX_KEYSPACE_LENGTH) {
-    throw new InvalidRequestError(`Keyspace name must not be more than ${MAX_KEYSPACE_LENGTH} characters long (got ${name.length} characters for "${name}")`)
+    throw new InvalidRequestError(
+      `Keyspace name must not be more than ${MAX_KEYSPACE_LENGTH} characters long (got ${name.length} characters for "${name}")`,
+    )
   }
 }
 
 export function checkTableName(keyspace: string, name: string): void {
   if (!VALID_NAME.test(name)) {
-    throw new ConfigurationError(`${keyspace}.${name}: Table name must not be empty or not contain non-alphanumeric-underscore characters (got "${name}")`)
+    throw new ConfigurationError(
+      `${keyspace}.${name}: Table name must not be empty or not contain non-alphanumeric-underscore characters (got "${name}")`,
+    )
   }
   if (name.length > MAX_TABLE_LENGTH) {
-    throw new ConfigurationError(`${keyspace}.${name}: Table name must not be more than ${MAX_TABLE_LENGTH} characters long (got ${name.length} characters for "${name}")`)
+    throw new ConfigurationError(
+      `${keyspace}.${name}: Table name must not be more than ${MAX_TABLE_LENGTH} characters long (got ${name.length} characters for "${name}")`,
+    )
   }
 }
 
 /** Throws when the keyspace is one that every release brings along. `action`: what is denied, as in `DROP <table ks.t>`. */
 export function checkModifiable(schema: Schema, descriptor: SchemaDescriptor, name: string, action: string): void {
   if (!bringsAlong(schema, descriptor, name)) return
-  throw new RequestError(ERROR_CODE.unauthorized, REPLICATED_SYSTEM.has(name) ? `Cannot ${action}` : `${name} keyspace is not user-modifiable.`)
+  throw new RequestError(
+    ERROR_CODE.unauthorized,
+    REPLICATED_SYSTEM.has(name) ? `Cannot ${action}` : `${name} keyspace is not user-modifiable.`,
+  )
 }
 
 /** CREATE KEYSPACE has other words than the rest. */
@@ -63,12 +82,16 @@ export function checkCreatable(schema: Schema, descriptor: SchemaDescriptor, nam
 
 /** May ALTER KEYSPACE change a keyspace that every release brings along? */
 export function isReplicatedSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
-  const isBrought = (schema.keyspaces.get(name)?.tables.size ?? 0) > (findKeyspace(descriptor, name)?.tables.length ?? 0)
+  const isBrought =
+    (schema.keyspaces.get(name)?.tables.size ?? 0) > (findKeyspace(descriptor, name)?.tables.length ?? 0)
   return REPLICATED_SYSTEM.has(name) && isBrought
 }
 
 function bringsAlong(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
-  return isReplicatedSystem(schema, descriptor, name) || (schema.keyspaces.has(name) && !descriptor.keyspaces.some((keyspace) => keyspace.name === name))
+  return (
+    isReplicatedSystem(schema, descriptor, name) ||
+    (schema.keyspaces.has(name) && !descriptor.keyspaces.some((keyspace) => keyspace.name === name))
+  )
 }
 
 export function findKeyspace(descriptor: SchemaDescriptor, name: string): KeyspaceDescriptor | null {
@@ -90,7 +113,10 @@ export function typeScope(keyspace: KeyspaceDescriptor): TypeScope {
 
 /** Adds the keyspace, or replaces the one of its name. Keyspaces stay sorted by name. */
 export function withKeyspace(descriptor: SchemaDescriptor, keyspace: KeyspaceDescriptor): SchemaDescriptor {
-  return { ...descriptor, keyspaces: byName([...descriptor.keyspaces.filter(({ name }) => name !== keyspace.name), keyspace]) }
+  return {
+    ...descriptor,
+    keyspaces: byName([...descriptor.keyspaces.filter(({ name }) => name !== keyspace.name), keyspace]),
+  }
 }
 
 export function withoutKeyspace(descriptor: SchemaDescriptor, dropped: string): SchemaDescriptor {
@@ -98,10 +124,16 @@ export function withoutKeyspace(descriptor: SchemaDescriptor, dropped: string): 
 }
 
 /** Adds tables, or replaces those of their names. Throws InvalidRequestError when one has had more columns than ids have room for. */
-export function withTables(keyspace: KeyspaceDescriptor, ...given: (TableDescriptor | TableDescriptor[])[]): KeyspaceDescriptor {
+export function withTables(
+  keyspace: KeyspaceDescriptor,
+  ...given: (TableDescriptor | TableDescriptor[])[]
+): KeyspaceDescriptor {
   const tables = given.flat()
   for (const { name, nextColumnId } of tables) {
-    if (nextColumnId > MOST_COLUMNS) throw new InvalidRequestError(`Table '${name}' cannot have more than ${MOST_COLUMNS} columns, dropped ones included`)
+    if (nextColumnId > MOST_COLUMNS)
+      throw new InvalidRequestError(
+        `Table '${name}' cannot have more than ${MOST_COLUMNS} columns, dropped ones included`,
+      )
   }
   const names = new Set(tables.map(({ name }) => name))
   return { ...keyspace, tables: byName([...keyspace.tables.filter(({ name }) => !names.has(name)), ...tables]) }
@@ -126,7 +158,12 @@ export function unchanged(descriptor: SchemaDescriptor, warnings: readonly strin
 }
 
 export function changed(
-  next: SchemaDescriptor, change: SchemaEvent["change"], target: SchemaEvent["target"], keyspace: string, name: string, warnings: readonly string[] = [],
+  next: SchemaDescriptor,
+  change: SchemaEvent["change"],
+  target: SchemaEvent["target"],
+  keyspace: string,
+  name: string,
+  warnings: readonly string[] = [],
 ): SchemaOutcome {
   return { next, event: { change, target, keyspace, name }, warnings }
 }

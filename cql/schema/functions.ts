@@ -1,6 +1,12 @@
 // CREATE and DROP FUNCTION. Bodies are Java or JavaScript; they are loaded once before the function is made, so that one
 // that cannot be read is refused.
-import type { AggregateDescriptor, FunctionDescriptor, KeyspaceDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
+import type {
+  AggregateDescriptor,
+  FunctionDescriptor,
+  KeyspaceDescriptor,
+  Schema,
+  SchemaDescriptor,
+} from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -19,19 +25,28 @@ type Transform = SchemaPlan["transform"]
 type UserFunction = FunctionDescriptor | AggregateDescriptor
 
 const IDENTIFIER = /^[\p{ID_Start}$_][\p{ID_Continue}$]*$/u
-const JAVA_WORDS = new RegExp(`^(?:${[
-  "abstract assert boolean break byte case catch char class const continue default do double else enum extends false final finally float for goto if implements import",
-  "instanceof int interface long native new null package private protected public return short static strictfp super switch synchronized this throw throws transient true",
-  "try void volatile while _",
-].join(" ").replaceAll(" ", "|")})$`)
+const JAVA_WORDS = new RegExp(
+  `^(?:${[
+    "abstract assert boolean break byte case catch char class const continue default do double else enum extends false final finally float for goto if implements import",
+    "instanceof int interface long native new null package private protected public return short static strictfp super switch synchronized this throw throws transient true",
+    "try void volatile while _",
+  ]
+    .join(" ")
+    .replaceAll(" ", "|")})$`,
+)
 
-export function createFunction(statement: CreateFunctionStatement, session: string | null, functions: FunctionContext): Transform {
+export function createFunction(
+  statement: CreateFunctionStatement,
+  session: string | null,
+  functions: FunctionContext,
+): Transform {
   const keyspaceName = keyspaceOf(statement.function, session)
   const { name } = statement.function
   checkNameSize("Function", name)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
-    if (statement.ifNotExists && statement.orReplace) throw new InvalidRequestError("Cannot use both 'OR REPLACE' and 'IF NOT EXISTS' directives")
+    if (statement.ifNotExists && statement.orReplace)
+      throw new InvalidRequestError("Cannot use both 'OR REPLACE' and 'IF NOT EXISTS' directives")
     if (functions.scripts === undefined) throw new InvalidRequestError(DISABLED)
     const language = languageOf(statement)
     checkArguments(statement, language)
@@ -41,14 +56,22 @@ export function createFunction(statement: CreateFunctionStatement, session: stri
     // Before anything is said of functions that are there, IF NOT EXISTS or not.
     compile(functions.scripts, created)
     const existing = findFunction(keyspace.functions ?? [], name, created.argumentTypes)
-    if (findFunction(keyspace.aggregates ?? [], name, created.argumentTypes) !== null) throw new InvalidRequestError(`Function '${name}' cannot replace an aggregate`)
+    if (findFunction(keyspace.aggregates ?? [], name, created.argumentTypes) !== null)
+      throw new InvalidRequestError(`Function '${name}' cannot replace an aggregate`)
     if (existing !== null) {
       if (statement.ifNotExists) return unchanged(descriptor)
       checkReplacement(statement, created, existing)
     }
     const others = (keyspace.functions ?? []).filter((each) => each !== existing)
     const next: KeyspaceDescriptor = { ...keyspace, functions: sorted([...others, created]) }
-    return functionChange(withKeyspace(descriptor, next), existing === null ? "CREATED" : "UPDATED", "FUNCTION", keyspaceName, name, statement.arguments.map(({ type }) => typeNodeText(type)))
+    return functionChange(
+      withKeyspace(descriptor, next),
+      existing === null ? "CREATED" : "UPDATED",
+      "FUNCTION",
+      keyspaceName,
+      name,
+      statement.arguments.map(({ type }) => typeNodeText(type)),
+    )
   }
 }
 
@@ -57,25 +80,34 @@ function compile(scripts: ScriptHost, created: FunctionDescriptor & { readonly l
     scripts.compile(created)
   } catch (error) {
     if (!(error instanceof ScriptError)) throw error
-    throw new InvalidRequestError(`${created.language === "java" ? "Java" : "JavaScript"} source compilation failed:\n${error.message}`)
+    throw new InvalidRequestError(
+      `${created.language === "java" ? "Java" : "JavaScript"} source compilation failed:\n${error.message}`,
+    )
   }
 }
 
 function languageOf({ language }: CreateFunctionStatement): ScriptLanguage {
   const found = language.toLowerCase()
   if (found === "java" || found === "javascript") return found
-  throw new InvalidRequestError("Currently only Java UDFs are available in Cassandra. For more information - CASSANDRA-18252 and CASSANDRA-17281")
+  throw new InvalidRequestError(
+    "Currently only Java UDFs are available in Cassandra. For more information - CASSANDRA-18252 and CASSANDRA-17281",
+  )
 }
 
 function checkArguments(statement: CreateFunctionStatement, language: ScriptLanguage): void {
   const names = statement.arguments.map((argument) => argument.name)
   if (new Set(names).size !== names.length) {
-    throw new InvalidRequestError(`Duplicate argument names for given function ${statement.function.name} with argument names [${names.join(", ")}]`)
+    throw new InvalidRequestError(
+      `Duplicate argument names for given function ${statement.function.name} with argument names [${names.join(", ")}]`,
+    )
   }
   for (const { type } of statement.arguments) refuseFrozen(type, "Argument")
   refuseFrozen(statement.returnType, "Return type")
   const odd = names.find((name) => !IDENTIFIER.test(name) || (language === "java" && JAVA_WORDS.test(name)))
-  if (odd !== undefined) throw new InvalidRequestError(`The argument name "${odd}" is no name in ${language === "java" ? "Java" : "JavaScript"}`)
+  if (odd !== undefined)
+    throw new InvalidRequestError(
+      `The argument name "${odd}" is no name in ${language === "java" ? "Java" : "JavaScript"}`,
+    )
 }
 
 export function refuseFrozen(type: TypeNode, what: string): void {
@@ -84,7 +116,11 @@ export function refuseFrozen(type: TypeNode, what: string): void {
   throw new InvalidRequestError(`${what} '${text}' cannot be frozen; remove frozen<> modifier from '${text}'`)
 }
 
-function described(statement: CreateFunctionStatement, language: ScriptLanguage, keyspace: KeyspaceDescriptor): FunctionDescriptor & { readonly language: ScriptLanguage } {
+function described(
+  statement: CreateFunctionStatement,
+  language: ScriptLanguage,
+  keyspace: KeyspaceDescriptor,
+): FunctionDescriptor & { readonly language: ScriptLanguage } {
   const scope = typeScope(keyspace)
   return {
     name: statement.function.name,
@@ -97,11 +133,17 @@ function described(statement: CreateFunctionStatement, language: ScriptLanguage,
   }
 }
 
-function checkReplacement(statement: CreateFunctionStatement, created: FunctionDescriptor, existing: FunctionDescriptor): void {
+function checkReplacement(
+  statement: CreateFunctionStatement,
+  created: FunctionDescriptor,
+  existing: FunctionDescriptor,
+): void {
   const { name } = created
   if (!statement.orReplace) throw new InvalidRequestError(`Function '${name}' already exists`)
   if (created.calledOnNullInput !== existing.calledOnNullInput) {
-    throw new InvalidRequestError(`Function '${name}' must have ${created.calledOnNullInput ? "CALLED ON NULL INPUT" : "RETURNS NULL ON NULL INPUT"} directive`)
+    throw new InvalidRequestError(
+      `Function '${name}' must have ${created.calledOnNullInput ? "CALLED ON NULL INPUT" : "RETURNS NULL ON NULL INPUT"} directive`,
+    )
   }
   if (testType(existing.returnType, created.returnType) === "none") {
     throw new InvalidRequestError(
@@ -114,21 +156,44 @@ export function dropFunction(statement: DropFunctionStatement, session: string |
   const keyspaceName = keyspaceOf(statement.function, session)
   return (schema, descriptor) => {
     refuseSystem(schema, descriptor, keyspaceName)
-    const found = findDropped("FUNCTION", { ...statement, name: statement.function.name }, findKeyspace(descriptor, keyspaceName), keyspaceName, (keyspace) => keyspace.functions ?? [])
+    const found = findDropped(
+      "FUNCTION",
+      { ...statement, name: statement.function.name },
+      findKeyspace(descriptor, keyspaceName),
+      keyspaceName,
+      (keyspace) => keyspace.functions ?? [],
+    )
     if (found === null) return unchanged(descriptor)
     const { keyspace, dropped, written } = found
-    const users = (keyspace.aggregates ?? []).filter((aggregate) => uses(aggregate, dropped)).map((aggregate) => `${keyspaceName}.${aggregate.name}`)
-    if (users.length > 0) throw new InvalidRequestError(`Function '${written}' is still referenced by aggregates ${users.join(", ")}`)
+    const users = (keyspace.aggregates ?? [])
+      .filter((aggregate) => uses(aggregate, dropped))
+      .map((aggregate) => `${keyspaceName}.${aggregate.name}`)
+    if (users.length > 0)
+      throw new InvalidRequestError(`Function '${written}' is still referenced by aggregates ${users.join(", ")}`)
     const masked = tablesMaskedBy(dropped, keyspace)
-    if (masked.length > 0) throw new InvalidRequestError(`Function '${written}' is still referenced by column masks in tables ${masked.join(", ")}`)
+    if (masked.length > 0)
+      throw new InvalidRequestError(
+        `Function '${written}' is still referenced by column masks in tables ${masked.join(", ")}`,
+      )
     const next = { ...keyspace, functions: (keyspace.functions ?? []).filter((each) => each !== dropped) }
-    return functionChange(withKeyspace(descriptor, next), "DROPPED", "FUNCTION", keyspaceName, dropped.name, dropped.argumentTypes.map(typeName))
+    return functionChange(
+      withKeyspace(descriptor, next),
+      "DROPPED",
+      "FUNCTION",
+      keyspaceName,
+      dropped.name,
+      dropped.argumentTypes.map(typeName),
+    )
   }
 }
 
 function uses(aggregate: AggregateDescriptor, dropped: FunctionDescriptor): boolean {
   const signature = signatureOf(dropped.argumentTypes)
-  if (aggregate.stateFunction === dropped.name && signature === signatureOf([aggregate.stateType, ...aggregate.argumentTypes])) return true
+  if (
+    aggregate.stateFunction === dropped.name &&
+    signature === signatureOf([aggregate.stateType, ...aggregate.argumentTypes])
+  )
+    return true
   return aggregate.finalFunction === dropped.name && signature === signatureOf([aggregate.stateType])
 }
 
@@ -140,7 +205,10 @@ interface Dropping {
 
 /** Null: there is none, and IF EXISTS was said. */
 export function findDropped<T extends UserFunction>(
-  kind: "FUNCTION" | "AGGREGATE", { name, ifExists, argumentTypes }: Dropping, keyspace: KeyspaceDescriptor | null, keyspaceName: string,
+  kind: "FUNCTION" | "AGGREGATE",
+  { name, ifExists, argumentTypes }: Dropping,
+  keyspace: KeyspaceDescriptor | null,
+  keyspaceName: string,
   all: (keyspace: KeyspaceDescriptor) => readonly T[],
 ): { readonly keyspace: KeyspaceDescriptor; readonly dropped: T; readonly written: string } | null {
   const written = `${keyspaceName}.${name}${argumentTypes === null ? "" : `(${argumentTypes.map(typeNodeText).join(", ")})`}`
@@ -150,7 +218,13 @@ export function findDropped<T extends UserFunction>(
   throw new InvalidRequestError(`${kind === "FUNCTION" ? "Function" : "Aggregate"} '${written}' doesn't exist`)
 }
 
-function onlyOne<T extends UserFunction>(kind: string, name: string, argumentTypes: readonly TypeNode[] | null, keyspace: KeyspaceDescriptor, all: readonly T[]): T | null {
+function onlyOne<T extends UserFunction>(
+  kind: string,
+  name: string,
+  argumentTypes: readonly TypeNode[] | null,
+  keyspace: KeyspaceDescriptor,
+  all: readonly T[],
+): T | null {
   const ofName = [...(keyspace.functions ?? []), ...(keyspace.aggregates ?? [])].filter((each) => each.name === name)
   if (argumentTypes === null) {
     if (ofName.length > 1) {
@@ -162,16 +236,26 @@ function onlyOne<T extends UserFunction>(kind: string, name: string, argumentTyp
     return all.find((each) => each.name === name) ?? null
   }
   for (const type of argumentTypes) refuseFrozen(type, "Argument")
-  return findFunction(all, name, argumentTypes.map((type) => resolveType(type, typeScope(keyspace))))
+  return findFunction(
+    all,
+    name,
+    argumentTypes.map((type) => resolveType(type, typeScope(keyspace))),
+  )
 }
 
 /** Functions are in no keyspace that a release brings along. */
 export function refuseSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
-  if (schema.keyspaces.has(name) && findKeyspace(descriptor, name) === null) throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
+  if (schema.keyspaces.has(name) && findKeyspace(descriptor, name) === null)
+    throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
 }
 
 export function functionChange(
-  next: SchemaDescriptor, change: "CREATED" | "UPDATED" | "DROPPED", target: "FUNCTION" | "AGGREGATE", keyspace: string, name: string, argumentTypes: readonly string[],
+  next: SchemaDescriptor,
+  change: "CREATED" | "UPDATED" | "DROPPED",
+  target: "FUNCTION" | "AGGREGATE",
+  keyspace: string,
+  name: string,
+  argumentTypes: readonly string[],
 ): SchemaOutcome {
   return { next, event: { change, target, keyspace, name, argumentTypes }, warnings: [] }
 }

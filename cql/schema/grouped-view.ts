@@ -13,7 +13,15 @@ import { SelectableCompiler } from "../select/selectable.ts"
 import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
 import { TIMELESS, refusalOf } from "../select/computation.ts"
-import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, selectorName, selectorOf } from "../select/expression-tree.ts"
+import {
+  columnNode,
+  columnsIn,
+  expressionCql,
+  nodesIn,
+  parseExpression,
+  selectorName,
+  selectorOf,
+} from "../select/expression-tree.ts"
 import { twoColumns } from "./view-selection.ts"
 import { rowKeyOf, userFunctionNames } from "./view-source.ts"
 import { checkColumnName } from "./columns.ts"
@@ -51,17 +59,28 @@ export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema):
     groupBy: [],
     selectors: [...selected].map(([name, node]) => selectorOf(node, name)),
     primaryKey: { partitionKey: groupKey.partitionKey, clustering: [...groupKey.clustering, ...rest] },
-    clusteringOrder: clusteringOrder.length === 0 ? [] : [...clusteringOrder, ...rest.map((column) => ({ column, descending: false }))],
+    clusteringOrder:
+      clusteringOrder.length === 0
+        ? []
+        : [...clusteringOrder, ...rest.map((column) => ({ column, descending: false }))],
   }
 }
 
 /** `rows`: the view that `rowsOfGroups` makes. Throws InvalidRequestError. */
-export function withGroups(rows: TableDescriptor, statement: CreateViewStatement, from: TableSchema, { schema }: WhereScope): TableDescriptor {
+export function withGroups(
+  rows: TableDescriptor,
+  statement: CreateViewStatement,
+  from: TableSchema,
+  { schema }: WhereScope,
+): TableDescriptor {
   const table = resolveTable(rows)
   const { keys, computed } = groupedOf(statement, from)
   const having = havingOf({ ...statement, selectors: named(computed) })
   const userFunctions = userFunctionNames(schema, table.keyspace)
-  for (const node of [...computed.map(({ selectable }) => selectable), ...having.flatMap(({ operand, values }) => [operand, ...values])]) {
+  for (const node of [
+    ...computed.map(({ selectable }) => selectable),
+    ...having.flatMap(({ operand, values }) => [operand, ...values]),
+  ]) {
     checkRepeatable(node, userFunctions)
     const bare = bareColumns(node).find((name) => !keys.has(name))
     if (bare !== undefined) throw notAggregated(bare, table)
@@ -69,8 +88,15 @@ export function withGroups(rows: TableDescriptor, statement: CreateViewStatement
   const context = { schema, keyspace: null, table, variables: new BindVariables(), functions: TIMELESS }
   const compiler = new SelectableCompiler(table, context)
   const key = [...table.partitionKey, ...table.clustering].slice(0, keys.size)
-  const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => (
-    { id, name, type, kind, position, reversed, hidden: null }))
+  const columns = key.map(({ name, type, kind, position, reversed }, id): ColumnDescriptor => ({
+    id,
+    name,
+    type,
+    kind,
+    position,
+    reversed,
+    hidden: null,
+  }))
   const names = new Set(columns.map(({ name }) => name))
   for (const selector of computed) {
     const name = selectorName(selector)
@@ -82,7 +108,13 @@ export function withGroups(rows: TableDescriptor, statement: CreateViewStatement
     columns.push({ id: columns.length, name, type, kind: "regular", position: -1, reversed: false, hidden: null })
   }
   // What every read would fail with is said now.
-  for (const filter of compileHaving(table, having, having.map(({ operand }) => compiler.compile(operand)), context)) filter(NO_VALUES)
+  for (const filter of compileHaving(
+    table,
+    having,
+    having.map(({ operand }) => compiler.compile(operand)),
+    context,
+  ))
+    filter(NO_VALUES)
   for (const term of compiler.terms) term.value(NO_VALUES)
   const groups: ViewGroups = {
     columns,
@@ -101,7 +133,9 @@ export function groupKeysOf(statement: CreateViewStatement, from: TableSchema): 
 /** A name in GROUP BY is that of a selector without aggregates or, where there is none, of a column. */
 function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
   if (selectors === null) {
-    throw new InvalidRequestError(`Materialized view '${view.name}' with GROUP BY must say what it computes, such as count(*)`)
+    throw new InvalidRequestError(
+      `Materialized view '${view.name}' with GROUP BY must say what it computes, such as count(*)`,
+    )
   }
   const keys = new Map<string, Selectable>()
   const plain = selectors.filter(({ selectable }) => !hasAggregate(selectable))
@@ -128,13 +162,19 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
 }
 
 /** As PRIMARY KEY says, else the first name alone is the partition key. */
-function keyOfGroups({ groupBy, primaryKey, view }: CreateViewStatement, names: readonly string[]): PrimaryKeyDefinition {
+function keyOfGroups(
+  { groupBy, primaryKey, view }: CreateViewStatement,
+  names: readonly string[],
+): PrimaryKeyDefinition {
   if (primaryKey.partitionKey.length === 0) return { partitionKey: names.slice(0, 1), clustering: names.slice(1) }
-  if (groupBy.length === 0) throw new InvalidRequestError(`Materialized view '${view.name}' with HAVING and a PRIMARY KEY needs GROUP BY`)
+  if (groupBy.length === 0)
+    throw new InvalidRequestError(`Materialized view '${view.name}' with HAVING and a PRIMARY KEY needs GROUP BY`)
   const key = [...primaryKey.partitionKey, ...primaryKey.clustering]
   const grouped = new Set(names)
   if (key.length === names.length && key.every((name) => grouped.has(name))) return primaryKey
-  throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`)
+  throw new InvalidRequestError(
+    `The PRIMARY KEY of materialized view '${view.name}' must be the columns of its GROUP BY (${names.join(", ")})`,
+  )
 }
 
 function operandsOf(statement: CreateViewStatement, computed: readonly Selector[]): Selectable[] {
@@ -148,13 +188,16 @@ function named(selectors: readonly Selector[]): Selector[] {
 function checkRepeatable(node: Selectable, userFunctions: readonly string[]): void {
   for (const each of nodesIn(node)) {
     // Entries have the cells of the base, with their times.
-    const refusal = each.kind === "cellAttribute" ? null : refusalOf(each, `(got ${expressionCql(node)})`, userFunctions)
+    const refusal =
+      each.kind === "cellAttribute" ? null : refusalOf(each, `(got ${expressionCql(node)})`, userFunctions)
     if (refusal !== null) throw new InvalidRequestError(refusal)
   }
 }
 
 function notAggregated(text: string, { name }: TableSchema): InvalidRequestError {
-  return new InvalidRequestError(`${text} must be in the GROUP BY of materialized view '${name}', or within an aggregate function`)
+  return new InvalidRequestError(
+    `${text} must be in the GROUP BY of materialized view '${name}', or within an aggregate function`,
+  )
 }
 
 function isSame(a: Selectable, b: Selectable): boolean {

@@ -12,18 +12,22 @@ const MAX_TYPE_DEPTH = 200
 /** Throws InvalidRequestError when one change adds too many types, inner ones included, or nests too deep. */
 export function checkGrowth(before: SchemaDescriptor, next: SchemaDescriptor): void {
   const counted = new Map<CqlType, number>()
-  const count = (types: readonly CqlType[]): number => types.reduce((sum, type) => {
-    const parts = counted.get(type) ?? 1 + count(directParts(type))
-    counted.set(type, parts)
-    return sum + parts
-  }, 0)
+  const count = (types: readonly CqlType[]): number =>
+    types.reduce((sum, type) => {
+      const parts = counted.get(type) ?? 1 + count(directParts(type))
+      counted.set(type, parts)
+      return sum + parts
+    }, 0)
   const [newTypes, oldTypes] = [typesOnlyIn(next, before), typesOnlyIn(before, next)]
   const depth = depthOf(newTypes)
   if (depth > MAX_TYPE_DEPTH && depth > depthOf(oldTypes)) {
     throw new InvalidRequestError(`Types cannot be nested more than ${MAX_TYPE_DEPTH} levels deep, user types included`)
   }
   const added = count(newTypes) - count(oldTypes)
-  if (added > MAX_NEW_PARTS) throw new InvalidRequestError(`With user types spelled out the statement adds ${added} fields and elements to the schema; at most ${MAX_NEW_PARTS} are allowed`)
+  if (added > MAX_NEW_PARTS)
+    throw new InvalidRequestError(
+      `With user types spelled out the statement adds ${added} fields and elements to the schema; at most ${MAX_NEW_PARTS} are allowed`,
+    )
 }
 
 function depthOf(types: readonly CqlType[]): number {
@@ -36,7 +40,9 @@ function depthOf(types: readonly CqlType[]): number {
 function typesOnlyIn(one: SchemaDescriptor, other: SchemaDescriptor): CqlType[] {
   const shared = new Set(other.keyspaces.flatMap(({ tables }) => tables))
   const changed = one.keyspaces.filter((keyspace) => !other.keyspaces.includes(keyspace))
-  return changed.flatMap((keyspace) => typesOf({ ...keyspace, tables: keyspace.tables.filter((table) => !shared.has(table)) }))
+  return changed.flatMap((keyspace) =>
+    typesOf({ ...keyspace, tables: keyspace.tables.filter((table) => !shared.has(table)) }),
+  )
 }
 
 function typesOf({ types, tables, functions = [], aggregates = [] }: KeyspaceDescriptor): CqlType[] {

@@ -8,7 +8,16 @@ import type { CreateIndexStatement, DropIndexStatement, IndexTarget } from "../l
 import type { SchemaPlan } from "../plan.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"
 import { undefinedColumn } from "../terms/find-table.ts"
-import { changed, checkModifiable, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables } from "./edit.ts"
+import {
+  changed,
+  checkModifiable,
+  findKeyspace,
+  findTable,
+  keyspaceOf,
+  unchanged,
+  withKeyspace,
+  withTables,
+} from "./edit.ts"
 import { type Target, VECTOR_INDEX_WARNING, checkStorageAttached } from "./index-options.ts"
 import { Properties } from "./properties.ts"
 import { SASI_WARNING, checkSasi } from "./sasi-options.ts"
@@ -27,7 +36,8 @@ export function createIndex(statement: CreateIndexStatement, session: string | n
   const isCustom = statement.custom || className.toLowerCase() !== LEGACY_CLASS
   const given = new Properties(statement.properties, KNOWN_PROPERTIES).map("options")
   if (!isCustom && given !== undefined) throw new InvalidRequestError("Cannot specify options for a non-CUSTOM index")
-  for (const key of ["class_name", "target"]) if (given?.has(key) === true) throw new InvalidRequestError(`Cannot specify ${key} as a CUSTOM option`)
+  for (const key of ["class_name", "target"])
+    if (given?.has(key) === true) throw new InvalidRequestError(`Cannot specify ${key} as a CUSTOM option`)
   const options = isCustom ? { ...Object.fromEntries(given ?? []), class_name: className } : {}
   const warnings = className === SASI_CLASS ? [SASI_WARNING] : []
   return (schema, descriptor) => {
@@ -41,10 +51,12 @@ export function createIndex(statement: CreateIndexStatement, session: string | n
       if (statement.ifNotExists) return unchanged(descriptor, warnings)
       throw new InvalidRequestError(`Index '${givenName}' already exists`)
     }
-    if (table.columns.some(({ type }) => isCounter(type))) throw new InvalidRequestError("Secondary indexes on counter tables aren't supported")
+    if (table.columns.some(({ type }) => isCounter(type)))
+      throw new InvalidRequestError("Secondary indexes on counter tables aren't supported")
     if (table.view !== null) throw new InvalidRequestError("Secondary indexes on materialized views aren't supported")
     const targets = statement.targets.map((target) => checkedTarget(target, table))
-    if (targets.length === 0 && !isCustom) throw new InvalidRequestError("Only CUSTOM indexes can be created without specifying a target column")
+    if (targets.length === 0 && !isCustom)
+      throw new InvalidRequestError("Only CUSTOM indexes can be created without specifying a target column")
     if (targets.length > 1) checkSeveral(targets, isCustom)
     for (const target of targets) {
       if (isCustom) checkName(target.column.name)
@@ -52,7 +64,10 @@ export function createIndex(statement: CreateIndexStatement, session: string | n
     }
     const name = givenName ?? availableName(keyspace, table, targets)
     const [first] = targets
-    const same = targets.length === 1 ? table.indexes?.find((index) => isSame(index, first as Target, isCustom, options)) : undefined
+    const same =
+      targets.length === 1
+        ? table.indexes?.find((index) => isSame(index, first as Target, isCustom, options))
+        : undefined
     if (same !== undefined) {
       if (statement.ifNotExists) return unchanged(descriptor, warnings)
       throw new InvalidRequestError(`Index ${name} is a duplicate of existing index ${same.name}`)
@@ -60,8 +75,18 @@ export function createIndex(statement: CreateIndexStatement, session: string | n
     if (!/^\w+$/.test(name)) throw new ConfigurationError(`Illegal index name ${name}`)
     if (isCustom) checkClass(className, targets, table, options)
     const target = first as Target
-    const index: IndexDescriptor = { id: descriptor.nextTableId, name, kind: isCustom ? "CUSTOM" : "COMPOSITES", column: target.column.id, part: target.part, options }
-    const next = { ...withKeyspace(descriptor, withTables(keyspace, withIndex(table, index))), nextTableId: descriptor.nextTableId + 1 }
+    const index: IndexDescriptor = {
+      id: descriptor.nextTableId,
+      name,
+      kind: isCustom ? "CUSTOM" : "COMPOSITES",
+      column: target.column.id,
+      part: target.part,
+      options,
+    }
+    const next = {
+      ...withKeyspace(descriptor, withTables(keyspace, withIndex(table, index))),
+      nextTableId: descriptor.nextTableId + 1,
+    }
     const isVector = isStorageAttachedClass(className) && isFloatVector(target.column.type)
     return changed(next, "UPDATED", "TABLE", keyspaceName, table.name, isVector ? [VECTOR_INDEX_WARNING] : warnings)
   }
@@ -85,15 +110,22 @@ function checkSeveral(targets: readonly Target[], isCustom: boolean): void {
 
 /** Cassandra names files of custom indexes after their columns. */
 function checkName(column: string): void {
-  if (!/^\w+$/.test(column)) throw new InvalidRequestError(`Column '${column}' contains non-alphanumeric-underscore characters`)
-  if (column.length > LONGEST_NAME) throw new InvalidRequestError(`Column '${column}' is longer than the permissible name length of ${LONGEST_NAME} characters`)
+  if (!/^\w+$/.test(column))
+    throw new InvalidRequestError(`Column '${column}' contains non-alphanumeric-underscore characters`)
+  if (column.length > LONGEST_NAME)
+    throw new InvalidRequestError(
+      `Column '${column}' is longer than the permissible name length of ${LONGEST_NAME} characters`,
+    )
 }
 
 function checkTarget({ column, part }: Target, table: TableDescriptor): void {
   const { name, type } = column
   if (table.compact === true) checkCompactTarget(column)
   if (referencesDuration(type)) {
-    const where = type.kind === "native" ? "duration columns" : `${type.kind === "tuple" ? "tuples" : type.kind === "udt" ? "UDTs" : "collections"} containing durations`
+    const where =
+      type.kind === "native"
+        ? "duration columns"
+        : `${type.kind === "tuple" ? "tuples" : type.kind === "udt" ? "UDTs" : "collections"} containing durations`
     throw new InvalidRequestError(`Secondary indexes are not supported on ${where}`)
   }
   if (column.kind === "partition_key" && table.columns.filter(({ kind }) => kind === "partition_key").length === 1) {
@@ -106,25 +138,48 @@ function checkTarget({ column, part }: Target, table: TableDescriptor): void {
       `Cannot create ${part}() index on frozen column ${name}. Frozen collections are immutable and must be fully indexed by using the 'full(${name})' modifier`,
     )
   }
-  if (!isFrozen && part === "full") throw new InvalidRequestError("full() indexes can only be created on frozen collections")
-  if (!isCollection && part !== "simple") throw new InvalidRequestError(`Cannot create ${part}() index on ${name}. Non-collection columns only support simple indexes`)
-  if ((part === "keys" || part === "entries") && type.kind !== "map") throw new InvalidRequestError(`Cannot create index on ${part} of column ${name} with non-map type`)
-  if (type.kind === "udt" && isMultiCell(type)) throw new InvalidRequestError(`Cannot create index on non-frozen UDT column ${name}`)
+  if (!isFrozen && part === "full")
+    throw new InvalidRequestError("full() indexes can only be created on frozen collections")
+  if (!isCollection && part !== "simple")
+    throw new InvalidRequestError(
+      `Cannot create ${part}() index on ${name}. Non-collection columns only support simple indexes`,
+    )
+  if ((part === "keys" || part === "entries") && type.kind !== "map")
+    throw new InvalidRequestError(`Cannot create index on ${part} of column ${name} with non-map type`)
+  if (type.kind === "udt" && isMultiCell(type))
+    throw new InvalidRequestError(`Cannot create index on non-frozen UDT column ${name}`)
 }
 
 function checkCompactTarget({ kind }: Target["column"]): void {
-  if (kind === "partition_key" || kind === "clustering") throw new InvalidRequestError("Secondary indexes are not supported on PRIMARY KEY columns in COMPACT STORAGE tables")
+  if (kind === "partition_key" || kind === "clustering")
+    throw new InvalidRequestError(
+      "Secondary indexes are not supported on PRIMARY KEY columns in COMPACT STORAGE tables",
+    )
   // Those of tables without clustering columns are kept as static ones.
-  if (kind === "regular") throw new InvalidRequestError("Secondary indexes are not supported on compact value column of COMPACT STORAGE tables")
+  if (kind === "regular")
+    throw new InvalidRequestError(
+      "Secondary indexes are not supported on compact value column of COMPACT STORAGE tables",
+    )
 }
 
-function checkClass(className: string, targets: readonly Target[], table: TableDescriptor, options: Readonly<Record<string, string>>): void {
+function checkClass(
+  className: string,
+  targets: readonly Target[],
+  table: TableDescriptor,
+  options: Readonly<Record<string, string>>,
+): void {
   if (className === SASI_CLASS) return checkSasi(targets, options)
-  if (!isStorageAttachedClass(className)) throw new ConfigurationError(`Unable to find custom indexer class '${className}'`)
+  if (!isStorageAttachedClass(className))
+    throw new ConfigurationError(`Unable to find custom indexer class '${className}'`)
   checkStorageAttached(targets, table, options)
 }
 
-function isSame(index: IndexDescriptor, { column, part }: Target, isCustom: boolean, options: Readonly<Record<string, string>>): boolean {
+function isSame(
+  index: IndexDescriptor,
+  { column, part }: Target,
+  isCustom: boolean,
+  options: Readonly<Record<string, string>>,
+): boolean {
   if (index.column !== column.id || index.part !== part || (index.kind === "CUSTOM") !== isCustom) return false
   const keys = Object.keys(options)
   return keys.length === Object.keys(index.options).length && keys.every((key) => index.options[key] === options[key])

@@ -28,7 +28,15 @@ export interface JoinDefinition {
 /** Throws InvalidRequestError. */
 export function joinDefinition(statement: CreateViewStatement, join: JoinClause, scope: JoinScope): JoinDefinition {
   const pairs = joinedPairs(join, scope)
-  const pairOf = new Map(pairs.flatMap((pair) => [[pair.left.fullName, pair], [pair.right.fullName, pair]] as const))
+  const pairOf = new Map(
+    pairs.flatMap(
+      (pair) =>
+        [
+          [pair.left.fullName, pair],
+          [pair.right.fullName, pair],
+        ] as const,
+    ),
+  )
   const unjoinedKey = scope.columns.filter(({ column, fullName }) => column.position >= 0 && !pairOf.has(fullName))
   const unmatched = unjoinedKey.filter(({ side }) => side === "right")
   if (join.isOuter && unmatched.length > 0) {
@@ -37,8 +45,12 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
     )
   }
   const refuse = (rule: string): never => {
-    const key = [`(${namesOf(pairs.map(({ left }) => left))})`, ...unjoinedKey.map(({ fullName }) => fullName)].join(", ")
-    throw new InvalidRequestError(`The PRIMARY KEY of materialized view '${statement.view.name}' ${rule}. Try: PRIMARY KEY (${key})`)
+    const key = [`(${namesOf(pairs.map(({ left }) => left))})`, ...unjoinedKey.map(({ fullName }) => fullName)].join(
+      ", ",
+    )
+    throw new InvalidRequestError(
+      `The PRIMARY KEY of materialized view '${statement.view.name}' ${rule}. Try: PRIMARY KEY (${key})`,
+    )
   }
   const outputs = new Outputs(statement, scope, pairs)
   const partitionKey = statement.primaryKey.partitionKey.map((name) => {
@@ -49,7 +61,9 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   if (partitionKey.length !== pairs.length || new Set(partitionKey.map(({ left }) => left)).size !== pairs.length) {
     refuse("must have each joined column once in its partition key")
   }
-  const sidesOf = ({ expression }: Output): JoinSide[] => [...new Set(columnsIn(expression).map((name) => scope.named(name).side))]
+  const sidesOf = ({ expression }: Output): JoinSide[] => [
+    ...new Set(columnsIn(expression).map((name) => scope.named(name).side)),
+  ]
   const clustering = statement.primaryKey.clustering.map((name, index) => {
     const output = outputs.inKey(name)
     const [side = "left", other] = sidesOf(output)
@@ -58,7 +72,8 @@ export function joinDefinition(statement: CreateViewStatement, join: JoinClause,
   })
   const key = [...partitionKey, ...clustering]
   if (new Set(key.map(({ name }) => name)).size < key.length) refuse("has a column twice")
-  if (join.isOuter && key.flatMap(sidesOf).includes("right")) refuse("cannot have columns of the right table of a LEFT JOIN, which may be null")
+  if (join.isOuter && key.flatMap(sidesOf).includes("right"))
+    refuse("cannot have columns of the right table of a LEFT JOIN, which may be null")
   const clustered = new Set(clustering.map(columnNameOf))
   if (!unjoinedKey.every(({ fullName }) => clustered.has(fullName))) refuse("must have the primary keys of both tables")
   if (clustering.some(({ side }, index) => side === "left" && clustering[index - 1]?.side === "right")) {
@@ -76,9 +91,11 @@ function joinedPairs({ on }: JoinClause, scope: JoinScope): BySide<JoinColumn>[]
   return on.map((names) => {
     const [a, b] = [scope.find(names[0]), scope.find(names[1])]
     const got = `(got ${a.fullName} = ${b.fullName})`
-    if (a.side === b.side) throw new InvalidRequestError(`ON must compare a column of one table with a column of the other ${got}`)
+    if (a.side === b.side)
+      throw new InvalidRequestError(`ON must compare a column of one table with a column of the other ${got}`)
     const [first, second] = [typeName(a.column.type), typeName(b.column.type)]
-    if (first !== second) throw new InvalidRequestError(`Joined columns must be of the same type, not ${first} and ${second} ${got}`)
+    if (first !== second)
+      throw new InvalidRequestError(`Joined columns must be of the same type, not ${first} and ${second} ${got}`)
     if (seen.has(a) || seen.has(b)) throw new InvalidRequestError(`A column can be joined only once ${got}`)
     seen.add(a).add(b)
     return a.side === "left" ? { left: a, right: b } : { left: b, right: a }

@@ -32,18 +32,28 @@ export class JoinScope {
     this.tables = { left: resolveTable(left), right: resolveTable(right) }
     this.aliases = { left: leftAlias ?? left.name, right: rightAlias ?? right.name }
     if (this.aliases.left === this.aliases.right) {
-      throw new InvalidRequestError(`Both tables of the join are called ${this.aliases.left}: give one another name with AS`)
+      throw new InvalidRequestError(
+        `Both tables of the join are called ${this.aliases.left}: give one another name with AS`,
+      )
     }
-    this.columns = SIDES.flatMap((side) => this.tables[side].columns.map((column) => ({
-      fullName: `${quoteIdentifier(this.aliases[side])}.${quoteIdentifier(column.name)}`, side, column,
-    })))
+    this.columns = SIDES.flatMap((side) =>
+      this.tables[side].columns.map((column) => ({
+        fullName: `${quoteIdentifier(this.aliases[side])}.${quoteIdentifier(column.name)}`,
+        side,
+        column,
+      })),
+    )
     for (const each of this.columns) {
       for (const name of [each.column.name, this.aliases[each.side] + QUALIFIER_MARK + each.column.name]) {
         this.#byWritten.set(name, [...(this.#byWritten.get(name) ?? []), each])
       }
     }
     const named = this.columns.map(({ fullName, column }, id) => ({ ...column, id, name: fullName }))
-    this.both = { ...this.tables.left, columnById: named, columnByName: new Map(named.map((column) => [column.name, column])) }
+    this.both = {
+      ...this.tables.left,
+      columnById: named,
+      columnByName: new Map(named.map((column) => [column.name, column])),
+    }
   }
 
   /** `written`: a name as the parser gives it, qualified or not. Throws InvalidRequestError. */
@@ -70,7 +80,11 @@ export class JoinScope {
   qualify(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
       if (node.kind === "column") return columnNode(this.find(node.name).fullName)
-      if (node.kind !== "field" || node.operand.kind !== "column" || !Object.values(this.aliases).includes(node.operand.name)) {
+      if (
+        node.kind !== "field" ||
+        node.operand.kind !== "column" ||
+        !Object.values(this.aliases).includes(node.operand.name)
+      ) {
         return null
       }
       return columnNode(this.find(node.operand.name + QUALIFIER_MARK + node.field).fullName)

@@ -3,7 +3,16 @@
 // The view's own table holds the left side. The right side is the right table itself where that has the key already, and
 // else a hidden view. No joined row is stored: join-read.ts makes them.
 import { isMultiCell } from "../../data/cql-type.ts"
-import type { ColumnDescriptor, ColumnId, JoinSide, Schema, TableDescriptor, TableSchema, ViewDescriptor, ViewJoin } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  ColumnId,
+  JoinSide,
+  Schema,
+  TableDescriptor,
+  TableSchema,
+  ViewDescriptor,
+  ViewJoin,
+} from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -34,7 +43,8 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
   checkTables(input)
   const scope = new JoinScope(input.left, input.right, join)
   const definition = joinDefinition(statement, join, scope)
-  const build = (side: JoinSide): TableDescriptor => input.buildSide(sideStatement(input, scope, definition, side), side)
+  const build = (side: JoinSide): TableDescriptor =>
+    input.buildSide(sideStatement(input, scope, definition, side), side)
   const [left, right] = [build("left"), build("right")]
   const { byBytes } = joinedColumnsWithForms({ rows: left, base: input.left }, { rows: right, base: input.right })
   if ([left, right].some(({ view }) => view?.equalForms?.joined.some((id) => byBytes.includes(id)))) {
@@ -43,12 +53,20 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
     )
   }
   const isRightStored = !repeatsTable(right, scope.tables.right)
-  const { columns, origins, apart } = shownColumns(scope, definition, { left, right }, userFunctionNames(input.schema, left.keyspace))
+  const { columns, origins, apart } = shownColumns(
+    scope,
+    definition,
+    { left, right },
+    userFunctionNames(input.schema, left.keyspace),
+  )
   const { written: _, ...rightView } = right.view as ViewDescriptor
   const view: ViewDescriptor = {
     ...(left.view as ViewDescriptor),
     whereClause: statement.where.map((relation) => relationCql(statement, relation, scope)).join(" AND "),
-    written: { from: input.left.id, selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })) },
+    written: {
+      from: input.left.id,
+      selectors: definition.outputs.map(({ name, expression }) => ({ name, text: qualifiedCql(expression) })),
+    },
     join: {
       isOuter: join.isOuter,
       rightTable: input.right.id,
@@ -58,12 +76,18 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       on: definition.partitionKey.map((pair) => `${pair.left.fullName} = ${pair.right.fullName}`).join(" AND "),
       columns,
       origins: origins.map((each) =>
-        (each.side === "left" || isRightStored ? each : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId })),
+        each.side === "left" || isRightStored
+          ? each
+          : { ...each, stored: baseColumnOf(rightView, each.stored) as ColumnId },
+      ),
       apart,
     },
   }
   // No name that a user can give has a dollar sign.
-  return [{ ...left, view }, ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : [])]
+  return [
+    { ...left, view },
+    ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : []),
+  ]
 }
 
 function checkTables({ statement, left, right }: JoinInput): void {
@@ -75,22 +99,33 @@ function checkTables({ statement, left, right }: JoinInput): void {
   for (const { name, view, compact } of [left, right]) {
     if (view !== null) throw new InvalidRequestError(`Cannot join materialized view '${name}': join its base table`)
     if (compact === true) {
-      throw new InvalidRequestError(`Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`)
+      throw new InvalidRequestError(
+        `Cannot join COMPACT STORAGE table '${name}': use ALTER TABLE ... DROP COMPACT STORAGE first`,
+      )
     }
   }
 }
 
 /** The view of one side. Its columns are called by their expressions, `o.id`. */
-function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definition: JoinDefinition, side: JoinSide): CreateViewStatement {
+function sideStatement(
+  { statement, join }: JoinInput,
+  scope: JoinScope,
+  definition: JoinDefinition,
+  side: JoinSide,
+): CreateViewStatement {
   const partitionKey = definition.partitionKey.map((pair) => pair[side].fullName)
   const clustering = definition.clustering.filter((each) => each.side === side)
-  const read = valuesOf(definition).flatMap(({ expression }) => columnsIn(expression)).filter((name) => scope.named(name).side === side)
+  const read = valuesOf(definition)
+    .flatMap(({ expression }) => columnsIn(expression))
+    .filter((name) => scope.named(name).side === side)
   const expressions = [...[...partitionKey, ...read].map(columnNode), ...clustering.map(({ expression }) => expression)]
   const where = statement.where.flatMap((given) => {
     const relation = checkedRelation(statement, given)
     const found = scope.find(relation.column)
     if (join.isOuter && found.side === "right") {
-      throw new InvalidRequestError(`A condition on ${found.fullName} leaves out the rows that LEFT JOIN is there to keep: use JOIN`)
+      throw new InvalidRequestError(
+        `A condition on ${found.fullName} leaves out the rows that LEFT JOIN is there to keep: use JOIN`,
+      )
     }
     return found.side === side ? [{ ...relation, column: found.column.name }] : []
   })
@@ -100,7 +135,8 @@ function sideStatement({ statement, join }: JoinInput, scope: JoinScope, definit
     selectors: expressions.map((expression) => selectorOf(scope.unqualify(expression), qualifiedCql(expression))),
     primaryKey: { partitionKey, clustering: clustering.map(({ expression }) => qualifiedCql(expression)) },
     clusteringOrder: clustering.flatMap(({ expression, descending }) =>
-      (descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }])),
+      descending === undefined ? [] : [{ column: qualifiedCql(expression), descending }],
+    ),
     properties: statement.properties.filter(({ name }) => side === "left" || name !== "id"),
   }
 }
@@ -113,14 +149,20 @@ function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output
 /** Whether the view would have all rows of its table, in the same places. */
 function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
   const { filters, keyColumns } = view as ViewDescriptor
-  return filters.length === 0 && keyColumns.every((id, index) => {
-    const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
-    return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
-  })
+  return (
+    filters.length === 0 &&
+    keyColumns.every((id, index) => {
+      const [here, there] = [columns[index] as ColumnDescriptor, table.columnById[id]]
+      return here.kind === there?.kind && here.position === there.position && here.reversed === there.reversed
+    })
+  )
 }
 
 function shownColumns(
-  scope: JoinScope, definition: JoinDefinition, sides: BySide<TableDescriptor>, userFunctions: readonly string[],
+  scope: JoinScope,
+  definition: JoinDefinition,
+  sides: BySide<TableDescriptor>,
+  userFunctions: readonly string[],
 ): Pick<ViewJoin, "columns" | "origins" | "apart"> {
   const columns: ColumnDescriptor[] = []
   const origins: ViewJoin["origins"][number][] = []
@@ -134,8 +176,12 @@ function shownColumns(
     return columns.push({ ...stored, id: columns.length, ...changes }) - 1
   }
   for (const { name, left } of definition.partitionKey) show("left", left.fullName, { name })
-  definition.clustering.forEach(({ name, side, expression }, position) => show(side, qualifiedCql(expression), { name, position }))
-  const apart = origins.filter(({ side, stored }) => sides[side].view?.equalForms?.apart.includes(stored)).map(({ shown }) => shown)
+  definition.clustering.forEach(({ name, side, expression }, position) =>
+    show(side, qualifiedCql(expression), { name, position }),
+  )
+  const apart = origins
+    .filter(({ side, stored }) => sides[side].view?.equalForms?.apart.includes(stored))
+    .map(({ shown }) => shown)
   const regular = { kind: "regular", position: -1, reversed: false } as const
   for (const { name, expression } of valuesOf(definition)) {
     const plain = expression.kind === "column" ? scope.named(expression.name) : null
@@ -146,9 +192,17 @@ function shownColumns(
     // Also a column of a side's key, which has no cell to tell its write time.
     const type = checkedType(expression, scope.both, userFunctions)
     const sources = columnsIn(expression).map((each) =>
-      show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }))
+      show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }),
+    )
     const computed = { ...computationOf(expression, scope.both), sources }
-    columns.push({ id: columns.length, name, type: isMultiCell(type) ? freeze(type) : type, ...regular, hidden: null, computed })
+    columns.push({
+      id: columns.length,
+      name,
+      type: isMultiCell(type) ? freeze(type) : type,
+      ...regular,
+      hidden: null,
+      computed,
+    })
   }
   return { columns, origins, apart }
 }

@@ -3,7 +3,12 @@
 // Clustering columns compare by value anyway. A column of the view's partition key is listed in `equalForms.joined`, so
 // that its key form names the partition.
 import type {
-  ColumnDescriptor, ColumnId, TableDescriptor, ViewDescriptor, ViewEqualForms, ViewGroups,
+  ColumnDescriptor,
+  ColumnId,
+  TableDescriptor,
+  ViewDescriptor,
+  ViewEqualForms,
+  ViewGroups,
 } from "../../data/schema.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { hiddenName } from "./view-columns.ts"
@@ -27,12 +32,15 @@ export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor)
   const { keyColumns, equalForms = NO_FORMS } = view
   const count = (view.groups as ViewGroups).columns.filter(({ kind }) => kind !== "regular").length
   const grouping = table.columns.filter(({ id, type }) => id < count && keyFormOf(type) !== null)
-  const repeated = grouping.filter(({ id }) =>
-    holdsPartitionKey({ rows: table, base }, id) && keyColumns.lastIndexOf(keyColumns[id] as ColumnId) === id)
+  const repeated = grouping.filter(
+    ({ id }) =>
+      holdsPartitionKey({ rows: table, base }, id) && keyColumns.lastIndexOf(keyColumns[id] as ColumnId) === id,
+  )
   const partition = grouping.filter(({ kind }) => kind === "partition_key").map(({ id }) => id)
   if (repeated.length === 0) return withJoined(table, partition)
   const apart = [
-    ...equalForms.apart.filter((id) => id >= count), ...repeated.map((_, index) => keyColumns.length + index),
+    ...equalForms.apart.filter((id) => id >= count),
+    ...repeated.map((_, index) => keyColumns.length + index),
   ]
   const longer = withRepeatedKeyColumns(table, repeated)
   return { ...longer, view: { ...(longer.view as ViewDescriptor), equalForms: { joined: partition, apart } } }
@@ -43,7 +51,8 @@ export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor)
  * bytes if it is part of the partition key of either table, since that is how WHERE compares it there.
  */
 export function joinedColumnsWithForms(left: Side, right: Side): { byValue: ColumnId[]; byBytes: ColumnId[] } {
-  const ids = left.rows.columns.filter(({ kind, type }) => kind === "partition_key" && keyFormOf(type) !== null)
+  const ids = left.rows.columns
+    .filter(({ kind, type }) => kind === "partition_key" && keyFormOf(type) !== null)
     .map(({ id }) => id)
   const isByBytes = (id: ColumnId): boolean => holdsPartitionKey(left, id) || holdsPartitionKey(right, id)
   return { byValue: ids.filter((id) => !isByBytes(id)), byBytes: ids.filter(isByBytes) }
@@ -74,14 +83,20 @@ function withRepeatedKeyColumns(table: TableDescriptor, repeated: readonly Colum
   const key = table.columns.filter(({ id }) => id < keyLength)
   const position = key.filter(({ kind }) => kind === "clustering").length
   const added = repeated.map((column, index): ColumnDescriptor => ({
-    ...column, id: keyLength + index, name: hiddenName("source", column.name),
-    kind: "clustering", position: position + index, reversed: false,
-  }))
-  const others = table.columns.filter(({ id }) => id >= keyLength).map(({ computed, ...column }) => ({
     ...column,
-    id: moved(column.id),
-    ...(computed === undefined ? {} : { computed: { ...computed, sources: computed.sources.map(moved) } }),
+    id: keyLength + index,
+    name: hiddenName("source", column.name),
+    kind: "clustering",
+    position: position + index,
+    reversed: false,
   }))
+  const others = table.columns
+    .filter(({ id }) => id >= keyLength)
+    .map(({ computed, ...column }) => ({
+      ...column,
+      id: moved(column.id),
+      ...(computed === undefined ? {} : { computed: { ...computed, sources: computed.sources.map(moved) } }),
+    }))
   return {
     ...table,
     columns: [...key, ...added, ...others],

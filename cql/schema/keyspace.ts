@@ -4,7 +4,17 @@ import type { KeyspaceDescriptor, KeyspaceSchema, Schema, SchemaDescriptor } fro
 import { AlreadyExistsError, ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { AlterKeyspaceStatement, CreateKeyspaceStatement, DropKeyspaceStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
-import { changed, checkCreatable, checkKeyspaceName, checkModifiable, findKeyspace, isReplicatedSystem, unchanged, withKeyspace, withoutKeyspace } from "./edit.ts"
+import {
+  changed,
+  checkCreatable,
+  checkKeyspaceName,
+  checkModifiable,
+  findKeyspace,
+  isReplicatedSystem,
+  unchanged,
+  withKeyspace,
+  withoutKeyspace,
+} from "./edit.ts"
 import { Properties } from "./properties.ts"
 import { replicationOption, replicationWarnings } from "./replication.ts"
 
@@ -41,7 +51,8 @@ export function createKeyspace(statement: CreateKeyspaceStatement): Transform {
 /** An empty map counts as not given when it comes to the class, as in Cassandra. */
 function replicationOf(properties: Properties): ReadonlyMap<string, string> | undefined {
   const given = properties.map("replication")
-  if (given !== undefined && given.size > 0 && !given.has("class")) throw new ConfigurationError("Missing replication strategy class")
+  if (given !== undefined && given.size > 0 && !given.has("class"))
+    throw new ConfigurationError("Missing replication strategy class")
   return given
 }
 
@@ -54,9 +65,20 @@ export function alterKeyspace(statement: AlterKeyspaceStatement): Transform {
     const given = replicationOf(properties)
     const keyspace = system ?? existing(descriptor, name, statement.ifExists)
     if (keyspace === null) return unchanged(descriptor)
-    const replication = given === undefined ? keyspace.replication : replicationOption(name, given, keyspace.replication, cluster)
-    const next = { ...keyspace, replication, durableWrites: properties.boolean("durable_writes") ?? keyspace.durableWrites }
-    const warnings = given === undefined ? [] : [...(system === null ? replicationWarnings(name, replication, cluster) : []), ...(copies(keyspace.replication) < copies(replication) ? [REPAIR] : [])]
+    const replication =
+      given === undefined ? keyspace.replication : replicationOption(name, given, keyspace.replication, cluster)
+    const next = {
+      ...keyspace,
+      replication,
+      durableWrites: properties.boolean("durable_writes") ?? keyspace.durableWrites,
+    }
+    const warnings =
+      given === undefined
+        ? []
+        : [
+            ...(system === null ? replicationWarnings(name, replication, cluster) : []),
+            ...(copies(keyspace.replication) < copies(replication) ? [REPAIR] : []),
+          ]
     if (system !== null && canonicalJson(next) === canonicalJson(system)) return unchanged(descriptor, warnings)
     return changed(withKeyspace(descriptor, next), "UPDATED", "KEYSPACE", name, "", warnings)
   }

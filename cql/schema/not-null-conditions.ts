@@ -8,7 +8,11 @@
 // No view can apply a condition on a static column. CREATE refuses it; a stored view keeps it in its text.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
-  ColumnDescriptor, HiddenRole, KeyspaceDescriptor, TableDescriptor, ViewDescriptor,
+  ColumnDescriptor,
+  HiddenRole,
+  KeyspaceDescriptor,
+  TableDescriptor,
+  ViewDescriptor,
 } from "../../data/schema.ts"
 import { hiddenName } from "./view-columns.ts"
 import { whereConditions } from "./where-text.ts"
@@ -48,8 +52,10 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
     const id = table.nextColumnId + index
     return { id, name: hiddenName(hidden, name), type, kind: "regular", position: -1, reversed: false, hidden }
   })
-  const pairsOf = (role: HiddenRole): ViewDescriptor["context"] => stored.flatMap(({ id }, index) =>
-    (added[index]?.hidden === role ? [{ base: id, view: table.nextColumnId + index }] : []))
+  const pairsOf = (role: HiddenRole): ViewDescriptor["context"] =>
+    stored.flatMap(({ id }, index) =>
+      added[index]?.hidden === role ? [{ base: id, view: table.nextColumnId + index }] : [],
+    )
   return {
     ...table,
     columns: [...table.columns, ...added],

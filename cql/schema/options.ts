@@ -9,9 +9,26 @@ import { Properties, formatDouble } from "./properties.ts"
 import { speculationOption } from "./speculation.ts"
 
 const KNOWN: ReadonlySet<string> = new Set([
-  "additional_write_policy", "allow_auto_snapshot", "bloom_filter_fp_chance", "caching", "cdc", "comment", "compaction", "compression",
-  "crc_check_chance", "default_time_to_live", "extensions", "gc_grace_seconds", "id", "incremental_backups", "max_index_interval",
-  "memtable", "memtable_flush_period_in_ms", "min_index_interval", "read_repair", "speculative_retry",
+  "additional_write_policy",
+  "allow_auto_snapshot",
+  "bloom_filter_fp_chance",
+  "caching",
+  "cdc",
+  "comment",
+  "compaction",
+  "compression",
+  "crc_check_chance",
+  "default_time_to_live",
+  "extensions",
+  "gc_grace_seconds",
+  "id",
+  "incremental_backups",
+  "max_index_interval",
+  "memtable",
+  "memtable_flush_period_in_ms",
+  "min_index_interval",
+  "read_repair",
+  "speculative_retry",
 ])
 
 /** The smallest false positive chance that a Bloom filter of at most 20 bits a key gives. */
@@ -30,7 +47,8 @@ export function newOptions(properties: readonly Property[]): GivenOptions {
   const given = new Properties(properties, KNOWN)
   const options = applied(DEFAULT_TABLE_OPTIONS, given)
   const leveled = options.compaction["class"] === COMPACTION_PACKAGE + "LeveledCompactionStrategy"
-  const adapted = leveled && !given.has("bloom_filter_fp_chance") ? { ...options, bloomFilterFpChance: LEVELED_FP_CHANCE } : options
+  const adapted =
+    leveled && !given.has("bloom_filter_fp_chance") ? { ...options, bloomFilterFpChance: LEVELED_FP_CHANCE } : options
   check(adapted)
   return { options: adapted, uuid: tableUuid(given) }
 }
@@ -51,7 +69,10 @@ function tableUuid(given: Properties): string | null {
 }
 
 function applied(previous: TableOptions, given: Properties): TableOptions {
-  const map = (name: string, read: (options: ReadonlyMap<string, string>) => Readonly<Record<string, string>>): Readonly<Record<string, string>> | undefined => {
+  const map = (
+    name: string,
+    read: (options: ReadonlyMap<string, string>) => Readonly<Record<string, string>>,
+  ): Readonly<Record<string, string>> | undefined => {
     const value = given.map(name)
     return value === undefined ? undefined : read(value)
   }
@@ -80,7 +101,8 @@ function applied(previous: TableOptions, given: Properties): TableOptions {
 
 function memtableOption(given: Properties): string | undefined {
   const name = given.text("memtable")
-  if (name !== undefined && name !== "default") throw new ConfigurationError(`Memtable configuration "${name}" not found.`)
+  if (name !== undefined && name !== "default")
+    throw new ConfigurationError(`Memtable configuration "${name}" not found.`)
   return name
 }
 
@@ -94,24 +116,31 @@ function readRepairOption(given: Properties): string | undefined {
 
 /** Replicas of a view get entries, which are not changes of what readers see. */
 export function refuseCdcOfView({ cdc }: TableOptions): void {
-  if (cdc) throw new InvalidRequestError("Cannot set cdc for a materialized view: capture the changes of its base table")
+  if (cdc)
+    throw new InvalidRequestError("Cannot set cdc for a materialized view: capture the changes of its base table")
 }
 
 /** Values are blobs and kept as 0x text. */
 function extensionsOption(options: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
   for (const [name, value] of options) {
-    if (!/^0x([0-9a-f]{2})*$/i.test(value)) throw new ConfigurationError(`Invalid value ${value} for extension '${name}': it should be a blob`)
+    if (!/^0x([0-9a-f]{2})*$/i.test(value))
+      throw new ConfigurationError(`Invalid value ${value} for extension '${name}': it should be a blob`)
   }
   return Object.fromEntries([...options].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
 function check(options: TableOptions): void {
-  const { bloomFilterFpChance, crcCheckChance, defaultTimeToLive, gcGraceSeconds, minIndexInterval, maxIndexInterval } = options
+  const { bloomFilterFpChance, crcCheckChance, defaultTimeToLive, gcGraceSeconds, minIndexInterval, maxIndexInterval } =
+    options
   if (bloomFilterFpChance <= MIN_BLOOM_FILTER_FP_CHANCE || bloomFilterFpChance > 1) {
-    fail(`bloom_filter_fp_chance must be larger than ${formatDouble(MIN_BLOOM_FILTER_FP_CHANCE)} and less than or equal to 1.0 (got ${formatDouble(bloomFilterFpChance)})`)
+    fail(
+      `bloom_filter_fp_chance must be larger than ${formatDouble(MIN_BLOOM_FILTER_FP_CHANCE)} and less than or equal to 1.0 (got ${formatDouble(bloomFilterFpChance)})`,
+    )
   }
   if (crcCheckChance < 0 || crcCheckChance > 1) {
-    fail(`crc_check_chance must be larger than or equal to 0 and smaller than or equal to 1.0 (got ${formatDouble(crcCheckChance)})`)
+    fail(
+      `crc_check_chance must be larger than or equal to 0 and smaller than or equal to 1.0 (got ${formatDouble(crcCheckChance)})`,
+    )
   }
   atLeast("default_time_to_live", defaultTimeToLive, 0)
   if (defaultTimeToLive > MAX_TIME_TO_LIVE_SECONDS) {
@@ -120,7 +149,9 @@ function check(options: TableOptions): void {
   atLeast("gc_grace_seconds", gcGraceSeconds, 0)
   atLeast("min_index_interval", minIndexInterval, 1)
   if (maxIndexInterval < minIndexInterval) {
-    fail(`max_index_interval must be greater than or equal to min_index_interval (${minIndexInterval}) (got ${maxIndexInterval})`)
+    fail(
+      `max_index_interval must be greater than or equal to min_index_interval (${minIndexInterval}) (got ${maxIndexInterval})`,
+    )
   }
   atLeast("memtable_flush_period_in_ms", options.memtableFlushPeriodInMs, 0)
 }

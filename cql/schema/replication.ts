@@ -13,7 +13,10 @@ const DEFAULT_FACTOR = "1"
  * NetworkTopologyStrategy's replication_factor becomes a factor for each data centre of the cluster. Throws ConfigurationError.
  */
 export function replicationOption(
-  keyspace: string, given: ReadonlyMap<string, string>, previous: Replication | null, cluster: ClusterShape | undefined,
+  keyspace: string,
+  given: ReadonlyMap<string, string>,
+  previous: Replication | null,
+  cluster: ClusterShape | undefined,
 ): Replication {
   const options = new Map(given)
   const written = options.get("class")
@@ -32,15 +35,25 @@ export function replicationOption(
   }
 }
 
-function simpleOptions(keyspace: string, options: ReadonlyMap<string, string>, previous: Replication | null): Replication {
+function simpleOptions(
+  keyspace: string,
+  options: ReadonlyMap<string, string>,
+  previous: Replication | null,
+): Replication {
   for (const name of options.keys()) {
-    if (name !== FACTOR) throw new ConfigurationError(`Unrecognized strategy option {${name}} passed to SimpleStrategy for keyspace ${keyspace}`)
+    if (name !== FACTOR)
+      throw new ConfigurationError(
+        `Unrecognized strategy option {${name}} passed to SimpleStrategy for keyspace ${keyspace}`,
+      )
   }
   return { [FACTOR]: checkedFactor(options.get(FACTOR) ?? previous?.[FACTOR] ?? DEFAULT_FACTOR) }
 }
 
 function networkOptions(
-  keyspace: string, given: ReadonlyMap<string, string>, previous: Replication | null, cluster: ClusterShape | undefined,
+  keyspace: string,
+  given: ReadonlyMap<string, string>,
+  previous: Replication | null,
+  cluster: ClusterShape | undefined,
 ): Replication {
   const options = new Map(given)
   const known = cluster?.dataCenters
@@ -56,17 +69,21 @@ function networkOptions(
   const replication: Record<string, string> = {}
   for (const [name, text] of [...options].sort(([a], [b]) => (a < b ? -1 : 1))) {
     if (known !== undefined && !known.has(name)) {
-      throw new ConfigurationError(`Unrecognized strategy option {${name}} passed to NetworkTopologyStrategy for keyspace ${keyspace}`)
+      throw new ConfigurationError(
+        `Unrecognized strategy option {${name}} passed to NetworkTopologyStrategy for keyspace ${keyspace}`,
+      )
     }
     const factor = checkedFactor(text)
     if (factor !== "0") replication[name] = factor
   }
-  if (Object.keys(replication).length === 0) throw new ConfigurationError("Configuration for at least one datacenter must be present")
+  if (Object.keys(replication).length === 0)
+    throw new ConfigurationError("Configuration for at least one datacenter must be present")
   return replication
 }
 
 function checkedFactor(text: string): string {
-  if (/^\d+\/\d+$/.test(text)) throw new ConfigurationError("Transient replication is disabled. Enable in cassandra.yaml to use.")
+  if (/^\d+\/\d+$/.test(text))
+    throw new ConfigurationError("Transient replication is disabled. Enable in cassandra.yaml to use.")
   if (!/^[+-]?\d{1,9}$/.test(text)) throw new ConfigurationError(`For input string: "${text}"`)
   const factor = Number(text)
   if (factor < 0) throw new ConfigurationError(`Replication factor must be non-negative, found ${factor}`)
@@ -74,7 +91,11 @@ function checkedFactor(text: string): string {
 }
 
 /** Factors that this cluster cannot satisfy, or only with several replicas on one machine (racks tell machines apart). */
-export function replicationWarnings(keyspace: string, replication: Replication, cluster: ClusterShape | undefined): string[] {
+export function replicationWarnings(
+  keyspace: string,
+  replication: Replication,
+  cluster: ClusterShape | undefined,
+): string[] {
   if (cluster === undefined) return []
   const simple = replication[FACTOR]
   const centres = [...cluster.dataCenters]
@@ -87,7 +108,9 @@ export function replicationWarnings(keyspace: string, replication: Replication, 
     const factor = Number(replication[name] ?? "0")
     if (factor > nodes) warnings.push(tooMany(keyspace, factor, nodes, ` for datacenter ${name}`))
     else if (racks > 1 && factor > racks) {
-      warnings.push(`Your replication factor ${factor} for keyspace ${keyspace} is higher than the number of racks ${racks} for datacenter ${name}`)
+      warnings.push(
+        `Your replication factor ${factor} for keyspace ${keyspace} is higher than the number of racks ${racks} for datacenter ${name}`,
+      )
     }
   }
   return warnings

@@ -15,7 +15,9 @@ const ONE_CASE = "Options to normalize terms cannot be both uppercase and lowerc
 export function checkSasi(targets: readonly Target[], options: SasiOptions): void {
   const [target] = targets
   if (target === undefined || targets.length > 1) {
-    throw new ConfigurationError(`failed to retrieve target column for: ${targets.map(({ column, part }) => indexTargetText(column.name, part)).join(", ")}`)
+    throw new ConfigurationError(
+      `failed to retrieve target column for: ${targets.map(({ column, part }) => indexTargetText(column.name, part)).join(", ")}`,
+    )
   }
   const { type, kind, reversed } = target.column
   if (isMultiCell(type)) throw new ConfigurationError("complex columns are not yet supported by SASI")
@@ -24,31 +26,44 @@ export function checkSasi(targets: readonly Target[], options: SasiOptions): voi
   const mode = sasiMode(options)
   if (mode === undefined) throw new ConfigurationError(`Incorrect index mode: ${options["mode"] ?? ""}`)
   const memory = options["max_compaction_flush_memory_in_mb"]
-  if (memory !== undefined && !/^[+-]?\d{1,18}$/.test(memory)) throw new ConfigurationError(`Failed to validate custom indexer options: {max_compaction_flush_memory_in_mb=${memory}}`)
+  if (memory !== undefined && !/^[+-]?\d{1,18}$/.test(memory))
+    throw new ConfigurationError(
+      `Failed to validate custom indexer options: {max_compaction_flush_memory_in_mb=${memory}}`,
+    )
   if (mode !== "SPARSE") return
-  if (sasiIndex(options, type, reversed).isLiteral) throw new ConfigurationError("SPARSE mode is only supported on non-literal columns.")
+  if (sasiIndex(options, type, reversed).isLiteral)
+    throw new ConfigurationError("SPARSE mode is only supported on non-literal columns.")
   if (isAnalyzed(options)) throw new ConfigurationError("SPARSE mode doesn't support analyzers.")
 }
 
 function checkAnalyzer(options: SasiOptions, type: CqlType, isReversed: boolean): void {
   const name = options["analyzer_class"]
   if (name !== undefined) {
-    if (!Object.values<string>(SASI_ANALYZERS).includes(name)) throw new ConfigurationError(`Invalid analyzer class option specified [${name}]`)
+    if (!Object.values<string>(SASI_ANALYZERS).includes(name))
+      throw new ConfigurationError(`Invalid analyzer class option specified [${name}]`)
     const isText = type.kind === "native" && (type.name === "text" || type.name === "ascii") && !isReversed
-    if (name !== SASI_ANALYZERS.none && !isText) throw new ConfigurationError(`${name.slice(name.lastIndexOf(".") + 1)} does not support type ${typeName(type)}`)
+    if (name !== SASI_ANALYZERS.none && !isText)
+      throw new ConfigurationError(`${name.slice(name.lastIndexOf(".") + 1)} does not support type ${typeName(type)}`)
   }
   const areBoth = (lower: string, upper: string): boolean => isTrue(options[lower]) && isTrue(options[upper])
   switch (name) {
     case SASI_ANALYZERS.nonTokenizing:
-      if (options["case_sensitive"] !== undefined && (options["normalize_lowercase"] ?? options["normalize_uppercase"]) !== undefined) {
-        throw new ConfigurationError("case_sensitive option cannot be specified together with either normalize_lowercase or normalize_uppercase")
+      if (
+        options["case_sensitive"] !== undefined &&
+        (options["normalize_lowercase"] ?? options["normalize_uppercase"]) !== undefined
+      ) {
+        throw new ConfigurationError(
+          "case_sensitive option cannot be specified together with either normalize_lowercase or normalize_uppercase",
+        )
       }
       if (areBoth("normalize_lowercase", "normalize_uppercase")) throw new ConfigurationError(ONE_CASE)
       return
     case SASI_ANALYZERS.delimiter:
-      if ((options["delimiter"] ?? ",").length !== 1) throw new ConfigurationError(`Only single character delimiters supported, was ${options["delimiter"] ?? ""}`)
+      if ((options["delimiter"] ?? ",").length !== 1)
+        throw new ConfigurationError(`Only single character delimiters supported, was ${options["delimiter"] ?? ""}`)
       return
     default:
-      if (isAnalyzed(options) && areBoth("tokenization_normalize_lowercase", "tokenization_normalize_uppercase")) throw new ConfigurationError(ONE_CASE)
+      if (isAnalyzed(options) && areBoth("tokenization_normalize_lowercase", "tokenization_normalize_uppercase"))
+        throw new ConfigurationError(ONE_CASE)
   }
 }

@@ -6,7 +6,14 @@ import type { SchemaStatement } from "../language/ast-schema.ts"
 import type { FunctionName, TypeNode } from "../language/ast-terms.ts"
 import { resolveType } from "../values/types.ts"
 import type { SchemaNeed } from "../permissions/need.ts"
-import { ALL_KEYSPACES, allFunctionsResource, allTablesResource, functionResource, keyspaceResource, tableResource } from "../permissions/resources.ts"
+import {
+  ALL_KEYSPACES,
+  allFunctionsResource,
+  allTablesResource,
+  functionResource,
+  keyspaceResource,
+  tableResource,
+} from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
 interface Site {
@@ -21,7 +28,9 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
   if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]
   const keyspace = keyspaceOf(statement) ?? site.keyspace
   if (keyspace === null || !site.descriptor.keyspaces.some(({ name }) => name === keyspace)) return []
-  const table = (permission: Permission, name: string): SchemaNeed[] => [{ permission, resource: tableResource(keyspace, name) }]
+  const table = (permission: Permission, name: string): SchemaNeed[] => [
+    { permission, resource: tableResource(keyspace, name) },
+  ]
   const allTables = (permission: Permission): SchemaNeed[] => [{ permission, resource: allTablesResource(keyspace) }]
   switch (statement.kind) {
     case "alterKeyspace":
@@ -43,7 +52,9 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
       return table("ALTER", statement.table.name)
     case "createView": {
       const from = statement.join === undefined ? [statement.baseTable] : [statement.baseTable, statement.join.table]
-      return from.flatMap(({ name }) => baseTables(site.schema, keyspace, name) ?? name).flatMap((name) => table("ALTER", name))
+      return from
+        .flatMap(({ name }) => baseTables(site.schema, keyspace, name) ?? name)
+        .flatMap((name) => table("ALTER", name))
     }
     case "dropIndex": {
       const base = indexedTable(site.schema, keyspace, statement.index.name)
@@ -53,7 +64,13 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
     case "dropView":
       return (baseTables(site.schema, keyspace, statement.view.name) ?? []).flatMap((name) => table("ALTER", name))
     case "createFunction":
-      return functionNeeds(statement.function, statement.orReplace, statement.arguments.map(({ type }) => type), keyspace, site)
+      return functionNeeds(
+        statement.function,
+        statement.orReplace,
+        statement.arguments.map(({ type }) => type),
+        keyspace,
+        site,
+      )
     case "createAggregate":
       return functionNeeds(statement.aggregate, statement.orReplace, statement.argumentTypes, keyspace, site)
     case "dropFunction":
@@ -95,7 +112,11 @@ function keyspaceOf(statement: Exclude<SchemaStatement, { kind: "createKeyspace"
 }
 
 function indexedTable(schema: Schema, keyspace: string, index: string): string | null {
-  return [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].find(({ indexes }) => indexes.some(({ name }) => name === index))?.name ?? null
+  return (
+    [...(schema.keyspaces.get(keyspace)?.tables.values() ?? [])].find(({ indexes }) =>
+      indexes.some(({ name }) => name === index),
+    )?.name ?? null
+  )
 }
 
 /** Null: there is no such view. */
@@ -106,19 +127,37 @@ function baseTables(schema: Schema, keyspace: string, view: string): string[] | 
 
 type UserFunction = FunctionDescriptor | AggregateDescriptor
 
-function functionNeeds(name: FunctionName, orReplace: boolean, types: readonly TypeNode[], keyspace: string, site: Site): SchemaNeed[] {
+function functionNeeds(
+  name: FunctionName,
+  orReplace: boolean,
+  types: readonly TypeNode[],
+  keyspace: string,
+  site: Site,
+): SchemaNeed[] {
   const known = orReplace ? matching(name, types, keyspace, site)[0] : undefined
   if (known === undefined) return [{ permission: "CREATE", resource: allFunctionsResource(keyspace) }]
   return [{ permission: "ALTER", resource: functionResource(keyspace, known.name, known.argumentTypes) }]
 }
 
 function dropNeeds(name: FunctionName, types: readonly TypeNode[] | null, keyspace: string, site: Site): SchemaNeed[] {
-  return matching(name, types, keyspace, site).map((each) => ({ permission: "DROP", resource: functionResource(keyspace, each.name, each.argumentTypes) }))
+  return matching(name, types, keyspace, site).map((each) => ({
+    permission: "DROP",
+    resource: functionResource(keyspace, each.name, each.argumentTypes),
+  }))
 }
 
-function matching({ name }: FunctionName, types: readonly TypeNode[] | null, keyspaceName: string, { schema }: Site): UserFunction[] {
+function matching(
+  { name }: FunctionName,
+  types: readonly TypeNode[] | null,
+  keyspaceName: string,
+  { schema }: Site,
+): UserFunction[] {
   const keyspace = schema.keyspaces.get(keyspaceName)
   if (keyspace === undefined) return []
-  const wanted = types?.map((type) => typeName(resolveType(type, { keyspace: keyspaceName, types: keyspace.types }))).join()
-  return [...keyspace.functions, ...keyspace.aggregates].filter((each) => each.name === name && (wanted === undefined || each.argumentTypes.map(typeName).join() === wanted))
+  const wanted = types
+    ?.map((type) => typeName(resolveType(type, { keyspace: keyspaceName, types: keyspace.types })))
+    .join()
+  return [...keyspace.functions, ...keyspace.aggregates].filter(
+    (each) => each.name === name && (wanted === undefined || each.argumentTypes.map(typeName).join() === wanted),
+  )
 }

@@ -19,10 +19,15 @@ import { createTrigger, dropTrigger } from "./triggers.ts"
 import { createView } from "./view.ts"
 
 /** `keyspace`: the session's; `functions`: what runs the bodies of functions. Throws RequestErrors. */
-export function compileSchemaStatement(statement: SchemaStatement, keyspace: string | null, functions: FunctionContext): SchemaPlan {
+export function compileSchemaStatement(
+  statement: SchemaStatement,
+  keyspace: string | null,
+  functions: FunctionContext,
+): SchemaPlan {
   const transform = transformOf(statement, keyspace, functions)
   return {
-    kind: "schema", needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),
+    kind: "schema",
+    needs: (schema, descriptor) => schemaNeeds(statement, { schema, descriptor, keyspace }),
     withoutProperties: (names) => compileSchemaStatement(withoutProperties(statement, names), keyspace, functions),
     transform: (schema, descriptor, ...rest) => {
       const outcome = transform(schema, descriptor, ...rest)
@@ -33,20 +38,32 @@ export function compileSchemaStatement(statement: SchemaStatement, keyspace: str
 }
 
 function withoutProperties(statement: SchemaStatement, names: readonly string[]): SchemaStatement {
-  const without = <T extends { readonly properties: readonly { readonly name: string }[] }>(node: T): T =>
-    ({ ...node, properties: node.properties.filter(({ name }) => !names.includes(name)) })
+  const without = <T extends { readonly properties: readonly { readonly name: string }[] }>(node: T): T => ({
+    ...node,
+    properties: node.properties.filter(({ name }) => !names.includes(name)),
+  })
   const { kind } = statement
-  if (kind === "alterTable" && statement.alteration.kind === "options") return { ...statement, alteration: without(statement.alteration) }
+  if (kind === "alterTable" && statement.alteration.kind === "options")
+    return { ...statement, alteration: without(statement.alteration) }
   return kind === "createTable" || kind === "createView" || kind === "alterView" ? without(statement) : statement
 }
 
 /** What alters nothing is no event. */
 function withoutNothing(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
-  if (outcome.event?.change !== "UPDATED" || outcome.next.nextTableId !== before.nextTableId || schemaVersion(outcome.next) !== schemaVersion(before)) return outcome
+  if (
+    outcome.event?.change !== "UPDATED" ||
+    outcome.next.nextTableId !== before.nextTableId ||
+    schemaVersion(outcome.next) !== schemaVersion(before)
+  )
+    return outcome
   return { ...outcome, next: before, event: null }
 }
 
-function transformOf(statement: SchemaStatement, keyspace: string | null, functions: FunctionContext): SchemaPlan["transform"] {
+function transformOf(
+  statement: SchemaStatement,
+  keyspace: string | null,
+  functions: FunctionContext,
+): SchemaPlan["transform"] {
   switch (statement.kind) {
     case "createKeyspace":
       return createKeyspace(statement)

@@ -25,7 +25,10 @@ function simplePolicy(text: string): string | null {
   const percentile = PERCENTILE.exec(text)?.[1]
   if (percentile !== undefined) {
     const value = Number(percentile)
-    if (value <= 0 || value >= 100) throw new ConfigurationError(`Invalid value ${text} for PERCENTILE option 'speculative_retry': must be between (0.0 and 100.0)`)
+    if (value <= 0 || value >= 100)
+      throw new ConfigurationError(
+        `Invalid value ${text} for PERCENTILE option 'speculative_retry': must be between (0.0 and 100.0)`,
+      )
     return `${Number(value.toFixed(4))}p`
   }
   const fixed = FIXED.exec(text)?.[1]

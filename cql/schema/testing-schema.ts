@@ -14,7 +14,10 @@ export class SchemaSandbox {
   keyspace: string | null = "ks"
   cluster: ClusterShape | undefined = undefined
   nowMicros = 1_700_000_000_000_000
-  functions: FunctionContext = { nowMicros: () => this.nowMicros, randomBytes: () => assert(false, "schema statements draw nothing at random") as never }
+  functions: FunctionContext = {
+    nowMicros: () => this.nowMicros,
+    randomBytes: () => assert(false, "schema statements draw nothing at random") as never,
+  }
   #uuids = 0
 
   get schema(): Schema {
@@ -31,7 +34,9 @@ export class SchemaSandbox {
   }
 
   table(name: string, keyspace = "ks"): TableDescriptor {
-    const table = this.descriptor.keyspaces.find((each) => each.name === keyspace)?.tables.find((each) => each.name === name)
+    const table = this.descriptor.keyspaces
+      .find((each) => each.name === keyspace)
+      ?.tables.find((each) => each.name === name)
     assert(table !== undefined, `table ${keyspace}.${name} exists`)
     return table
   }

@@ -22,6 +22,8 @@ export function dropTrigger(statement: DropTriggerStatement, session: string | n
   return (schema, descriptor) => {
     checkModifiable(schema, descriptor, keyspaceName, `ALTER <table ${keyspaceName}.${statement.table.name}>`)
     if (statement.ifExists) return unchanged(descriptor)
-    throw new InvalidRequestError(`Trigger '${statement.trigger}' on '${keyspaceName}.${statement.table.name}' doesn't exist`)
+    throw new InvalidRequestError(
+      `Trigger '${statement.trigger}' on '${keyspaceName}.${statement.table.name}' doesn't exist`,
+    )
   }
 }

@@ -38,7 +38,8 @@ export function withoutLongKeys(schema: SchemaDescriptor): SchemaDescriptor {
 
 /** Marks the tables for which `keeps` holds, and their views, which are searched for the values of their tables. */
 function markVectors(
-  tables: readonly TableDescriptor[], keeps: (table: TableDescriptor) => boolean,
+  tables: readonly TableDescriptor[],
+  keeps: (table: TableDescriptor) => boolean,
 ): TableDescriptor[] {
   const keeping = new Set<TableId | undefined>()
   for (const table of tables) if (table.view === null && keeps(table)) keeping.add(table.id)

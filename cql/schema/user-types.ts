@@ -1,14 +1,29 @@
 // CREATE, ALTER and DROP TYPE. Descriptors hold user types in full wherever they are used, so that a change of one is a
 // change of every table and type that uses it.
 import type { CqlType } from "../../data/cql-type.ts"
-import type { ColumnDescriptor, KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TypeDescriptor } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+  TypeDescriptor,
+} from "../../data/schema.ts"
 import { RESERVED_TYPE_NAMES } from "../language/reserved-words.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { TypeNode } from "../language/ast-terms.ts"
 import type { AlterTypeStatement, CreateTypeStatement, DropTypeStatement, TypeField } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"
 import { checkNameSize } from "./columns.ts"
-import { changed, checkModifiable, findKeyspace, keyspaceOf, typeScope, unchanged, withKeyspace, withType } from "./edit.ts"
+import {
+  changed,
+  checkModifiable,
+  findKeyspace,
+  keyspaceOf,
+  typeScope,
+  unchanged,
+  withKeyspace,
+  withType,
+} from "./edit.ts"
 import { referencesUserType, replaceUserType, resolveType, typeNodeText } from "../values/types.ts"
 import { checkTypeChange } from "./view-dependencies.ts"
 
@@ -36,7 +51,13 @@ export function createType(statement: CreateTypeStatement, session: string | nul
       seen.add(field.name)
     }
     const fields = statement.fields.map((field) => resolveField(field, keyspace))
-    return changed(withKeyspace(descriptor, withType(keyspace, { name, fields })), "CREATED", "TYPE", keyspaceName, name)
+    return changed(
+      withKeyspace(descriptor, withType(keyspace, { name, fields })),
+      "CREATED",
+      "TYPE",
+      keyspaceName,
+      name,
+    )
   }
 }
 
@@ -69,7 +90,11 @@ export function alterType(statement: AlterTypeStatement, session: string | null)
   }
 }
 
-function alteredFields(alteration: AlterTypeStatement["alteration"], type: TypeDescriptor, keyspace: KeyspaceDescriptor): readonly Field[] {
+function alteredFields(
+  alteration: AlterTypeStatement["alteration"],
+  type: TypeDescriptor,
+  keyspace: KeyspaceDescriptor,
+): readonly Field[] {
   switch (alteration.kind) {
     case "add":
       return fieldsWith(alteration.field, alteration.ifNotExists, type, keyspace)
@@ -80,17 +105,28 @@ function alteredFields(alteration: AlterTypeStatement["alteration"], type: TypeD
   }
 }
 
-function fieldsWith(field: TypeField, ifNotExists: boolean, type: TypeDescriptor, keyspace: KeyspaceDescriptor): readonly Field[] {
+function fieldsWith(
+  field: TypeField,
+  ifNotExists: boolean,
+  type: TypeDescriptor,
+  keyspace: KeyspaceDescriptor,
+): readonly Field[] {
   if (type.fields.some(({ name }) => name === field.name)) {
     if (ifNotExists) return type.fields
-    throw new InvalidRequestError(`Cannot add field ${field.name} to type ${keyspace.name}.${type.name}: a field with name ${field.name} already exists`)
+    throw new InvalidRequestError(
+      `Cannot add field ${field.name} to type ${keyspace.name}.${type.name}: a field with name ${field.name} already exists`,
+    )
   }
   const added = resolveField(field, keyspace)
   if (referencesUserType(added.type, keyspace.name, type.name)) {
-    throw new InvalidRequestError(`Cannot add new field ${field.name} of type ${typeNodeText(qualified(field.type, keyspace.name))} to user type ${keyspace.name}.${type.name} as it would create a circular reference`)
+    throw new InvalidRequestError(
+      `Cannot add new field ${field.name} of type ${typeNodeText(qualified(field.type, keyspace.name))} to user type ${keyspace.name}.${type.name} as it would create a circular reference`,
+    )
   }
   if (type.fields.length >= MAX_FIELDS) {
-    throw new InvalidRequestError(`Cannot add new field ${field.name} to type ${type.name}: maximum number of fields reached`)
+    throw new InvalidRequestError(
+      `Cannot add new field ${field.name} to type ${type.name}: maximum number of fields reached`,
+    )
   }
   const inKeys = tablesWithKey(keyspace, type.name)
   if (inKeys.length > 0) {
@@ -132,7 +168,12 @@ function tablesWithKey(keyspace: KeyspaceDescriptor, type: string): string[] {
   return keyspace.tables.filter(uses).map((table) => `${keyspace.name}.${table.name}`)
 }
 
-function renamedFields(renames: readonly { readonly from: string; readonly to: string }[], ifExists: boolean, type: TypeDescriptor, keyspace: string): readonly Field[] {
+function renamedFields(
+  renames: readonly { readonly from: string; readonly to: string }[],
+  ifExists: boolean,
+  type: TypeDescriptor,
+  keyspace: string,
+): readonly Field[] {
   const fields = [...type.fields]
   // Two fields may share a name between renames; the first of them is meant.
   const indexes = new Map(fields.map(({ name }, index) => [name, [index]]))
@@ -145,7 +186,10 @@ function renamedFields(renames: readonly { readonly from: string; readonly to: s
       throw new InvalidRequestError(`Unkown field ${from} in user type ${keyspace}.${type.name}`)
     }
     fields[index] = { ...(fields[index] as Field), name: to }
-    indexes.set(to, [...(indexes.get(to) ?? []), index].sort((a, b) => a - b))
+    indexes.set(
+      to,
+      [...(indexes.get(to) ?? []), index].sort((a, b) => a - b),
+    )
   }
   const names = new Set<string>()
   for (const { name } of fields) {
@@ -157,31 +201,61 @@ function renamedFields(renames: readonly { readonly from: string; readonly to: s
 
 /** The keyspace with the type in its new form, in every type and table. */
 function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescriptor): KeyspaceDescriptor {
-  const types = keyspace.types.map((type) => (type.name === changedType.name ? changedType : withFields(type, keyspace.name, changedType)))
+  const types = keyspace.types.map((type) =>
+    type.name === changedType.name ? changedType : withFields(type, keyspace.name, changedType),
+  )
   // Types may hold other types that hold the changed one: what a table holds is replaced from the innermost outwards.
   const replace = (type: CqlType): CqlType => replaceUserType(type, keyspace.name, changedType)
   const tables = keyspace.tables.map((table) => {
     const typesOf = ({ type, mask }: ColumnDescriptor): readonly CqlType[] => [type, ...(mask?.argumentTypes ?? [])]
     const { view } = table
     const all = [...table.columns, ...(view?.join?.columns ?? [])]
-    if (!all.some((column) => typesOf(column).some((type) => referencesUserType(type, keyspace.name, changedType.name)))) return table
+    if (
+      !all.some((column) => typesOf(column).some((type) => referencesUserType(type, keyspace.name, changedType.name)))
+    )
+      return table
     const replaced = (column: ColumnDescriptor): ColumnDescriptor => {
       const { type, mask } = column
-      return { ...column, type: replace(type), ...(mask === undefined ? {} : { mask: { ...mask, argumentTypes: mask.argumentTypes.map(replace) } }) }
+      return {
+        ...column,
+        type: replace(type),
+        ...(mask === undefined ? {} : { mask: { ...mask, argumentTypes: mask.argumentTypes.map(replace) } }),
+      }
     }
     const join = view?.join === undefined ? {} : { join: { ...view.join, columns: view.join.columns.map(replaced) } }
-    const groups = view?.groups === undefined ? {} : { groups: { ...view.groups, columns: view.groups.columns.map(replaced) } }
-    return { ...table, columns: table.columns.map(replaced), view: view === null ? null : { ...view, ...join, ...groups } }
+    const groups =
+      view?.groups === undefined ? {} : { groups: { ...view.groups, columns: view.groups.columns.map(replaced) } }
+    return {
+      ...table,
+      columns: table.columns.map(replaced),
+      view: view === null ? null : { ...view, ...join, ...groups },
+    }
   })
-  const functions = keyspace.functions?.map((each) => ({ ...each, argumentTypes: each.argumentTypes.map(replace), returnType: replace(each.returnType) }))
-  const aggregates = keyspace.aggregates?.map((each) => ({
-    ...each, argumentTypes: each.argumentTypes.map(replace), returnType: replace(each.returnType), stateType: replace(each.stateType),
+  const functions = keyspace.functions?.map((each) => ({
+    ...each,
+    argumentTypes: each.argumentTypes.map(replace),
+    returnType: replace(each.returnType),
   }))
-  return { ...keyspace, types, tables, ...(functions === undefined ? {} : { functions }), ...(aggregates === undefined ? {} : { aggregates }) }
+  const aggregates = keyspace.aggregates?.map((each) => ({
+    ...each,
+    argumentTypes: each.argumentTypes.map(replace),
+    returnType: replace(each.returnType),
+    stateType: replace(each.stateType),
+  }))
+  return {
+    ...keyspace,
+    types,
+    tables,
+    ...(functions === undefined ? {} : { functions }),
+    ...(aggregates === undefined ? {} : { aggregates }),
+  }
 }
 
 function withFields(type: TypeDescriptor, keyspace: string, changedType: TypeDescriptor): TypeDescriptor {
-  return { ...type, fields: type.fields.map((field) => ({ ...field, type: replaceUserType(field.type, keyspace, changedType) })) }
+  return {
+    ...type,
+    fields: type.fields.map((field) => ({ ...field, type: replaceUserType(field.type, keyspace, changedType) })),
+  }
 }
 
 export function dropType(statement: DropTypeStatement, session: string | null): Transform {
@@ -195,10 +269,14 @@ export function dropType(statement: DropTypeStatement, session: string | null): 
       throw new InvalidRequestError(`Type '${keyspaceName}.${name}' doesn't exist`)
     }
     const { keyspace } = found
-    const types = keyspace.types.filter((type) => type.name !== name && type.fields.some((field) => referencesUserType(field.type, keyspaceName, name)))
+    const types = keyspace.types.filter(
+      (type) => type.name !== name && type.fields.some((field) => referencesUserType(field.type, keyspaceName, name)),
+    )
     refuseUsed(keyspaceName, name, "functions", functionsWith(keyspace, name))
     refuseUsed(keyspaceName, name, "user types", types)
-    const tables = keyspace.tables.filter((table) => table.columns.some((column) => referencesUserType(column.type, keyspaceName, name)))
+    const tables = keyspace.tables.filter((table) =>
+      table.columns.some((column) => referencesUserType(column.type, keyspaceName, name)),
+    )
     refuseUsed(keyspaceName, name, "tables", tables)
     const next = { ...keyspace, types: keyspace.types.filter((type) => type.name !== name) }
     return changed(withKeyspace(descriptor, next), "DROPPED", "TYPE", keyspaceName, name)
@@ -206,20 +284,27 @@ export function dropType(statement: DropTypeStatement, session: string | null): 
 }
 
 function functionsWith(keyspace: KeyspaceDescriptor, type: string): { readonly name: string }[] {
-  const uses = (types: readonly CqlType[]): boolean => types.some((each) => referencesUserType(each, keyspace.name, type))
+  const uses = (types: readonly CqlType[]): boolean =>
+    types.some((each) => referencesUserType(each, keyspace.name, type))
   return [
     ...(keyspace.functions ?? []).filter(({ argumentTypes, returnType }) => uses([...argumentTypes, returnType])),
-    ...(keyspace.aggregates ?? []).filter(({ argumentTypes, returnType, stateType }) => uses([...argumentTypes, returnType, stateType])),
+    ...(keyspace.aggregates ?? []).filter(({ argumentTypes, returnType, stateType }) =>
+      uses([...argumentTypes, returnType, stateType]),
+    ),
   ].map(({ name }) => ({ name: `${keyspace.name}.${name}` }))
 }
 
 function refuseUsed(keyspace: string, type: string, what: string, users: readonly { readonly name: string }[]): void {
   if (users.length === 0) return
-  throw new InvalidRequestError(`Cannot drop user type '${keyspace}.${type}' as it is still used by ${what} ${users.map((user) => user.name).join(", ")}`)
+  throw new InvalidRequestError(
+    `Cannot drop user type '${keyspace}.${type}' as it is still used by ${what} ${users.map((user) => user.name).join(", ")}`,
+  )
 }
 
 function existingType(
-  descriptor: SchemaDescriptor, keyspaceName: string, name: string,
+  descriptor: SchemaDescriptor,
+  keyspaceName: string,
+  name: string,
 ): { readonly keyspace: KeyspaceDescriptor; readonly type: TypeDescriptor } | null {
   const keyspace = findKeyspace(descriptor, keyspaceName)
   const type = keyspace?.types.find((each) => each.name === name)

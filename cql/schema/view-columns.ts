@@ -46,13 +46,21 @@ export class ViewColumns {
     const filtered = new Set(where.filters.map(({ column }) => column))
     const newKeyColumns = source.evidenceOf(keyColumns)
     const evidence = new Set(newKeyColumns)
-    const filterColumns = base.regulars
-      .filter((column) => filtered.has(column.id) && !evidence.has(column) && !isMultiCell(column.type))
+    const filterColumns = base.regulars.filter(
+      (column) => filtered.has(column.id) && !evidence.has(column) && !isMultiCell(column.type),
+    )
     const key = new Set(this.#key)
     const values = [...columns.values()].filter((column) => !key.has(column)).sort((a, b) => (a.name < b.name ? -1 : 1))
-    const selected = values.filter(({ id }) => source.computation(id) === null).map((column) => this.#hold(column, null))
+    const selected = values
+      .filter(({ id }) => source.computation(id) === null)
+      .map((column) => this.#hold(column, null))
     const context = [...newKeyColumns, ...filterColumns].map((column) => this.#hold(column, "context"))
-    const holders = new Map([...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [pair.base, pair.view]))
+    const holders = new Map(
+      [...context, ...selected, ...keyColumns.map((id, view) => ({ base: id, view }))].map((pair) => [
+        pair.base,
+        pair.view,
+      ]),
+    )
     for (const { id, name, type } of values) {
       const computation = source.computation(id)
       if (computation === null) continue
@@ -64,8 +72,9 @@ export class ViewColumns {
       const sources = computation.sources.map((each) => holders.get(each) as ColumnId)
       this.#add({ name, type, hidden: null, computed: { text: computation.text, sources } })
     }
-    const unselected = base.regulars
-      .filter(({ id }) => !holders.has(id) && (newKeyColumns.length === 0 || filtered.has(id)))
+    const unselected = base.regulars.filter(
+      ({ id }) => !holders.has(id) && (newKeyColumns.length === 0 || filtered.has(id)),
+    )
     const computed = [...new Set([...keyColumns, ...filtered])].flatMap((id) => source.computation(id) ?? [])
     return {
       baseTable: base.id,
@@ -91,7 +100,17 @@ export class ViewColumns {
 
   #add(column: Pick<ColumnDescriptor, "name" | "type" | "hidden" | "computed">): ColumnId {
     const { name, type, ...rest } = column
-    return this.columns.push({ id: this.columns.length, name, type, kind: "regular", position: -1, reversed: false, ...rest }) - 1
+    return (
+      this.columns.push({
+        id: this.columns.length,
+        name,
+        type,
+        kind: "regular",
+        position: -1,
+        reversed: false,
+        ...rest,
+      }) - 1
+    )
   }
 }
 

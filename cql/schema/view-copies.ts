@@ -5,7 +5,12 @@
 // hidden, dropped and authorized with it. A join with a stored right side has a copy of each part, the left one first.
 // Copies have table ids of their own, but share the view's UUID, which is all that clients know of its identity.
 import type {
-  KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId, ViewCopy, ViewDescriptor,
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+  TableId,
+  ViewCopy,
+  ViewDescriptor,
 } from "../../data/schema.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 import { storedParts } from "./view-dependencies.ts"
@@ -75,14 +80,25 @@ export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescripto
     const maintenance = visible?.maintenance
     return { ...part, name, view: maintenance === undefined ? view : { ...view, maintenance } }
   })
-  return withSwitchedView(keyspace, current, renumbered(shown, shown.map(({ id }) => id)))
+  return withSwitchedView(
+    keyspace,
+    current,
+    renumbered(
+      shown,
+      shown.map(({ id }) => id),
+    ),
+  )
 }
 
 /** For a schema whose views have no rows yet: all of them under the current rules, and without copies. */
 export function withAllViewsCurrent(schema: SchemaDescriptor): SchemaDescriptor {
   const keyspaces = schema.keyspaces.map((keyspace) => {
     const views = keyspace.tables.filter(({ view }) => view !== null)
-    return withReplaced(keyspace, views, visibleViews(keyspace).flatMap((view) => withCurrentRules(keyspace, view)))
+    return withReplaced(
+      keyspace,
+      views,
+      visibleViews(keyspace).flatMap((view) => withCurrentRules(keyspace, view)),
+    )
   })
   return { ...schema, keyspaces }
 }

@@ -10,35 +10,53 @@ import { rowKeyOf } from "./view-source.ts"
 export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const plain = (name: string): Selector => selectorOf(columnNode(name), name)
   const given = statement.selectors ?? from.columns.map(({ name }) => plain(name))
-  const aliases = new Map(given.toReversed().flatMap(({ selectable, alias }) =>
-    (selectable.kind === "column" ? [[selectable.name, alias] as const] : [])))
+  const aliases = new Map(
+    given
+      .toReversed()
+      .flatMap(({ selectable, alias }) => (selectable.kind === "column" ? [[selectable.name, alias] as const] : [])),
+  )
   const selected = new Set(given.map(selectorName))
   const nameInView = (name: string): string => aliases.get(name) ?? name
   const meant = (names: readonly string[]): string[] =>
     names.map((name) => (selected.has(name) ? name : nameInView(name)))
   const { partitionKey, clustering } = statement.primaryKey
-  const primaryKey = correctedKey({ partitionKey: meant(partitionKey), clustering: meant(clustering) }, rowKeyOf(from).map(nameInView))
+  const primaryKey = correctedKey(
+    { partitionKey: meant(partitionKey), clustering: meant(clustering) },
+    rowKeyOf(from).map(nameInView),
+  )
   if (statement.selectors === null && from.statics.length === 0) return { ...statement, primaryKey }
   const unselected = [...primaryKey.partitionKey, ...primaryKey.clustering].filter((name) => !selected.has(name))
   const isStatic = (name: string): boolean => from.columnByName.get(name)?.kind === "static"
-  const selectors = [...given, ...unselected.map(plain)].filter(({ selectable }) => !columnsIn(selectable).some(isStatic))
+  const selectors = [...given, ...unselected.map(plain)].filter(
+    ({ selectable }) => !columnsIn(selectable).some(isStatic),
+  )
   return { ...statement, primaryKey, selectors }
 }
 
-function correctedKey({ partitionKey, clustering }: PrimaryKeyDefinition, baseKey: readonly string[]): PrimaryKeyDefinition {
+function correctedKey(
+  { partitionKey, clustering }: PrimaryKeyDefinition,
+  baseKey: readonly string[],
+): PrimaryKeyDefinition {
   const partition = new Set(partitionKey)
   const others = [...new Set([...clustering, ...baseKey])].filter((name) => !partition.has(name))
   return { partitionKey: [...partition], clustering: others }
 }
 
 /** The statement, without its options. */
-export function viewText({ view, selectors, baseTable, primaryKey }: CreateViewStatement, { whereClause }: ViewDescriptor): string {
-  const written = ({ keyspace, name }: CreateViewStatement["view"]): string => (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
+export function viewText(
+  { view, selectors, baseTable, primaryKey }: CreateViewStatement,
+  { whereClause }: ViewDescriptor,
+): string {
+  const written = ({ keyspace, name }: CreateViewStatement["view"]): string =>
+    (keyspace === null ? "" : `${quoteIdentifier(keyspace)}.`) + quoteIdentifier(name)
   const list = (names: readonly string[]): string => names.map(quoteIdentifier).join(", ")
   const { partitionKey, clustering } = primaryKey
   const partition = partitionKey.length === 1 ? list(partitionKey) : `(${list(partitionKey)})`
   const key = clustering.length === 0 ? partition : `${partition}, ${list(clustering)}`
-  const selection = selectors === null ? "*" : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
+  const selection =
+    selectors === null
+      ? "*"
+      : selectors.map(({ text, alias }) => (alias === null ? text : `${text} AS ${quoteIdentifier(alias)}`)).join(", ")
   const where = whereClause === "" ? "" : ` WHERE ${whereClause}`
   return `CREATE MATERIALIZED VIEW ${written(view)} AS SELECT ${selection} FROM ${written(baseTable)}${where} PRIMARY KEY (${key})`
 }

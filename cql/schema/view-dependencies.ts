@@ -1,6 +1,12 @@
 // What ALTER and DROP must see to because a view with a written definition stands on what they change.
 import type {
-  ColumnDescriptor, Computation, KeyspaceDescriptor, TableDescriptor, TableId, TypeDescriptor, ViewDescriptor,
+  ColumnDescriptor,
+  Computation,
+  KeyspaceDescriptor,
+  TableDescriptor,
+  TableId,
+  TypeDescriptor,
+  ViewDescriptor,
 } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -11,13 +17,19 @@ import { referencesUserType } from "../values/types.ts"
 import { nodesIn, parseExpression } from "../select/expression-tree.ts"
 
 /** The views that read the table, joins by their own descriptors and not by their hidden sides. `column`: only those that read it. */
-export function dependentViews(keyspace: KeyspaceDescriptor, table: TableDescriptor, column?: ColumnDescriptor): TableDescriptor[] {
+export function dependentViews(
+  keyspace: KeyspaceDescriptor,
+  table: TableDescriptor,
+  column?: ColumnDescriptor,
+): TableDescriptor[] {
   const reads = (view: ViewDescriptor): boolean => {
     // Selected, compared, or watched: a row may be in the view because of this column alone.
     const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
     const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
     if (column === undefined) return held !== null || joined !== null
-    return (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
+    return (
+      (held ?? []).some(({ base }) => base === column.id) || (joined ?? []).some(({ stored }) => stored === column.id)
+    )
   }
   const ids = keyspace.tables.flatMap(({ id, view }) => (view !== null && reads(view) ? [view.partOf ?? id] : []))
   return keyspace.tables.filter(({ id }) => ids.includes(id))
@@ -45,18 +57,32 @@ export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): 
 
 /** Before a view is dropped. Throws InvalidRequestError. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
-  const names = keyspace.tables.filter(({ view }) => view?.written?.from === id && view.copy === undefined)
+  const names = keyspace.tables
+    .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
     .map(({ name }) => name)
   if (names.length === 0) return
-  throw new InvalidRequestError(`Cannot drop a materialized view when materialized views still depend on it (${names.join(", ")})`)
+  throw new InvalidRequestError(
+    `Cannot drop a materialized view when materialized views still depend on it (${names.join(", ")})`,
+  )
 }
 
 /** Before a table gets a column of this name, which would take the place of an alias in a WHERE clause. Throws InvalidRequestError. */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
   const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
-    if (view?.written === undefined || view.join !== undefined || view.whereClause === "" || !isFollowing(view.written.from)) continue
-    if (!parseWhere(new TokenStream(view.whereClause)).some((relation) => "column" in relation && relation.column === column)) continue
+    if (
+      view?.written === undefined ||
+      view.join !== undefined ||
+      view.whereClause === "" ||
+      !isFollowing(view.written.from)
+    )
+      continue
+    if (
+      !parseWhere(new TokenStream(view.whereClause)).some(
+        (relation) => "column" in relation && relation.column === column,
+      )
+    )
+      continue
     throw new InvalidRequestError(
       `Cannot name a column ${quoteIdentifier(column)}: materialized view ${name} has a condition on an alias of that name`,
     )
@@ -64,9 +90,14 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
 }
 
 /** Before a user type gets these fields: no computation may lose a field, and no stored key may change. Throws InvalidRequestError. */
-export function checkTypeChange(keyspace: KeyspaceDescriptor, type: TypeDescriptor, fields: TypeDescriptor["fields"]): void {
+export function checkTypeChange(
+  keyspace: KeyspaceDescriptor,
+  type: TypeDescriptor,
+  fields: TypeDescriptor["fields"],
+): void {
   const renamed = type.fields.filter(({ name }, index) => fields[index]?.name !== name).map(({ name }) => name)
-  const uses = ({ type: used }: Pick<ColumnDescriptor, "type">): boolean => referencesUserType(used, keyspace.name, type.name)
+  const uses = ({ type: used }: Pick<ColumnDescriptor, "type">): boolean =>
+    referencesUserType(used, keyspace.name, type.name)
   const nodesOver = (columns: readonly ColumnDescriptor[], { text, sources }: Computation): Selectable[] =>
     columns.some((column) => sources.includes(column.id) && uses(column)) ? nodesIn(parseExpression(text)) : []
   for (const { name, view, columns: own } of keyspace.tables) {
@@ -78,7 +109,10 @@ export function checkTypeChange(keyspace: KeyspaceDescriptor, type: TypeDescript
     const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
     // A literal of the type names fields as well; in a selector it is parsed as a map.
     const losesField = [...ofKeys, ...ofValues].some((node) =>
-      node.kind === "field" ? renamed.includes(node.field) : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"))
+      node.kind === "field"
+        ? renamed.includes(node.field)
+        : renamed.length > 0 && (node.kind === "udt" || node.kind === "map"),
+    )
     const showsFields = ofKeys.some((node) => node.kind === "function" && /json|mask_default/.test(node.name.name))
     if (losesField || showsFields || keys.some(uses)) {
       throw new InvalidRequestError(

@@ -25,13 +25,25 @@ const MAX_RATE = 0x7fffffff
 const MAX_SCOPE_BYTES = 64 * 1024
 
 const RESULT_TYPES = {
-  job_id: "text", state: "text", progress_percent: "double",
-  checked: "bigint", missing: "bigint", ghost: "bigint", stale: "bigint", hiding: "bigint", unsettled: "bigint",
+  job_id: "text",
+  state: "text",
+  progress_percent: "double",
+  checked: "bigint",
+  missing: "bigint",
+  ghost: "bigint",
+  stale: "bigint",
+  hiding: "bigint",
+  unsettled: "bigint",
 } as const
 
 /** Of the row that a job is answered with: some columns of system_views.view_jobs. */
 export const JOB_RESULT = resultMetadata(
-  Object.entries(RESULT_TYPES).map(([name, type]) => ({ keyspace: "system_views", table: "view_jobs", name, type: nativeType(type) })),
+  Object.entries(RESULT_TYPES).map(([name, type]) => ({
+    keyspace: "system_views",
+    table: "view_jobs",
+    name,
+    type: nativeType(type),
+  })),
 )
 
 /** Throws InvalidRequestError. */
@@ -40,14 +52,25 @@ export function compileViewJob(statement: ViewJobStatement, context: CompileCont
   const view = findTable(statement.view, context)
   const base = view.view === null ? null : context.schema.tableById(view.view.baseTable)
   if (base === null) throw new InvalidRequestError(`${view.keyspace}.${view.name} is not a materialized view`)
-  const timeoutMs = limits.timeout !== undefined ? durationMs(limits.timeout) : action === "wait" ? WAIT_TIMEOUT_MS : JOB_TIMEOUT_MS
+  const timeoutMs =
+    limits.timeout !== undefined ? durationMs(limits.timeout) : action === "wait" ? WAIT_TIMEOUT_MS : JOB_TIMEOUT_MS
   if (timeoutMs === null || timeoutMs > MAX_TIMEOUT_MS) throw new InvalidRequestError("TIMEOUT must be at most 24h")
   const settings = {
-    isDryRun, isComplete,
-    ...(limits.concurrency === undefined ? {} : { concurrency: positive("CONCURRENCY", limits.concurrency, MAX_CONCURRENCY) }),
+    isDryRun,
+    isComplete,
+    ...(limits.concurrency === undefined
+      ? {}
+      : { concurrency: positive("CONCURRENCY", limits.concurrency, MAX_CONCURRENCY) }),
     ...(limits.rate === undefined ? {} : { rowsPerSecond: positive("RATE", limits.rate, MAX_RATE) }),
   }
-  return { kind: "viewJob", action, view, timeoutMs, settings, scope: where.length === 0 ? () => null : compileScope(view, base, where, context) }
+  return {
+    kind: "viewJob",
+    action,
+    view,
+    timeoutMs,
+    settings,
+    scope: where.length === 0 ? () => null : compileScope(view, base, where, context),
+  }
 }
 
 function positive(name: string, text: string, most: number): number {
@@ -57,8 +80,17 @@ function positive(name: string, text: string, most: number): number {
 }
 
 /** The conditions are on the key of the view if they name its partition key, else on that of the base table. */
-function compileScope(view: TableSchema, base: TableSchema, relations: readonly Relation[], context: CompileContext): ViewJobPlan["scope"] {
-  const named = new Set(relations.flatMap((relation) => ("column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [])))
+function compileScope(
+  view: TableSchema,
+  base: TableSchema,
+  relations: readonly Relation[],
+  context: CompileContext,
+): ViewJobPlan["scope"] {
+  const named = new Set(
+    relations.flatMap((relation) =>
+      "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
+    ),
+  )
   const isKeyed = ({ partitionKey }: TableSchema): boolean => partitionKey.every(({ name }) => named.has(name))
   const isJoin = view.view?.join !== undefined
   const table = isJoin ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
@@ -75,10 +107,12 @@ function compileScope(view: TableSchema, base: TableSchema, relations: readonly 
   return (given) => {
     const values = orderValues(given, context.variables.specifications())
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
-    const tokens = where.keys === null ? null : boundKeys(where.keys, range, values, table.keyForms.partition).map(tokenOf)
+    const tokens =
+      where.keys === null ? null : boundKeys(where.keys, range, values, table.keyForms.partition).map(tokenOf)
     const ranges = range === null ? [] : (tokens?.map((end) => ({ start: tokenBefore(end), end })) ?? unwrap(range))
     const scope = viewScope(table === base ? "base" : "view", ranges, boundSlices(table, where.clustering, values))
-    if (JSON.stringify(scope).length > MAX_SCOPE_BYTES) throw new InvalidRequestError("Too many keys for one job: give fewer, or a token range")
+    if (JSON.stringify(scope).length > MAX_SCOPE_BYTES)
+      throw new InvalidRequestError("Too many keys for one job: give fewer, or a token range")
     return scope
   }
 }

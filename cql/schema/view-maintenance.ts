@@ -8,17 +8,34 @@ import type { Property } from "../language/ast-schema.ts"
 import { durationMs } from "../values/duration-text.ts"
 import { Properties } from "./properties.ts"
 
-const NAMES: ReadonlySet<string> = new Set(["synchronous_updates", "refresh", "max_staleness", "build", "query_rewrite"])
-const UNITS = [["d", 86_400], ["h", 3600], ["m", 60]] as const
+const NAMES: ReadonlySet<string> = new Set([
+  "synchronous_updates",
+  "refresh",
+  "max_staleness",
+  "build",
+  "query_rewrite",
+])
+const UNITS = [
+  ["d", 86_400],
+  ["h", 3600],
+  ["m", 60],
+] as const
 
 /** The statement without these options. With Cassandra's rules they stay in it, to be refused as unknown. */
-export function withoutMaintenance<T extends { readonly properties: readonly Property[] }>(statement: T, functions: FunctionContext): T {
+export function withoutMaintenance<T extends { readonly properties: readonly Property[] }>(
+  statement: T,
+  functions: FunctionContext,
+): T {
   if (functions.hasViewExtensions !== true) return statement
   return { ...statement, properties: statement.properties.filter(({ name }) => !NAMES.has(name)) }
 }
 
 /** The view with those of these options that `properties` has. Throws ConfigurationError, SyntaxError. */
-export function withMaintenance(table: TableDescriptor, properties: readonly Property[], nowMicros: number): TableDescriptor {
+export function withMaintenance(
+  table: TableDescriptor,
+  properties: readonly Property[],
+  nowMicros: number,
+): TableDescriptor {
   const own = properties.filter(({ name }) => NAMES.has(name))
   if (own.length === 0 || table.view === null) return table
   const given = new Properties(own, NAMES)
@@ -34,12 +51,18 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
     isSynchronous: given.boolean("synchronous_updates") ?? before.isSynchronous,
     isDeferred: buildOption(given.text("build")) ?? before.isDeferred,
     maxStalenessSeconds: staleness === undefined ? keptStaleness : seconds("max_staleness", staleness, 0),
-    sinceSeconds: (before.refresh === "immediate") !== (refresh === "immediate") ? Math.floor(nowMicros / 1e6) : before.sinceSeconds,
+    sinceSeconds:
+      (before.refresh === "immediate") !== (refresh === "immediate")
+        ? Math.floor(nowMicros / 1e6)
+        : before.sinceSeconds,
   }
   if (table.view.join !== undefined && (refresh !== "immediate" || maintenance.isDeferred)) {
-    throw new ConfigurationError("A materialized view with JOIN is joined when it is read: it needs refresh = 'immediate' and build = 'immediate'")
+    throw new ConfigurationError(
+      "A materialized view with JOIN is joined when it is read: it needs refresh = 'immediate' and build = 'immediate'",
+    )
   }
-  if (refresh !== "immediate" && maintenance.isSynchronous) throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
+  if (refresh !== "immediate" && maintenance.isSynchronous)
+    throw new ConfigurationError("synchronous_updates needs refresh = 'immediate'")
   if (refresh === "immediate" && maintenance.maxStalenessSeconds > 0) {
     throw new ConfigurationError("max_staleness needs refresh = 'on_demand' or refresh = {'every': ...}")
   }
@@ -49,12 +72,21 @@ export function withMaintenance(table: TableDescriptor, properties: readonly Pro
 /** No query on the base table could be known to ask for just the rows of such a view. */
 function checkRewritable({ join, groups, computed = [] }: ViewDescriptor): void {
   // The key of a view of the whole table is a constant.
-  if (join === undefined && groups?.having === undefined && computed.length <= (groups?.isWhole === true ? 1 : 0)) return
-  throw new ConfigurationError("query_rewrite is not supported with JOIN, HAVING, or computed keys or conditions: name the view in the query")
+  if (join === undefined && groups?.having === undefined && computed.length <= (groups?.isWhole === true ? 1 : 0))
+    return
+  throw new ConfigurationError(
+    "query_rewrite is not supported with JOIN, HAVING, or computed keys or conditions: name the view in the query",
+  )
 }
 
 /** The options that differ from their defaults, as DESCRIBE prints them. */
-export function maintenanceTexts({ refresh, isSynchronous, isDeferred, maxStalenessSeconds, rewritesQueries }: ViewMaintenance): string[] {
+export function maintenanceTexts({
+  refresh,
+  isSynchronous,
+  isDeferred,
+  maxStalenessSeconds,
+  rewritesQueries,
+}: ViewMaintenance): string[] {
   const texts: string[] = []
   if (isDeferred) texts.push("build = 'deferred'")
   if (maxStalenessSeconds > 0) texts.push(`max_staleness = '${secondsText(maxStalenessSeconds)}'`)
@@ -78,17 +110,22 @@ function refreshOption(property: Property | undefined): ViewMaintenance["refresh
   if (word === "immediate" || word === "on_demand") return word
   const only = value.kind === "map" && value.entries.length === 1 ? value.entries[0] : undefined
   if (only?.key === "every") return { everySeconds: seconds("every", only.value, 1) }
-  throw new ConfigurationError("Invalid value for refresh: expected 'immediate', 'on_demand' or a schedule such as {'every': '1h'}")
+  throw new ConfigurationError(
+    "Invalid value for refresh: expected 'immediate', 'on_demand' or a schedule such as {'every': '1h'}",
+  )
 }
 
 function buildOption(text: string | undefined): boolean | undefined {
   if (text === undefined) return undefined
-  if (!/^(immediate|deferred)$/i.test(text)) throw new ConfigurationError("Invalid value for build: expected 'immediate' or 'deferred'")
+  if (!/^(immediate|deferred)$/i.test(text))
+    throw new ConfigurationError("Invalid value for build: expected 'immediate' or 'deferred'")
   return text.toLowerCase() === "deferred"
 }
 
 function seconds(name: string, text: string, least: number): number {
   const ms = durationMs(text)
   if (ms !== null && ms % 1000 === 0 && ms >= least * 1000) return ms / 1000
-  throw new ConfigurationError(`Invalid value '${text}' for ${name}: expected whole seconds, at least ${least}, such as '30s', '1h' or '7d'`)
+  throw new ConfigurationError(
+    `Invalid value '${text}' for ${name}: expected whole seconds, at least ${least}, such as '30s', '1h' or '7d'`,
+  )
 }

@@ -1,6 +1,13 @@
 // Masks of the columns of views follow those of their tables. What is computed from a masked column is masked by
 // mask_null: it may be of another type, and would give the value away.
-import type { ColumnDescriptor, ColumnId, KeyspaceDescriptor, MaskDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  ColumnId,
+  KeyspaceDescriptor,
+  MaskDescriptor,
+  TableDescriptor,
+  ViewDescriptor,
+} from "../../data/schema.ts"
 import { baseColumnOf } from "../../data/view-shape.ts"
 
 const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argumentTypes: [], arguments: [] }
@@ -25,14 +32,24 @@ export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor 
   const tables = keyspace.tables.map((table) => {
     if (table.view?.join === undefined) return table
     const { join } = table.view
-    const sides = { left: table.columns, right: (keyspace.tables.find(({ id }) => id === join.right) as TableDescriptor).columns }
-    const joined = [...sides.left, ...sides.right].filter(({ kind, mask }) => kind === "partition_key" && mask !== undefined)
+    const sides = {
+      left: table.columns,
+      right: (keyspace.tables.find(({ id }) => id === join.right) as TableDescriptor).columns,
+    }
+    const joined = [...sides.left, ...sides.right].filter(
+      ({ kind, mask }) => kind === "partition_key" && mask !== undefined,
+    )
     const byId = { left: columnsById(sides.left), right: columnsById(sides.right) }
-    const masks = new Map(join.origins.map(({ shown, side, stored }) => {
-      const { kind, position, mask } = byId[side].get(stored) as ColumnDescriptor
-      return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
-    }))
-    return { ...table, view: { ...table.view, join: { ...join, columns: masked(join.columns, (id) => masks.get(id)) } } }
+    const masks = new Map(
+      join.origins.map(({ shown, side, stored }) => {
+        const { kind, position, mask } = byId[side].get(stored) as ColumnDescriptor
+        return [shown, kind === "partition_key" ? joined.find((column) => column.position === position)?.mask : mask]
+      }),
+    )
+    return {
+      ...table,
+      view: { ...table.view, join: { ...join, columns: masked(join.columns, (id) => masks.get(id)) } },
+    }
   })
   return { ...keyspace, tables }
 }

@@ -18,16 +18,22 @@ export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Re
   const following = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
   return tables.map((table) => {
     const { view } = table
-    if (view?.join !== undefined) return { ...table, view: renamedInJoin(view, view.join, tables[0] as TableDescriptor, rename) }
-    const columns = table.columns.map((column) => (column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column))
+    if (view?.join !== undefined)
+      return { ...table, view: renamedInJoin(view, view.join, tables[0] as TableDescriptor, rename) }
+    const columns = table.columns.map((column) =>
+      column.name === rename.from && column.hidden === null ? { ...column, name: rename.to } : column,
+    )
     if (view === null) return { ...table, columns }
     const { written, groups } = view
     if (written !== undefined && !following.includes(written.from)) return table
     if (groups !== undefined) checkGroups(groups, rename)
-    const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean => name === rename.from && text === quoteIdentifier(name)
+    const isOwnName = ({ name, text }: WrittenView["selectors"][number]): boolean =>
+      name === rename.from && text === quoteIdentifier(name)
     const follows = written === undefined || (groups !== undefined && written.selectors.some(isOwnName))
-    const selectors = (written?.selectors ?? []).map((each) => (
-      { name: follows && isOwnName(each) ? rename.to : each.name, text: renamedIn(each.text, rename) }))
+    const selectors = (written?.selectors ?? []).map((each) => ({
+      name: follows && isOwnName(each) ? rename.to : each.name,
+      text: renamedIn(each.text, rename),
+    }))
     return {
       ...table,
       columns: follows ? columns : table.columns,
@@ -48,7 +54,9 @@ function renamedIn(expression: string, { from, to }: Rename): string {
 function checkGroups({ columns, having }: ViewGroups, { from, to }: Rename): void {
   const cannot = `Cannot rename column ${quoteIdentifier(from)}`
   if (columns.some(({ name }) => name === to)) {
-    throw new InvalidRequestError(`${cannot} to ${quoteIdentifier(to)}: a materialized view computes a column with that name`)
+    throw new InvalidRequestError(
+      `${cannot} to ${quoteIdentifier(to)}: a materialized view computes a column with that name`,
+    )
   }
   if (having !== undefined && columns.some(({ name, kind }) => name === from && kind === "regular")) {
     throw new InvalidRequestError(`${cannot}: a materialized view with HAVING has an alias of that name`)
@@ -58,14 +66,24 @@ function checkGroups({ columns, having }: ViewGroups, { from, to }: Rename): voi
 function renamedGroups(groups: ViewGroups, { from, to }: Rename): ViewGroups {
   return {
     ...groups,
-    columns: groups.columns.map((column) => (column.name === from && column.kind !== "regular" ? { ...column, name: to } : column)),
+    columns: groups.columns.map((column) =>
+      column.name === from && column.kind !== "regular" ? { ...column, name: to } : column,
+    ),
     selectors: groups.selectors.map((text) => renamedIn(text, { from, to })),
     ...(groups.having === undefined ? {} : { having: renameInWhereClause(groups.having, from, to) }),
   }
 }
 
-function renamedInJoin(view: ViewDescriptor, join: ViewJoin, { id }: TableDescriptor, { from, to }: Rename): ViewDescriptor {
-  const aliases = [...(view.baseTable === id ? [join.aliases.left] : []), ...(join.rightTable === id ? [join.aliases.right] : [])]
+function renamedInJoin(
+  view: ViewDescriptor,
+  join: ViewJoin,
+  { id }: TableDescriptor,
+  { from, to }: Rename,
+): ViewDescriptor {
+  const aliases = [
+    ...(view.baseTable === id ? [join.aliases.left] : []),
+    ...(join.rightTable === id ? [join.aliases.right] : []),
+  ]
   const renamed = (text: string): string => renameQualified(text, aliases, from, to)
   const written = view.written as WrittenView
   return {

@@ -46,22 +46,24 @@ export function checkRules(keyspace: KeyspaceDescriptor, table: TableDescriptor)
     return []
   }
   return [
-    `IS NOT NULL on ${namesOf(ignored)} is ignored, as in Cassandra: it applies only to the primary key columns of `
-      + `materialized view ${table.keyspace}.${table.name}`,
+    `IS NOT NULL on ${namesOf(ignored)} is ignored, as in Cassandra: it applies only to the primary key columns of ` +
+      `materialized view ${table.keyspace}.${table.name}`,
   ]
 }
 
 /** The warnings for an ALTER that gives a view its first option that Cassandra lacks. Throws InvalidRequestError. */
 export function checkAlteredRules(
-  keyspace: KeyspaceDescriptor, before: TableDescriptor, after: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  before: TableDescriptor,
+  after: TableDescriptor,
 ): string[] {
   const base = tableWithId(keyspace, (before.view as ViewDescriptor).baseTable)
   const ignored = isCassandraView(before, base) && !isCassandraView(after, base) ? ignoredColumns(after, base) : []
   if (ignored.length === 0) return []
   for (const column of ignored) refuseStaticCondition(column)
   return [
-    `Materialized view ${after.keyspace}.${after.name} now has an option that Cassandra lacks, so IS NOT NULL on `
-      + `${namesOf(ignored)} applies once the view has been rebuilt in the background`,
+    `Materialized view ${after.keyspace}.${after.name} now has an option that Cassandra lacks, so IS NOT NULL on ` +
+      `${namesOf(ignored)} applies once the view has been rebuilt in the background`,
   ]
 }
 
@@ -70,26 +72,32 @@ export function unappliedConditions(keyspace: KeyspaceDescriptor, table: TableDe
   const base = tableWithId(keyspace, (table.view as ViewDescriptor).baseTable)
   const statics = ignoredColumns(table, base).filter(({ kind }) => kind === "static")
   if (statics.length === 0 || isCassandraView(table, base)) return null
-  return `Materialized view ${table.keyspace}.${table.name} ignores IS NOT NULL on static column ${namesOf(statics)}: `
-    + "it also shows the rows of partitions in which that is null"
+  return (
+    `Materialized view ${table.keyspace}.${table.name} ignores IS NOT NULL on static column ${namesOf(statics)}: ` +
+    "it also shows the rows of partitions in which that is null"
+  )
 }
 
 function joinWarnings(keyspace: KeyspaceDescriptor, table: TableDescriptor): string[] {
   const { byBytes } = joinedColumns(keyspace, table)
-  const columns = (table.view?.join?.columns ?? [])
-    .filter(({ id, type }) => byBytes.includes(id) && !PRACTICALLY_UNIQUE.has(typeName(type)))
+  const columns = (table.view?.join?.columns ?? []).filter(
+    ({ id, type }) => byBytes.includes(id) && !PRACTICALLY_UNIQUE.has(typeName(type)),
+  )
   if (columns.length === 0) return []
   return [
-    `Materialized view ${table.keyspace}.${table.name} joins ${namesOf(columns)} with a partition key, which is `
-      + "compared by its bytes: equal values in different forms, such as 1.5 and 1.50, do not match",
+    `Materialized view ${table.keyspace}.${table.name} joins ${namesOf(columns)} with a partition key, which is ` +
+      "compared by its bytes: equal values in different forms, such as 1.5 and 1.50, do not match",
   ]
 }
 
 function joinedColumns(
-  keyspace: KeyspaceDescriptor, table: TableDescriptor,
+  keyspace: KeyspaceDescriptor,
+  table: TableDescriptor,
 ): ReturnType<typeof joinedColumnsWithForms> {
-  const sideOf = (rows: TableDescriptor): Side =>
-    ({ rows, base: tableWithId(keyspace, rows.view?.baseTable ?? rows.id) })
+  const sideOf = (rows: TableDescriptor): Side => ({
+    rows,
+    base: tableWithId(keyspace, rows.view?.baseTable ?? rows.id),
+  })
   return joinedColumnsWithForms(sideOf(table), sideOf(tableWithId(keyspace, table.view?.join?.right ?? table.id)))
 }
 

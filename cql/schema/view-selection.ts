@@ -30,10 +30,15 @@ export function viewSelection(statement: CreateViewStatement, source: ViewSource
   }
   const sources = new Set([...columns.values()].flatMap(({ id }) => source.sourcesOf(id)))
   const used = source.base.statics.find((column) => sources.has(column))
-  if (used !== undefined) throw new InvalidRequestError(`Cannot include static column '${used.name}' in materialized view '${view}'`)
+  if (used !== undefined)
+    throw new InvalidRequestError(`Cannot include static column '${used.name}' in materialized view '${view}'`)
   // Of a column that is selected under several names, the one in the key is stored.
   const stored = new Set<number>()
-  for (const name of new Set([...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering, ...columns.keys()])) {
+  for (const name of new Set([
+    ...statement.primaryKey.partitionKey,
+    ...statement.primaryKey.clustering,
+    ...columns.keys(),
+  ])) {
     const column = columns.get(name)
     if (column === undefined) continue
     if (stored.has(column.id)) columns.set(name, source.copyOf(column))
@@ -47,14 +52,19 @@ export function twoColumns(view: string, name: string): InvalidRequestError {
 }
 
 function checkPlain({ selectable, alias, text }: Selector): void {
-  if (alias !== null) throw new InvalidRequestError(`Cannot use aliases when defining a materialized view (got ${text} AS ${alias})`)
+  if (alias !== null)
+    throw new InvalidRequestError(`Cannot use aliases when defining a materialized view (got ${text} AS ${alias})`)
   if (selectable.kind !== "column") {
     throw new InvalidRequestError(`Can only select columns by name when defining a materialized view (got ${text})`)
   }
 }
 
 function writtenView(from: TableSchema, selectors: readonly Selector[]): WrittenView | null {
-  const isPlain = (selector: Selector): boolean => selector.selectable.kind === "column" && selector.selectable.name === selectorName(selector)
+  const isPlain = (selector: Selector): boolean =>
+    selector.selectable.kind === "column" && selector.selectable.name === selectorName(selector)
   if (from.view === null && selectors.every(isPlain)) return null
-  return { from: from.id, selectors: selectors.map((each) => ({ name: selectorName(each), text: expressionCql(each.selectable) })) }
+  return {
+    from: from.id,
+    selectors: selectors.map((each) => ({ name: selectorName(each), text: expressionCql(each.selectable) })),
+  }
 }

@@ -4,7 +4,13 @@
 // view takes over the expressions and conditions of its parent, so the base table feeds both and neither waits for the other.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
-  ColumnId, ColumnSchema, ComputedColumn, Schema, TableSchema, ViewDescriptor, ViewFilter,
+  ColumnId,
+  ColumnSchema,
+  ComputedColumn,
+  Schema,
+  TableSchema,
+  ViewDescriptor,
+  ViewFilter,
 } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { FIRST_COMPUTED_ID, baseColumnOf } from "../../data/view-shape.ts"
@@ -70,7 +76,8 @@ export class ViewSource {
     const { view } = this.from
     if (view === null) return []
     return [...view.filters, ...view.keyColumns.map(notNull)].map((filter) => ({
-      ...filter, column: this.#ofBase(definedAs(view, this.base, filter.column)).id,
+      ...filter,
+      column: this.#ofBase(definedAs(view, this.base, filter.column)).id,
     }))
   }
 
@@ -85,18 +92,32 @@ export class ViewSource {
     if (computed === undefined) {
       // By way of its text, which is what nodes will run: the parser has limits.
       const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
-      computed = { id: FIRST_COMPUTED_ID + this.#computed.length, type: isMultiCell(type) ? freeze(type) : type, ...computation }
+      computed = {
+        id: FIRST_COMPUTED_ID + this.#computed.length,
+        type: isMultiCell(type) ? freeze(type) : type,
+        ...computation,
+      }
       this.#computed.push(computed)
       this.#known.set(name, computed)
     }
-    return { id: computed.id, name: "", type: computed.type, kind: "regular", position: -1, reversed: false, hidden: null }
+    return {
+      id: computed.id,
+      name: "",
+      type: computed.type,
+      kind: "regular",
+      position: -1,
+      reversed: false,
+      hidden: null,
+    }
   }
 }
 
 /** Names of the columns of a table or view that hold the primary key of the base table. */
 export function rowKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
   const isAdded = (held: ColumnId): boolean => held >= FIRST_COMPUTED_ID || view?.newKeyColumns.includes(held) === true
-  return [...partitionKey, ...clustering].filter((_, index) => !isAdded(view?.keyColumns[index] ?? 0)).map(({ name }) => name)
+  return [...partitionKey, ...clustering]
+    .filter((_, index) => !isAdded(view?.keyColumns[index] ?? 0))
+    .map(({ name }) => name)
 }
 
 export function notNull(column: ColumnId): ViewFilter {

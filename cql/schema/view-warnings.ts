@@ -30,7 +30,10 @@ interface GroupedView {
 
 /** `from`: the table or view behind FROM. REQUIRES: `view` was made of the statement. */
 export function viewWarnings(
-  statement: CreateViewStatement, from: TableDescriptor, view: TableDescriptor, schema: Schema,
+  statement: CreateViewStatement,
+  from: TableDescriptor,
+  view: TableDescriptor,
+  schema: Schema,
 ): string[] {
   const { join } = statement
   if (join !== undefined) {
@@ -46,7 +49,9 @@ export function viewWarnings(
 /** A joined column is the partition key of both sides, so a row that has no value in it is stored in neither. */
 function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, scope: JoinScope): string[] {
   const restricted = new Set(where.flatMap((relation) => ("column" in relation ? [scope.find(relation.column)] : [])))
-  const nullable = join.on.flat().map((name) => scope.find(name))
+  const nullable = join.on
+    .flat()
+    .map((name) => scope.find(name))
     .filter((joined) => joined.column.kind === "regular" && !restricted.has(joined))
   const despite = join.isOuter ? ", although it is a LEFT JOIN" : ""
   return nullable.map(({ fullName }) => nullWarning(view.name, fullName, despite))
@@ -55,7 +60,8 @@ function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, sc
 function nullGroupWarnings({ statement, from, keys }: GroupedView): string[] {
   const restricted = new Set(statement.where.flatMap((relation) => ("column" in relation ? [relation.column] : [])))
   const unrestricted = [...keys].filter(([name]) => !restricted.has(name) || from.columnByName.has(name))
-  return unrestricted.flatMap(([, expression]) => columnsIn(expression))
+  return unrestricted
+    .flatMap(([, expression]) => columnsIn(expression))
     .filter((name) => !restricted.has(name) && mayBeNull(from.columnByName.get(name) as ColumnSchema, from))
     .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), ": null forms no group"))
 }
@@ -67,8 +73,10 @@ function mayBeNull({ kind, id }: ColumnSchema, { view }: TableSchema): boolean {
 }
 
 function nullWarning(view: string, column: string, detail: string): string {
-  return `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. `
-    + `Store a placeholder value to include them, or write WHERE ${column} IS NOT NULL to confirm`
+  return (
+    `Materialized view '${view}' leaves out rows in which ${column} is null${detail}. ` +
+    `Store a placeholder value to include them, or write WHERE ${column} IS NOT NULL to confirm`
+  )
 }
 
 /** Without a third argument, floor() counts from 1970 and fails for earlier times. Dates are often earlier. */
@@ -78,8 +86,8 @@ function floorWarnings({ statement, from, keys, schema }: GroupedView): string[]
     if (typeOf(node, from, schema) !== "date") return []
     const started = `floor(${node.arguments.map(expressionCql).join(", ")}, '1900-01-01')`
     return [
-      `Materialized view '${statement.view.name}' leaves out dates before 1970, `
-      + `for which ${expressionCql(node)} fails. Write an earlier start: ${started}`,
+      `Materialized view '${statement.view.name}' leaves out dates before 1970, ` +
+        `for which ${expressionCql(node)} fails. Write an earlier start: ${started}`,
     ]
   })
 }
@@ -97,8 +105,8 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
     const typed = isUntyped ? withTypeHint(argument, type) : argument
     const wider = type === "bigint" || isComputed(typed) ? "varint" : "bigint"
     return [
-      `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. `
-      + `Write sum(${expressionCql(widened(typed, wider))}) instead`,
+      `${expressionCql(node)} in materialized view '${view.name}' wraps around when it exceeds the range of ${type}. ` +
+        `Write sum(${expressionCql(widened(typed, wider))}) instead`,
     ]
   })
 }

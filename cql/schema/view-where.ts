@@ -34,7 +34,12 @@ export interface WhereScope {
 }
 
 /** A name is that of a column of FROM or, where there is none, an alias. Throws InvalidRequestError. */
-export function viewWhere(statement: CreateViewStatement, source: ViewSource, selection: ViewSelection, scope: WhereScope): ViewWhere {
+export function viewWhere(
+  statement: CreateViewStatement,
+  source: ViewSource,
+  selection: ViewSelection,
+  scope: WhereScope,
+): ViewWhere {
   const { from } = source
   const keyNames = [...statement.primaryKey.partitionKey, ...statement.primaryKey.clustering]
   const isExtended = scope.functions.hasViewExtensions === true
@@ -47,7 +52,8 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
   const restricted = new Set<string>()
   for (const relation of relations) {
     const name = relation.column
-    const column = (from.columnByName.has(name) ? undefined : selection.columns.get(name)) ?? source.resolve(columnNode(name), name)
+    const column =
+      (from.columnByName.has(name) ? undefined : selection.columns.get(name)) ?? source.resolve(columnNode(name), name)
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
@@ -59,7 +65,9 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
     }
     const isEqual = relation.kind === "in" || relation.operator === "="
     if (isEqual ? filtered.has(column.name) : compared.has(column.name)) {
-      throw new InvalidRequestError(`${column.name} cannot be restricted by more than one relation if it includes an Equal`)
+      throw new InvalidRequestError(
+        `${column.name} cannot be restricted by more than one relation if it includes an Equal`,
+      )
     }
     if (isEqual) compared.add(column.name)
     if (isExtended) checkFilterColumn(column, isEqual)
@@ -79,7 +87,9 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
     throw new InvalidRequestError(`Primary key columns ${names} must be restricted with 'IS NOT NULL' or otherwise`)
   }
   if (illegal.size > 0) {
-    throw new InvalidRequestError(`Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${[...illegal].join(",")} restricted illegally)`)
+    throw new InvalidRequestError(
+      `Non-primary key columns can only be restricted with 'IS NOT NULL' (got: ${[...illegal].join(",")} restricted illegally)`,
+    )
   }
   const key = keyNames.map((name) => (selection.columns.get(name) as ColumnSchema).id)
   return { text: texts.join(" AND "), filters: neededFilters([...source.inheritedFilters(), ...filters], key, source) }
@@ -90,11 +100,16 @@ export function viewWhere(statement: CreateViewStatement, source: ViewSource, se
  * conditions added for the key, its text would define a view that ignores it.
  */
 function mustStayOpen(
-  relations: readonly ViewRelation[], { written }: ViewSelection, { from }: ViewSource, keyNames: readonly string[],
+  relations: readonly ViewRelation[],
+  { written }: ViewSelection,
+  { from }: ViewSource,
+  keyNames: readonly string[],
 ): boolean {
   const key = new Set(keyNames)
-  return written === null && relations.some(({ kind, column }) =>
-    kind === "isNotNull" && !key.has(column) && from.columnByName.has(column))
+  return (
+    written === null &&
+    relations.some(({ kind, column }) => kind === "isNotNull" && !key.has(column) && from.columnByName.has(column))
+  )
 }
 
 function underOwnNames({ written }: ViewSelection, names: readonly string[]): readonly string[] {
@@ -127,12 +142,19 @@ export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
 export function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
   const { name, type } = column
   refuseStaticCondition(column)
-  if (isMultiCell(type)) throw new InvalidRequestError(`Non-frozen column '${name}' of type ${typeName(type)} cannot have a condition in a materialized view`)
-  if (!isEqual && referencesDuration(type)) throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
+  if (isMultiCell(type))
+    throw new InvalidRequestError(
+      `Non-frozen column '${name}' of type ${typeName(type)} cannot have a condition in a materialized view`,
+    )
+  if (!isEqual && referencesDuration(type))
+    throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
 }
 
 /** Throws InvalidRequestError for a relation that no view can have. */
-export function checkedRelation(statement: CreateViewStatement, relation: CreateViewStatement["where"][number]): ViewRelation {
+export function checkedRelation(
+  statement: CreateViewStatement,
+  relation: CreateViewStatement["where"][number],
+): ViewRelation {
   switch (relation.kind) {
     case "comparison":
     case "isNotNull":
@@ -141,31 +163,47 @@ export function checkedRelation(statement: CreateViewStatement, relation: Create
     case "token":
       throw new InvalidRequestError("Cannot use token relation when defining a materialized view")
     case "customIndex":
-      throw new InvalidRequestError(`WHERE clause for materialized view '${statement.view.name}' cannot contain custom index expressions`)
+      throw new InvalidRequestError(
+        `WHERE clause for materialized view '${statement.view.name}' cannot contain custom index expressions`,
+      )
     case "contains":
     case "like":
     case "element":
     case "tupleComparison":
     case "tupleIn":
-      throw new InvalidRequestError("The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or say IS NOT NULL")
+      throw new InvalidRequestError(
+        "The WHERE clause of a materialized view can only compare single columns with =, <, <=, > and >=, or say IS NOT NULL",
+      )
   }
 }
 
 /** The filter, and the relation as the view keeps it. */
 function viewFilter(
-  relation: Extract<ViewRelation, { kind: "comparison" | "in" }>, base: TableSchema, column: ColumnSchema, scope: WhereScope,
+  relation: Extract<ViewRelation, { kind: "comparison" | "in" }>,
+  base: TableSchema,
+  column: ColumnSchema,
+  scope: WhereScope,
 ): { readonly filter: ViewFilter; readonly text: string } {
   const name = quoteIdentifier(column.name)
   if (relation.kind === "in") {
     if (relation.values.kind === "marker") throw bindVariables()
     const values = relation.values.values.map((value) => constantOf(value, base, column, scope))
-    const packed = packCollection(values.length, values.map(({ bytes }) => bytes)).toString("base64")
-    return { filter: { column: column.id, operator: "IN", value: packed }, text: `${name} IN (${values.map(({ text }) => text).join(", ")})` }
+    const packed = packCollection(
+      values.length,
+      values.map(({ bytes }) => bytes),
+    ).toString("base64")
+    return {
+      filter: { column: column.id, operator: "IN", value: packed },
+      text: `${name} IN (${values.map(({ text }) => text).join(", ")})`,
+    }
   }
   const { operator } = relation
   if (operator === "!=") throw new InvalidRequestError(`Unsupported "!=" relation on column ${column.name}`)
   const { bytes, text } = constantOf(relation.value, base, column, scope)
-  return { filter: { column: column.id, operator, value: bytes.toString("base64") }, text: `${name} ${operator} ${text}` }
+  return {
+    filter: { column: column.id, operator, value: bytes.toString("base64") },
+    text: `${name} ${operator} ${text}`,
+  }
 }
 
 function bindVariables(): InvalidRequestError {
@@ -173,15 +211,27 @@ function bindVariables(): InvalidRequestError {
 }
 
 /** What is computed is computed here, once: a view must not change because a function has. */
-function constantOf(value: Term, base: TableSchema, column: ColumnSchema, { schema, nowMicros, functions }: WhereScope): { readonly bytes: Buffer; readonly text: string } {
+function constantOf(
+  value: Term,
+  base: TableSchema,
+  column: ColumnSchema,
+  { schema, nowMicros, functions }: WhereScope,
+): { readonly bytes: Buffer; readonly text: string } {
   const variables = new BindVariables()
   let isComputing = false
   const context = { ...functions, nowMicros: () => (isComputing ? notConstant() : nowMicros), randomBytes: notConstant }
-  const term = compileTerm(value, columnReceiver(base, column), { schema, keyspace: base.keyspace, table: base, variables, functions: context })
+  const term = compileTerm(value, columnReceiver(base, column), {
+    schema,
+    keyspace: base.keyspace,
+    table: base,
+    variables,
+    functions: context,
+  })
   if (variables.specifications().length > 0) throw bindVariables()
   isComputing = true
   const bytes = term.constant === undefined ? term.value(NO_VALUES) : term.constant
-  if (bytes === null || bytes === UNSET) throw new InvalidRequestError(`Invalid null value in condition for column ${column.name}`)
+  if (bytes === null || bytes === UNSET)
+    throw new InvalidRequestError(`Invalid null value in condition for column ${column.name}`)
   return { bytes, text: COMPUTED.has(value.kind) ? cqlLiteral(column.type, bytes) : termCql(value) }
 }
 

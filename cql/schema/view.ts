@@ -20,7 +20,18 @@ import { type ViewSelection, viewSelection } from "./view-selection.ts"
 import { ViewSource } from "./view-source.ts"
 import { viewWarnings } from "./view-warnings.ts"
 import { checkClusteringOrder } from "./columns.ts"
-import { changed, checkModifiable, checkTableName, findKeyspace, findTable, keyspaceOf, unchanged, withKeyspace, withTables, writtenName } from "./edit.ts"
+import {
+  changed,
+  checkModifiable,
+  checkTableName,
+  findKeyspace,
+  findTable,
+  keyspaceOf,
+  unchanged,
+  withKeyspace,
+  withTables,
+  writtenName,
+} from "./edit.ts"
 import { isGrouped, rowsOfGroups, withGroups } from "./grouped-view.ts"
 import { type GivenOptions, newOptions, refuseCdcOfView } from "./options.ts"
 import { isCounter, referencesDuration } from "../values/types.ts"
@@ -32,18 +43,26 @@ import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 /** A write may have to tell two to the power of so many keys. */
 const MAX_NEW_KEY_COLUMNS = 4
 
-const NEW_RULES = "A materialized view with IS NOT NULL outside its key, or that groups or joins by a type "
-  + "with several encodings of a value,"
+const NEW_RULES =
+  "A materialized view with IS NOT NULL outside its key, or that groups or joins by a type " +
+  "with several encodings of a value,"
 
 /** Why views want a grace period. */
 export const LOW_GC_GRACE =
   "since this value is used to TTL undelivered updates. Setting gc_grace_seconds too low might cause undelivered updates to expire before being replayed."
 
-export function createView(statement: CreateViewStatement, session: string | null, functions: FunctionContext): SchemaPlan["transform"] {
-  if (statement.compactStorage) throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
+export function createView(
+  statement: CreateViewStatement,
+  session: string | null,
+  functions: FunctionContext,
+): SchemaPlan["transform"] {
+  if (statement.compactStorage)
+    throw new SyntaxError("COMPACT STORAGE tables are not allowed starting with version 4.0")
   const keyspaceName = keyspaceOf(statement.view, session)
   const name = statement.view.name
-  if ([statement.baseTable, statement.join?.table].some((table) => (table?.keyspace ?? keyspaceName) !== keyspaceName)) {
+  if (
+    [statement.baseTable, statement.join?.table].some((table) => (table?.keyspace ?? keyspaceName) !== keyspaceName)
+  ) {
     throw new InvalidRequestError("Cannot create a materialized view on a table in a different keyspace")
   }
   return (schema, descriptor, nowMicros, newUuid) => {
@@ -53,33 +72,55 @@ export function createView(statement: CreateViewStatement, session: string | nul
     const base = selectedFrom(keyspace, statement.baseTable.name, functions)
     const existing = findTable(keyspace, name)
     if (existing !== null) {
-      if (existing.view === null) throw new InvalidRequestError(`Cannot create materialized view '${name}' - a table with the same name already exists`)
+      if (existing.view === null)
+        throw new InvalidRequestError(
+          `Cannot create materialized view '${name}' - a table with the same name already exists`,
+        )
       if (statement.ifNotExists) return unchanged(descriptor)
-      throw new AlreadyExistsError(keyspaceName, name, `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`)
+      throw new AlreadyExistsError(
+        keyspaceName,
+        name,
+        `Cannot add already existing table "${name}" to keyspace "${keyspaceName}"`,
+      )
     }
     const scope = { schema, nowMicros, functions }
-    const input = { statement: withoutMaintenance(statement, functions), base, scope, id: descriptor.nextTableId, newUuid }
+    const input = {
+      statement: withoutMaintenance(statement, functions),
+      base,
+      scope,
+      id: descriptor.nextTableId,
+      newUuid,
+    }
     const built = statement.join === undefined ? [buildAny(input)] : buildJoin(input, statement.join, keyspace)
     const maintained = built.map((view) => withMaintenance(view, statement.properties, nowMicros))
     const draft = withTables(keyspace, maintained)
     const created = maintained[0] as TableDescriptor
     const warnings = [...checkRules(draft, created), ...viewWarnings(statement, base, created, schema)]
     const views = withCurrentRules(draft, created)
-    const next = { ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))), nextTableId: input.id + views.length }
+    const next = {
+      ...withKeyspace(descriptor, withJoinMasks(withTables(keyspace, views))),
+      nextTableId: input.id + views.length,
+    }
     const outcome = changed(next, "CREATED", "TABLE", keyspaceName, name, warnings)
     return views.some(({ view }) => view?.rules !== undefined) ? { ...outcome, needsUpgradeFor: NEW_RULES } : outcome
   }
 }
 
 /** A table, or a view that has a row for each of some rows of one. */
-function selectedFrom(keyspace: KeyspaceDescriptor, name: string, { hasViewExtensions }: FunctionContext): TableDescriptor {
+function selectedFrom(
+  keyspace: KeyspaceDescriptor,
+  name: string,
+  { hasViewExtensions }: FunctionContext,
+): TableDescriptor {
   const from = findTable(keyspace, name)
   if (from === null || isHiddenView(from) || (from.view !== null && hasViewExtensions !== true)) {
     throw new InvalidRequestError(`Base table '${name}' doesn't exist`)
   }
   if (from.view?.groups === undefined && from.view?.join === undefined) return from
   const what = from.view.join === undefined ? "aggregates" : "a join"
-  throw new InvalidRequestError(`Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`)
+  throw new InvalidRequestError(
+    `Cannot create a materialized view on '${name}', which has ${what}: select from what '${name}' selects from`,
+  )
 }
 
 interface ViewInput {
@@ -95,18 +136,24 @@ function buildAny(input: ViewInput): TableDescriptor {
   const { statement, base, scope } = input
   const isExtended = scope.functions.hasViewExtensions === true
   if (!isGrouped(statement)) return isExtended ? buildOrCorrect(input) : buildView(input)
-  if (!isExtended) throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
+  if (!isExtended)
+    throw new InvalidRequestError("GROUP BY in materialized views needs materialized_view_extensions_enabled")
   const resolved = resolveTable(base)
   return withGroups(buildView({ ...input, statement: rowsOfGroups(statement, resolved) }), statement, resolved, scope)
 }
 
 function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescriptor): TableDescriptor[] {
   const { schema, functions } = input.scope
-  if (functions.hasViewExtensions !== true) throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
+  if (functions.hasViewExtensions !== true)
+    throw new InvalidRequestError("JOIN in materialized views needs materialized_view_extensions_enabled")
   const tables = { left: input.base, right: selectedFrom(keyspace, join.table.name, functions) }
   return joinedView({
-    statement: input.statement, join, schema, ...tables,
-    buildSide: (statement, side) => buildView({ ...input, statement, base: tables[side], id: side === "left" ? input.id : input.id + 1 }),
+    statement: input.statement,
+    join,
+    schema,
+    ...tables,
+    buildSide: (statement, side) =>
+      buildView({ ...input, statement, base: tables[side], id: side === "left" ? input.id : input.id + 1 }),
   })
 }
 
@@ -146,7 +193,9 @@ function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDes
   checkTableName(base.keyspace, name)
   const builder = new ViewColumns(source, selection)
   statement.primaryKey.partitionKey.forEach((column, position) => builder.key(column, "partition_key", position, false))
-  statement.primaryKey.clustering.forEach((column, position) => builder.key(column, "clustering", position, descending.get(column)))
+  statement.primaryKey.clustering.forEach((column, position) =>
+    builder.key(column, "clustering", position, descending.get(column)),
+  )
   const view = builder.finish(statement, where)
   return withMasksOf(source.base.descriptor, {
     id,
@@ -164,9 +213,12 @@ function buildView({ statement, base, scope, id, newUuid }: ViewInput): TableDes
 }
 
 function checkBase(base: TableDescriptor, view: string): void {
-  if (base.columns.some((column) => isCounter(column.type))) throw new InvalidRequestError("Materialized views are not supported on counter tables")
+  if (base.columns.some((column) => isCounter(column.type)))
+    throw new InvalidRequestError("Materialized views are not supported on counter tables")
   if (base.options.gcGraceSeconds === 0) {
-    throw new InvalidRequestError(`Cannot create materialized view '${view}' for base table '${base.name}' with gc_grace_seconds of 0, ${LOW_GC_GRACE}`)
+    throw new InvalidRequestError(
+      `Cannot create materialized view '${view}' for base table '${base.name}' with gc_grace_seconds of 0, ${LOW_GC_GRACE}`,
+    )
   }
 }
 
@@ -174,19 +226,28 @@ function checkBase(base: TableDescriptor, view: string): void {
 function checkedPrimaryKey(statement: CreateViewStatement, { columns }: ViewSelection): ColumnId[] {
   const view = statement.view.name
   const { partitionKey, clustering } = statement.primaryKey
-  if (partitionKey.length === 0) throw new InvalidRequestError(`Must provide at least one partition key column for materialized view '${view}'`)
+  if (partitionKey.length === 0)
+    throw new InvalidRequestError(`Must provide at least one partition key column for materialized view '${view}'`)
   const seen = new Set<string>()
   return [...partitionKey, ...clustering].map((name) => {
     const column = columns.get(name)
-    if (column === undefined) throw new InvalidRequestError(`Unknown column '${name}' referenced in PRIMARY KEY for materialized view '${view}'`)
-    if (seen.has(name)) throw new InvalidRequestError(`Duplicate column '${name}' in PRIMARY KEY clause for materialized view '${view}'`)
+    if (column === undefined)
+      throw new InvalidRequestError(
+        `Unknown column '${name}' referenced in PRIMARY KEY for materialized view '${view}'`,
+      )
+    if (seen.has(name))
+      throw new InvalidRequestError(`Duplicate column '${name}' in PRIMARY KEY clause for materialized view '${view}'`)
     seen.add(name)
     if (isMultiCell(column.type)) {
       const what = column.type.kind === "udt" ? "user-defined" : "collection"
-      throw new InvalidRequestError(`Invalid non-frozen ${what} type '${typeName(column.type)}' for PRIMARY KEY column '${name}'`)
+      throw new InvalidRequestError(
+        `Invalid non-frozen ${what} type '${typeName(column.type)}' for PRIMARY KEY column '${name}'`,
+      )
     }
-    if (isCounter(column.type)) throw new InvalidRequestError(`counter type is not supported for PRIMARY KEY column '${name}'`)
-    if (referencesDuration(column.type)) throw new InvalidRequestError(`duration type is not supported for PRIMARY KEY column '${name}'`)
+    if (isCounter(column.type))
+      throw new InvalidRequestError(`counter type is not supported for PRIMARY KEY column '${name}'`)
+    if (referencesDuration(column.type))
+      throw new InvalidRequestError(`duration type is not supported for PRIMARY KEY column '${name}'`)
     return column.id
   })
 }
@@ -196,7 +257,10 @@ function viewDirections(statement: CreateViewStatement): ReadonlyMap<string, boo
   const order = checkClusteringOrder(statement.clusteringOrder, `view '${writtenName(statement.view)}'`)
   const named = [...order.keys()]
   const { clustering } = statement.primaryKey
-  if (named.length > 0 && (named.length !== clustering.length || named.some((name, index) => name !== clustering[index]))) {
+  if (
+    named.length > 0 &&
+    (named.length !== clustering.length || named.some((name, index) => name !== clustering[index]))
+  ) {
     throw new InvalidRequestError("Clustering key columns must exactly match columns in CLUSTERING ORDER BY directive")
   }
   return order
@@ -207,12 +271,16 @@ function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSourc
   const inKey = new Set(key)
   const missing = [...base.partitionKey, ...base.clustering].filter(({ id }) => !inKey.has(id)).map(({ name }) => name)
   if (missing.length > 0) {
-    throw new InvalidRequestError(`Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`)
+    throw new InvalidRequestError(
+      `Cannot create materialized view '${view}' without primary key columns ${missing.join(", ")} from base table '${base.name}'`,
+    )
   }
   const added = source.evidenceOf(key).map(({ name }) => name)
   if (added.length > maxAdded) {
     const most = maxAdded === 1 ? "one non-primary key column" : `${maxAdded} non-primary key columns`
-    throw new InvalidRequestError(`Cannot include more than ${most} in materialized view primary key (got ${added.join(", ")})`)
+    throw new InvalidRequestError(
+      `Cannot include more than ${most} in materialized view primary key (got ${added.join(", ")})`,
+    )
   }
 }
 

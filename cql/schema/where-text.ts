@@ -41,6 +41,11 @@ export function renameInWhereClause(whereClause: string, from: string, to: strin
 export function renameQualified(text: string, tables: readonly string[], from: string, to: string): string {
   const tokens = text.match(TOKEN) ?? []
   const isOfTable = (at: number): boolean =>
-    tokens[at - 3] !== "." && tables.some((name) => quoteIdentifier(name) === tokens[at - 2]) && tokens[at - 1] === "." && tokens[at + 1] !== "("
-  return tokens.map((token, at) => (token === quoteIdentifier(from) && isOfTable(at) ? quoteIdentifier(to) : token)).join("")
+    tokens[at - 3] !== "." &&
+    tables.some((name) => quoteIdentifier(name) === tokens[at - 2]) &&
+    tokens[at - 1] === "." &&
+    tokens[at + 1] !== "("
+  return tokens
+    .map((token, at) => (token === quoteIdentifier(from) && isOfTable(at) ? quoteIdentifier(to) : token))
+    .join("")
 }

@@ -20,7 +20,14 @@ import { JavaError, type JavaParser } from "../java/syntax.ts"
 import { describeFunction, translateJava } from "../java/translate.ts"
 import { type BudgetDeps, CallBudget, EngineStopped } from "./call-budget.ts"
 import { PRELUDE } from "./prelude.ts"
-import { type Script, type ScriptDefinition, ScriptError, type ScriptHost, type ScriptLanguage, type ScriptLimits } from "./script-host.ts"
+import {
+  type Script,
+  type ScriptDefinition,
+  ScriptError,
+  type ScriptHost,
+  type ScriptLanguage,
+  type ScriptLimits,
+} from "./script-host.ts"
 import { type Shape, type Wire, WireError, fromWire, isPlain, shapeOf, toWire } from "./wire.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
@@ -93,7 +100,9 @@ export class ScriptSandbox implements ScriptHost {
     try {
       return translateJava(definition, this.#javaParser)
     } catch (error) {
-      throw error instanceof JavaError ? new ScriptError(`Line ${error.line}: ${error.message}\n`) : internalError(error)
+      throw error instanceof JavaError
+        ? new ScriptError(`Line ${error.line}: ${error.message}\n`)
+        : internalError(error)
     }
   }
 
@@ -173,7 +182,10 @@ class LoadedScript {
 
   /** Returns the wire of the result. `checkDeadline` throws when the call has taken too long. */
   call(
-    context: QuickJSContext, call: QuickJSHandle, args: readonly (Uint8Array | null)[], checkDeadline: () => void,
+    context: QuickJSContext,
+    call: QuickJSHandle,
+    args: readonly (Uint8Array | null)[],
+    checkDeadline: () => void,
   ): unknown {
     const wires = this.#definition.argumentTypes.map((type, index) => {
       const bytes = args[index] ?? null
@@ -192,7 +204,8 @@ class LoadedScript {
     try {
       return fromWire(returnType, parsed(wire, shapeOf(returnType)))
     } catch (error) {
-      if (error instanceof WireError) throw new ScriptError(`TypeError: expected ${typeName(returnType)}: ${error.message}`)
+      if (error instanceof WireError)
+        throw new ScriptError(`TypeError: expected ${typeName(returnType)}: ${error.message}`)
       throw error
     }
   }
@@ -218,10 +231,14 @@ class LoadedScript {
     const code = `(function (${parameters}) { "use strict"; ${body}\n})`
     // What is one body in a function and in a method is one in truth: a text that closes the one and goes on with
     // statements of its own, which would be run here and now, cannot be the other as well.
-    for (const wrapped of [code, `({ body(${parameters}) { "use strict"; ${body}\n} })`]) take(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
+    for (const wrapped of [code, `({ body(${parameters}) { "use strict"; ${body}\n} })`])
+      take(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
     const own = [evaluated(context, code)]
     try {
-      pushAll(own, [argumentTypes.map(shapeOf), shapeOf(returnType)].map((shape) => context.newString(JSON.stringify(shape))))
+      pushAll(
+        own,
+        [argumentTypes.map(shapeOf), shapeOf(returnType)].map((shape) => context.newString(JSON.stringify(shape))),
+      )
       const [call, ...shapes] = own as [QuickJSHandle, QuickJSHandle, QuickJSHandle]
       return take(context, context.callFunction(make, context.undefined, [...shapes, call]), (handle) => handle)
     } finally {
@@ -244,8 +261,16 @@ function evaluated(context: QuickJSContext, code: string): QuickJSHandle {
 
 /** The value of a result as the host sees it; throws what the sandbox threw as a ScriptError. */
 function take(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>): unknown
-function take<T>(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>, read: (handle: QuickJSHandle) => T): T
-function take(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>, read?: (handle: QuickJSHandle) => unknown): unknown {
+function take<T>(
+  context: QuickJSContext,
+  result: ReturnType<QuickJSContext["callFunction"]>,
+  read: (handle: QuickJSHandle) => T,
+): T
+function take(
+  context: QuickJSContext,
+  result: ReturnType<QuickJSContext["callFunction"]>,
+  read?: (handle: QuickJSHandle) => unknown,
+): unknown {
   if (result.error !== undefined) {
     const problem: unknown = context.dump(result.error)
     result.error.dispose()
@@ -268,11 +293,24 @@ function errorText(problem: unknown): string {
 }
 
 /** Shapes whose wires come as JSON. */
-const ENCODED: ReadonlySet<string> = new Set(["blob", "decimal", "duration", "list", "map", "set", "text", "tuple", "udt"])
+const ENCODED: ReadonlySet<string> = new Set([
+  "blob",
+  "decimal",
+  "duration",
+  "list",
+  "map",
+  "set",
+  "text",
+  "tuple",
+  "udt",
+])
 
 const isEncoded = (shape: Shape): boolean => ENCODED.has(typeof shape === "string" ? shape : (shape[0] as string))
 
 function parsed(result: unknown, shape: Shape): Wire {
-  assert(result === null || typeof result === "string" || typeof result === "number" || typeof result === "boolean", "the prelude gives plain results")
+  assert(
+    result === null || typeof result === "string" || typeof result === "number" || typeof result === "boolean",
+    "the prelude gives plain results",
+  )
   return typeof result === "string" && isEncoded(shape) ? (JSON.parse(result) as Wire) : result
 }

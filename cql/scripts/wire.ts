@@ -29,9 +29,26 @@ export type Shape = string | readonly (string | Shape)[]
 export type Wire = null | boolean | number | string | readonly Wire[]
 
 const NATIVE_SHAPES: Readonly<Record<NativeTypeName, string>> = {
-  boolean: "boolean", tinyint: "whole", smallint: "whole", int: "whole", float: "number", double: "number", ascii: "text", text: "text", uuid: "text",
-  timeuuid: "text", inet: "text", bigint: "bigint", counter: "bigint", varint: "bigint", time: "bigint", decimal: "decimal", blob: "blob", date: "date",
-  timestamp: "timestamp", duration: "duration",
+  boolean: "boolean",
+  tinyint: "whole",
+  smallint: "whole",
+  int: "whole",
+  float: "number",
+  double: "number",
+  ascii: "text",
+  text: "text",
+  uuid: "text",
+  timeuuid: "text",
+  inet: "text",
+  bigint: "bigint",
+  counter: "bigint",
+  varint: "bigint",
+  time: "bigint",
+  decimal: "decimal",
+  blob: "blob",
+  date: "date",
+  timestamp: "timestamp",
+  duration: "duration",
 }
 
 /** A result that is no value of the return type. */
@@ -89,9 +106,14 @@ function valueToWire(type: CqlType, value: CqlValue | null, checkDeadline: () =>
     case "vector":
       return (value as readonly CqlValue[]).map((element) => part(type.element, element))
     case "map":
-      return [...(value as ReadonlyMap<CqlValue, CqlValue>)].map(([key, item]) => [part(type.key, key), part(type.value, item)])
+      return [...(value as ReadonlyMap<CqlValue, CqlValue>)].map(([key, item]) => [
+        part(type.key, key),
+        part(type.value, item),
+      ])
     case "tuple":
-      return type.elements.map((element, index) => part(element, (value as readonly (CqlValue | null)[])[index] ?? null))
+      return type.elements.map((element, index) =>
+        part(element, (value as readonly (CqlValue | null)[])[index] ?? null),
+      )
     case "udt":
       return type.fields.map((field) => part(field.type, (value as UdtValue)[field.name] ?? null))
   }
@@ -142,18 +164,26 @@ function wireToValue(type: CqlType, wire: Wire): CqlValue {
       return nativeFromWire(type.name, wire)
     case "vector": {
       const elements = wire as readonly Wire[]
-      if (elements.length !== type.dimension) throw new WireError(`expected an array of ${type.dimension}, got one of ${elements.length}`)
+      if (elements.length !== type.dimension)
+        throw new WireError(`expected an array of ${type.dimension}, got one of ${elements.length}`)
       return elements.map((element) => wireToValue(type.element, element))
     }
     case "list":
     case "set":
       return (wire as readonly Wire[]).map((element) => wireToValue(type.element, element))
     case "map":
-      return new Map((wire as readonly (readonly [Wire, Wire])[]).map(([key, value]) => [wireToValue(type.key, key), wireToValue(type.value, value)]))
+      return new Map(
+        (wire as readonly (readonly [Wire, Wire])[]).map(([key, value]) => [
+          wireToValue(type.key, key),
+          wireToValue(type.value, value),
+        ]),
+      )
     case "tuple":
       return type.elements.map((element, index) => optional(element, (wire as readonly Wire[])[index] ?? null))
     case "udt":
-      return Object.fromEntries(type.fields.map((field, index) => [field.name, optional(field.type, (wire as readonly Wire[])[index] ?? null)]))
+      return Object.fromEntries(
+        type.fields.map((field, index) => [field.name, optional(field.type, (wire as readonly Wire[])[index] ?? null)]),
+      )
   }
 }
 
@@ -162,13 +192,20 @@ function optional(type: CqlType, wire: Wire): CqlValue | null {
 }
 
 const RANGES: Partial<Readonly<Record<NativeTypeName, readonly [bigint, bigint]>>> = {
-  tinyint: [-(2n ** 7n), 2n ** 7n - 1n], smallint: [-(2n ** 15n), 2n ** 15n - 1n], int: [-(2n ** 31n), 2n ** 31n - 1n], bigint: [-(2n ** 63n), 2n ** 63n - 1n],
-  counter: [-(2n ** 63n), 2n ** 63n - 1n], timestamp: [-(2n ** 63n), 2n ** 63n - 1n], time: [0n, 86_399_999_999_999n], date: [-(2n ** 31n), 2n ** 31n - 1n],
+  tinyint: [-(2n ** 7n), 2n ** 7n - 1n],
+  smallint: [-(2n ** 15n), 2n ** 15n - 1n],
+  int: [-(2n ** 31n), 2n ** 31n - 1n],
+  bigint: [-(2n ** 63n), 2n ** 63n - 1n],
+  counter: [-(2n ** 63n), 2n ** 63n - 1n],
+  timestamp: [-(2n ** 63n), 2n ** 63n - 1n],
+  time: [0n, 86_399_999_999_999n],
+  date: [-(2n ** 31n), 2n ** 31n - 1n],
 }
 
 function inRange(name: NativeTypeName, value: bigint): bigint {
   const range = RANGES[name]
-  if (range !== undefined && (value < range[0] || value > range[1])) throw new WireError(`${value} is out of the range of ${name}`)
+  if (range !== undefined && (value < range[0] || value > range[1]))
+    throw new WireError(`${value} is out of the range of ${name}`)
   return value
 }
 
@@ -194,7 +231,8 @@ function nativeFromWire(name: NativeTypeName, wire: Wire): CqlValue {
       return inRange(name, BigInt(wire as string))
     case "decimal": {
       const [digits, scale] = wire as readonly [string, number]
-      if (!Number.isInteger(scale) || Math.abs(scale) > 2 ** 31 - 1) throw new WireError(`${scale} digits are too many for a decimal`)
+      if (!Number.isInteger(scale) || Math.abs(scale) > 2 ** 31 - 1)
+        throw new WireError(`${scale} digits are too many for a decimal`)
       return { unscaled: BigInt(digits), scale }
     }
     case "blob":

@@ -55,7 +55,9 @@ export function intersectSlices(table: TableSchema, a: readonly Slice[], b: read
 
 /** Sorted and disjoint: what a ReadCommand wants. Empty slices are dropped, those that touch are joined. */
 export function normalizeSlices(table: TableSchema, slices: readonly Slice[]): Slice[] {
-  const sorted = slices.filter((slice) => compareBounds(table, slice.from, slice.to) < 0).sort((a, b) => compareBounds(table, a.from, b.from))
+  const sorted = slices
+    .filter((slice) => compareBounds(table, slice.from, slice.to) < 0)
+    .sort((a, b) => compareBounds(table, a.from, b.from))
   const result: Slice[] = []
   for (const slice of sorted) {
     const last = result.at(-1)
@@ -66,7 +68,12 @@ export function normalizeSlices(table: TableSchema, slices: readonly Slice[]): S
 }
 
 export function toClusteringSlice(slice: Slice): ClusteringSlice {
-  return { start: slice.from.prefix, startInclusive: slice.from.side < 0, end: slice.to.prefix, endInclusive: slice.to.side > 0 }
+  return {
+    start: slice.from.prefix,
+    startInclusive: slice.from.side < 0,
+    end: slice.to.prefix,
+    endInclusive: slice.to.side > 0,
+  }
 }
 
 /**
@@ -74,14 +81,21 @@ export function toClusteringSlice(slice: Slice): ClusteringSlice {
  * tuples: value by value, ignoring CLUSTERING ORDER. Ascending and descending columns may be mixed: then there is a
  * slice for each column on which the comparison can be decided.
  */
-export function comparisonSlices(table: TableSchema, prefix: readonly Uint8Array[], values: readonly Uint8Array[], greater: boolean, orEqual: boolean): Slice[] {
+export function comparisonSlices(
+  table: TableSchema,
+  prefix: readonly Uint8Array[],
+  values: readonly Uint8Array[],
+  greater: boolean,
+  orEqual: boolean,
+): Slice[] {
   const slices: Slice[] = []
   for (let decided = 0; decided < values.length; decided++) {
     const equal = [...prefix, ...values.slice(0, decided)]
     const column = table.clustering[equal.length]
     const covered = encodeClustering(equal)
     const bound = encodeClustering([...equal, values[decided] as Uint8Array])
-    if (greater !== (column?.reversed ?? false)) slices.push({ from: { prefix: bound, side: 1 }, to: { prefix: covered, side: 1 } })
+    if (greater !== (column?.reversed ?? false))
+      slices.push({ from: { prefix: bound, side: 1 }, to: { prefix: covered, side: 1 } })
     else slices.push({ from: { prefix: covered, side: -1 }, to: { prefix: bound, side: -1 } })
   }
   if (orEqual) slices.push(prefixSlice([...prefix, ...values]))

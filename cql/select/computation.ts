@@ -29,7 +29,9 @@ export function computationOf(node: Selectable, table: TableSchema): Computation
   const names = columnsIn(node)
   const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${names.indexOf(name)}`)))
   if (text.length > MAX_TEXT_LENGTH) {
-    throw new InvalidRequestError(`An expression of a materialized view cannot be longer than ${MAX_TEXT_LENGTH} characters`)
+    throw new InvalidRequestError(
+      `An expression of a materialized view cannot be longer than ${MAX_TEXT_LENGTH} characters`,
+    )
   }
   return { text, sources: names.map((name) => (table.columnByName.get(name) as ColumnSchema).id) }
 }
@@ -48,7 +50,9 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   }
   const { compiler, expression } = compile(node, table)
   if (compiler.aggregates.length > 0) {
-    throw new InvalidRequestError(`Aggregate functions are not allowed here ${got}: select them in a view with GROUP BY`)
+    throw new InvalidRequestError(
+      `Aggregate functions are not allowed here ${got}: select them in a view with GROUP BY`,
+    )
   }
   return expression.type
 }
@@ -64,7 +68,8 @@ export function refusalOf(node: Selectable, got: string, userFunctions: readonly
     return `Materialized views cannot use named time zones, whose rules change ${got}: write an offset such as +0100`
   }
   if (node.kind !== "function") return null
-  if (mayChange(node.name)) return `Materialized views cannot call functions that give another value each time ${got}: ${store}`
+  if (mayChange(node.name))
+    return `Materialized views cannot call functions that give another value each time ${got}: ${store}`
   const { keyspace, name } = node.name
   const isOfUser = keyspace === null ? userFunctions.includes(name) && !isNative(name) : keyspace !== "system"
   return isOfUser ? `Materialized views cannot call user-defined functions ${got}: ${store}` : null
@@ -110,7 +115,10 @@ function newEvaluator(table: TableSchema, { text, sources }: Computation): Evalu
   }
 }
 
-function compile(node: Selectable, table: TableSchema): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
+function compile(
+  node: Selectable,
+  table: TableSchema,
+): { compiler: SelectableCompiler; expression: Expression; terms: Scope["terms"] } {
   const context: TermContext = {
     schema: resolveSchema({ keyspaces: [], nextTableId: 0 }, []),
     keyspace: table.keyspace,

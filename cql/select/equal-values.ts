@@ -39,7 +39,9 @@ export class EqualValues {
   private constructor(columns: readonly ColumnSchema[], terms: readonly CompiledTerm[]) {
     this.#columns = columns
     this.#terms = terms
-    this.#operations = terms.map(({ marker, receiver }) => (marker < 0 || canonicalFormOf(receiver.type) !== null ? null : operationsOf(receiver.type)))
+    this.#operations = terms.map(({ marker, receiver }) =>
+      marker < 0 || canonicalFormOf(receiver.type) !== null ? null : operationsOf(receiver.type),
+    )
     this.#sources = columns.map(() => Buffer.alloc(0))
     this.#starts = new Int32Array(columns.length)
     this.#lengths = new Int32Array(columns.length)

@@ -21,7 +21,11 @@ export function columnNode(name: string): Selectable {
 
 /** `node AS name`; without the alias where it is the column of that name. */
 export function selectorOf(node: Selectable, name: string): Selector {
-  return { selectable: node, alias: node.kind === "column" && node.name === name ? null : name, text: expressionCql(node) }
+  return {
+    selectable: node,
+    alias: node.kind === "column" && node.name === name ? null : name,
+    text: expressionCql(node),
+  }
 }
 
 /** A copy of the tree. From the top down, a node for which `replacement` gives another is replaced, and not looked into. */
@@ -31,7 +35,10 @@ export function replaceNodes(node: Selectable, replacement: (node: Selectable) =
     if (typeof value !== "object" || value === null) return value
     const replaced = "kind" in value ? replacement(value as Selectable) : null
     // Types have kinds too, and are no expressions.
-    return replaced ?? Object.fromEntries(Object.entries(value).map(([key, part]) => [key, key === "type" ? part : copy(part)]))
+    return (
+      replaced ??
+      Object.fromEntries(Object.entries(value).map(([key, part]) => [key, key === "type" ? part : copy(part)]))
+    )
   }
   return copy(node) as Selectable
 }
@@ -103,5 +110,8 @@ export function expressionCql(node: Selectable): string {
 export function selectorName({ selectable, alias, text }: Selector): string {
   if (alias !== null) return alias
   if (selectable.kind === "column") return selectable.name
-  return text.toLowerCase().replaceAll(/[^a-z0-9_]+/g, "_").replaceAll(/^_+|_+$/g, "")
+  return text
+    .toLowerCase()
+    .replaceAll(/[^a-z0-9_]+/g, "_")
+    .replaceAll(/^_+|_+$/g, "")
 }

@@ -134,9 +134,12 @@ class NestedLoop {
 
   /** The page before ended among the right rows of this left row. */
   *#resume(partition: Partition, ofLeft: Uint8Array, ofRight: Uint8Array): Reads {
-    const slices = ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
+    const slices =
+      ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
     const command = { ...this.#readOf(partition), table: this.#tables.left, slices, after: null, limit: 1 }
-    const { rows: [row] } = yield command
+    const {
+      rows: [row],
+    } = yield command
     if (row !== undefined) yield* this.#join(row, ofRight)
   }
 
@@ -146,14 +149,15 @@ class NestedLoop {
     this.#enter(partition)
     const slices = rightSlices(this.#tables.left, this.#command.slices, left.clustering)
     if (slices?.length === 0) return
-    for (let clustering = from; this.#room > 0; ) {
+    for (let clustering = from; this.#room > 0;) {
       const isAll = slices === null && clustering === null
       const known = isAll ? this.#allRight : null
       const limit = Math.min(this.#room, this.#maxRows)
       const after = clustering === null ? null : { ...partition, clustering }
-      const { rows, isCut }: SidePage = known === null
-        ? yield { ...this.#readOf(partition), table, slices, after, limit }
-        : { rows: known, isCut: false }
+      const { rows, isCut }: SidePage =
+        known === null
+          ? yield { ...this.#readOf(partition), table, slices, after, limit }
+          : { rows: known, isCut: false }
       for (const { row } of rows) this.#emit(partition, left, row)
       if (isAll && rows.length === 0) {
         if (join.isOuter) this.#emit(partition, left, null)

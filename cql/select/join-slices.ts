@@ -21,10 +21,16 @@ export function leftSlices(left: TableSchema, slices: Slices): Slices {
   for (const slice of slices) {
     const [start, startRest] = splitClustering(left, slice.start)
     const [end, endRest] = splitClustering(left, slice.end)
-    const next = { start, startInclusive: slice.startInclusive || startRest.length > 0, end, endInclusive: slice.endInclusive || endRest.length > 0 }
+    const next = {
+      start,
+      startInclusive: slice.startInclusive || startRest.length > 0,
+      end,
+      endInclusive: slice.endInclusive || endRest.length > 0,
+    }
     const last = found.at(-1)
     // Slices that were apart by their right columns alone have a left row in common.
-    const overlaps = last !== undefined && startRest.length > 0 && last.endInclusive && order(left, last.end, start) === 0
+    const overlaps =
+      last !== undefined && startRest.length > 0 && last.endInclusive && order(left, last.end, start) === 0
     if (overlaps) found[found.length - 1] = { ...last, end, endInclusive: next.endInclusive }
     else found.push(next)
   }
@@ -46,7 +52,12 @@ export function rightSlices(left: TableSchema, slices: Slices, clustering: Uint8
     const [start, end] = [restOf(slice.start, slice.startInclusive, 1), restOf(slice.end, slice.endInclusive, -1)]
     if (start === null || end === null) continue
     if (start.length + end.length === 0) return null
-    found.push({ start, startInclusive: slice.startInclusive || start.length === 0, end, endInclusive: slice.endInclusive || end.length === 0 })
+    found.push({
+      start,
+      startInclusive: slice.startInclusive || start.length === 0,
+      end,
+      endInclusive: slice.endInclusive || end.length === 0,
+    })
   }
   return found
 }

@@ -33,9 +33,10 @@ export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row
     if (kind === "regular") {
       for (const cell of row.cells) if (cell.column === stored) cells.push({ ...cell, column: shown })
     } else {
-      const values = kind === "clustering"
-        ? decodeClustering(row.clustering)
-        : partitionKeyValues(tables[side], writtenPartitionKey(tables[side], key, row.clustering))
+      const values =
+        kind === "clustering"
+          ? decodeClustering(row.clustering)
+          : partitionKeyValues(tables[side], writtenPartitionKey(tables[side], key, row.clustering))
       cells.push({ column: shown, path: null, kind: CELL_KIND.plain, ...TIMELESS, value: values[position] as Buffer })
     }
   }

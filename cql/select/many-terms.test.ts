@@ -26,14 +26,20 @@ test("IN as a filter", () => {
   for (const c of numbers(SIZE)) sandbox.put("t", { p: 1, c, v: c === 0 ? null : c - 100 })
   const values = joined((index) => String(((index * 7) % 250) * 3 - 150))
   const rows = selectCheaply(sandbox, `SELECT v FROM t WHERE p = 1 AND v IN (${values}) ALLOW FILTERING`)
-  expect(rows.flat()).toEqual(numbers(SIZE).map((c) => c - 100).filter((v) => v % 3 === 0))
+  expect(rows.flat()).toEqual(
+    numbers(SIZE)
+      .map((c) => c - 100)
+      .filter((v) => v % 3 === 0),
+  )
 })
 
 function collections(): SelectSandbox {
   const sandbox = new SelectSandbox()
   sandbox.run("CREATE TABLE t (p int, c int, l frozen<list<int>>, m frozen<map<int, int>>, PRIMARY KEY (p, c))")
   for (const c of [0, 1]) {
-    const l = numbers(SIZE).map((index) => Math.max(index, c)).toReversed()
+    const l = numbers(SIZE)
+      .map((index) => Math.max(index, c))
+      .toReversed()
     sandbox.put("t", { p: 1, c, l, m: new Map(numbers(SIZE).map((index) => [2 * index, index + c])) })
   }
   return sandbox

@@ -10,7 +10,10 @@ function commands(count: number, microsPerRow: (row: number) => number): number[
   let rows = 0
   let begun = 0
   const scripts = { begin: () => void begun++, compile: () => () => null }
-  const pace = new Pace({ functions: { nowMicros: () => micros, randomBytes: () => Buffer.alloc(0), scripts }, first: 1 })
+  const pace = new Pace({
+    functions: { nowMicros: () => micros, randomBytes: () => Buffer.alloc(0), scripts },
+    first: 1,
+  })
   pace.start()
   return Array.from({ length: count }, () => {
     const wanted = pace.rows

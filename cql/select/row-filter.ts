@@ -34,8 +34,13 @@ interface Operand {
 }
 
 /** `slotOf` gives the reader's slot of a column. `analyzer`: the index that says what is equal, or null. */
-export function compileFilter(restriction: Restriction, slotOf: (column: ColumnSchema) => number, analyzer: IndexSchema | null = null): FilterSource {
-  if (analyzer !== null && restriction.kind === "eq") return compileAnalyzed(restriction, slotOf(analyzer.column), analyzer)
+export function compileFilter(
+  restriction: Restriction,
+  slotOf: (column: ColumnSchema) => number,
+  analyzer: IndexSchema | null = null,
+): FilterSource {
+  if (analyzer !== null && restriction.kind === "eq")
+    return compileAnalyzed(restriction, slotOf(analyzer.column), analyzer)
   if (restriction.kind === "like") {
     const slot = slotOf(restriction.columns[0] as ColumnSchema)
     return (values) => {
@@ -46,7 +51,10 @@ export function compileFilter(restriction: Restriction, slotOf: (column: ColumnS
       }
     }
   }
-  const operands = restriction.columns.map((column): Operand => ({ slot: slotOf(column), compare: compareValues(column.type) }))
+  const operands = restriction.columns.map((column): Operand => ({
+    slot: slotOf(column),
+    compare: compareValues(column.type),
+  }))
   switch (restriction.kind) {
     case "eq":
       return (values) => {
@@ -68,7 +76,11 @@ export function compileFilter(restriction: Restriction, slotOf: (column: ColumnS
   }
 }
 
-function compileAnalyzed(restriction: Extract<Restriction, { kind: "eq" }>, slot: number, analyzer: IndexSchema): FilterSource {
+function compileAnalyzed(
+  restriction: Extract<Restriction, { kind: "eq" }>,
+  slot: number,
+  analyzer: IndexSchema,
+): FilterSource {
   const compare = compareValues(analyzer.column.type)
   return (values) => {
     const wanted = Buffer.from(analyze(analyzer, restriction.tuple(values, true)[0] as Buffer))
@@ -134,7 +146,9 @@ export function compileConditions(
 }
 
 export function compileCondition(
-  condition: CollectionCondition, slotOf: (column: ColumnSchema) => number, analyzer: IndexSchema | null = null,
+  condition: CollectionCondition,
+  slotOf: (column: ColumnSchema) => number,
+  analyzer: IndexSchema | null = null,
 ): FilterSource {
   return compileGroup([condition], slotOf(condition.column), analyzer)
 }

@@ -43,7 +43,9 @@ export function compileAcrossGroups(asked: SelectStatement, shown: TableSchema, 
   const selection = compileSelection(shown, asked, { ...context, table: shown, hidesMasked: false })
   const isTotals = selection.aggregates.length > 0
   const refuse = (clause: string): never => {
-    throw new InvalidRequestError(`${clause} is not supported when the groups of ${shown.name} are ${isTotals ? "aggregated" : "sorted"}`)
+    throw new InvalidRequestError(
+      `${clause} is not supported when the groups of ${shown.name} are ${isTotals ? "aggregated" : "sorted"}`,
+    )
   }
   if (asked.distinct) refuse("DISTINCT")
   if (asked.perPartitionLimit !== null) refuse("PER PARTITION LIMIT")
@@ -71,7 +73,12 @@ function orderBy({ type }: ColumnSchema, slot: number, descending: boolean): Gro
 }
 
 /** For one request. Throws InvalidRequestError. */
-export function groupCollector(across: AcrossGroups, values: BoundValues, nowSeconds: number, limit: number): GroupCollector {
+export function groupCollector(
+  across: AcrossGroups,
+  values: BoundValues,
+  nowSeconds: number,
+  limit: number,
+): GroupCollector {
   const { selection } = across
   const aggregates = selection.aggregates.map((call) => call.function.newState())
   const scope: Scope = { row: rowOf([]), terms: bindTerms(selection, values), aggregates, nowSeconds }
@@ -85,7 +92,9 @@ function totals({ aggregates, expressions }: Selection, scope: Scope): GroupColl
     add(group) {
       first ??= group
       scope.row = rowOf(group)
-      aggregates.forEach((call, index) => scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(scope))))
+      aggregates.forEach((call, index) =>
+        scope.aggregates[index]?.add(call.arguments.map((argument) => argument.evaluate(scope))),
+      )
     },
     finish(out) {
       writeRow(expressions, { ...scope, row: rowOf(first ?? []) }, out)
@@ -96,10 +105,13 @@ function totals({ aggregates, expressions }: Selection, scope: Scope): GroupColl
 
 function ranking({ selection, orders }: AcrossGroups, scope: Scope, limit: number): GroupCollector {
   if (limit > MOST_RANKED) {
-    throw new InvalidRequestError(`Ordering groups by other than their clustering columns needs a LIMIT of at most ${MOST_RANKED}`)
+    throw new InvalidRequestError(
+      `Ordering groups by other than their clustering columns needs a LIMIT of at most ${MOST_RANKED}`,
+    )
   }
   const best: Group[] = []
-  const trim = (): void => void best.sort((a, b) => orders.reduce((sign, order) => sign || order(a, b), 0)).splice(limit)
+  const trim = (): void =>
+    void best.sort((a, b) => orders.reduce((sign, order) => sign || order(a, b), 0)).splice(limit)
   return {
     add(group) {
       if (best.push(group) >= 2 * limit) trim()

@@ -38,7 +38,8 @@ export function compileAnn(table: TableSchema, orderBy: readonly Ordering[], con
   if (found.length > 1) throw new InvalidRequestError("Cannot specify more than one ANN ordering")
   if (orderBy.length > 1) throw new InvalidRequestError("ANN ordering does not support any other ordering")
   if (first.descending) throw new InvalidRequestError("Descending ANN ordering is not supported")
-  if (!isFloatVector(first.column.type)) throw new InvalidRequestError("ANN ordering is only supported on float vector indexes")
+  if (!isFloatVector(first.column.type))
+    throw new InvalidRequestError("ANN ordering is only supported on float vector indexes")
   const index = vectorIndex(table, first.column)
   if (index === null) throw new InvalidRequestError("ANN ordering by vector requires the column to be indexed")
   return { column: first.column, index, vector: first.vector }
@@ -46,14 +47,20 @@ export function compileAnn(table: TableSchema, orderBy: readonly Ordering[], con
 
 export function checkTopK(statement: SelectStatement, aggregates: boolean): void {
   if (aggregates) throw new InvalidRequestError("Top-K queries can not be run with aggregation")
-  if (statement.perPartitionLimit !== null) throw new InvalidRequestError("Top-K queries do not support per-partition limits")
+  if (statement.perPartitionLimit !== null)
+    throw new InvalidRequestError("Top-K queries do not support per-partition limits")
 }
 
 /** Checks LIMIT; returns what the client is warned of. `pageSize` 0: none. */
 export function topKWarnings(limit: number, pageSize: number): readonly string[] {
-  if (limit === NO_LIMIT) throw new InvalidRequestError("Top-K queries must have a limit specified and the limit must be less than the query page size")
+  if (limit === NO_LIMIT)
+    throw new InvalidRequestError(
+      "Top-K queries must have a limit specified and the limit must be less than the query page size",
+    )
   if (limit > MAX_LIMIT) {
-    throw new InvalidRequestError(`Use of ANN OF in an ORDER BY clause requires a LIMIT that is not greater than ${MAX_LIMIT}. LIMIT was ${limit}`)
+    throw new InvalidRequestError(
+      `Use of ANN OF in an ORDER BY clause requires a LIMIT that is not greater than ${MAX_LIMIT}. LIMIT was ${limit}`,
+    )
   }
   if (pageSize <= 0 || pageSize >= limit) return []
   return [
@@ -119,6 +126,7 @@ export function wantedVector({ index, column, vector }: AnnOrder, values: BoundV
   assert(column.type.kind === "vector", "a vector column")
   const similarity = (index.descriptor.options["similarity_function"] ?? "cosine").toLowerCase() as Similarity
   const wanted = new WantedVector(filterValue(vector, column, values), column.type.dimension, similarity)
-  if (similarity === "cosine" && wanted.length === 0) throw new InvalidRequestError("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
+  if (similarity === "cosine" && wanted.length === 0)
+    throw new InvalidRequestError("Zero and near-zero vectors cannot be indexed or queried with cosine similarity")
   return wanted
 }

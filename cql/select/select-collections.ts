@@ -11,11 +11,20 @@ import { compareValues } from "../../data/types/type-operations.ts"
 export function assembleCollection(type: CqlType, cells: readonly Cell[]): Buffer {
   switch (type.kind) {
     case "list":
-      return packCollection(cells.length, sortByPath(nativeType("timeuuid"), cells).map((cell) => cell.value as Uint8Array))
+      return packCollection(
+        cells.length,
+        sortByPath(nativeType("timeuuid"), cells).map((cell) => cell.value as Uint8Array),
+      )
     case "set":
-      return packCollection(cells.length, sortByPath(type.element, cells).map((cell) => cell.path as Uint8Array))
+      return packCollection(
+        cells.length,
+        sortByPath(type.element, cells).map((cell) => cell.path as Uint8Array),
+      )
     case "map":
-      return packCollection(cells.length, sortByPath(type.key, cells).flatMap((cell) => [cell.path as Uint8Array, cell.value as Uint8Array]))
+      return packCollection(
+        cells.length,
+        sortByPath(type.key, cells).flatMap((cell) => [cell.path as Uint8Array, cell.value as Uint8Array]),
+      )
     case "udt": {
       const fields = type.fields.map((): Uint8Array | null => null)
       for (const cell of cells) fields[fieldIndex(cell)] = cell.value

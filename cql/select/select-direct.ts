@@ -23,7 +23,9 @@ import { boundSlices } from "./select-targets.ts"
 import { ViewVisibility } from "../../data/view-visibility.ts"
 
 const NO_BYTES = Buffer.alloc(0)
-const EVERY_ROW: readonly ClusteringSlice[] = [{ start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true }]
+const EVERY_ROW: readonly ClusteringSlice[] = [
+  { start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true },
+]
 
 export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly table: TableSchema
@@ -45,7 +47,12 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly #keys = new SizedBuffers()
   readonly #clusterings = new SizedBuffers()
   /** The slice of a clustering that is given by = alone. */
-  readonly #equalSlice = { start: NO_BYTES as Buffer, startInclusive: true, end: NO_BYTES as Buffer, endInclusive: true }
+  readonly #equalSlice = {
+    start: NO_BYTES as Buffer,
+    startInclusive: true,
+    end: NO_BYTES as Buffer,
+    endInclusive: true,
+  }
   readonly #equalSlices: readonly ClusteringSlice[] = [this.#equalSlice]
   #out: ByteWriter | null = null
   /** Rows that the answer may have, and that LIMIT and PER PARTITION LIMIT allow. */
@@ -56,12 +63,18 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   #lastBytes: Buffer = NO_BYTES
   #lastAt = 0
 
-  private constructor(definition: SelectDefinition, variables: BindVariables, equalKey: EqualValues, projector: RowProjector) {
+  private constructor(
+    definition: SelectDefinition,
+    variables: BindVariables,
+    equalKey: EqualValues,
+    projector: RowProjector,
+  ) {
     const { table, equalClustering, where } = definition
     this.table = table
     this.metadata = definition.metadata
     this.reversed = definition.reversed
-    this.isOneRow = table.clustering.length === 0 || (equalClustering !== null && where.clustering.length === table.clustering.length)
+    this.isOneRow =
+      table.clustering.length === 0 || (equalClustering !== null && where.clustering.length === table.clustering.length)
     this.#definition = definition
     this.#variables = variables
     this.#equalKey = equalKey
@@ -73,7 +86,15 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   static of(definition: SelectDefinition, variables: BindVariables): DirectRun | null {
     const { table, equalKey, selection, filters, grouping, distinct, sortColumns } = definition
     if (table.kind === "virtual" || equalKey === null || selection.plain === null) return null
-    if (filters.length > 0 || grouping !== null || distinct || sortColumns > 0 || definition.ann !== null || definition.warnings.length > 0) return null
+    if (
+      filters.length > 0 ||
+      grouping !== null ||
+      distinct ||
+      sortColumns > 0 ||
+      definition.ann !== null ||
+      definition.warnings.length > 0
+    )
+      return null
     if (selection.plain.some(({ kind }) => kind === "static")) return null
     return new DirectRun(definition, variables, equalKey, new RowProjector(table, selection.plain))
   }
@@ -84,7 +105,10 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     const values = orderValues(options.values, this.#variables.specifications())
     const state = options.pagingState === null ? null : decodePagingState(this.table.id, options.pagingState)
     this.#limit = definition.limit === null ? NO_LIMIT : boundLimit(definition.limit, "limit", values)
-    this.#perPartitionLimit = definition.perPartitionLimit === null ? NO_LIMIT : boundLimit(definition.perPartitionLimit, "per partition limit", values)
+    this.#perPartitionLimit =
+      definition.perPartitionLimit === null
+        ? NO_LIMIT
+        : boundLimit(definition.perPartitionLimit, "per partition limit", values)
     this.slices = this.#bindSlices(values)
     if (this.slices.length === 0) return false
     const key = this.#equalKey.key(values, this.#keys)
@@ -141,7 +165,14 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     const bytes = this.#lastBytes
     this.#lastBytes = NO_BYTES
     this.#out = null
-    if (count < this.#most || count === 0 || this.isOneRow || count >= this.#limit || this.#takenBefore + count >= this.#perPartitionLimit) return null
+    if (
+      count < this.#most ||
+      count === 0 ||
+      this.isOneRow ||
+      count >= this.#limit ||
+      this.#takenBefore + count >= this.#perPartitionLimit
+    )
+      return null
     const from = clusteringStart(this.#lastAt)
     const clustering = bytes.subarray(from, clusteringEnd(bytes, this.#lastAt))
     const limit = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count

@@ -102,20 +102,38 @@ export class FigureChoice {
 
 export function figuresCommand(table: TableSchema, { token, key, prefix }: Group, nowSeconds: number): ReadCommand {
   return {
-    table, nowSeconds, target: { kind: "partition", token, key }, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT,
-    slices: [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }], after: null, figures: GROUP_LEVEL,
+    table,
+    nowSeconds,
+    target: { kind: "partition", token, key },
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    slices: [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }],
+    after: null,
+    figures: GROUP_LEVEL,
   }
 }
 
 /** A row with nothing but the clustering values of a group. */
 export function rowOfGroup(prefix: Buffer): Buffer {
-  return rowBytes({ isStatic: false, clustering: prefix, marker: null, deletion: null, complexDeletions: [], cells: [] })
+  return rowBytes({
+    isStatic: false,
+    clustering: prefix,
+    marker: null,
+    deletion: null,
+    complexDeletions: [],
+    cells: [],
+  })
 }
 
 function onlyPrefix(depth: number, slices: readonly ClusteringSlice[] | null): Buffer | null {
   if (depth === 0) return Buffer.alloc(0)
   if (slices?.length !== 1) return null
   const { start, startInclusive, end, endInclusive } = slices[0] as ClusteringSlice
-  const isOne = startInclusive && endInclusive && Buffer.compare(start, end) === 0 && componentCount(start, 0, start.length) === depth
+  const isOne =
+    startInclusive &&
+    endInclusive &&
+    Buffer.compare(start, end) === 0 &&
+    componentCount(start, 0, start.length) === depth
   return isOne ? Buffer.from(start) : null
 }

@@ -21,20 +21,39 @@ import { testType } from "../terms/value-compatibility.ts"
 const ORDER = "Group by currently only support groups of columns following their declared order in the PRIMARY KEY"
 /** Equal or greater arguments give equal or greater results. */
 const MONOTONIC = new Set([
-  "floor", "to_date", "todate", "to_timestamp", "totimestamp", "to_unix_timestamp", "tounixtimestamp", "min_timeuuid", "mintimeuuid", "max_timeuuid", "maxtimeuuid",
+  "floor",
+  "to_date",
+  "todate",
+  "to_timestamp",
+  "totimestamp",
+  "to_unix_timestamp",
+  "tounixtimestamp",
+  "min_timeuuid",
+  "mintimeuuid",
+  "max_timeuuid",
+  "maxtimeuuid",
 ])
 
 /** Null without GROUP BY. Throws InvalidRequestError. */
-export function compileGrouping(table: TableSchema, groupBy: readonly Selectable[], where: WhereClause, context: TermContext): Grouping | null {
+export function compileGrouping(
+  table: TableSchema,
+  groupBy: readonly Selectable[],
+  where: WhereClause,
+  context: TermContext,
+): Grouping | null {
   if (groupBy.length === 0) return null
   const key = [...table.partitionKey, ...table.clustering]
   const inKey = new Set(key)
   let last: Grouping["last"] = null
   let next = 0
   for (const selectable of groupBy) {
-    if (last !== null) throw new InvalidRequestError("Functions are only supported on the last element of the GROUP BY clause")
+    if (last !== null)
+      throw new InvalidRequestError("Functions are only supported on the last element of the GROUP BY clause")
     const column = groupedColumn(table, selectable)
-    if (!inKey.has(column)) throw new InvalidRequestError(`Group by is currently only supported on the columns of the PRIMARY KEY, got ${column.name}`)
+    if (!inKey.has(column))
+      throw new InvalidRequestError(
+        `Group by is currently only supported on the columns of the PRIMARY KEY, got ${column.name}`,
+      )
     while (key[next] !== column) {
       const skipped = key[next++]
       if (skipped === undefined || !isFixed(skipped, where)) throw new InvalidRequestError(ORDER)
@@ -51,43 +70,85 @@ export function compileGrouping(table: TableSchema, groupBy: readonly Selectable
 
 function groupedColumn(table: TableSchema, selectable: Selectable): ColumnSchema {
   if (selectable.kind === "column") return columnNamed(table, selectable.name)
-  const columns = selectable.kind === "function" ? selectable.arguments.filter((argument) => argument.kind === "column") : []
+  const columns =
+    selectable.kind === "function" ? selectable.arguments.filter((argument) => argument.kind === "column") : []
   const [only] = columns
-  if (selectable.kind !== "function" || only === undefined || columns.length > 1) throw new InvalidRequestError("Group by currently only supports columns of the PRIMARY KEY")
+  if (selectable.kind !== "function" || only === undefined || columns.length > 1)
+    throw new InvalidRequestError("Group by currently only supports columns of the PRIMARY KEY")
   const column = columnNamed(table, only.name)
-  if (column.kind !== "clustering") throw new InvalidRequestError(`Group by functions are only supported on clustering columns, got ${column.name}`)
+  if (column.kind !== "clustering")
+    throw new InvalidRequestError(`Group by functions are only supported on clustering columns, got ${column.name}`)
   return column
 }
 
 /** REQUIRES: one argument is the column. */
-function compileFunction(table: TableSchema, node: FunctionNode<Selectable>, column: ColumnSchema, context: TermContext): (value: Buffer) => Uint8Array | null {
-  const found = resolveFunction(node.name, node.arguments.map((argument) => describe(argument, column, context)), functionSite(context, null))
+function compileFunction(
+  table: TableSchema,
+  node: FunctionNode<Selectable>,
+  column: ColumnSchema,
+  context: TermContext,
+): (value: Buffer) => Uint8Array | null {
+  const found = resolveFunction(
+    node.name,
+    node.arguments.map((argument) => describe(argument, column, context)),
+    functionSite(context, null),
+  )
   if (found === null) throw new InvalidRequestError(`Unknown function '${node.name.name}'`)
-  if (found.kind !== "scalar" || !MONOTONIC.has(found.name)) throw new InvalidRequestError(`Only monotonic functions are supported in the GROUP BY clause. Got: ${signature(found, node)} `)
-  const constants = node.arguments.map((argument, index) => (isTerm(argument) ? constantOf(argument, found, index, table, context) : null))
-  return (value) => found.execute(constants.map((constant, index) => (isTerm(node.arguments[index] as Selectable) ? constant : value)), context.functions)
+  if (found.kind !== "scalar" || !MONOTONIC.has(found.name))
+    throw new InvalidRequestError(
+      `Only monotonic functions are supported in the GROUP BY clause. Got: ${signature(found, node)} `,
+    )
+  const constants = node.arguments.map((argument, index) =>
+    isTerm(argument) ? constantOf(argument, found, index, table, context) : null,
+  )
+  return (value) =>
+    found.execute(
+      constants.map((constant, index) => (isTerm(node.arguments[index] as Selectable) ? constant : value)),
+      context.functions,
+    )
 }
 
 /** Arguments that are no column are constants. */
 function signature(found: CqlFunction, node: FunctionNode<Selectable>): string {
-  const types = found.argumentTypes.map((type, index) => typeName(type) + (isTerm(node.arguments[index] as Selectable) ? "(constant)" : ""))
+  const types = found.argumentTypes.map(
+    (type, index) => typeName(type) + (isTerm(node.arguments[index] as Selectable) ? "(constant)" : ""),
+  )
   return `${qualifiedName(found)} : (${types.join(", ")}) -> ${typeName(found.returnType)}`
 }
 
 function describe(argument: Selectable, column: ColumnSchema, context: TermContext): FunctionArgument {
-  if (isTerm(argument)) return { text: termText(argument), type: inferType(argument, context), test: (type) => testAssignment(argument, type, context) }
-  if (argument.kind !== "column") throw new InvalidRequestError("Group by currently only supports columns of the PRIMARY KEY")
+  if (isTerm(argument))
+    return {
+      text: termText(argument),
+      type: inferType(argument, context),
+      test: (type) => testAssignment(argument, type, context),
+    }
+  if (argument.kind !== "column")
+    throw new InvalidRequestError("Group by currently only supports columns of the PRIMARY KEY")
   return { text: column.name, type: column.type, test: (type) => testType(column.type, type) }
 }
 
-function constantOf(term: Term, found: ScalarFunction, index: number, table: TableSchema, context: TermContext): Buffer | null {
+function constantOf(
+  term: Term,
+  found: ScalarFunction,
+  index: number,
+  table: TableSchema,
+  context: TermContext,
+): Buffer | null {
   const name = `arg${index}(${qualifiedName(found).toLowerCase()})`
-  const compiled = compileTerm(term, columnReceiver(table, { name, type: found.argumentTypes[index] as CqlType }), context)
-  if (compiled.constant === undefined) throw new InvalidRequestError("Group by functions take constants beside their column")
+  const compiled = compileTerm(
+    term,
+    columnReceiver(table, { name, type: found.argumentTypes[index] as CqlType }),
+    context,
+  )
+  if (compiled.constant === undefined)
+    throw new InvalidRequestError("Group by functions take constants beside their column")
   return compiled.constant === null ? null : Buffer.from(compiled.constant)
 }
 
 function isFixed(column: ColumnSchema, where: WhereClause): boolean {
   if (where.fixed.has(column)) return true
-  return [...(where.keys ?? []), ...where.filters].some((restriction) => restriction.kind === "eq" && restriction.columns.includes(column))
+  return [...(where.keys ?? []), ...where.filters].some(
+    (restriction) => restriction.kind === "eq" && restriction.columns.includes(column),
+  )
 }

@@ -124,7 +124,12 @@ export class Groups {
     this.#sortColumns = sortColumns
     this.#reader = new RowReader(table, selection.fetched, selection.needsCells)
     this.#first = new FirstRow(selection.fetched.length)
-    this.#scope = { row: this.#reader, terms: [], aggregates: selection.aggregates.map((call) => call.function.newState()), nowSeconds: 0 }
+    this.#scope = {
+      row: this.#reader,
+      terms: [],
+      aggregates: selection.aggregates.map((call) => call.function.newState()),
+      nowSeconds: 0,
+    }
   }
 
   start(values: BoundValues, terms: Scope["terms"], nowSeconds: number, max: number, perPartitionLimit: number): void {
@@ -194,7 +199,8 @@ export class Groups {
   #continues(bytes: Buffer, start: number, end: number): boolean {
     if (this.#groupKey === null || !this.#groupKey.equals(this.#key)) return false
     if (this.#columns === 0) return true
-    if (this.#last === null) return this.#table.compareClustering(this.#prefix, 0, this.#prefix.length, bytes, start, end) === 0
+    if (this.#last === null)
+      return this.#table.compareClustering(this.#prefix, 0, this.#prefix.length, bytes, start, end) === 0
     const prefix = prefixOf(bytes, start, this.#columns)
     const whole = this.#columns - 1
     const own = prefixOf(this.#prefix, 0, whole)
@@ -254,7 +260,8 @@ export class Groups {
   #write(out: ByteWriter): void {
     this.#scope.row = this.#first
     if (this.#collector !== null) {
-      if (this.#isWanted()) this.#collector.add(this.#selection.expressions.map((expression) => copyOf(expression.evaluate(this.#scope))))
+      if (this.#isWanted())
+        this.#collector.add(this.#selection.expressions.map((expression) => copyOf(expression.evaluate(this.#scope))))
     } else if (this.#isWanted()) {
       const from = out.length
       writeRow(this.#selection.expressions, this.#scope, out)
@@ -296,5 +303,9 @@ export function prefixOf(bytes: Buffer, start: number, columns: number): Buffer 
 /** Paths and values are views of bytes that the next row is written over. */
 function copyOfCell(cell: Cell): Cell {
   const { path, value } = cell
-  return { ...cell, path: path === null ? null : copyOf(asBuffer(path)), value: value === null ? null : copyOf(asBuffer(value)) }
+  return {
+    ...cell,
+    path: path === null ? null : copyOf(asBuffer(path)),
+    value: value === null ? null : copyOf(asBuffer(value)),
+  }
 }

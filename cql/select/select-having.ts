@@ -16,7 +16,12 @@ import type { Expression } from "./select-expression.ts"
 const NATIVE_AGGREGATES = new Set(["count", "sum", "avg", "min", "max"])
 /** The signs of a comparison that satisfy each operator. */
 const SIGNS: Readonly<Record<ComparisonOperator, readonly number[]>> = {
-  "=": [0], "!=": [-1, 1], "<": [-1], "<=": [-1, 0], ">": [1], ">=": [0, 1],
+  "=": [0],
+  "!=": [-1, 1],
+  "<": [-1],
+  "<=": [-1, 0],
+  ">": [1],
+  ">=": [0, 1],
 }
 
 /** The statement's conditions, with what an alias stands for in its place. */
@@ -27,7 +32,10 @@ export function havingOf({ having = [], selectors }: Pick<SelectStatement, "havi
 
 /** `operands`: those of the conditions, compiled; the filters find their values at the same slots. Throws InvalidRequestError. */
 export function compileHaving(
-  table: TableSchema, conditions: readonly GroupCondition[], operands: readonly Expression[], context: TermContext,
+  table: TableSchema,
+  conditions: readonly GroupCondition[],
+  operands: readonly Expression[],
+  context: TermContext,
 ): FilterSource[] {
   return conditions.map(({ operator, values }, slot): FilterSource => {
     const { name, type } = operands[slot] as Expression
@@ -45,7 +53,9 @@ export function compileHaving(
       return (group) => {
         const value = group.value(slot)
         if (value === null) return false
-        return wanted.some((other) => SIGNS[operator].includes(Math.sign(compare(value, 0, value.length, other, 0, other.length))))
+        return wanted.some((other) =>
+          SIGNS[operator].includes(Math.sign(compare(value, 0, value.length, other, 0, other.length))),
+        )
       }
     }
   })
@@ -62,7 +72,9 @@ export function isNativeAggregate(node: Selectable): boolean {
 
 /** Replaces the columns that stand outside native aggregates. Undefined: this one stays. */
 function replaceBareColumns(selectable: Selectable, replacement: (name: string) => Selectable | undefined): Selectable {
-  return replaceNodes(selectable, (node) => (node.kind === "column" ? (replacement(node.name) ?? node) : isNativeAggregate(node) ? node : null))
+  return replaceNodes(selectable, (node) =>
+    node.kind === "column" ? (replacement(node.name) ?? node) : isNativeAggregate(node) ? node : null,
+  )
 }
 
 /** The names of the columns that stand outside native aggregates. */

@@ -76,7 +76,11 @@ export function isIndexedVector(table: TableSchema, column: ColumnSchema): boole
 
 /** A storage-attached index on the column's values as vectors. */
 export function vectorIndex(table: TableSchema, column: ColumnSchema): IndexSchema | null {
-  return table.indexes.find((index) => index.isStorageAttached && index.column === column && column.type.kind === "vector") ?? null
+  return (
+    table.indexes.find(
+      (index) => index.isStorageAttached && index.column === column && column.type.kind === "vector",
+    ) ?? null
+  )
 }
 
 /** Whether indexes leave nothing to filter. `withVector`: the query also asks a storage-attached index for its order. */
@@ -98,10 +102,18 @@ function rank(restriction: Searchable): number {
 }
 
 /** `isOnePartition`: only lookups of one term are worth it there. Null: read without an index. */
-export function chooseIndex(table: TableSchema, restrictions: readonly Searchable[], isOnePartition: boolean): IndexUse | null {
+export function chooseIndex(
+  table: TableSchema,
+  restrictions: readonly Searchable[],
+  isOnePartition: boolean,
+): IndexUse | null {
   let best: Searchable | null = null
   for (const restriction of restrictions) {
-    if (indexesFor(table, restriction).length === 0 || (isOnePartition && (rank(restriction) > 3 || rank(restriction) === 4))) continue
+    if (
+      indexesFor(table, restriction).length === 0 ||
+      (isOnePartition && (rank(restriction) > 3 || rank(restriction) === 4))
+    )
+      continue
     if (best === null || rank(restriction) < rank(best)) best = restriction
   }
   if (best === null) return null
@@ -121,7 +133,8 @@ function search(index: IndexSchema, restriction: Searchable, values: BoundValues
   if (restriction.kind === "slice") return { index, slices: rangeSlices(index, restriction, values), term: null }
   // Copies: bound values go away with the request's buffer.
   const wanted = termOf(restriction, values)
-  if (!index.isStorageAttached && wanted.length > MAX_LEGACY_TERM) throw new InvalidRequestError("Index expression values may not be larger than 64K")
+  if (!index.isStorageAttached && wanted.length > MAX_LEGACY_TERM)
+    throw new InvalidRequestError("Index expression values may not be larger than 64K")
   const term = Buffer.from(analyze(index, wanted))
   const prefix = termPrefix(term)
   return { index, slices: [{ start: prefix, startInclusive: true, end: prefix, endInclusive: true }], term }
@@ -137,20 +150,30 @@ function termOf(restriction: Exclude<Searchable, { kind: "slice" | "like" }>, va
     case "containsKey":
       return filterValue(restriction.value, restriction.column, values)
     case "element":
-      return packTuple([filterValue(restriction.key ?? restriction.value, restriction.column, values, "map key "), filterValue(restriction.value, restriction.column, values, "map value ")])
+      return packTuple([
+        filterValue(restriction.key ?? restriction.value, restriction.column, values, "map key "),
+        filterValue(restriction.value, restriction.column, values, "map value "),
+      ])
   }
 }
 
-function rangeSlices(index: IndexSchema, { lower, upper }: { readonly lower: Limit | null; readonly upper: Limit | null }, values: BoundValues): ClusteringSlice[] {
+function rangeSlices(
+  index: IndexSchema,
+  { lower, upper }: { readonly lower: Limit | null; readonly upper: Limit | null },
+  values: BoundValues,
+): ClusteringSlice[] {
   const from = lower === null ? null : (lower.tuple(values, true)[0] as Buffer)
   const to = upper === null ? null : (upper.tuple(values, true)[0] as Buffer)
   // Of long values the index does not know more than that they are there.
   const long: ClusteringSlice = { start: LONG_TERMS, startInclusive: true, end: LONG_TERMS, endInclusive: true }
-  if (from !== null && to !== null && compareValues(index.termType)(from, 0, from.length, to, 0, to.length) > 0) return [long]
+  if (from !== null && to !== null && compareValues(index.termType)(from, 0, from.length, to, 0, to.length) > 0)
+    return [long]
   return [
     {
-      start: from === null ? KNOWN_TERMS : termPrefix(from), startInclusive: lower?.inclusive ?? true,
-      end: to === null ? KNOWN_TERMS : termPrefix(to), endInclusive: upper?.inclusive ?? true,
+      start: from === null ? KNOWN_TERMS : termPrefix(from),
+      startInclusive: lower?.inclusive ?? true,
+      end: to === null ? KNOWN_TERMS : termPrefix(to),
+      endInclusive: upper?.inclusive ?? true,
     },
     long,
   ]

@@ -27,16 +27,32 @@ const PERCENT = 0x25
 /** Every term is compared with every term of every row: a pattern of very many would hold up the node. */
 const MAX_TERMS = 100
 const MAX_PATTERN_BYTES = 65_535
-const WORDING: Readonly<Record<LikeForm, string>> = { matches: "'<term>'", prefix: "'<term>%'", suffix: "'%<term>'", contains: "'%<term>%'" }
+const WORDING: Readonly<Record<LikeForm, string>> = {
+  matches: "'<term>'",
+  prefix: "'<term>%'",
+  suffix: "'%<term>'",
+  contains: "'%<term>%'",
+}
 
 /** `forWrite`: indexes serve reads only. */
-export function compileLike(table: TableSchema, relation: Extract<Relation, { kind: "like" }>, context: TermContext, forWrite: boolean): LikeRestriction {
+export function compileLike(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "like" }>,
+  context: TermContext,
+  forWrite: boolean,
+): LikeRestriction {
   const column = columnNamed(table, relation.column)
   checkRestrictable(column, "LIKE")
   const pattern = compileTerm(relation.value, columnReceiver(table, column), context)
-  const indexes = forWrite ? [] : table.indexes.filter((index): index is SasiIndexSchema => index.column === column && index.sasi?.isLiteral === true)
+  const indexes = forWrite
+    ? []
+    : table.indexes.filter(
+        (index): index is SasiIndexSchema => index.column === column && index.sasi?.isLiteral === true,
+      )
   if (indexes.length === 0) {
-    throw new InvalidRequestError(`LIKE restriction is only supported on properly indexed columns. ${column.name} LIKE ${termText(relation.value)} is not valid.`)
+    throw new InvalidRequestError(
+      `LIKE restriction is only supported on properly indexed columns. ${column.name} LIKE ${termText(relation.value)} is not valid.`,
+    )
   }
   return { kind: "like", columns: [column], pattern, indexes }
 }
@@ -50,10 +66,15 @@ function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: Bou
   if (text.length === 0) throw new InvalidRequestError("LIKE value can't be empty.")
   const index = indexes.find(({ sasi }) => servesLike(sasi, form))
   if (index === undefined) {
-    const shown = text.toString(type.kind === "native" && (type.name === "text" || type.name === "ascii") ? "utf8" : "hex")
-    throw new InvalidRequestError(`${name} LIKE ${WORDING[form]} ${shown} is only supported on properly indexed columns`)
+    const shown = text.toString(
+      type.kind === "native" && (type.name === "text" || type.name === "ascii") ? "utf8" : "hex",
+    )
+    throw new InvalidRequestError(
+      `${name} LIKE ${WORDING[form]} ${shown} is only supported on properly indexed columns`,
+    )
   }
-  if (text.length > MAX_PATTERN_BYTES) throw new InvalidRequestError(`LIKE value is longer than ${MAX_PATTERN_BYTES} bytes`)
+  if (text.length > MAX_PATTERN_BYTES)
+    throw new InvalidRequestError(`LIKE value is longer than ${MAX_PATTERN_BYTES} bytes`)
   // Copies: bound values go away with the request's buffer.
   const terms = sasiTerms(index.sasi, text).map((term) => Buffer.from(term))
   if (terms.length > MAX_TERMS) throw new InvalidRequestError(`LIKE value has more than ${MAX_TERMS} terms`)
@@ -90,21 +111,35 @@ export function likeSearch(restriction: LikeRestriction, values: BoundValues): I
   if (!(isInside ? hasParts : hasPrefixes)) return undefined
   const longest = terms.reduce((best, term) => (term.length > best.length ? term : best), Buffer.alloc(0))
   const long: ClusteringSlice = { start: LONG_TERMS, startInclusive: true, end: LONG_TERMS, endInclusive: true }
-  return { index, term: null, slices: isInside ? [long, partSlice(form, longest)] : isLongTerm(longest) ? [long] : [termSlice(form, longest), long] }
+  return {
+    index,
+    term: null,
+    slices: isInside
+      ? [long, partSlice(form, longest)]
+      : isLongTerm(longest)
+        ? [long]
+        : [termSlice(form, longest), long],
+  }
 }
 
 function termSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   const start = termPrefix(term)
   if (form === "matches") return { start, startInclusive: true, end: start, endInclusive: true }
   const next = behindPrefix(term)
-  return { start, startInclusive: true, end: next === null ? KNOWN_TERMS : termPrefix(next), endInclusive: next === null }
+  return {
+    start,
+    startInclusive: true,
+    end: next === null ? KNOWN_TERMS : termPrefix(next),
+    endInclusive: next === null,
+  }
 }
 
 function partSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   const part = term.subarray(0, PART_BYTES)
   const start = partPrefix(part)
   // A part that is shorter than it could be is the end of its term.
-  if (form === "suffix" || part.length === PART_BYTES) return { start, startInclusive: true, end: start, endInclusive: true }
+  if (form === "suffix" || part.length === PART_BYTES)
+    return { start, startInclusive: true, end: start, endInclusive: true }
   const next = behindPrefix(part)
   return { start, startInclusive: true, end: next === null ? PARTS : partPrefix(next), endInclusive: next === null }
 }

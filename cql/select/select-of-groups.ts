@@ -42,7 +42,9 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   const shown = shownTable(table)
   const across = isAcrossGroups(asked, shown, context) ? compileAcrossGroups(asked, shown, context) : null
   const definition = groupsDefinition(table)
-  const conditions = asked.where.filter((relation) => columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular"))
+  const conditions = asked.where.filter((relation) =>
+    columnsOf(relation).some((name) => columnNamed(shown, name).kind === "regular"),
+  )
   const where = asked.where.filter((relation) => !conditions.includes(relation))
   const key = [...shown.partitionKey, ...shown.clustering]
   const selectors = new Map(definition.selectors)
@@ -50,10 +52,19 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   if (isWhole) {
     const { name } = key[0] as ColumnSchema
     selectors.set(name, parseExpression(`(text) '${WHOLE_TABLE_KEY}'`))
-    where.push({ kind: "comparison", column: name, operator: "=", value: parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term })
+    where.push({
+      kind: "comparison",
+      column: name,
+      operator: "=",
+      value: parseExpression(`'${WHOLE_TABLE_KEY}'`) as Term,
+    })
   }
-  const computed = (selectable: Selectable): Selectable => replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
-  const having = [...definition.having, ...havingOf(asked).map((condition) => ({ ...condition, operand: computed(condition.operand) }))]
+  const computed = (selectable: Selectable): Selectable =>
+    replaceColumns(selectable, (name) => selectors.get(name) as Selectable)
+  const having = [
+    ...definition.having,
+    ...havingOf(asked).map((condition) => ({ ...condition, operand: computed(condition.operand) })),
+  ]
   const operands: Selectable[] = []
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
   // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
@@ -66,14 +77,19 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   const own = across?.columns.map(selectorOf) ?? asked.selectors ?? shown.columns.map(selectorOf)
   return {
     statement: {
-      ...asked, where,
+      ...asked,
+      where,
       ...(across === null ? {} : { json: false, orderBy: [] }),
       groupBy: asked.distinct || isTotal ? [] : key.map(nodeOf),
       selectors: own.map(({ selectable, alias, text }) => ({
-        selectable: computed(selectable), alias: alias ?? (selectable.kind === "column" ? selectable.name : text), text,
+        selectable: computed(selectable),
+        alias: alias ?? (selectable.kind === "column" ? selectable.name : text),
+        text,
       })),
     },
-    having, operands, across,
+    having,
+    operands,
+    across,
     viewNodes: isRewritten ? undefined : definition.nodes,
     filters: groupFilters(shown, { ...asked, where: conditions }, slotOf, context),
   }
@@ -82,18 +98,30 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
 /** Whether groups are aggregated or sorted. Throws InvalidRequestError for what cannot be asked of them. */
 function isAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): boolean {
   const operands = havingOf(asked).map(({ operand }) => operand)
-  const { aggregates } = compileSelection(shown, asked, { ...context, table: shown, variables: new BindVariables() }, operands)
+  const { aggregates } = compileSelection(
+    shown,
+    asked,
+    { ...context, table: shown, variables: new BindVariables() },
+    operands,
+  )
   if (asked.groupBy.length > 0) {
-    throw new InvalidRequestError(`Materialized view ${shown.name} has groups already: create another view for another GROUP BY`)
+    throw new InvalidRequestError(
+      `Materialized view ${shown.name} has groups already: create another view for another GROUP BY`,
+    )
   }
   if (aggregates.length > 0 && operands.length > 0) {
-    throw new InvalidRequestError(`HAVING is not supported when the groups of ${shown.name} are aggregated: filter them by their columns in WHERE`)
+    throw new InvalidRequestError(
+      `HAVING is not supported when the groups of ${shown.name} are aggregated: filter them by their columns in WHERE`,
+    )
   }
   return aggregates.length > 0 || asked.orderBy.some(({ column }) => columnNamed(shown, column).kind !== "clustering")
 }
 
 function groupFilters(
-  shown: TableSchema, asked: SelectStatement, slotOf: (column: ColumnSchema) => number, context: CompileContext,
+  shown: TableSchema,
+  asked: SelectStatement,
+  slotOf: (column: ColumnSchema) => number,
+  context: CompileContext,
 ): FilterSource[] {
   if (asked.where.length === 0) return []
   if (asked.distinct) throw new InvalidRequestError(DISTINCT_WHERE)

@@ -18,7 +18,9 @@ export interface RowOutput {
 }
 
 export function rowOutput(table: TableSchema, selection: Selection): RowOutput {
-  return selection.plain === null ? new ComputedOutput(table, selection) : new PlainOutput(new RowProjector(table, selection.plain))
+  return selection.plain === null
+    ? new ComputedOutput(table, selection)
+    : new PlainOutput(new RowProjector(table, selection.plain))
 }
 
 class PlainOutput implements RowOutput {

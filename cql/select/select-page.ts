@@ -83,7 +83,9 @@ export class Page {
     if (this.#nearest !== null) return NO_LIMIT
     if (this.#sorts) return this.#max
     const left = this.#max - this.#count
-    return this.#filterReader === null ? left : Math.max(left, this.#definition.where.index === null ? FILTER_ROWS : INDEX_ROWS)
+    return this.#filterReader === null
+      ? left
+      : Math.max(left, this.#definition.where.index === null ? FILTER_ROWS : INDEX_ROWS)
   }
 
   /** Rows that are none of the nearest need not come. */
@@ -133,7 +135,12 @@ export class Page {
     if (this.#taken >= this.#perPartitionLimit) return true
     const start = this.#out.length
     this.#output.row(bytes, from, this.#out)
-    if (this.#sorts) this.#sorted.push({ prefix: prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns), from: start, to: this.#out.length })
+    if (this.#sorts)
+      this.#sorted.push({
+        prefix: prefixOf(bytes, clusteringStart(from), this.#definition.sortColumns),
+        from: start,
+        to: this.#out.length,
+      })
     this.#count++
     this.#taken++
     return true
@@ -203,7 +210,8 @@ export class Page {
     const sign = reversed ? -1 : 1
     this.#sorted.sort((a, b) => {
       // Byte order of an empty prefix against others: compareClustering would call them equal.
-      if (a.prefix.length === 0 || b.prefix.length === 0) return sign * (Math.min(a.prefix.length, 1) - Math.min(b.prefix.length, 1))
+      if (a.prefix.length === 0 || b.prefix.length === 0)
+        return sign * (Math.min(a.prefix.length, 1) - Math.min(b.prefix.length, 1))
       return sign * table.compareClustering(a.prefix, 0, a.prefix.length, b.prefix, 0, b.prefix.length)
     })
     const kept = this.#sorted.slice(0, this.#max)

@@ -37,9 +37,23 @@ export interface Limit {
 /** What keys and slices are made of. */
 export type KeyRestriction =
   /** `term` is set when there is one column and its value is one term. */
-  | { readonly kind: "eq"; readonly columns: readonly ColumnSchema[]; readonly tuple: TupleSource; readonly term: CompiledTerm | null }
-  | { readonly kind: "in"; readonly columns: readonly ColumnSchema[]; readonly tuples: (values: BoundValues, isFilter?: boolean) => readonly Tuple[] }
-  | { readonly kind: "slice"; readonly columns: readonly ColumnSchema[]; readonly lower: Limit | null; readonly upper: Limit | null }
+  | {
+      readonly kind: "eq"
+      readonly columns: readonly ColumnSchema[]
+      readonly tuple: TupleSource
+      readonly term: CompiledTerm | null
+    }
+  | {
+      readonly kind: "in"
+      readonly columns: readonly ColumnSchema[]
+      readonly tuples: (values: BoundValues, isFilter?: boolean) => readonly Tuple[]
+    }
+  | {
+      readonly kind: "slice"
+      readonly columns: readonly ColumnSchema[]
+      readonly lower: Limit | null
+      readonly upper: Limit | null
+    }
 
 export type SasiIndexSchema = IndexSchema & { readonly sasi: SasiIndex }
 
@@ -76,8 +90,14 @@ const noun = (columns: readonly ColumnSchema[]): string => columns.map((column) 
 /** The term's bytes; null and unset are refused. */
 export function requiredValue(term: CompiledTerm, columnName: string, values: BoundValues, isFilter = false): Buffer {
   const value = term.value(values)
-  if (value === null) throw new InvalidRequestError(isFilter ? `Unsupported null value for column ${columnName}` : `Invalid null value in condition for column ${columnName}`)
-  if (value === UNSET) throw new InvalidRequestError(`${isFilter ? "Unsupported" : "Invalid"} unset value for column ${columnName}`)
+  if (value === null)
+    throw new InvalidRequestError(
+      isFilter
+        ? `Unsupported null value for column ${columnName}`
+        : `Invalid null value in condition for column ${columnName}`,
+    )
+  if (value === UNSET)
+    throw new InvalidRequestError(`${isFilter ? "Unsupported" : "Invalid"} unset value for column ${columnName}`)
   return value
 }
 
@@ -92,7 +112,11 @@ function unsupported(relation: Parameters<typeof relationText>[0]): InvalidReque
   return new InvalidRequestError(`Unsupported "${relation.operator}" relation: ${relationText(relation)}`)
 }
 
-export function compileComparison(table: TableSchema, relation: Extract<Relation, { kind: "comparison" }>, context: TermContext): KeyRestriction {
+export function compileComparison(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "comparison" }>,
+  context: TermContext,
+): KeyRestriction {
   if (relation.operator === "!=") throw unsupported(relation)
   const column = columnNamed(table, relation.column)
   checkRestrictable(column, relation.operator)
@@ -100,7 +124,9 @@ export function compileComparison(table: TableSchema, relation: Extract<Relation
   const tuple: TupleSource = (values, isFilter) => [requiredValue(term, column.name, values, isFilter)]
   if (relation.operator === "=") return { kind: "eq", columns: [column], tuple, term }
   refuseDurations(column.type)
-  return slice([column], relation.operator, tuple, (values) => (term.marker >= 0 ? values.lengths[term.marker] === -1 : term.value(values) === null))
+  return slice([column], relation.operator, tuple, (values) =>
+    term.marker >= 0 ? values.lengths[term.marker] === -1 : term.value(values) === null,
+  )
 }
 
 /** Durations have no order, nor has anything with one in it. A vector has, of its bytes. */
@@ -111,7 +137,11 @@ function refuseDurations(type: CqlType): void {
   throw new InvalidRequestError(`Slice restrictions are not supported on ${what} containing durations`)
 }
 
-export function compileIn(table: TableSchema, relation: Extract<Relation, { kind: "in" }>, context: TermContext): KeyRestriction {
+export function compileIn(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "in" }>,
+  context: TermContext,
+): KeyRestriction {
   const column = columnNamed(table, relation.column)
   checkRestrictable(column, "IN")
   const receiver = columnReceiver(table, column)
@@ -119,40 +149,75 @@ export function compileIn(table: TableSchema, relation: Extract<Relation, { kind
   if (relation.values.kind === "values") {
     const terms = relation.values.values.map((term) => compileTerm(term, receiver, context))
     const [only] = terms
-    if (only !== undefined && terms.length === 1) return { kind: "eq", columns, term: only, tuple: (values, isFilter) => [requiredValue(only, column.name, values, isFilter)] }
+    if (only !== undefined && terms.length === 1)
+      return {
+        kind: "eq",
+        columns,
+        term: only,
+        tuple: (values, isFilter) => [requiredValue(only, column.name, values, isFilter)],
+      }
     // As a filter a null matches nothing.
-    const wanted = (values: BoundValues, isFilter = false): CompiledTerm[] => terms.filter((term) => !isFilter || term.value(values) !== null)
-    return { kind: "in", columns, tuples: (values, isFilter) => wanted(values, isFilter).map((term) => [requiredValue(term, column.name, values, isFilter)]) }
+    const wanted = (values: BoundValues, isFilter = false): CompiledTerm[] =>
+      terms.filter((term) => !isFilter || term.value(values) !== null)
+    return {
+      kind: "in",
+      columns,
+      tuples: (values, isFilter) =>
+        wanted(values, isFilter).map((term) => [requiredValue(term, column.name, values, isFilter)]),
+    }
   }
   const elements = compileInMarker(relation.values.marker, table, column.name, column.type, context)
   return { kind: "in", columns, tuples: (values) => elements(values).map((element) => [element]) }
 }
 
 /** A marker that holds a whole list. */
-function compileInMarker(marker: Term, table: TableSchema, column: string, element: CqlType, context: TermContext, ofTuples = false): (values: BoundValues) => readonly Buffer[] {
+function compileInMarker(
+  marker: Term,
+  table: TableSchema,
+  column: string,
+  element: CqlType,
+  context: TermContext,
+  ofTuples = false,
+): (values: BoundValues) => readonly Buffer[] {
   const name = `in(${column})`
   const type: CqlType = { kind: "list", element, frozen: false }
   const term = compileTerm(marker, { keyspace: table.keyspace, table: table.name, name, type }, context)
   return (values) => {
     const list = term.value(values)
-    if (list === null) throw new InvalidRequestError(`Invalid null value for ${ofTuples ? "IN restriction" : `column ${column}`}`)
+    if (list === null)
+      throw new InvalidRequestError(`Invalid null value for ${ofTuples ? "IN restriction" : `column ${column}`}`)
     if (list === UNSET) throw new InvalidRequestError(`Invalid unset value for ${ofTuples ? name : `column ${column}`}`)
     return unpackCollection(list)
   }
 }
 
-export function compileTupleComparison(table: TableSchema, relation: Extract<Relation, { kind: "tupleComparison" }>, context: TermContext): KeyRestriction {
+export function compileTupleComparison(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "tupleComparison" }>,
+  context: TermContext,
+): KeyRestriction {
   if (relation.operator === "!=") throw unsupported(relation)
   const columns = clusteringColumns(table, relation.columns, () => relationText(relation))
-  const tuple = compileTuple(table, columns, relation.value, relation.operator === "=" ? nullInEqual : nullInSlice, context)
+  const tuple = compileTuple(
+    table,
+    columns,
+    relation.value,
+    relation.operator === "=" ? nullInEqual : nullInSlice,
+    context,
+  )
   if (relation.operator === "=") return { kind: "eq", columns, tuple, term: null }
   return slice(columns, relation.operator, tuple, null)
 }
 
-export function compileTupleIn(table: TableSchema, relation: Extract<Relation, { kind: "tupleIn" }>, context: TermContext): KeyRestriction {
+export function compileTupleIn(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "tupleIn" }>,
+  context: TermContext,
+): KeyRestriction {
   const columns = clusteringColumns(table, relation.columns, () => inText(relation))
   const [only] = relation.values.kind === "values" && relation.values.values.length === 1 ? relation.values.values : []
-  if (only !== undefined) return { kind: "eq", columns, tuple: compileTuple(table, columns, only, nullInEqual, context), term: null }
+  if (only !== undefined)
+    return { kind: "eq", columns, tuple: compileTuple(table, columns, only, nullInEqual, context), term: null }
   return { kind: "in", columns, tuples: compileTuples(table, columns, relation.values, context) }
 }
 
@@ -161,12 +226,24 @@ function inText(relation: Extract<Relation, { kind: "tupleIn" }>): string {
   return `(${relation.columns.join(", ")}) IN ${values.kind === "marker" ? termText(values.marker) : `(${values.values.map(termText).join(", ")})`}`
 }
 
-function compileTuples(table: TableSchema, columns: readonly ColumnSchema[], source: InValues, context: TermContext): (values: BoundValues) => readonly Tuple[] {
+function compileTuples(
+  table: TableSchema,
+  columns: readonly ColumnSchema[],
+  source: InValues,
+  context: TermContext,
+): (values: BoundValues) => readonly Tuple[] {
   if (source.kind === "values") {
     const tuples = source.values.map((term) => compileTuple(table, columns, term, nullInList, context))
     return (values) => tuples.map((tuple) => tuple(values))
   }
-  const elements = compileInMarker(source.marker, table, columns.map((column) => column.name).join(","), tupleType(columns), context, true)
+  const elements = compileInMarker(
+    source.marker,
+    table,
+    columns.map((column) => column.name).join(","),
+    tupleType(columns),
+    context,
+    true,
+  )
   return (values) => elements(values).map((element) => tupleParts(element, columns, nullInList))
 }
 
@@ -182,16 +259,30 @@ function tupleType(columns: readonly ColumnSchema[]): CqlType {
 }
 
 /** A tuple literal is compiled part by part; a marker holds the serialised tuple. */
-function compileTuple(table: TableSchema, columns: readonly ColumnSchema[], term: Term, ofNull: NullMessage, context: TermContext): TupleSource {
+function compileTuple(
+  table: TableSchema,
+  columns: readonly ColumnSchema[],
+  term: Term,
+  ofNull: NullMessage,
+  context: TermContext,
+): TupleSource {
   if (term.kind === "tuple") {
     if (term.elements.length !== columns.length) {
-      throw new InvalidRequestError(`Expected ${columns.length} elements in value tuple, but got ${term.elements.length}: ${termText(term)}`)
+      throw new InvalidRequestError(
+        `Expected ${columns.length} elements in value tuple, but got ${term.elements.length}: ${termText(term)}`,
+      )
     }
-    const terms = term.elements.map((element, index) => compileTerm(element, columnReceiver(table, columns[index] as ColumnSchema), context))
+    const terms = term.elements.map((element, index) =>
+      compileTerm(element, columnReceiver(table, columns[index] as ColumnSchema), context),
+    )
     return (values) => terms.map((part, index) => requiredPart(part.value(values), index, columns, ofNull))
   }
   const name = `(${columns.map((column) => column.name).join(",")})`
-  const whole = compileTerm(term, { keyspace: table.keyspace, table: table.name, name, type: tupleType(columns) }, context)
+  const whole = compileTerm(
+    term,
+    { keyspace: table.keyspace, table: table.name, name, type: tupleType(columns) },
+    context,
+  )
   return (values) => {
     const value = whole.value(values)
     if (value === null) throw new InvalidRequestError(`Invalid null value for (${noun(columns)})`)
@@ -205,7 +296,12 @@ function tupleParts(tuple: Buffer, columns: readonly ColumnSchema[], ofNull: Nul
   return columns.map((_column, index) => requiredPart(parts[index] ?? null, index, columns, ofNull))
 }
 
-function requiredPart(value: ReturnType<CompiledTerm["value"]>, index: number, columns: readonly ColumnSchema[], ofNull: NullMessage): Buffer {
+function requiredPart(
+  value: ReturnType<CompiledTerm["value"]>,
+  index: number,
+  columns: readonly ColumnSchema[],
+  ofNull: NullMessage,
+): Buffer {
   if (value === null) throw new InvalidRequestError(ofNull(columns[index] as ColumnSchema, columns))
   if (value === UNSET) throw new InvalidRequestError(`Invalid unset value for tuple field number ${index}`)
   return value
@@ -215,18 +311,29 @@ function clusteringColumns(table: TableSchema, names: readonly string[], text: (
   const columns = names.map((name) => columnNamed(table, name))
   const seen = new Set<ColumnSchema>()
   columns.forEach((column, index) => {
-    if (column.kind !== "clustering") throw new InvalidRequestError(`Multi-column relations can only be applied to clustering columns but was applied to: ${column.name}`)
-    if (seen.has(column)) throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text()}`)
+    if (column.kind !== "clustering")
+      throw new InvalidRequestError(
+        `Multi-column relations can only be applied to clustering columns but was applied to: ${column.name}`,
+      )
+    if (seen.has(column))
+      throw new InvalidRequestError(`Column "${column.name}" appeared twice in a relation: ${text()}`)
     seen.add(column)
     const previous = columns[index - 1]
     if (previous !== undefined && column.position !== previous.position + 1) {
-      throw new InvalidRequestError(`Clustering columns must appear in the PRIMARY KEY order in multi-column relations: ${text()}`)
+      throw new InvalidRequestError(
+        `Clustering columns must appear in the PRIMARY KEY order in multi-column relations: ${text()}`,
+      )
     }
   })
   return columns
 }
 
-function slice(columns: readonly ColumnSchema[], operator: "<" | "<=" | ">" | ">=", tuple: TupleSource, isNull: Limit["isNull"]): KeyRestriction {
+function slice(
+  columns: readonly ColumnSchema[],
+  operator: "<" | "<=" | ">" | ">=",
+  tuple: TupleSource,
+  isNull: Limit["isNull"],
+): KeyRestriction {
   const limit = { inclusive: operator === "<=" || operator === ">=", tuple, isNull }
   const lower = operator === ">" || operator === ">="
   return { kind: "slice", columns, lower: lower ? limit : null, upper: lower ? null : limit }
@@ -235,46 +342,92 @@ function slice(columns: readonly ColumnSchema[], operator: "<" | "<=" | ">" | ">
 export function checkRestrictable(column: ColumnSchema, operator: string): void {
   const type = column.type
   if (!isMultiCell(type)) return
-  if (type.kind === "udt") throw new InvalidRequestError(`Non-frozen UDT column '${column.name}' (${typeName(type)}) cannot be restricted by any relation`)
-  throw new InvalidRequestError(`Collection column '${column.name}' (${typeName(type)}) cannot be restricted by a '${operator}' relation`)
+  if (type.kind === "udt")
+    throw new InvalidRequestError(
+      `Non-frozen UDT column '${column.name}' (${typeName(type)}) cannot be restricted by any relation`,
+    )
+  throw new InvalidRequestError(
+    `Collection column '${column.name}' (${typeName(type)}) cannot be restricted by a '${operator}' relation`,
+  )
 }
 
-export function compileContains(table: TableSchema, relation: Extract<Relation, { kind: "contains" }>, context: TermContext): CollectionCondition {
+export function compileContains(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "contains" }>,
+  context: TermContext,
+): CollectionCondition {
   const column = columnNamed(table, relation.column)
   const type = column.type
   const name = `${relation.key ? "key" : "value"}(${column.name})`
   if (relation.key) {
     if (type.kind !== "map") throw new InvalidRequestError(`Cannot use CONTAINS KEY on non-map column ${column.name}`)
-    return { kind: "containsKey", column, key: null, value: compileTerm(relation.value, { ...columnReceiver(table, column), name, type: type.key }, context) }
+    return {
+      kind: "containsKey",
+      column,
+      key: null,
+      value: compileTerm(relation.value, { ...columnReceiver(table, column), name, type: type.key }, context),
+    }
   }
-  if (type.kind !== "map" && type.kind !== "list" && type.kind !== "set") throw new InvalidRequestError(`Cannot use CONTAINS on non-collection column ${column.name}`)
+  if (type.kind !== "map" && type.kind !== "list" && type.kind !== "set")
+    throw new InvalidRequestError(`Cannot use CONTAINS on non-collection column ${column.name}`)
   const element = type.kind === "map" ? type.value : type.element
-  return { kind: "contains", column, key: null, value: compileTerm(relation.value, { ...columnReceiver(table, column), name, type: element }, context) }
+  return {
+    kind: "contains",
+    column,
+    key: null,
+    value: compileTerm(relation.value, { ...columnReceiver(table, column), name, type: element }, context),
+  }
 }
 
-export function compileElement(table: TableSchema, relation: Extract<Relation, { kind: "element" }>, context: TermContext): CollectionCondition {
+export function compileElement(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "element" }>,
+  context: TermContext,
+): CollectionCondition {
   if (relation.operator === "!=") throw unsupported(relation)
   const column = columnNamed(table, relation.column)
   const type = column.type
-  if (type.kind === "list") throw new InvalidRequestError(`Indexes on list entries (${column.name}[index] = value) are not currently supported.`)
+  if (type.kind === "list")
+    throw new InvalidRequestError(
+      `Indexes on list entries (${column.name}[index] = value) are not currently supported.`,
+    )
   if (type.kind !== "map") throw new InvalidRequestError(`Column ${column.name} cannot be used as a map`)
-  if (type.frozen) throw new InvalidRequestError(`Map-entry equality predicates on frozen map column ${column.name} are not supported`)
+  if (type.frozen)
+    throw new InvalidRequestError(`Map-entry equality predicates on frozen map column ${column.name} are not supported`)
   if (relation.operator !== "=") throw new InvalidRequestError("Only EQ relations are supported on map entries")
   const receiver = columnReceiver(table, column)
   const key = compileTerm(relation.key, { ...receiver, name: `key(${column.name})`, type: type.key }, context)
-  return { kind: "element", column, key, value: compileTerm(relation.value, { ...receiver, name: `value(${column.name})`, type: type.value }, context) }
+  return {
+    kind: "element",
+    column,
+    key,
+    value: compileTerm(relation.value, { ...receiver, name: `value(${column.name})`, type: type.value }, context),
+  }
 }
 
-export function compileToken(table: TableSchema, relation: Extract<Relation, { kind: "token" }>, context: TermContext): TokenRestriction {
+export function compileToken(
+  table: TableSchema,
+  relation: Extract<Relation, { kind: "token" }>,
+  context: TermContext,
+): TokenRestriction {
   const columns = relation.columns.map((name) => columnNamed(table, name))
   const keys = table.partitionKey
   if (!(columns.length === keys.length && columns.every((column, index) => column === keys[index]))) {
-    if (!keys.every((column) => columns.includes(column))) throw new InvalidRequestError("The token() function must be applied to all partition key components or none of them")
-    if (new Set(columns).size !== columns.length) throw new InvalidRequestError("The token() function contains duplicate partition key components")
-    if (columns.length > keys.length) throw new InvalidRequestError("The token() function must contains only partition key components")
+    if (!keys.every((column) => columns.includes(column)))
+      throw new InvalidRequestError(
+        "The token() function must be applied to all partition key components or none of them",
+      )
+    if (new Set(columns).size !== columns.length)
+      throw new InvalidRequestError("The token() function contains duplicate partition key components")
+    if (columns.length > keys.length)
+      throw new InvalidRequestError("The token() function must contains only partition key components")
     throw new InvalidRequestError(`The token function arguments must be in the partition key order: ${noun(keys)}`)
   }
-  const term = compileTerm(relation.value, { keyspace: table.keyspace, table: table.name, name: "partition key token", type: nativeType("bigint") }, context)
+  const term = compileTerm(
+    relation.value,
+    { keyspace: table.keyspace, table: table.name, name: "partition key token", type: nativeType("bigint") },
+    context,
+  )
   const limit = { inclusive: relation.operator === "<=" || relation.operator === ">=", term }
   switch (relation.operator) {
     case "=":

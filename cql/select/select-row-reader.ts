@@ -28,7 +28,11 @@ export class RowReader implements RowValues {
   readonly #clusteringSlots: readonly number[]
   readonly #staticSlots: readonly number[]
   readonly #regularSlots: readonly number[]
-  readonly #computed: readonly { readonly slot: number; readonly evaluate: Evaluator; readonly sources: readonly number[] }[]
+  readonly #computed: readonly {
+    readonly slot: number
+    readonly evaluate: Evaluator
+    readonly sources: readonly number[]
+  }[]
   /** By column id; -1: not wanted. Statics and regulars only. */
   readonly #slotById: Int32Array
   readonly #keyColumns: number
@@ -53,16 +57,24 @@ export class RowReader implements RowValues {
     }
     this.#computed = wanted.flatMap(({ computed }, slot) => {
       if (computed === undefined) return []
-      return [{ slot, evaluate: evaluatorOf(table, computed), sources: computed.sources.map((id) => slotOf(table.columnById[id] as ColumnSchema)) }]
+      return [
+        {
+          slot,
+          evaluate: evaluatorOf(table, computed),
+          sources: computed.sources.map((id) => slotOf(table.columnById[id] as ColumnSchema)),
+        },
+      ]
     })
     this.columns = columns
-    const slotsOf = (kind: ColumnSchema["kind"]): number[] => columns.flatMap((column, slot) => (column.kind === kind ? [slot] : []))
+    const slotsOf = (kind: ColumnSchema["kind"]): number[] =>
+      columns.flatMap((column, slot) => (column.kind === kind ? [slot] : []))
     this.#keySlots = slotsOf("partition_key")
     this.#clusteringSlots = slotsOf("clustering").sort((a, b) => this.#positionOf(a) - this.#positionOf(b))
     this.#staticSlots = slotsOf("static")
     this.#regularSlots = slotsOf("regular")
     this.#slotById = new Int32Array(table.columnById.length).fill(-1)
-    for (const slot of [...this.#staticSlots, ...this.#regularSlots]) this.#slotById[(columns[slot] as ColumnSchema).id] = slot
+    for (const slot of [...this.#staticSlots, ...this.#regularSlots])
+      this.#slotById[(columns[slot] as ColumnSchema).id] = slot
     this.#keyColumns = table.partitionKey.length
     this.#writesKeys = this.#keySlots.length > 0 && table.keyForms.partition !== null ? table : null
     this.#needsCells = needsCells
@@ -114,7 +126,14 @@ export class RowReader implements RowValues {
   /** The row's clustering values only, and those of its partition key as they were written. */
   clustering(bytes: Buffer, from: number): void {
     this.unpacked = undefined
-    if (this.#writesKeys !== null) this.#takeKey(writtenPartitionKey(this.#writesKeys, this.#key, bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))))
+    if (this.#writesKeys !== null)
+      this.#takeKey(
+        writtenPartitionKey(
+          this.#writesKeys,
+          this.#key,
+          bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)),
+        ),
+      )
     const slots = this.#clusteringSlots
     if (slots.length === 0) return
     // Slots may ask for clustering columns in any order and more than once: walk the values, serve each asker.
@@ -187,7 +206,8 @@ export class RowReader implements RowValues {
   }
 
   #load(bytes: Buffer, from: number, nowSeconds: number): void {
-    if ((itemFlags(bytes, from) & FLAG.simple) === 0 || this.#needsCells) this.#loadDecoded(decodeRow(new ByteReader(bytes, from)), nowSeconds)
+    if ((itemFlags(bytes, from) & FLAG.simple) === 0 || this.#needsCells)
+      this.#loadDecoded(decodeRow(new ByteReader(bytes, from)), nowSeconds)
     else this.#loadSimple(bytes, from)
   }
 
@@ -206,7 +226,7 @@ export class RowReader implements RowValues {
 
   #loadDecoded(row: Row, nowSeconds: number): void {
     const cells = row.cells
-    for (let index = 0; index < cells.length; ) {
+    for (let index = 0; index < cells.length;) {
       const column = (cells[index] as Cell).column
       let next = index + 1
       while (next < cells.length && (cells[next] as Cell).column === column) next++
@@ -217,12 +237,18 @@ export class RowReader implements RowValues {
   }
 
   #loadCells(slot: number, cells: readonly Cell[], nowSeconds: number): void {
-    const live = cells.filter((cell) => cell.kind === CELL_KIND.plain || (cell.kind === CELL_KIND.expiring && cell.expiresAt > nowSeconds))
+    const live = cells.filter(
+      (cell) => cell.kind === CELL_KIND.plain || (cell.kind === CELL_KIND.expiring && cell.expiresAt > nowSeconds),
+    )
     if (this.#needsCells) this.#cells[slot] = live
     const first = live[0]
     if (first === undefined) return
     const type = (this.columns[slot] as ColumnSchema).type
-    const value = isMultiCell(type) ? assembleCollection(type, live) : isCounterType(type) ? sumOfShards(live) : Buffer.from(first.value as Uint8Array)
+    const value = isMultiCell(type)
+      ? assembleCollection(type, live)
+      : isCounterType(type)
+        ? sumOfShards(live)
+        : Buffer.from(first.value as Uint8Array)
     this.#set(slot, value, 0, value.length)
   }
 }

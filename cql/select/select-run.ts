@@ -114,7 +114,10 @@ export class SelectRun implements Select, FiguresSink {
     const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
     this.#pageSize = paged ? options.pageSize : Infinity
     this.#page.start(values, nowSeconds, Math.min(this.#pageSize, this.#limit), this.#perPartitionLimit)
-    this.#warnings = definition.ann === null ? definition.warnings : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
+    this.#warnings =
+      definition.ann === null
+        ? definition.warnings
+        : [...definition.warnings, ...topKWarnings(this.#limit, options.pageSize)]
     try {
       this.#targets = this.#bindTargets(values)
     } catch (error) {
@@ -123,15 +126,19 @@ export class SelectRun implements Select, FiguresSink {
     }
     this.#slices = this.#bindSlices(values)
     if (this.#slices?.length === 0) this.#targets = []
-    this.#figures = definition.figureIndexes === null
-      ? null
-      : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
+    this.#figures =
+      definition.figureIndexes === null
+        ? null
+        : new FigureChoice(definition.table, this.#slices, definition.sizes.groupFirstRows, definition.reversed)
     this.#index = definition.where.index?.bind(values)
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
     else if (this.#resuming !== null) this.#resume(this.#resuming)
     // Also with a LIMIT below the page: rows are sorted before they are cut off.
-    this.#isPagedAndSorted = definition.sortColumns > 0 && options.pageSize > 0 && (this.#targets.length > 0 || isOneGroup || definition.grouping !== null)
+    this.#isPagedAndSorted =
+      definition.sortColumns > 0 &&
+      options.pageSize > 0 &&
+      (this.#targets.length > 0 || isOneGroup || definition.grouping !== null)
   }
 
   #bindTargets(values: BoundValues): Target[] {
@@ -140,13 +147,18 @@ export class SelectRun implements Select, FiguresSink {
     const range = where.token === null ? FULL_RANGE : boundTokenRange(where.token, values)
     if (range === null) return []
     if (where.keys === null) return [{ kind: "range", range }]
-    return boundKeys(where.keys, where.token === null ? null : range, values, table.keyForms.partition).map((key) => ({ kind: "key", key }))
+    return boundKeys(where.keys, where.token === null ? null : range, values, table.keyForms.partition).map((key) => ({
+      kind: "key",
+      key,
+    }))
   }
 
   /** Cassandra refuses an empty key only if it would read it. It does so for static columns beside an empty list of whole clusterings. */
   #readsNothing(values: BoundValues): boolean {
     const { table, where, selection } = this.#definition
-    const namesRows = where.clustering.flatMap(({ kind, columns }) => (kind === "slice" ? [] : columns)).length === table.clustering.length
+    const namesRows =
+      where.clustering.flatMap(({ kind, columns }) => (kind === "slice" ? [] : columns)).length ===
+      table.clustering.length
     // Without a regular column in the selection it fetches all columns.
     const fetched = selection.fetched.some(({ kind }) => kind === "regular") ? selection.fetched : table.columns
     return this.#bindSlices(values)?.length === 0 && !(namesRows && fetched.some(({ kind }) => kind === "static"))
@@ -168,7 +180,8 @@ export class SelectRun implements Select, FiguresSink {
       const [target] = this.#targets
       const { high, low } = tokenOf(state.key)
       // Of a page of other tokens: the statement is the same, its values are not.
-      if (target?.kind === "range" && !rangeContains(target.range, high, low)) throw new ProtocolError("Invalid value for the paging state")
+      if (target?.kind === "range" && !rangeContains(target.range, high, low))
+        throw new ProtocolError("Invalid value for the paging state")
       return
     }
     const index = this.#targets.findIndex((target) => target.kind === "key" && target.key.equals(state.key))
@@ -189,8 +202,14 @@ export class SelectRun implements Select, FiguresSink {
       this.#command = null
       return null
     }
-    const { table, reversed, sizes: { selectCommandRows: maxRows } } = this.#definition
-    const after = this.#hasPosition ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() } : null
+    const {
+      table,
+      reversed,
+      sizes: { selectCommandRows: maxRows },
+    } = this.#definition
+    const after = this.#hasPosition
+      ? { token: tokenOf(this.#positionKey), key: this.#positionKey, clustering: this.#positionClustering() }
+      : null
     const group = this.#figures?.next(target.kind === "key" ? target.key : null, after) ?? null
     if (group !== null) {
       this.#command = (this.#figures as FigureChoice).command(group, this.#nowSeconds)
@@ -198,15 +217,23 @@ export class SelectRun implements Select, FiguresSink {
     }
     this.#counted = 0
     this.#command = {
-      table, reversed, after,
+      table,
+      reversed,
+      after,
       nowSeconds: this.#nowSeconds,
-      target: target.kind === "key" ? { kind: "partition", token: tokenOf(target.key), key: target.key } : { kind: "range", range: target.range },
+      target:
+        target.kind === "key"
+          ? { kind: "partition", token: tokenOf(target.key), key: target.key }
+          : { kind: "range", range: target.range },
       slices: this.#slices,
       limit: Math.min(this.#page.wanted, maxRows, this.#pace?.rows ?? NO_LIMIT, this.#figures?.rows ?? NO_LIMIT),
       perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
       index: this.#index,
       // Of a part of the table others may be the nearest.
-      nearest: target.kind === "range" && this.#definition.where.token === null && this.#slices === null && after === null ? this.#page.nearest : undefined,
+      nearest:
+        target.kind === "range" && this.#definition.where.token === null && this.#slices === null && after === null
+          ? this.#page.nearest
+          : undefined,
     }
     return this.#command
   }
@@ -282,7 +309,8 @@ export class SelectRun implements Select, FiguresSink {
       this.#stopped = true
       return false
     }
-    const finishes = this.#page.partitionIsFull || this.#definition.distinct || this.#definition.table.clustering.length === 0
+    const finishes =
+      this.#page.partitionIsFull || this.#definition.distinct || this.#definition.table.clustering.length === 0
     if (finishes) this.#moveTo(NO_BYTES, 0, -1)
     else this.#moveTo(bytes, clusteringStart(from), clusteringEnd(bytes, from))
     this.#stopIfDue()
@@ -314,7 +342,11 @@ export class SelectRun implements Select, FiguresSink {
   result(): ReturnType<Select["result"]> {
     const page = this.#page
     const count = page.finish(!this.#stopped)
-    const pagingState = this.#stopped ? this.#state(count) : count >= this.#pageSize ? this.#stateOfNothing(count) : null
+    const pagingState = this.#stopped
+      ? this.#state(count)
+      : count >= this.#pageSize
+        ? this.#stateOfNothing(count)
+        : null
     const rows = page.rows()
     this.#release(this)
     return { metadata: this.#definition.metadata, count, rows, pagingState, warnings: this.#warnings }
@@ -324,11 +356,20 @@ export class SelectRun implements Select, FiguresSink {
     const left = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
     if (left <= 0) return null
     // The first row of a key was refused, for it begins a group: the next page begins behind the key before it.
-    if (!this.#hasPosition) return encodePagingState(this.#definition.table.id, { limit: left, key: this.#positionKey, taken: 0, clustering: null })
+    if (!this.#hasPosition)
+      return encodePagingState(this.#definition.table.id, {
+        limit: left,
+        key: this.#positionKey,
+        taken: 0,
+        clustering: null,
+      })
     if (this.#isDone()) return null
     const inside = this.#clusteringSize >= 0 && this.#taken < this.#perPartitionLimit
     return encodePagingState(this.#definition.table.id, {
-      limit: left, key: this.#positionKey, taken: inside ? this.#taken : 0, clustering: inside ? this.#positionClustering() : null,
+      limit: left,
+      key: this.#positionKey,
+      taken: inside ? this.#taken : 0,
+      clustering: inside ? this.#positionClustering() : null,
     })
   }
 
@@ -342,7 +383,11 @@ export class SelectRun implements Select, FiguresSink {
     if (where.keys !== null) {
       const last = this.#targets.at(-1)
       const isOfLast = last?.kind === "key" && last.key.equals(this.#positionKey)
-      if (table.clustering.length === 0 || (isOfLast && (this.#clusteringSize < 0 || this.#taken >= this.#perPartitionLimit))) return null
+      if (
+        table.clustering.length === 0 ||
+        (isOfLast && (this.#clusteringSize < 0 || this.#taken >= this.#perPartitionLimit))
+      )
+        return null
     }
     return encodePagingState(table.id, { limit: NOTHING_LEFT, key: this.#positionKey, taken: 0, clustering: null })
   }
@@ -353,7 +398,13 @@ export class SelectRun implements Select, FiguresSink {
     if (this.#clusteringSize < 0 || this.#taken >= this.#perPartitionLimit) return true
     if (this.#definition.table.clustering.length === 0) return true
     const slice = this.#slices?.length === 1 ? this.#slices[0] : undefined
-    return slice !== undefined && slice.startInclusive && slice.endInclusive && Buffer.compare(slice.start, slice.end) === 0 && componentCount(slice.start, 0, slice.start.length) === this.#definition.table.clustering.length
+    return (
+      slice !== undefined &&
+      slice.startInclusive &&
+      slice.endInclusive &&
+      Buffer.compare(slice.start, slice.end) === 0 &&
+      componentCount(slice.start, 0, slice.start.length) === this.#definition.table.clustering.length
+    )
   }
 
   /** `bytes[from, to)`: the clustering of the row just taken; `to` -1: its partition is finished. */

@@ -4,12 +4,28 @@ import { namedPartition } from "../../data/key-forms.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { ColumnSchema, KeyForms, TableSchema } from "../../data/schema.ts"
-import { FULL_RANGE, MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens, rangeContains, tokenOf } from "../../data/token.ts"
+import {
+  FULL_RANGE,
+  MAX_TOKEN,
+  MIN_TOKEN,
+  compareTokens,
+  equalTokens,
+  rangeContains,
+  tokenOf,
+} from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { EmptyKeyError, InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
-import { EVERYTHING, type Slice, comparisonSlices, intersectSlices, normalizeSlices, prefixSlice, toClusteringSlice } from "./clustering-slices.ts"
+import {
+  EVERYTHING,
+  type Slice,
+  comparisonSlices,
+  intersectSlices,
+  normalizeSlices,
+  prefixSlice,
+  toClusteringSlice,
+} from "./clustering-slices.ts"
 import { keyTooLong } from "./equal-values.ts"
 import type { KeyRestriction, TokenRestriction, Tuple } from "./select-restriction.ts"
 import { type CompiledTerm, UNSET } from "../terms/term.ts"
@@ -17,7 +33,12 @@ import { type CompiledTerm, UNSET } from "../terms/term.ts"
 const MAX_COMBINATIONS = 25_000
 
 /** The serialised keys in Cassandra's order: that of the values, column by column, without duplicates. New buffers. `forms`: of the table's partition key. */
-export function boundKeys(restrictions: readonly KeyRestriction[], token: TokenRange | null, values: BoundValues, forms: KeyForms["partition"] = null): Buffer[] {
+export function boundKeys(
+  restrictions: readonly KeyRestriction[],
+  token: TokenRange | null,
+  values: BoundValues,
+  forms: KeyForms["partition"] = null,
+): Buffer[] {
   let tuples: Buffer[][] = [[]]
   for (const restriction of restrictions) {
     const options = keyOptions(restriction, values)
@@ -33,7 +54,11 @@ export function boundKeys(restrictions: readonly KeyRestriction[], token: TokenR
 }
 
 /** Each head with each tail. By loops: `flatMap` took a twentieth of a conditional update on one node. */
-function combinations<Head, Tail>(heads: readonly Head[], tails: readonly Tail[], join: (head: Head, tail: Tail) => Head): Head[] {
+function combinations<Head, Tail>(
+  heads: readonly Head[],
+  tails: readonly Tail[],
+  join: (head: Head, tail: Tail) => Head,
+): Head[] {
   const all: Head[] = []
   for (const head of heads) for (const tail of tails) all.push(join(head, tail))
   return all
@@ -57,7 +82,10 @@ function keyOptions(restriction: KeyRestriction, values: BoundValues): readonly 
       // Of a view, whose base has the column in descending order.
       const sign = column.reversed ? -1 : 1
       const order = (a: Buffer, b: Buffer): number => sign * compare(a, 0, a.length, b, 0, b.length)
-      const sorted = restriction.tuples(values).map((tuple) => tuple[0] as Buffer).sort(order)
+      const sorted = restriction
+        .tuples(values)
+        .map((tuple) => tuple[0] as Buffer)
+        .sort(order)
       return sorted.filter((value, index) => index === 0 || order(sorted[index - 1] as Buffer, value) !== 0)
     }
     case "slice":
@@ -86,7 +114,8 @@ export function boundTokenRange(restriction: TokenRestriction, values: BoundValu
   const to = upper === null ? MIN_TOKEN : tokenValue(upper.term, values)
   const start = lower?.inclusive === true && !equalTokens(from, MIN_TOKEN) ? previous(from) : from
   // The minimum token as an upper limit means no limit: it is no key's token, and clients that split the ring send it.
-  if (equalTokens(to, MIN_TOKEN)) return equalTokens(start, MAX_TOKEN) ? null : equalTokens(start, MIN_TOKEN) ? FULL_RANGE : { start, end: MIN_TOKEN }
+  if (equalTokens(to, MIN_TOKEN))
+    return equalTokens(start, MAX_TOKEN) ? null : equalTokens(start, MIN_TOKEN) ? FULL_RANGE : { start, end: MIN_TOKEN }
   const end = upper?.inclusive === false ? previous(to) : to
   return compareTokens(start, end) < 0 ? { start, end } : null
 }
@@ -104,7 +133,12 @@ function tokenValue(term: CompiledTerm, values: BoundValues): Token {
 }
 
 /** Slices in clustering order; null: whole partitions. An empty array: no row can match. `ofRead`: a null limits a slice, see sliceOf. */
-export function boundSlices(table: TableSchema, restrictions: readonly KeyRestriction[], values: BoundValues, ofRead = true): readonly ClusteringSlice[] | null {
+export function boundSlices(
+  table: TableSchema,
+  restrictions: readonly KeyRestriction[],
+  values: BoundValues,
+  ofRead = true,
+): readonly ClusteringSlice[] | null {
   if (restrictions.length === 0) return null
   let prefixes: Tuple[] = [[]]
   let slices: Slice[] | null = null
@@ -124,15 +158,28 @@ export function boundSlices(table: TableSchema, restrictions: readonly KeyRestri
  * A null as the limit of a column stands before everything in the order of the table: `c > null` is every row, or none where the
  * column descends, and `c < null` the other way round. Deletions refuse it.
  */
-function sliceOf(table: TableSchema, prefix: Tuple, restriction: Extract<KeyRestriction, { kind: "slice" }>, values: BoundValues, ofRead: boolean): Slice[] {
+function sliceOf(
+  table: TableSchema,
+  prefix: Tuple,
+  restriction: Extract<KeyRestriction, { kind: "slice" }>,
+  values: BoundValues,
+  ofRead: boolean,
+): Slice[] {
   let slices: Slice[] = prefix.length === 0 ? [EVERYTHING] : [prefixSlice(prefix)]
-  for (const [limit, greater] of [[restriction.lower, true], [restriction.upper, false]] as const) {
+  for (const [limit, greater] of [
+    [restriction.lower, true],
+    [restriction.upper, false],
+  ] as const) {
     if (limit === null) continue
     if (ofRead && limit.isNull?.(values) === true) {
       if (greater === (table.clustering[prefix.length]?.reversed ?? false)) return []
       continue
     }
-    slices = intersectSlices(table, slices, comparisonSlices(table, prefix, limit.tuple(values), greater, limit.inclusive))
+    slices = intersectSlices(
+      table,
+      slices,
+      comparisonSlices(table, prefix, limit.tuple(values), greater, limit.inclusive),
+    )
   }
   return slices
 }

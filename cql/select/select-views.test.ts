@@ -15,7 +15,9 @@ const int = (value: number): Buffer => encodeValue(nativeType("int"), value)
 beforeEach(() => {
   box = new SelectSandbox()
   box.run("CREATE TABLE base (k int PRIMARY KEY, v int, w int, x int)")
-  box.run("CREATE MATERIALIZED VIEW by_v AS SELECT k, v, w FROM base WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)")
+  box.run(
+    "CREATE MATERIALIZED VIEW by_v AS SELECT k, v, w FROM base WHERE v IS NOT NULL AND k IS NOT NULL PRIMARY KEY (v, k)",
+  )
 })
 
 /** The entry of a base row under the key v: what the base row is now may be another v. */
@@ -25,11 +27,24 @@ function putEntry(k: number, v: number, values: Readonly<Record<string, number>>
   const cells = Object.entries(values).map(([name, value]): Cell => {
     const expires = name === "v" && ttlSeconds !== 0
     return {
-      column: base.columnByName.get(name)?.id as number, path: null, timestampHigh: 0, timestampLow: 1, value: int(value),
-      kind: expires ? CELL_KIND.expiring : CELL_KIND.plain, ttlSeconds: Math.abs(ttlSeconds), expiresAt: expires ? NOW_SECONDS + ttlSeconds : 0,
+      column: base.columnByName.get(name)?.id as number,
+      path: null,
+      timestampHigh: 0,
+      timestampLow: 1,
+      value: int(value),
+      kind: expires ? CELL_KIND.expiring : CELL_KIND.plain,
+      ttlSeconds: Math.abs(ttlSeconds),
+      expiresAt: expires ? NOW_SECONDS + ttlSeconds : 0,
     }
   })
-  const row: Row = { isStatic: false, clustering: encodeClustering([]), marker: null, deletion: null, complexDeletions: [], cells: cells.sort((a, b) => a.column - b.column) }
+  const row: Row = {
+    isStatic: false,
+    clustering: encodeClustering([]),
+    marker: null,
+    deletion: null,
+    complexDeletions: [],
+    cells: cells.sort((a, b) => a.column - b.column),
+  }
   const entry = projectEntry(base, view, { row, key: int(k), token: tokenOf(int(k)) }, [int(v), int(k)])
   box.store.putRow(view, int(v), { ...entry, clustering: encodeClustering([int(k)]) })
 }
@@ -41,7 +56,10 @@ test("entries are shown while they match their key", () => {
   putEntry(4, 10, { v: 10, w: 400 }, -5)
   const all = box.select("SELECT * FROM by_v")
   expect(all.names).toEqual(["v", "k", "w"])
-  expect(all.rows).toEqual([[10, 1, 100], [10, 3, 300]])
+  expect(all.rows).toEqual([
+    [10, 1, 100],
+    [10, 3, 300],
+  ])
   expect(box.select("SELECT w FROM by_v WHERE v = ? AND k = ?", [10, 3]).rows).toEqual([[300]])
   expect(box.select("SELECT w FROM by_v WHERE v = ? AND k = ?", [10, 2]).rows).toEqual([])
   expect(box.select("SELECT count(*) FROM by_v WHERE v = 10").rows).toEqual([[2n]])
@@ -52,7 +70,9 @@ test("limits and pages count what is shown", () => {
   const shown = Array.from({ length: 14 }, (_, index) => [index * 3])
   expect(box.select("SELECT k FROM by_v WHERE v = 10").rows).toEqual(shown)
   expect(box.select("SELECT k FROM by_v WHERE v = 10 LIMIT 5").rows).toEqual(shown.slice(0, 5))
-  expect(box.select("SELECT k FROM by_v WHERE v = 10 ORDER BY k DESC LIMIT 5").rows).toEqual(shown.toReversed().slice(0, 5))
+  expect(box.select("SELECT k FROM by_v WHERE v = 10 ORDER BY k DESC LIMIT 5").rows).toEqual(
+    shown.toReversed().slice(0, 5),
+  )
   for (const pageSize of [1, 2, 7, 14, 15]) expect(box.selectPaged("SELECT k FROM by_v", [], pageSize)).toEqual(shown)
 })
 

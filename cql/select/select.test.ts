@@ -18,7 +18,9 @@ const inTokenOrder = (keys: number[]): number[] => keys.toSorted((a, b) => (keyT
 
 beforeEach(() => {
   box = new SelectSandbox()
-  box.run("CREATE TABLE t (k int, c1 int, c2 text, s int static, a text, b int, PRIMARY KEY (k, c1, c2)) WITH CLUSTERING ORDER BY (c1 ASC, c2 DESC)")
+  box.run(
+    "CREATE TABLE t (k int, c1 int, c2 text, s int static, a text, b int, PRIMARY KEY (k, c1, c2)) WITH CLUSTERING ORDER BY (c1 ASC, c2 DESC)",
+  )
   for (let k = 0; k < 4; k++) {
     for (let c1 = 0; c1 < 3; c1++) {
       for (const c2 of ["x", "y"]) box.put("t", { k, c1, c2, a: `${k}${c1}${c2}`, b: k * 10 + c1 })
@@ -26,8 +28,10 @@ beforeEach(() => {
   }
 })
 
-const rows = (text: string, values: Parameters<SelectSandbox["select"]>[1] = []): unknown[][] => box.select(text, values).rows.map((row) => [...row])
-const column = (text: string, values: Parameters<SelectSandbox["select"]>[1] = []): unknown[] => rows(text, values).map((row) => row[0])
+const rows = (text: string, values: Parameters<SelectSandbox["select"]>[1] = []): unknown[][] =>
+  box.select(text, values).rows.map((row) => [...row])
+const column = (text: string, values: Parameters<SelectSandbox["select"]>[1] = []): unknown[] =>
+  rows(text, values).map((row) => row[0])
 
 describe("partitions and slices", () => {
   test("all columns of a partition, in the order of SELECT *", () => {
@@ -89,7 +93,9 @@ describe("partitions and slices", () => {
     expect(column("SELECT DISTINCT k FROM t WHERE token(k) >= ? AND token(k) < ?", [second, third])).toEqual([keys[1]])
     expect(column(`SELECT DISTINCT k FROM t WHERE token(k) = token(${keys[2]})`)).toEqual([keys[2]])
     expect(column("SELECT DISTINCT k FROM t WHERE token(k) > ? AND token(k) < ?", [third, first])).toEqual([])
-    expect(column("SELECT DISTINCT k FROM t WHERE token(k) > -9223372036854775808 AND token(k) <= 9223372036854775807")).toEqual(keys)
+    expect(
+      column("SELECT DISTINCT k FROM t WHERE token(k) > -9223372036854775808 AND token(k) <= 9223372036854775807"),
+    ).toEqual(keys)
     expect(column("SELECT DISTINCT k FROM t WHERE token(k) > 9223372036854775807")).toEqual([])
     expect(rows(`SELECT token(k) FROM t WHERE k = 1 LIMIT 1`)).toEqual([[keyToken(1)]])
   })
@@ -98,8 +104,16 @@ describe("partitions and slices", () => {
     box.run("CREATE TABLE two (a int, b text, v int, PRIMARY KEY ((a, b)))")
     for (const a of [1, 2]) for (const b of ["p", "q"]) box.put("two", { a, b, v: a })
     expect(rows("SELECT * FROM two WHERE a = 1 AND b = 'q'")).toEqual([[1, "q", 1]])
-    expect(rows("SELECT b, a FROM two WHERE a IN (2, 1) AND b IN ('q', 'p')")).toEqual([["p", 1], ["q", 1], ["p", 2], ["q", 2]])
-    expect(rows("SELECT a, b FROM two WHERE a = 2 ALLOW FILTERING").toSorted()).toEqual([[2, "p"], [2, "q"]])
+    expect(rows("SELECT b, a FROM two WHERE a IN (2, 1) AND b IN ('q', 'p')")).toEqual([
+      ["p", 1],
+      ["q", 1],
+      ["p", 2],
+      ["q", 2],
+    ])
+    expect(rows("SELECT a, b FROM two WHERE a = 2 ALLOW FILTERING").toSorted()).toEqual([
+      [2, "p"],
+      [2, "q"],
+    ])
   })
 })
 
@@ -107,17 +121,34 @@ describe("limits and order", () => {
   test("LIMIT, PER PARTITION LIMIT, both bound", () => {
     expect(column("SELECT a FROM t WHERE k = 1 LIMIT 2")).toEqual(["10y", "10x"])
     expect(column("SELECT a FROM t WHERE k IN (1, 2) PER PARTITION LIMIT 1")).toEqual(["10y", "20y"])
-    expect(column("SELECT a FROM t WHERE k IN (0, 1, 2) PER PARTITION LIMIT ? LIMIT ?", [2, 3])).toEqual(["00y", "00x", "10y"])
+    expect(column("SELECT a FROM t WHERE k IN (0, 1, 2) PER PARTITION LIMIT ? LIMIT ?", [2, 3])).toEqual([
+      "00y",
+      "00x",
+      "10y",
+    ])
     expect(column("SELECT a FROM t WHERE k = 1 LIMIT ?", [undefined]).length).toBe(6)
     expect(() => rows("SELECT a FROM t LIMIT 0")).toThrow("LIMIT must be strictly positive")
     expect(() => rows("SELECT a FROM t LIMIT ?", [null])).toThrow("Invalid null value of limit")
   })
 
   test("ORDER BY with several keys sorts all rows", () => {
-    expect(column("SELECT a FROM t WHERE k IN (2, 1) AND c1 < 2 ORDER BY c1 DESC")).toEqual(["11x", "11y", "21x", "21y", "10x", "10y", "20x", "20y"])
+    expect(column("SELECT a FROM t WHERE k IN (2, 1) AND c1 < 2 ORDER BY c1 DESC")).toEqual([
+      "11x",
+      "11y",
+      "21x",
+      "21y",
+      "10x",
+      "10y",
+      "20x",
+      "20y",
+    ])
     expect(column("SELECT a FROM t WHERE k IN (2, 1) ORDER BY c1 ASC, c2 DESC LIMIT 3")).toEqual(["10y", "20y", "10x"])
-    expect(() => box.select("SELECT a FROM t WHERE k IN (2, 1) ORDER BY c1", [], 5)).toThrow("Cannot page queries with both ORDER BY and a IN restriction on the partition key")
-    expect(() => box.select("SELECT a FROM t WHERE k IN (2, 1) ORDER BY c1 LIMIT 2", [], 5)).toThrow("Cannot page queries with both ORDER BY and a IN restriction on the partition key")
+    expect(() => box.select("SELECT a FROM t WHERE k IN (2, 1) ORDER BY c1", [], 5)).toThrow(
+      "Cannot page queries with both ORDER BY and a IN restriction on the partition key",
+    )
+    expect(() => box.select("SELECT a FROM t WHERE k IN (2, 1) ORDER BY c1 LIMIT 2", [], 5)).toThrow(
+      "Cannot page queries with both ORDER BY and a IN restriction on the partition key",
+    )
   })
 
   test("a single row asked for has no next page", () => {
@@ -132,10 +163,17 @@ describe("static columns", () => {
   })
 
   test("every row shows them; a partition that has nothing else is one row", () => {
-    expect(rows("SELECT s, a FROM t WHERE k = 1 LIMIT 2")).toEqual([[111, "10y"], [111, "10x"]])
+    expect(rows("SELECT s, a FROM t WHERE k = 1 LIMIT 2")).toEqual([
+      [111, "10y"],
+      [111, "10x"],
+    ])
     expect(rows("SELECT * FROM t WHERE k = 50")).toEqual([[50, null, null, 5, null, null]])
     expect(rows("SELECT k, s, a FROM t WHERE k = 50 AND c1 = 1")).toEqual([])
-    expect(rows("SELECT DISTINCT k, s FROM t WHERE k IN (50, 2, 1)")).toEqual([[1, 111], [2, null], [50, 5]])
+    expect(rows("SELECT DISTINCT k, s FROM t WHERE k IN (50, 2, 1)")).toEqual([
+      [1, 111],
+      [2, null],
+      [50, 5],
+    ])
     expect(rows("SELECT k, a FROM t WHERE s = 5 ALLOW FILTERING")).toEqual([[50, null]])
     expect(rows("SELECT k FROM t WHERE b > 0 AND s > 0 LIMIT 1 ALLOW FILTERING")).toEqual([[1]])
     expect(rows("SELECT count(*) FROM t")).toEqual([[25n]])
@@ -176,21 +214,37 @@ describe("paging", () => {
   })
 
   test("random tables and slices: forwards, backwards, whole and in pages", () => {
-    const slice = fc.record({ lower: fc.integer({ min: -1, max: 8 }), upper: fc.integer({ min: -1, max: 8 }), inclusive: fc.boolean(), reversed: fc.boolean(), pageSize: fc.integer({ min: 1, max: 7 }) })
+    const slice = fc.record({
+      lower: fc.integer({ min: -1, max: 8 }),
+      upper: fc.integer({ min: -1, max: 8 }),
+      inclusive: fc.boolean(),
+      reversed: fc.boolean(),
+      pageSize: fc.integer({ min: 1, max: 7 }),
+    })
     fc.assert(
-      fc.property(fc.uniqueArray(fc.tuple(fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 7 })), { maxLength: 24, selector: String }), slice, (entries, options) => {
-        const fresh = new SelectSandbox()
-        fresh.run("CREATE TABLE r (k int, c int, v int, PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC)")
-        for (const [k, c] of entries) fresh.put("r", { k, c, v: k * 100 + c })
-        const { lower, upper, inclusive, reversed, pageSize } = options
-        const statement = `SELECT v FROM r WHERE k = 1 AND c >${inclusive ? "=" : ""} ${lower} AND c <${inclusive ? "=" : ""} ${upper}${reversed ? " ORDER BY c ASC" : ""}`
-        const inside = (c: number): boolean => (inclusive ? c >= lower && c <= upper : c > lower && c < upper)
-        const expected = entries.filter(([k, c]) => k === 1 && inside(c)).map(([, c]) => [100 + c]).toSorted((a, b) => (b[0] as number) - (a[0] as number))
-        if (reversed) expected.reverse()
-        expect(fresh.select(statement).rows).toEqual(expected)
-        expect(fresh.selectPaged(statement, [], pageSize)).toEqual(expected)
-        expect(fresh.selectPaged("SELECT v FROM r", [], pageSize)).toEqual(fresh.select("SELECT v FROM r").rows)
-      }),
+      fc.property(
+        fc.uniqueArray(fc.tuple(fc.integer({ min: 0, max: 3 }), fc.integer({ min: 0, max: 7 })), {
+          maxLength: 24,
+          selector: String,
+        }),
+        slice,
+        (entries, options) => {
+          const fresh = new SelectSandbox()
+          fresh.run("CREATE TABLE r (k int, c int, v int, PRIMARY KEY (k, c)) WITH CLUSTERING ORDER BY (c DESC)")
+          for (const [k, c] of entries) fresh.put("r", { k, c, v: k * 100 + c })
+          const { lower, upper, inclusive, reversed, pageSize } = options
+          const statement = `SELECT v FROM r WHERE k = 1 AND c >${inclusive ? "=" : ""} ${lower} AND c <${inclusive ? "=" : ""} ${upper}${reversed ? " ORDER BY c ASC" : ""}`
+          const inside = (c: number): boolean => (inclusive ? c >= lower && c <= upper : c > lower && c < upper)
+          const expected = entries
+            .filter(([k, c]) => k === 1 && inside(c))
+            .map(([, c]) => [100 + c])
+            .toSorted((a, b) => (b[0] as number) - (a[0] as number))
+          if (reversed) expected.reverse()
+          expect(fresh.select(statement).rows).toEqual(expected)
+          expect(fresh.selectPaged(statement, [], pageSize)).toEqual(expected)
+          expect(fresh.selectPaged("SELECT v FROM r", [], pageSize)).toEqual(fresh.select("SELECT v FROM r").rows)
+        },
+      ),
       { numRuns: 150 },
     )
   })
@@ -202,28 +256,37 @@ describe("paging", () => {
       const damaged = Buffer.from(pagingState)
       damaged[at] = (damaged[at] as number) ^ 0x10
       expect(() => box.select("SELECT a FROM t", [], 3, damaged)).toThrow("Invalid value for the paging state")
-      expect(() => box.select("SELECT a FROM t", [], 3, pagingState.subarray(0, at))).toThrow("Invalid value for the paging state")
+      expect(() => box.select("SELECT a FROM t", [], 3, pagingState.subarray(0, at))).toThrow(
+        "Invalid value for the paging state",
+      )
     }
   })
 })
 
 test("a paging state of other tokens is refused", () => {
   const { pagingState } = box.select("SELECT a FROM t", [], 3)
-  expect(() => box.select("SELECT a FROM t WHERE token(k) > 9223372036854775806", [], 3, pagingState)).toThrow("Invalid value for the paging state")
+  expect(() => box.select("SELECT a FROM t WHERE token(k) > 9223372036854775806", [], 3, pagingState)).toThrow(
+    "Invalid value for the paging state",
+  )
 })
 
 test("INs that make too many combinations are refused before these are worked out", () => {
   const list = `(${Array.from({ length: 200 }, (_, index) => index).join()})`
-  const message = (what: string): string => `the cartesian product of the IN restrictions on ${what} produces 40000 values, this exceeds fail threshold of 25000`
+  const message = (what: string): string =>
+    `the cartesian product of the IN restrictions on ${what} produces 40000 values, this exceeds fail threshold of 25000`
   box.run("CREATE TABLE wide (a int, b int, c int, d int, PRIMARY KEY ((a, b), c, d))")
   expect(() => box.select(`SELECT * FROM wide WHERE a IN ${list} AND b IN ${list}`)).toThrow(message("partition key"))
-  expect(() => box.select(`SELECT * FROM wide WHERE a = 1 AND b = 1 AND c IN ${list} AND d IN ${list}`)).toThrow(message("clustering key"))
+  expect(() => box.select(`SELECT * FROM wide WHERE a = 1 AND b = 1 AND c IN ${list} AND d IN ${list}`)).toThrow(
+    message("clustering key"),
+  )
   expect(box.select(`SELECT * FROM wide WHERE a IN ${list} AND b = 1`).rows).toEqual([])
 })
 
 test("what a client says of the time, and keys that are too long, break nothing", () => {
   box.run("CREATE TABLE long (a int, b text, PRIMARY KEY ((a, b)))")
-  expect(() => box.select(`SELECT a FROM long WHERE token(a, b) > token(1, '${"x".repeat(70_000)}')`)).toThrow("Key length of 70000 is longer than maximum of 65535")
+  expect(() => box.select(`SELECT a FROM long WHERE token(a, b) > token(1, '${"x".repeat(70_000)}')`)).toThrow(
+    "Key length of 70000 is longer than maximum of 65535",
+  )
 })
 
 test("several requests of one plan at a time do not disturb each other", () => {

@@ -30,16 +30,22 @@ export interface TermCompiler {
 
 /** `hidesMasked`: the reader sees masks instead of masked columns. */
 export function cellAttributeExpression(
-  table: TableSchema, node: CellAttributeNode, compiler: TermCompiler, hidesMasked = false,
+  table: TableSchema,
+  node: CellAttributeNode,
+  compiler: TermCompiler,
+  hidesMasked = false,
 ): Expression {
   const { attribute, operand } = node
-  const source = operand.kind === "element" || operand.kind === "field" || operand.kind === "slice" ? operand.operand : operand
-  if (source.kind !== "column") throw new InvalidRequestError(`Cannot use selection function ${attribute} on something that is not a column`)
+  const source =
+    operand.kind === "element" || operand.kind === "field" || operand.kind === "slice" ? operand.operand : operand
+  if (source.kind !== "column")
+    throw new InvalidRequestError(`Cannot use selection function ${attribute} on something that is not a column`)
   const column = columnNamed(table, source.name)
   if (column.kind === "partition_key" || column.kind === "clustering") {
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on PRIMARY KEY part ${column.name}`)
   }
-  if (column.computed !== undefined) throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
+  if (column.computed !== undefined)
+    throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
   const expression = attributeExpression(column, node, compiler)
   // The cells of a collection tell which elements it has, and how many. Its latest write time tells neither.
   const isLatestTime = attribute === "maxwritetime" && operand.kind === "column"
@@ -58,12 +64,27 @@ function attributeExpression(column: ColumnSchema, node: CellAttributeNode, comp
     const index = indexOfField((column.type as Extract<CqlType, { kind: "udt" }>).fields, operand.field)
     return single(attribute, name, slot, (cells) => cells.filter((cell) => fieldIndex(cell) === index))
   }
-  return attributeOfElements(attribute, column, slot, operand as Extract<Selectable, { kind: "element" | "slice" }>, compiler)
+  return attributeOfElements(
+    attribute,
+    column,
+    slot,
+    operand as Extract<Selectable, { kind: "element" | "slice" }>,
+    compiler,
+  )
 }
 
-function attributeOfElements(attribute: Attribute, column: ColumnSchema, slot: number, operand: Extract<Selectable, { kind: "element" | "slice" }>, compiler: TermCompiler): Expression {
+function attributeOfElements(
+  attribute: Attribute,
+  column: ColumnSchema,
+  slot: number,
+  operand: Extract<Selectable, { kind: "element" | "slice" }>,
+  compiler: TermCompiler,
+): Expression {
   const name = `${attribute}(${compiler.compile(operand).name})`
-  const [keyType, noun] = column.type.kind === "map" ? [column.type.key, "key"] : [(column.type as Extract<CqlType, { kind: "set" }>).element, "value"]
+  const [keyType, noun] =
+    column.type.kind === "map"
+      ? [column.type.key, "key"]
+      : [(column.type as Extract<CqlType, { kind: "set" }>).element, "value"]
   const bound = (term: Term | null): ((scope: Scope) => Buffer | null) => {
     if (term === null) return () => null
     const index = compiler.term(term, keyType, `${noun}(${column.name})`)
@@ -98,13 +119,23 @@ function cellsBetween(type: CqlType, cells: readonly Cell[], lower: Buffer | nul
 type Attribute = CellAttributeNode["attribute"]
 
 /** One cell has all of it: its attribute, where the part is there. */
-function attributeOfFrozen(attribute: Attribute, column: ColumnSchema, slot: number, operand: Selectable, part: Expression): Expression {
+function attributeOfFrozen(
+  attribute: Attribute,
+  column: ColumnSchema,
+  slot: number,
+  operand: Selectable,
+  part: Expression,
+): Expression {
   const whole = attributeOfColumn(attribute, column, slot)
   const isThere = (scope: Scope): boolean => {
     const value = part.evaluate(scope)
     return value !== null && (operand.kind !== "slice" || unpackCollection(asBuffer(value)).length > 0)
   }
-  return { type: whole.type, name: `${attribute}(${part.name})`, evaluate: (scope) => (isThere(scope) ? whole.evaluate(scope) : null) }
+  return {
+    type: whole.type,
+    name: `${attribute}(${part.name})`,
+    evaluate: (scope) => (isThere(scope) ? whole.evaluate(scope) : null),
+  }
 }
 
 type ChooseCells = (cells: readonly Cell[], scope: Scope) => readonly Cell[]
@@ -134,7 +165,11 @@ function single(attribute: Attribute, name: string, slot: number, choose: Choose
 
 /** A counter has a cell for each shard. None expires. */
 function counterAttribute(attribute: Attribute, name: string, slot: number): Expression {
-  return { type: attributeType(attribute), name, evaluate: ({ row }) => (attribute === "ttl" ? null : latest(row.cells(slot).map(asWritten))) }
+  return {
+    type: attributeType(attribute),
+    name,
+    evaluate: ({ row }) => (attribute === "ttl" ? null : latest(row.cells(slot).map(asWritten))),
+  }
 }
 
 function attributeType(attribute: Attribute): CqlType {
@@ -158,7 +193,8 @@ function attributeOf(attribute: Attribute, cell: Cell, nowSeconds: number): Buff
 function latest(cells: readonly Cell[]): Buffer | null {
   let best: Cell | null = null
   for (const cell of cells) {
-    if (best === null || compareInt64(cell.timestampHigh, cell.timestampLow, best.timestampHigh, best.timestampLow) > 0) best = cell
+    if (best === null || compareInt64(cell.timestampHigh, cell.timestampLow, best.timestampHigh, best.timestampLow) > 0)
+      best = cell
   }
   return best === null ? null : attributeOf("maxwritetime", best, 0)
 }

@@ -15,10 +15,14 @@ const SHARED_FROM_BYTES = 256
 
 export function fieldExpression(operand: Expression, field: string): Expression {
   const type = operand.type
-  if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field selection: ${operand.name} of type ${typeName(type)} is not a user type`)
+  if (type.kind !== "udt")
+    throw new InvalidRequestError(
+      `Invalid field selection: ${operand.name} of type ${typeName(type)} is not a user type`,
+    )
   const index = fieldIndex(type.fields, field)
   const found = type.fields[index]
-  if (found === undefined) throw new InvalidRequestError(`${operand.name} of type ${typeName(type)} has no field ${field}`)
+  if (found === undefined)
+    throw new InvalidRequestError(`${operand.name} of type ${typeName(type)} has no field ${field}`)
   return {
     type: found.type,
     name: `${operand.name}.${field}`,
@@ -45,8 +49,11 @@ function keyAndResult(operand: Expression, noun: string): { key: CqlType; result
   const type = operand.type
   if (type.kind === "map") return { key: type.key, result: type.value, stride: 2 }
   if (type.kind === "set") return { key: type.element, result: type.element, stride: 1 }
-  if (type.kind === "list") throw new InvalidRequestError(`${noun} selection is only allowed on sets and maps, but ${operand.name} is a list`)
-  throw new InvalidRequestError(`Invalid ${noun.toLowerCase()} selection: ${operand.name} is of type ${typeName(type)} is not a collection`)
+  if (type.kind === "list")
+    throw new InvalidRequestError(`${noun} selection is only allowed on sets and maps, but ${operand.name} is a list`)
+  throw new InvalidRequestError(
+    `Invalid ${noun.toLowerCase()} selection: ${operand.name} is of type ${typeName(type)} is not a collection`,
+  )
 }
 
 /** `key` compiles the term for its type and gives its place in the scope. */
@@ -67,7 +74,12 @@ export function elementExpression(operand: Expression, key: (type: CqlType) => n
   }
 }
 
-export function sliceExpression(operand: Expression, from: (type: CqlType) => number | null, to: (type: CqlType) => number | null, text: string): Expression {
+export function sliceExpression(
+  operand: Expression,
+  from: (type: CqlType) => number | null,
+  to: (type: CqlType) => number | null,
+  text: string,
+): Expression {
   const { key: keyType, stride } = keyAndResult(operand, "Slice")
   const fromIndex = from(keyType)
   const toIndex = to(keyType)

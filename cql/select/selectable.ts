@@ -55,14 +55,27 @@ export class SelectableCompiler {
   column(column: ColumnSchema): Expression {
     const slot = this.slotOf(column)
     const expression: Expression = { type: column.type, name: column.name, evaluate: (scope) => scope.row.value(slot) }
-    return this.#context.hidesMasked === true && column.mask !== undefined ? this.#masked(column.mask, expression) : expression
+    return this.#context.hidesMasked === true && column.mask !== undefined
+      ? this.#masked(column.mask, expression)
+      : expression
   }
 
   /** Whatever is made of the column is made of its mask. */
   #masked(mask: MaskDescriptor, column: Expression): Expression {
     const values = maskArguments(mask)
-    const operands = [column, ...mask.argumentTypes.map((type, index): Expression => ({ type, name: `arg${index + 1}`, evaluate: () => values[index] ?? null }))]
-    const args = operands.map(({ type, name }): FunctionArgument => ({ text: name, type, test: (wanted) => testType(type, wanted) }))
+    const operands = [
+      column,
+      ...mask.argumentTypes.map((type, index): Expression => ({
+        type,
+        name: `arg${index + 1}`,
+        evaluate: () => values[index] ?? null,
+      })),
+    ]
+    const args = operands.map(({ type, name }): FunctionArgument => ({
+      text: name,
+      type,
+      test: (wanted) => testType(type, wanted),
+    }))
     const found = resolveFunction(mask, args, functionSite(this.#context, null))
     if (found === null) throw new InvalidRequestError(`Unable to find masking function for ${column.name}`)
     return { ...this.#call(found as ScalarFunction, operands, column.name), type: column.type }
@@ -88,7 +101,11 @@ export class SelectableCompiler {
         // To its own type: the operand itself, name and all. For Cassandra a descending column is of another.
         const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
         if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
-        return this.#call(castFunction(operand.type, type, operand.name), [operand], `cast(${operand.name} as ${typeName(type)})`)
+        return this.#call(
+          castFunction(operand.type, type, operand.name),
+          [operand],
+          `cast(${operand.name} as ${typeName(type)})`,
+        )
       }
       case "cellAttribute":
         this.needsCells = true
@@ -101,15 +118,27 @@ export class SelectableCompiler {
       }
       case "slice": {
         const operand = this.compile(node.operand)
-        const bound = (term: Term | null) => (type: CqlType): number | null => (term === null ? null : this.term(term, type, partName(operand)))
-        return sliceExpression(operand, bound(node.from), bound(node.to), `${node.from === null ? "" : termText(node.from)}..${node.to === null ? "" : termText(node.to)}`)
+        const bound =
+          (term: Term | null) =>
+          (type: CqlType): number | null =>
+            term === null ? null : this.term(term, type, partName(operand))
+        return sliceExpression(
+          operand,
+          bound(node.from),
+          bound(node.to),
+          `${node.from === null ? "" : termText(node.from)}..${node.to === null ? "" : termText(node.to)}`,
+        )
       }
       case "arithmetic":
         return this.#arithmetic(node)
       case "negation": {
         const operand = isTerm(node.operand) ? this.#termOperand(node.operand, null) : this.compile(node.operand)
         const type = this.#numeric(operand, "-")
-        return { type: operand.type, name: `-${operand.name}`, evaluate: (scope) => ifPresent(operand.evaluate(scope), (value) => negate(value, type)) }
+        return {
+          type: operand.type,
+          name: `-${operand.name}`,
+          evaluate: (scope) => ifPresent(operand.evaluate(scope), (value) => negate(value, type)),
+        }
       }
       case "typeHint":
         return this.#typeHint(node)
@@ -140,7 +169,12 @@ export class SelectableCompiler {
   }
 
   /** What depends on no row is worked out once, before the first; it is refused though there be none. */
-  #folded(type: CqlType, name: string, operands: readonly Expression[], calculate: (values: readonly (Uint8Array | null)[]) => Uint8Array | null): Expression | null {
+  #folded(
+    type: CqlType,
+    name: string,
+    operands: readonly Expression[],
+    calculate: (values: readonly (Uint8Array | null)[]) => Uint8Array | null,
+  ): Expression | null {
     const terms = operands.flatMap(({ term }) => (term === undefined ? [] : [this.terms[term] as CompiledTerm]))
     if (terms.length === 0 || terms.length < operands.length) return null
     const receiver = columnReceiver(this.#table, { name, type })
@@ -172,8 +206,17 @@ export class SelectableCompiler {
   /** Null when it is of another type, or a literal with columns in it. */
   #typedPart(node: Selectable, type: CqlType): Expression | null {
     const term = withFields(node, type)
-    if (isTerm(term)) return testAssignment(term, type, this.#context) === "none" ? null : this.#termExpression(term, type, "[selection]")
-    if (node.kind === "list" || node.kind === "set" || node.kind === "map" || (node.kind === "tuple" && type.kind === "tuple")) return null
+    if (isTerm(term))
+      return testAssignment(term, type, this.#context) === "none"
+        ? null
+        : this.#termExpression(term, type, "[selection]")
+    if (
+      node.kind === "list" ||
+      node.kind === "set" ||
+      node.kind === "map" ||
+      (node.kind === "tuple" && type.kind === "tuple")
+    )
+      return null
     const expression = this.compile(node)
     return testType(expression.type, type) === "none" ? null : expression
   }
@@ -183,16 +226,23 @@ export class SelectableCompiler {
     const compiled = node.elements.map((element) => (isTerm(element) ? null : this.compile(element)))
     const type = compiled.find((expression) => expression !== null)?.type
     if (type === undefined) throw this.#untyped(node)
-    if (node.kind === "set" && typeName(type) === "duration") throw new InvalidRequestError("Durations are not allowed inside sets: frozen<set<duration>>")
-    const parts = compiled.map((expression, index) => expression ?? this.#termExpression(node.elements[index] as Term, type, "[selection]"))
+    if (node.kind === "set" && typeName(type) === "duration")
+      throw new InvalidRequestError("Durations are not allowed inside sets: frozen<set<duration>>")
+    const parts = compiled.map(
+      (expression, index) => expression ?? this.#termExpression(node.elements[index] as Term, type, "[selection]"),
+    )
     const odd = parts.find((part) => testType(part.type, type) === "none")
-    if (odd !== undefined) throw new InvalidRequestError(`Invalid ${node.kind} literal: ${odd.name} is not of type ${typeName(type)}`)
+    if (odd !== undefined)
+      throw new InvalidRequestError(`Invalid ${node.kind} literal: ${odd.name} is not of type ${typeName(type)}`)
     const names = parts.map((part) => part.name).join(", ")
     return {
       type: { kind: node.kind, element: type, frozen: false },
       name: node.kind === "list" ? `[${names}]` : `{${names}}`,
       evaluate: (scope) => {
-        const values = parts.map((part) => part.evaluate(scope)).filter((value) => value !== null).map(asBuffer)
+        const values = parts
+          .map((part) => part.evaluate(scope))
+          .filter((value) => value !== null)
+          .map(asBuffer)
         const stored = node.kind === "set" ? sortedElements(values, compareValues(type)) : values
         return packCollection(stored.length, stored)
       },
@@ -212,7 +262,9 @@ export class SelectableCompiler {
 
   #untyped(node: Selectable): InvalidRequestError {
     const text = selectableText(node)
-    return new InvalidRequestError(`Cannot infer type for term ${text} in selection clause (try using a cast to force a type)`)
+    return new InvalidRequestError(
+      `Cannot infer type for term ${text} in selection clause (try using a cast to force a type)`,
+    )
   }
 
   /** A constant has its own type; null and a marker that of the other operand. */
@@ -222,7 +274,8 @@ export class SelectableCompiler {
       const inner = this.#termOperand(only, other)
       return { ...inner, name: `(${inner.name})` }
     }
-    const type = inferType(term, this.#context) ?? (term.kind === "null" || term.kind === "marker" ? (other?.type ?? null) : null)
+    const type =
+      inferType(term, this.#context) ?? (term.kind === "null" || term.kind === "marker" ? (other?.type ?? null) : null)
     if (type === null) throw this.#untyped(term)
     return this.#termExpression(term, type, "[selection]")
   }
@@ -233,14 +286,21 @@ export class SelectableCompiler {
     const left = leftOperand ?? this.#termOperand(node.left as Term, rightOperand)
     const right = rightOperand ?? this.#termOperand(node.right as Term, left)
     const operation = findOperation(node.operator, left.type, right.type)
-    if (operation === null) throw new InvalidRequestError(`the '${node.operator}' operation is not supported between ${left.name} and ${right.name}`)
+    if (operation === null)
+      throw new InvalidRequestError(
+        `the '${node.operator}' operation is not supported between ${left.name} and ${right.name}`,
+      )
     const name = `${left.name} ${node.operator} ${right.name}`
-    const folded = this.#folded(operation.type, name, [left, right], ([a, b]) => operated(operation, a ?? null, b ?? null))
-    return folded ?? {
-      type: operation.type,
-      name,
-      evaluate: (scope) => operated(operation, left.evaluate(scope), right.evaluate(scope)),
-    }
+    const folded = this.#folded(operation.type, name, [left, right], ([a, b]) =>
+      operated(operation, a ?? null, b ?? null),
+    )
+    return (
+      folded ?? {
+        type: operation.type,
+        name,
+        evaluate: (scope) => operated(operation, left.evaluate(scope), right.evaluate(scope)),
+      }
+    )
   }
 
   #numeric(operand: Expression, operator: string): NumericName {
@@ -257,7 +317,8 @@ export class SelectableCompiler {
     const found = resolveFunction(node.name, args, functionSite(this.#context, null))
     const written = node.name.keyspace === null ? node.name.name : `${node.name.keyspace}.${node.name.name}`
     if (found === null) throw new InvalidRequestError(`Unknown function '${written}'`)
-    if (found.kind === "aggregate" && this.aggregates.length > before) throw new InvalidRequestError("aggregate functions cannot be used as arguments of aggregate functions")
+    if (found.kind === "aggregate" && this.aggregates.length > before)
+      throw new InvalidRequestError("aggregate functions cannot be used as arguments of aggregate functions")
     const operands = compiled.map((expression, index): Expression => {
       const type = found.argumentTypes[index] as CqlType
       return expression ?? this.#termExpression(given[index] as Term, type, "[selection]")
@@ -269,15 +330,22 @@ export class SelectableCompiler {
   }
 
   #describe(argument: Selectable, compiled: Expression | null): FunctionArgument {
-    if (compiled !== null) return { text: compiled.name, type: compiled.type, test: (type) => testType(compiled.type, type) }
+    if (compiled !== null)
+      return { text: compiled.name, type: compiled.type, test: (type) => testType(compiled.type, type) }
     assert(isTerm(argument), "what is not compiled is a term")
-    return { text: selectedText(argument), type: inferType(argument, this.#context), test: (type) => testAssignment(argument, type, this.#context) }
+    return {
+      text: selectedText(argument),
+      type: inferType(argument, this.#context),
+      test: (type) => testAssignment(argument, type, this.#context),
+    }
   }
 
   #call(found: ScalarFunction, operands: readonly Expression[], name: string): Expression {
     const { functions } = this.#context
     const isPure = found.deterministic && found.keyspace === undefined
-    const folded = isPure ? this.#folded(found.returnType, name, operands, (values) => found.execute(values, functions)) : null
+    const folded = isPure
+      ? this.#folded(found.returnType, name, operands, (values) => found.execute(values, functions))
+      : null
     if (folded === null) operands.forEach(({ term }, index) => this.#checkArgument(found, index, term))
     return folded ?? { type: found.returnType, name, evaluate: scalarEvaluator(found, operands, this.#context) }
   }
@@ -286,16 +354,24 @@ export class SelectableCompiler {
   #checkArgument(found: ScalarFunction, index: number, at: number | undefined): void {
     const term = at === undefined ? undefined : this.terms[at]
     if (found.checkArgument === undefined || term === undefined) return
-    this.terms[at as number] = { ...term, constant: undefined, value: (values) => {
-      const value = term.value(values)
-      if (value !== UNSET) found.checkArgument?.(index, value)
-      return value
-    } }
+    this.terms[at as number] = {
+      ...term,
+      constant: undefined,
+      value: (values) => {
+        const value = term.value(values)
+        if (value !== UNSET) found.checkArgument?.(index, value)
+        return value
+      },
+    }
   }
 
   #aggregate(call: AggregateCall): Expression {
     const index = this.aggregates.push(call) - 1
-    return { type: call.function.returnType, name: call.function.name, evaluate: (scope) => scope.aggregates[index]?.compute() ?? null }
+    return {
+      type: call.function.returnType,
+      name: call.function.name,
+      evaluate: (scope) => scope.aggregates[index]?.compute() ?? null,
+    }
   }
 }
 
@@ -334,11 +410,21 @@ function ifPresent(value: Uint8Array | null, body: (value: Buffer) => Uint8Array
 
 function operated(operation: Operation, left: Uint8Array | null, right: Uint8Array | null): Uint8Array | null {
   if (left === null || right === null) return null
-  return operation.takesEmpty === true || (left.length > 0 && right.length > 0) ? operation.calculate(asBuffer(left), asBuffer(right)) : null
+  return operation.takesEmpty === true || (left.length > 0 && right.length > 0)
+    ? operation.calculate(asBuffer(left), asBuffer(right))
+    : null
 }
 
-function scalarEvaluator(found: ScalarFunction, operands: readonly Expression[], context: TermContext): (scope: Scope) => Uint8Array | null {
-  return (scope) => found.execute(operands.map((operand) => operand.evaluate(scope)), context.functions)
+function scalarEvaluator(
+  found: ScalarFunction,
+  operands: readonly Expression[],
+  context: TermContext,
+): (scope: Scope) => Uint8Array | null {
+  return (scope) =>
+    found.execute(
+      operands.map((operand) => operand.evaluate(scope)),
+      context.functions,
+    )
 }
 
 /**
@@ -350,10 +436,21 @@ function withFields(node: Selectable, type: CqlType | null = null): Selectable {
     case "list":
     case "set":
     case "tuple":
-      return { kind: node.kind, elements: node.elements.map((element, index) => withFields(element, partType(type, index))) }
+      return {
+        kind: node.kind,
+        elements: node.elements.map((element, index) => withFields(element, partType(type, index))),
+      }
     case "map": {
-      const entries = node.entries.map(({ key, value }) => ({ key: withFields(key, partType(type, 0)), value: withFields(value, partType(type, 1)) }))
-      const fields = type?.kind === "map" ? [] : entries.flatMap(({ key, value }) => (key.kind === "column" && isTerm(value) ? [{ name: key.name, value }] : []))
+      const entries = node.entries.map(({ key, value }) => ({
+        key: withFields(key, partType(type, 0)),
+        value: withFields(value, partType(type, 1)),
+      }))
+      const fields =
+        type?.kind === "map"
+          ? []
+          : entries.flatMap(({ key, value }) =>
+              key.kind === "column" && isTerm(value) ? [{ name: key.name, value }] : [],
+            )
       return fields.length > 0 && fields.length === entries.length ? { kind: "udt", fields } : { kind: "map", entries }
     }
     default:

@@ -29,16 +29,26 @@ export interface Selection {
   readonly terms: readonly CompiledTerm[]
 }
 
-export function compileSelection(table: TableSchema, statement: SelectStatement, context: TermContext, operands: readonly Selectable[] = []): Selection {
+export function compileSelection(
+  table: TableSchema,
+  statement: SelectStatement,
+  context: TermContext,
+  operands: readonly Selectable[] = [],
+): Selection {
   const compiler = new SelectableCompiler(table, context)
-  const named = statement.selectors === null ? table.columns.map((column) => ({ expression: compiler.column(column), name: column.name })) : compileSelectors(statement, compiler)
-  const isStored = ({ mask, computed }: ColumnSchema): boolean => computed === undefined && (mask === undefined || context.hidesMasked !== true)
+  const named =
+    statement.selectors === null
+      ? table.columns.map((column) => ({ expression: compiler.column(column), name: column.name }))
+      : compileSelectors(statement, compiler)
+  const isStored = ({ mask, computed }: ColumnSchema): boolean =>
+    computed === undefined && (mask === undefined || context.hidesMasked !== true)
   const plain = statement.json || !compiler.fetched.every(isStored) ? null : plainColumns(table, statement)
   const outputs = statement.json ? [{ expression: jsonRow(named), name: "[json]" }] : named
   return {
     plain: operands.length === 0 ? plain : null,
     columns: outputs.map(({ expression: { type, shownType }, name }) =>
-      columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) })),
+      columnReceiver(table, { name, type: statement.json ? nativeType("text") : (shownType ?? type) }),
+    ),
     operands: operands.map((operand) => compiler.compile(operand)),
     fetched: compiler.fetched,
     needsCells: compiler.needsCells,
@@ -48,7 +58,10 @@ export function compileSelection(table: TableSchema, statement: SelectStatement,
   }
 }
 
-function compileSelectors(statement: SelectStatement, compiler: SelectableCompiler): { expression: Expression; name: string }[] {
+function compileSelectors(
+  statement: SelectStatement,
+  compiler: SelectableCompiler,
+): { expression: Expression; name: string }[] {
   return (statement.selectors ?? []).map((selector) => {
     const expression = compiler.compile(selector.selectable)
     return { expression, name: selector.alias ?? expression.name }

@@ -29,7 +29,7 @@ export class SortedTuples {
 
   /** As `indexOf`. `order` compares what is wanted with a tuple; null means that it equals none. */
   search(order: (tuple: Tuple) => number | null): number {
-    for (let low = 0, high = this.#tuples.length; low < high; ) {
+    for (let low = 0, high = this.#tuples.length; low < high;) {
       const middle = (low + high) >>> 1
       const sign = order(this.#tuples[middle] as Tuple)
       if (sign === null) break

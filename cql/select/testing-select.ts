@@ -50,24 +50,40 @@ export class FakeStore {
     const bytesOf = (column: ColumnSchema): Buffer => encodeValue(column.type, values[column.name] as CqlValue)
     const partition = this.#partition(table, serializePartitionKey(table.partitionKey.map(bytesOf)))
     const cellsOf = (columns: readonly ColumnSchema[]): Cell[] =>
-      columns.filter((column) => values[column.name] !== undefined).map((column) => cellOf(column, values[column.name] ?? null, options))
-    const extra = (columns: readonly ColumnSchema[]): Cell[] => (options.cells ?? []).filter((cell) => columns.some((column) => column.id === cell.column))
+      columns
+        .filter((column) => values[column.name] !== undefined)
+        .map((column) => cellOf(column, values[column.name] ?? null, options))
+    const extra = (columns: readonly ColumnSchema[]): Cell[] =>
+      (options.cells ?? []).filter((cell) => columns.some((column) => column.id === cell.column))
     const base = { deletion: null, complexDeletions: [] }
-    const order = (cells: Cell[]): Cell[] => cells.sort((a, b) => a.column - b.column || Buffer.compare(a.path ?? Buffer.alloc(0), b.path ?? Buffer.alloc(0)))
+    const order = (cells: Cell[]): Cell[] =>
+      cells.sort((a, b) => a.column - b.column || Buffer.compare(a.path ?? Buffer.alloc(0), b.path ?? Buffer.alloc(0)))
     const statics = order([...cellsOf(table.statics), ...extra(table.statics)])
-    if (statics.length > 0) partition.staticRow = { ...base, isStatic: true, clustering: Buffer.alloc(0), marker: null, cells: statics }
+    if (statics.length > 0)
+      partition.staticRow = { ...base, isStatic: true, clustering: Buffer.alloc(0), marker: null, cells: statics }
     if (table.clustering.some((column) => values[column.name] === undefined)) return
-    const stamp = { timestampHigh: 0, timestampLow: options.timestamp ?? 1, ttlSeconds: Math.abs(options.ttlSeconds ?? 0), expiresAt: options.ttlSeconds === undefined ? 0 : NOW_SECONDS + options.ttlSeconds }
+    const stamp = {
+      timestampHigh: 0,
+      timestampLow: options.timestamp ?? 1,
+      ttlSeconds: Math.abs(options.ttlSeconds ?? 0),
+      expiresAt: options.ttlSeconds === undefined ? 0 : NOW_SECONDS + options.ttlSeconds,
+    }
     const regulars = order([...cellsOf(table.regulars), ...extra(table.regulars)])
     this.putRow(table, partition.key, {
-      ...base, isStatic: false, clustering: encodeClustering(table.clustering.map(bytesOf)), marker: options.marker === false ? null : stamp, cells: regulars,
+      ...base,
+      isStatic: false,
+      clustering: encodeClustering(table.clustering.map(bytesOf)),
+      marker: options.marker === false ? null : stamp,
+      cells: regulars,
     })
   }
 
   putRow(table: TableSchema, key: Buffer, row: Row): void {
     const rows = this.#partition(table, key).rows
     rows.push(row)
-    rows.sort((a, b) => table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length))
+    rows.sort((a, b) =>
+      table.compareClustering(a.clustering, 0, a.clustering.length, b.clustering, 0, b.clustering.length),
+    )
   }
 
   #partition(table: TableSchema, key: Buffer): Partition {
@@ -81,7 +97,10 @@ export class FakeStore {
   /** As LocalStore.read. */
   read(command: ReadCommand, sink: RowSink): void {
     const { target, after } = command
-    const all = [...(this.#tables.get(command.table.id)?.values() ?? [])].map((partition) => ({ partition, token: tokenOf(partition.key) }))
+    const all = [...(this.#tables.get(command.table.id)?.values() ?? [])].map((partition) => ({
+      partition,
+      token: tokenOf(partition.key),
+    }))
     const inTarget = ({ partition, token }: (typeof all)[number]): boolean => {
       if (target.kind === "partition") return partition.key.equals(target.key)
       if (!rangeContains(target.range, token.high, token.low)) return false
@@ -89,7 +108,9 @@ export class FakeStore {
       const order = compareTokens(token, after.token) || Buffer.compare(partition.key, after.key)
       return order > 0 || (order === 0 && after.clustering !== null)
     }
-    const sorted = all.filter(inTarget).sort((a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.partition.key, b.partition.key))
+    const sorted = all
+      .filter(inTarget)
+      .sort((a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.partition.key, b.partition.key))
     let left = command.limit
     for (const { partition } of sorted) {
       const given = sendPartition(command, partition, left, sink)
@@ -104,12 +125,20 @@ function cellOf(column: ColumnSchema, value: CqlValue | null, options: WriteOpti
   const stamp = { column: column.id, path: null, timestampHigh: 0, timestampLow: options.timestamp ?? 1 }
   if (value === null) return { ...stamp, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: NOW_SECONDS, value: null }
   const bytes = encodeValue(column.type, value)
-  if (options.ttlSeconds === undefined) return { ...stamp, kind: CELL_KIND.plain, ttlSeconds: 0, expiresAt: 0, value: bytes }
-  return { ...stamp, kind: CELL_KIND.expiring, ttlSeconds: Math.abs(options.ttlSeconds), expiresAt: NOW_SECONDS + options.ttlSeconds, value: bytes }
+  if (options.ttlSeconds === undefined)
+    return { ...stamp, kind: CELL_KIND.plain, ttlSeconds: 0, expiresAt: 0, value: bytes }
+  return {
+    ...stamp,
+    kind: CELL_KIND.expiring,
+    ttlSeconds: Math.abs(options.ttlSeconds),
+    expiresAt: NOW_SECONDS + options.ttlSeconds,
+    value: bytes,
+  }
 }
 
 function inSlice(table: TableSchema, slice: ClusteringSlice, clustering: Uint8Array): boolean {
-  const compare = (bound: Uint8Array): number => table.compareClustering(clustering, 0, clustering.length, bound, 0, bound.length)
+  const compare = (bound: Uint8Array): number =>
+    table.compareClustering(clustering, 0, clustering.length, bound, 0, bound.length)
   const start = slice.start.length === 0 ? 1 : compare(slice.start)
   const end = slice.end.length === 0 ? -1 : compare(slice.end)
   return (start > 0 || (start === 0 && slice.startInclusive)) && (end < 0 || (end === 0 && slice.endInclusive))
@@ -126,7 +155,14 @@ function sendPartition(command: ReadCommand, partition: Partition, left: number,
     return reversed ? order < 0 : order > 0
   }
   const isLiveHere = (row: Row): boolean =>
-    table.kind !== "view" ? isLive(row, nowSeconds) : entryVisible(table, row, [...partitionKeyValues(table, partition.key), ...decodeClustering(row.clustering)], nowSeconds)
+    table.kind !== "view"
+      ? isLive(row, nowSeconds)
+      : entryVisible(
+          table,
+          row,
+          [...partitionKeyValues(table, partition.key), ...decodeClustering(row.clustering)],
+          nowSeconds,
+        )
   const rows = partition.rows.filter(isWanted)
   if (reversed) rows.reverse()
   sink.partition(tokenOf(partition.key), partition.key, null)
@@ -162,7 +198,10 @@ export interface SelectResult {
 
 export class SelectSandbox extends SchemaSandbox {
   readonly store = new FakeStore()
-  override readonly functions: FunctionContext = { nowMicros: () => NOW_SECONDS * 1e6, randomBytes: (count) => Buffer.alloc(count, 7) }
+  override readonly functions: FunctionContext = {
+    nowMicros: () => NOW_SECONDS * 1e6,
+    randomBytes: (count) => Buffer.alloc(count, 7),
+  }
   /** Commands run since the sandbox was made. */
   commands: ReadCommand[] = []
 
@@ -184,11 +223,24 @@ export class SelectSandbox extends SchemaSandbox {
   compile(text: string): { plan: SelectPlan; variables: BindVariables } {
     const variables = new BindVariables()
     const statement = parseStatement(text) as SelectStatement
-    return { plan: compileSelect(statement, { schema: this.schema, keyspace: this.keyspace, variables, functions: this.functions }), variables }
+    return {
+      plan: compileSelect(statement, {
+        schema: this.schema,
+        keyspace: this.keyspace,
+        variables,
+        functions: this.functions,
+      }),
+      variables,
+    }
   }
 
   /** One page. */
-  select(text: string, values: readonly (CqlValue | null | undefined)[] = [], pageSize = 0, pagingState: Buffer | null = null): SelectResult {
+  select(
+    text: string,
+    values: readonly (CqlValue | null | undefined)[] = [],
+    pageSize = 0,
+    pagingState: Buffer | null = null,
+  ): SelectResult {
     const { plan, variables } = this.compile(text)
     const bound = bind(variables, values)
     const options = queryOptions(bound, pageSize, pagingState)
@@ -226,7 +278,11 @@ export class SelectSandbox extends SchemaSandbox {
   }
 
   /** All pages one after the other. */
-  selectPaged(text: string, values: readonly (CqlValue | null | undefined)[], pageSize: number): readonly (readonly (CqlValue | null)[])[] {
+  selectPaged(
+    text: string,
+    values: readonly (CqlValue | null | undefined)[],
+    pageSize: number,
+  ): readonly (readonly (CqlValue | null)[])[] {
     const rows: (readonly (CqlValue | null)[])[] = []
     let state: Buffer | null = null
     for (let page = 0; page < 10_000; page++) {
@@ -260,7 +316,16 @@ export function bind(variables: BindVariables, values: readonly (CqlValue | null
 
 export function queryOptions(values: BoundValues, pageSize: number, pagingState: Buffer | null): QueryOptions {
   return {
-    consistency: CONSISTENCY.one, serialConsistency: CONSISTENCY.serial, values, skipMetadata: false, pageSize, pagingState,
-    hasTimestamp: false, timestampHigh: 0, timestampLow: 0, keyspace: null, nowSeconds: -1,
+    consistency: CONSISTENCY.one,
+    serialConsistency: CONSISTENCY.serial,
+    values,
+    skipMetadata: false,
+    pageSize,
+    pagingState,
+    hasTimestamp: false,
+    timestampHigh: 0,
+    timestampLow: 0,
+    keyspace: null,
+    nowSeconds: -1,
   }
 }

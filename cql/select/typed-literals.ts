@@ -26,15 +26,35 @@ export function typedLiteral(node: Selectable, type: CqlType, compilePart: Compi
   }
   switch (node.kind) {
     case "list":
-      return type.kind === "list" || type.kind === "vector" ? elementsLiteral(type, compileAll(node.elements.map((element) => [element, type.element]))) : null
+      return type.kind === "list" || type.kind === "vector"
+        ? elementsLiteral(type, compileAll(node.elements.map((element) => [element, type.element])))
+        : null
     case "set":
-      return type.kind === "set" ? elementsLiteral(type, compileAll(node.elements.map((element) => [element, type.element]))) : null
+      return type.kind === "set"
+        ? elementsLiteral(type, compileAll(node.elements.map((element) => [element, type.element])))
+        : null
     case "tuple":
       if (type.kind !== "tuple" || node.elements.length > type.elements.length) return null
-      return tupleLiteral(type, compileAll(node.elements.map((element, index) => [element, type.elements[index] as CqlType])))
+      return tupleLiteral(
+        type,
+        compileAll(node.elements.map((element, index) => [element, type.elements[index] as CqlType])),
+      )
     case "map":
       if (type.kind === "udt") return fieldsLiteral(node, type, compileAll)
-      return type.kind === "map" ? mapLiteral(type, compileAll(node.entries.flatMap(({ key, value }) => [[key, type.key], [value, type.value]] as const))) : null
+      return type.kind === "map"
+        ? mapLiteral(
+            type,
+            compileAll(
+              node.entries.flatMap(
+                ({ key, value }) =>
+                  [
+                    [key, type.key],
+                    [value, type.value],
+                  ] as const,
+              ),
+            ),
+          )
+        : null
     default:
       return null
   }
@@ -43,53 +63,96 @@ export function typedLiteral(node: Selectable, type: CqlType, compilePart: Compi
 type Of<K extends CqlType["kind"]> = Extract<CqlType, { kind: K }>
 
 /** Of columns that are null nothing is left. */
-const present = (parts: readonly Expression[], scope: Scope): Buffer[] => parts.map((part) => part.evaluate(scope)).filter((value) => value !== null).map(asBuffer)
+const present = (parts: readonly Expression[], scope: Scope): Buffer[] =>
+  parts
+    .map((part) => part.evaluate(scope))
+    .filter((value) => value !== null)
+    .map(asBuffer)
 
 function elementsLiteral(type: Of<"list" | "set" | "vector">, parts: readonly Expression[] | null): Expression | null {
   if (parts === null) return null
   const names = parts.map((part) => part.name).join(", ")
   const name = type.kind === "set" ? `{${names}}` : `[${names}]`
   if (type.kind === "vector") {
-    if (parts.length !== type.dimension) throw new InvalidRequestError(`Invalid vector literal for ${name} of type ${typeName(type)}; expected ${type.dimension} elements, but given ${parts.length}`)
-    return { type, name, evaluate: (scope) => {
-      const values = present(parts, scope)
-      return values.length === parts.length ? packVector(type.element, values) : null
-    } }
+    if (parts.length !== type.dimension)
+      throw new InvalidRequestError(
+        `Invalid vector literal for ${name} of type ${typeName(type)}; expected ${type.dimension} elements, but given ${parts.length}`,
+      )
+    return {
+      type,
+      name,
+      evaluate: (scope) => {
+        const values = present(parts, scope)
+        return values.length === parts.length ? packVector(type.element, values) : null
+      },
+    }
   }
-  return { type, name, evaluate: (scope) => {
-    const values = present(parts, scope)
-    const stored = type.kind === "set" ? sortedElements(values, compareValues(type.element)) : values
-    return packCollection(stored.length, stored)
-  } }
+  return {
+    type,
+    name,
+    evaluate: (scope) => {
+      const values = present(parts, scope)
+      const stored = type.kind === "set" ? sortedElements(values, compareValues(type.element)) : values
+      return packCollection(stored.length, stored)
+    },
+  }
 }
 
 function mapLiteral(type: Of<"map">, parts: readonly Expression[] | null): Expression | null {
   if (parts === null) return null
-  const pairs = Array.from({ length: parts.length / 2 }, (_, index) => [parts[2 * index], parts[2 * index + 1]] as [Expression, Expression])
-  return { type, name: `{${pairs.map(([key, value]) => `${key.name}: ${value.name}`).join(", ")}}`, evaluate: (scope) => {
-    const entries = pairs.map((pair) => present(pair, scope)).filter((entry) => entry.length === 2) as [Buffer, Buffer][]
-    return packMap(entries.map(([key]) => key), entries.map(([, value]) => value), type.key)
-  } }
+  const pairs = Array.from(
+    { length: parts.length / 2 },
+    (_, index) => [parts[2 * index], parts[2 * index + 1]] as [Expression, Expression],
+  )
+  return {
+    type,
+    name: `{${pairs.map(([key, value]) => `${key.name}: ${value.name}`).join(", ")}}`,
+    evaluate: (scope) => {
+      const entries = pairs.map((pair) => present(pair, scope)).filter((entry) => entry.length === 2) as [
+        Buffer,
+        Buffer,
+      ][]
+      return packMap(
+        entries.map(([key]) => key),
+        entries.map(([, value]) => value),
+        type.key,
+      )
+    },
+  }
 }
 
 function tupleLiteral(type: Of<"tuple">, parts: readonly Expression[] | null): Expression | null {
   if (parts === null) return null
-  return { type, name: `(${parts.map((part) => part.name).join(", ")})`, evaluate: (scope) => packTuple(parts.map((part) => part.evaluate(scope))) }
+  return {
+    type,
+    name: `(${parts.map((part) => part.name).join(", ")})`,
+    evaluate: (scope) => packTuple(parts.map((part) => part.evaluate(scope))),
+  }
 }
 
 /** `{a: k}` reads as a map whose keys are columns. */
 function fieldsLiteral(
-  node: Extract<Selectable, { kind: "map" }>, type: Of<"udt">, compileAll: (parts: readonly (readonly [Selectable, CqlType])[]) => readonly Expression[] | null,
+  node: Extract<Selectable, { kind: "map" }>,
+  type: Of<"udt">,
+  compileAll: (parts: readonly (readonly [Selectable, CqlType])[]) => readonly Expression[] | null,
 ): Expression | null {
   const given = node.entries.map(({ key, value }) => ({ name: key.kind === "column" ? key.name : "", value }))
   const unknown = given.find(({ name }) => fieldIndex(type.fields, name) < 0)
-  if (unknown !== undefined) throw new InvalidRequestError(`Unknown field '${unknown.name}' in value of user defined type ${type.name}`)
-  const parts = compileAll(given.map(({ name, value }) => [value, type.fields[fieldIndex(type.fields, name)]?.type as CqlType]))
+  if (unknown !== undefined)
+    throw new InvalidRequestError(`Unknown field '${unknown.name}' in value of user defined type ${type.name}`)
+  const parts = compileAll(
+    given.map(({ name, value }) => [value, type.fields[fieldIndex(type.fields, name)]?.type as CqlType]),
+  )
   if (parts === null) return null
   const lastPlaces = new Map(given.map(({ name }, place) => [name, place]))
   const places = type.fields.map((field) => lastPlaces.get(field.name) ?? -1)
   const name = `{${given.map((field, index) => `${field.name}: ${parts[index]?.name}`).join(", ")}}`
-  return { type, name, evaluate: (scope) => packTuple(places.map((place) => (place < 0 ? null : (parts[place] as Expression).evaluate(scope)))) }
+  return {
+    type,
+    name,
+    evaluate: (scope) =>
+      packTuple(places.map((place) => (place < 0 ? null : (parts[place] as Expression).evaluate(scope)))),
+  }
 }
 
 /** A type as the name of a hint has it: native ones in the words written, user types with their keyspace, and never a word about tuples being frozen. */
@@ -105,7 +168,10 @@ export function hintName(type: CqlType, written: TypeNode): string {
     case "set":
       return frozen(`${type.kind}<${hintName(type.element, partOf(written, 0))}>`, type.frozen)
     case "map":
-      return frozen(`map<${hintName(type.key, partOf(written, 0))}, ${hintName(type.value, partOf(written, 1))}>`, type.frozen)
+      return frozen(
+        `map<${hintName(type.key, partOf(written, 0))}, ${hintName(type.value, partOf(written, 1))}>`,
+        type.frozen,
+      )
     case "vector":
       return `vector<${hintName(type.element, partOf(written, 0))}, ${type.dimension}>`
     case "tuple":

@@ -43,8 +43,10 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
   if (definition === undefined) {
     const having = groups.having === undefined ? "" : ` HAVING ${groups.having}`
     const statement = parseStored(`SELECT ${groups.selectors.join(", ")} FROM t${having}`) as SelectStatement
-    const selectors = (statement.selectors as readonly Selector[])
-      .map((selector, index) => ({ ...selector, alias: (groups.columns[index] as ColumnDescriptor).name }))
+    const selectors = (statement.selectors as readonly Selector[]).map((selector, index) => ({
+      ...selector,
+      alias: (groups.columns[index] as ColumnDescriptor).name,
+    }))
     const byName = new Map(selectors.map(({ alias, selectable }) => [alias, selectable]))
     const conditions = havingOf({ ...statement, selectors })
     const nodes = [...byName.values(), ...conditions.map(({ operand }) => operand)].flatMap(nodesIn)
@@ -59,14 +61,23 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   const context = { schema, keyspace: null, table: view, variables: new BindVariables(), functions: TIMELESS }
   const { statement, having } = groupsDefinition(view)
-  return compileSelection(view, statement, context, having.map(({ operand }) => operand))
+  return compileSelection(
+    view,
+    statement,
+    context,
+    having.map(({ operand }) => operand),
+  )
 }
 
 /**
  * For each aggregate of a SELECT from the view, its index among `viewAggregates`. Null: figures cannot answer, or would be no faster.
  * REQUIRES: the view has groups.
  */
-export function figureIndexes(view: TableSchema, asked: Selection, { schema, hidesMasked }: CompileContext): readonly number[] | null {
+export function figureIndexes(
+  view: TableSchema,
+  asked: Selection,
+  { schema, hidesMasked }: CompileContext,
+): readonly number[] | null {
   const depth = groupDepth(view)
   // Each group has one row.
   if (depth === view.clustering.length) return null

@@ -23,7 +23,8 @@ export class BindVariables {
 
   /** Notes that the statement may call functions of this name. */
   addUserFunction(keyspace: string, name: string): void {
-    if (!this.userFunctions.some((known) => known.keyspace === keyspace && known.name === name)) this.userFunctions.push({ keyspace, name })
+    if (!this.userFunctions.some((known) => known.keyspace === keyspace && known.name === name))
+      this.userFunctions.push({ keyspace, name })
   }
 
   /** By marker index. */
@@ -47,7 +48,13 @@ export class BindVariables {
   }
 }
 
-export const NO_VALUES: BoundValues = { buffer: Buffer.alloc(0), count: 0, offsets: new Int32Array(0), lengths: new Int32Array(0), names: null }
+export const NO_VALUES: BoundValues = {
+  buffer: Buffer.alloc(0),
+  count: 0,
+  offsets: new Int32Array(0),
+  lengths: new Int32Array(0),
+  names: null,
+}
 
 /**
  * The values in the order of the statement's markers, one for each: as they came, or looked up by name.
@@ -61,7 +68,11 @@ export function orderValues(values: BoundValues, variables: readonly ColumnSpeci
   return orderByName(values, values.names, variables)
 }
 
-function orderByName(values: BoundValues, names: readonly string[], variables: readonly ColumnSpecification[]): BoundValues {
+function orderByName(
+  values: BoundValues,
+  names: readonly string[],
+  variables: readonly ColumnSpecification[],
+): BoundValues {
   const offsets = new Int32Array(variables.length)
   const lengths = new Int32Array(variables.length)
   // The first of equal names counts.

@@ -18,25 +18,50 @@ import { termText } from "./term-text.ts"
 import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoReceiver } from "./term.ts"
 import { testType } from "./value-compatibility.ts"
 
-export function compileArithmetic(term: ArithmeticNode<Term> | NegationNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledTerm {
+export function compileArithmetic(
+  term: ArithmeticNode<Term> | NegationNode<Term>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledTerm {
   const operands = (term.kind === "negation" ? [term.operand] : [term.left, term.right]).map(withoutParentheses)
   const types = operands.map((operand) => operandType(operand, receiver.type, context))
-  const operation = term.kind === "negation" ? negation(types[0] as CqlType) : findOperation(term.operator, types[0] as CqlType, types[1] as CqlType)
+  const operation =
+    term.kind === "negation"
+      ? negation(types[0] as CqlType)
+      : findOperation(term.operator, types[0] as CqlType, types[1] as CqlType)
   if (operation === null) {
     throw new InvalidRequestError(
-      term.kind === "negation" ? `the '-' operation is not supported on ${termText(term.operand)}`
+      term.kind === "negation"
+        ? `the '-' operation is not supported on ${termText(term.operand)}`
         : `the '${term.operator}' operation is not supported between ${termText(term.left)} and ${termText(term.right)}`,
     )
   }
   const { type } = operation
   if (testType(type, receiver.type) === "none") {
     throw new InvalidRequestError(
-      term.kind === "negation" ? `Type error: cannot assign result of function system._negate (type ${typeName(type)}) to ${receiver.name} (type ${typeName(receiver.type)})`
+      term.kind === "negation"
+        ? `Type error: cannot assign result of function system._negate (type ${typeName(type)}) to ${receiver.name} (type ${typeName(receiver.type)})`
         : `the '${term.operator}' operation is not supported between ${termText(term.left)} and ${termText(term.right)}`,
     )
   }
-  const parts = operands.map((operand, index) => compile(operand, pseudoReceiver(receiver, `arg${index}(${term.kind === "negation" ? "-" : term.operator})`, types[index] as CqlType), context))
-  return computed(receiver, parts, ([left, right]) => operation.calculate(left as Buffer, right as Buffer), operation.takesEmpty)
+  const parts = operands.map((operand, index) =>
+    compile(
+      operand,
+      pseudoReceiver(
+        receiver,
+        `arg${index}(${term.kind === "negation" ? "-" : term.operator})`,
+        types[index] as CqlType,
+      ),
+      context,
+    ),
+  )
+  return computed(
+    receiver,
+    parts,
+    ([left, right]) => operation.calculate(left as Buffer, right as Buffer),
+    operation.takesEmpty,
+  )
 }
 
 function negation(type: CqlType): Operation | null {
@@ -55,7 +80,9 @@ function operandType(term: Term, wanted: CqlType, context: TermContext): CqlType
     case "constant":
       return testAssignment(term, wanted, context) === "none" ? (inferType(term, context) ?? wanted) : wanted
     case "arithmetic": {
-      const [left, right] = [term.left, term.right].map((operand) => operandType(withoutParentheses(operand), wanted, context)) as [CqlType, CqlType]
+      const [left, right] = [term.left, term.right].map((operand) =>
+        operandType(withoutParentheses(operand), wanted, context),
+      ) as [CqlType, CqlType]
       return findOperation(term.operator, left, right)?.type ?? wanted
     }
     case "negation":
@@ -66,25 +93,41 @@ function operandType(term: Term, wanted: CqlType, context: TermContext): CqlType
 }
 
 /** CAST(operand AS type). */
-export function compileCast(term: CastNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledTerm {
+export function compileCast(
+  term: CastNode<Term>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledTerm {
   const type = resolveTypeNode(term.type, context)
   const from = inferType(term.operand, context)
-  if (from === null) throw new InvalidRequestError(`Ambiguous call to function cast: the type of ${termText(term.operand)} is not known, use a type hint`)
+  if (from === null)
+    throw new InvalidRequestError(
+      `Ambiguous call to function cast: the type of ${termText(term.operand)} is not known, use a type hint`,
+    )
   const cast = castFunction(from, type, termText(term.operand))
   if (testType(type, receiver.type) === "none") {
-    throw new InvalidRequestError(`Type error: cannot assign result of function ${cast.name} (type ${typeName(type)}) to ${receiver.name} (type ${typeName(receiver.type)})`)
+    throw new InvalidRequestError(
+      `Type error: cannot assign result of function ${cast.name} (type ${typeName(type)}) to ${receiver.name} (type ${typeName(receiver.type)})`,
+    )
   }
   const operand = compile(term.operand, pseudoReceiver(receiver, `arg0(${cast.name})`, from), context)
   return computed(receiver, [operand], (values) => cast.execute(values, context.functions) as Buffer | null)
 }
 
 /** Null when a part is null, or empty and must not be. Worked out at once when all parts are constants. */
-function computed(receiver: ColumnSpecification, parts: readonly CompiledTerm[], compute: (values: readonly Buffer[]) => Buffer | null, takesEmpty = false): CompiledTerm {
+function computed(
+  receiver: ColumnSpecification,
+  parts: readonly CompiledTerm[],
+  compute: (values: readonly Buffer[]) => Buffer | null,
+  takesEmpty = false,
+): CompiledTerm {
   const value = (values: BoundValues): TermValue => {
     const operands: Buffer[] = []
     for (const part of parts) {
       const operand = part.value(values)
-      if (operand === UNSET) throw new InvalidRequestError(`Invalid unset value for argument in call to function ${part.receiver.name}`)
+      if (operand === UNSET)
+        throw new InvalidRequestError(`Invalid unset value for argument in call to function ${part.receiver.name}`)
       if (operand === null || (operand.length === 0 && !takesEmpty)) return null
       operands.push(operand)
     }

@@ -25,14 +25,33 @@ export interface CompiledComposite {
   readonly isConstant: boolean
 }
 
-export function compileCollection(term: CompositeTerm, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledComposite {
+export function compileCollection(
+  term: CompositeTerm,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledComposite {
   const type = receiver.type
   switch (term.kind) {
     case "list":
       if (type.kind === "vector") return compileVector(term, type, receiver, context, compile)
-      return compileElements("list", term.elements, type.kind === "list" ? type.element : null, receiver, context, compile)
+      return compileElements(
+        "list",
+        term.elements,
+        type.kind === "list" ? type.element : null,
+        receiver,
+        context,
+        compile,
+      )
     case "set":
-      return compileElements("set", term.elements, type.kind === "set" ? type.element : null, receiver, context, compile)
+      return compileElements(
+        "set",
+        term.elements,
+        type.kind === "set" ? type.element : null,
+        receiver,
+        context,
+        compile,
+      )
     case "map":
       return compileMap(term, receiver, context, compile)
     case "udt":
@@ -42,7 +61,11 @@ export function compileCollection(term: CompositeTerm, receiver: ColumnSpecifica
   }
 }
 
-function composite(receiver: ColumnSpecification, parts: readonly CompiledTerm[], value: (values: BoundValues) => TermValue): CompiledComposite {
+function composite(
+  receiver: ColumnSpecification,
+  parts: readonly CompiledTerm[],
+  value: (values: BoundValues) => TermValue,
+): CompiledComposite {
   const isConstant = parts.every((part) => part.constant !== undefined)
   return { term: { receiver, marker: -1, constant: undefined, value }, isConstant }
 }
@@ -66,15 +89,26 @@ function elementValues(parts: readonly CompiledTerm[], values: BoundValues, whol
 }
 
 function compileElements(
-  kind: "list" | "set", elements: readonly Term[], type: CqlType | null, receiver: ColumnSpecification, context: TermContext, compile: CompilePart,
+  kind: "list" | "set",
+  elements: readonly Term[],
+  type: CqlType | null,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
 ): CompiledComposite {
   if (type === null) {
-    if (kind === "list") throw new InvalidRequestError(`Unexpected receiver type '${typeName(receiver.type)}'; only list and vector are expected`)
+    if (kind === "list")
+      throw new InvalidRequestError(
+        `Unexpected receiver type '${typeName(receiver.type)}'; only list and vector are expected`,
+      )
     refuse(kind, receiver)
   }
   const part = pseudoReceiver(receiver, `value(${receiver.name})`, type)
   const parts = elements.map((element) => {
-    check(testAssignment(element, type, context), () => `Invalid ${kind} literal for ${receiver.name}: value ${termText(element)} is not of type ${typeName(type)}`)
+    check(
+      testAssignment(element, type, context),
+      () => `Invalid ${kind} literal for ${receiver.name}: value ${termText(element)} is not of type ${typeName(type)}`,
+    )
     return compile(element, part, context)
   })
   return composite(receiver, parts, (values) => {
@@ -85,7 +119,11 @@ function compileElements(
 }
 
 function compileVector(
-  term: ListNode<Term>, type: Extract<CqlType, { kind: "vector" }>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart,
+  term: ListNode<Term>,
+  type: Extract<CqlType, { kind: "vector" }>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
 ): CompiledComposite {
   if (term.elements.length !== type.dimension) {
     throw new InvalidRequestError(
@@ -96,30 +134,53 @@ function compileVector(
   const stored = type.element.kind === "udt" ? { ...type.element, frozen: true } : type.element
   const part = pseudoReceiver(receiver, `value(${receiver.name})`, stored)
   const parts = term.elements.map((element) => {
-    check(testAssignment(element, type.element, context), () => `Invalid vector literal for ${receiver.name}: value ${termText(element)} is not of type ${typeName(type.element)}`)
+    check(
+      testAssignment(element, type.element, context),
+      () =>
+        `Invalid vector literal for ${receiver.name}: value ${termText(element)} is not of type ${typeName(type.element)}`,
+    )
     return compile(element, part, context)
   })
   return composite(receiver, parts, (values) => packVector(type.element, elementValues(parts, values, "vectors")))
 }
 
-function compileMap(term: MapNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledComposite {
+function compileMap(
+  term: MapNode<Term>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledComposite {
   const type = receiver.type
-  if (term.entries.length === 0 && type.kind !== "map") return compileElements("set", [], type.kind === "set" ? type.element : null, receiver, context, compile)
+  if (term.entries.length === 0 && type.kind !== "map")
+    return compileElements("set", [], type.kind === "set" ? type.element : null, receiver, context, compile)
   if (type.kind !== "map") refuse("map", receiver)
   const keyReceiver = pseudoReceiver(receiver, `key(${receiver.name})`, type.key)
   const valueReceiver = pseudoReceiver(receiver, `value(${receiver.name})`, type.value)
   const keys: CompiledTerm[] = []
   const items: CompiledTerm[] = []
   for (const { key, value } of term.entries) {
-    check(testAssignment(key, type.key, context), () => `Invalid map literal for ${receiver.name}: key ${termText(key)} is not of type ${typeName(type.key)}`)
-    check(testAssignment(value, type.value, context), () => `Invalid map literal for ${receiver.name}: value ${termText(value)} is not of type ${typeName(type.value)}`)
+    check(
+      testAssignment(key, type.key, context),
+      () => `Invalid map literal for ${receiver.name}: key ${termText(key)} is not of type ${typeName(type.key)}`,
+    )
+    check(
+      testAssignment(value, type.value, context),
+      () => `Invalid map literal for ${receiver.name}: value ${termText(value)} is not of type ${typeName(type.value)}`,
+    )
     keys.push(compile(key, keyReceiver, context))
     items.push(compile(value, valueReceiver, context))
   }
-  return composite(receiver, [...keys, ...items], (values) => packMap(elementValues(keys, values), elementValues(items, values), type.key))
+  return composite(receiver, [...keys, ...items], (values) =>
+    packMap(elementValues(keys, values), elementValues(items, values), type.key),
+  )
 }
 
-function compileUserType(term: UserTypeNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledComposite {
+function compileUserType(
+  term: UserTypeNode<Term>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledComposite {
   const type = receiver.type
   if (type.kind !== "udt") refuse("user type", receiver)
   const known = new Set(type.fields.map(({ name }) => name))
@@ -132,7 +193,11 @@ function compileUserType(term: UserTypeNode<Term>, receiver: ColumnSpecification
   const parts = type.fields.map((field) => {
     const given = lastByName.get(field.name)
     if (given === undefined) return null
-    check(testAssignment(given.value, field.type, context), () => `Invalid user type literal for ${receiver.name}: field ${field.name} is not of type ${typeName(field.type)}`)
+    check(
+      testAssignment(given.value, field.type, context),
+      () =>
+        `Invalid user type literal for ${receiver.name}: field ${field.name} is not of type ${typeName(field.type)}`,
+    )
     return compile(given.value, pseudoReceiver(receiver, `${receiver.name}.${field.name}`, field.type), context)
   })
   const given = parts.filter((part) => part !== null)
@@ -149,7 +214,12 @@ function compileUserType(term: UserTypeNode<Term>, receiver: ColumnSpecification
   })
 }
 
-function compileTuple(term: TupleNode<Term>, receiver: ColumnSpecification, context: TermContext, compile: CompilePart): CompiledComposite {
+function compileTuple(
+  term: TupleNode<Term>,
+  receiver: ColumnSpecification,
+  context: TermContext,
+  compile: CompilePart,
+): CompiledComposite {
   const type = receiver.type
   if (type.kind !== "tuple") refuse("tuple type", receiver)
   if (term.elements.length > type.elements.length) {
@@ -159,7 +229,10 @@ function compileTuple(term: TupleNode<Term>, receiver: ColumnSpecification, cont
   }
   const parts = term.elements.map((element, index) => {
     const elementType = type.elements[index] as CqlType
-    check(testAssignment(element, elementType, context), () => `Invalid tuple literal for ${receiver.name}: component ${index} is not of type ${typeName(elementType)}`)
+    check(
+      testAssignment(element, elementType, context),
+      () => `Invalid tuple literal for ${receiver.name}: component ${index} is not of type ${typeName(elementType)}`,
+    )
     return compile(element, pseudoReceiver(receiver, `${receiver.name}[${index}]`, elementType), context)
   })
   return composite(receiver, parts, (values) => {

@@ -27,7 +27,8 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
     case "constant":
       return constantTerm(receiver, compileConstant(term, receiver, context))
     case "null":
-      if (isCounterType(receiver.type)) throw new InvalidRequestError("Invalid null value for counter increment/decrement")
+      if (isCounterType(receiver.type))
+        throw new InvalidRequestError("Invalid null value for counter increment/decrement")
       return constantTerm(receiver, null)
     case "marker":
       return compileMarker(term, receiver, context)
@@ -41,9 +42,12 @@ export function compileTerm(term: Term, receiver: ColumnSpecification, context: 
       return compileFunction(term, receiver, context)
     case "typeHint": {
       const type = resolveTypeNode(term.type, context)
-      if (testAssignment(term.operand, type, context) === "none") throw new InvalidRequestError(`Cannot cast value ${termText(term.operand)} to type ${typeName(type)}`)
+      if (testAssignment(term.operand, type, context) === "none")
+        throw new InvalidRequestError(`Cannot cast value ${termText(term.operand)} to type ${typeName(type)}`)
       if (testAssignment(term, receiver.type, context) === "none") {
-        throw new InvalidRequestError(`Cannot assign value ${termText(term)} to ${receiver.name} of type ${typeName(receiver.type)}`)
+        throw new InvalidRequestError(
+          `Cannot assign value ${termText(term)} to ${receiver.name} of type ${typeName(receiver.type)}`,
+        )
       }
       return compileTerm(term.operand, receiver, context)
     }
@@ -61,14 +65,18 @@ export function constantTerm(receiver: ColumnSpecification, bytes: Buffer | null
 
 function compileConstant(constant: Constant, receiver: ColumnSpecification, context: TermContext): Buffer {
   if (testConstant(constant, receiver.type) === "none") {
-    throw new InvalidRequestError(`Invalid ${constant.type.toUpperCase()} constant (${constant.text}) for "${receiver.name}" of type ${typeName(receiver.type)}`)
+    throw new InvalidRequestError(
+      `Invalid ${constant.type.toUpperCase()} constant (${constant.text}) for "${receiver.name}" of type ${typeName(receiver.type)}`,
+    )
   }
   const now = (): number => {
     context.variables.hasMoment = true
     return context.functions.nowMicros()
   }
   if (constant.type !== "hex" && hasTextForm(receiver.type)) return valueOfText(receiver.type, constant.text, now)
-  return receiver.type.kind === "tuple" ? encodeTupleConstant(constant, receiver.type, now) : encodeConstant(constant, receiver.type, now)
+  return receiver.type.kind === "tuple"
+    ? encodeTupleConstant(constant, receiver.type, now)
+    : encodeConstant(constant, receiver.type, now)
 }
 
 function compileMarker(marker: BindMarker, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
@@ -90,14 +98,17 @@ function compileMarker(marker: BindMarker, receiver: ColumnSpecification, contex
 
 /** A term whose parts are all constants is one itself. */
 function foldConstant(compiled: { readonly term: CompiledTerm; readonly isConstant: boolean }): CompiledTerm {
-  return compiled.isConstant ? constantTerm(compiled.term.receiver, compiled.term.value(NO_VALUES) as Buffer | null) : compiled.term
+  return compiled.isConstant
+    ? constantTerm(compiled.term.receiver, compiled.term.value(NO_VALUES) as Buffer | null)
+    : compiled.term
 }
 
 function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
   const found = resolveFunction(term.name, functionArguments(term, context), functionSite(context, receiver.type))
   const name = term.name.keyspace === null ? term.name.name : `${term.name.keyspace}.${term.name.name}`
   if (found === null) throw new InvalidRequestError(`Unknown function ${name} called`)
-  if (found.kind === "aggregate") throw new InvalidRequestError("Aggregation function are not supported in the where clause")
+  if (found.kind === "aggregate")
+    throw new InvalidRequestError("Aggregation function are not supported in the where clause")
   if (testAssignment(term, receiver.type, context) === "none") {
     throw new InvalidRequestError(
       `Type error: cannot assign result of function ${qualifiedName(found)} (type ${typeName(found.returnType)}) to ${receiver.name} (type ${typeName(receiver.type)})`,
@@ -108,16 +119,23 @@ function compileFunction(term: FunctionNode<Term>, receiver: ColumnSpecification
     // An argument is one value, like a frozen one: none of its fields can be left unset.
     const isLiteral = argument.kind === "udt" || argument.kind === "typeHint"
     const type = isLiteral && declared.kind === "udt" ? { ...declared, frozen: true } : declared
-    return compileTerm(argument, pseudoReceiver(receiver, `arg${index}(${qualifiedName(found).toLowerCase()})`, type), context)
+    return compileTerm(
+      argument,
+      pseudoReceiver(receiver, `arg${index}(${qualifiedName(found).toLowerCase()})`, type),
+      context,
+    )
   })
   const call = (values: BoundValues): Buffer | null => {
     const args = parameters.map((parameter) => {
       const argument = parameter.value(values)
-      if (argument === UNSET) throw new InvalidRequestError(`Invalid unset value for argument in call to function ${found.name}`)
+      if (argument === UNSET)
+        throw new InvalidRequestError(`Invalid unset value for argument in call to function ${found.name}`)
       return argument
     })
     return found.execute(args, context.functions) as Buffer | null
   }
-  const value = found.deterministic ? call : (values: BoundValues): TermValue => drawnOnce(values, call, () => call(values))
+  const value = found.deterministic
+    ? call
+    : (values: BoundValues): TermValue => drawnOnce(values, call, () => call(values))
   return { receiver, marker: -1, constant: undefined, value }
 }

@@ -19,21 +19,33 @@ export function cqlLiteral(type: CqlType, bytes: Buffer | null): string {
       return text === null ? "null" : QUOTED.has(type.name) ? quoteString(text) : text
     }
     case "list":
-      return `[${unpackCollection(bytes).map((element) => cqlLiteral(type.element, element)).join(", ")}]`
+      return `[${unpackCollection(bytes)
+        .map((element) => cqlLiteral(type.element, element))
+        .join(", ")}]`
     case "set":
-      return `{${unpackCollection(bytes).map((element) => cqlLiteral(type.element, element)).join(", ")}}`
+      return `{${unpackCollection(bytes)
+        .map((element) => cqlLiteral(type.element, element))
+        .join(", ")}}`
     case "map": {
       const parts = unpackCollection(bytes)
-      const entries = Array.from({ length: parts.length / 2 }, (_, index) => `${cqlLiteral(type.key, parts[2 * index] as Buffer)}: ${cqlLiteral(type.value, parts[2 * index + 1] as Buffer)}`)
+      const entries = Array.from(
+        { length: parts.length / 2 },
+        (_, index) =>
+          `${cqlLiteral(type.key, parts[2 * index] as Buffer)}: ${cqlLiteral(type.value, parts[2 * index + 1] as Buffer)}`,
+      )
       return `{${entries.join(", ")}}`
     }
     case "tuple":
-      return `(${unpackTuple(bytes).map((element, index) => cqlLiteral(type.elements[index] as CqlType, element)).join(", ")})`
+      return `(${unpackTuple(bytes)
+        .map((element, index) => cqlLiteral(type.elements[index] as CqlType, element))
+        .join(", ")})`
     case "udt": {
       const fields = unpackTuple(bytes)
       return `{${type.fields.map((field, index) => `${quoteIdentifier(field.name)}: ${cqlLiteral(field.type, fields[index] ?? null)}`).join(", ")}}`
     }
     case "vector":
-      return `[${unpackVector(type.element, bytes).map((element) => cqlLiteral(type.element, element)).join(", ")}]`
+      return `[${unpackVector(type.element, bytes)
+        .map((element) => cqlLiteral(type.element, element))
+        .join(", ")}]`
   }
 }

@@ -4,7 +4,13 @@
 // Who has UNMASK on the table never meets it, nor does anybody where nobody logs in. For the others statements are compiled once more
 // (CompileContext.hidesMasked).
 import type { CqlType } from "../../data/cql-type.ts"
-import type { ColumnDescriptor, FunctionDescriptor, KeyspaceDescriptor, MaskDescriptor, Schema } from "../../data/schema.ts"
+import type {
+  ColumnDescriptor,
+  FunctionDescriptor,
+  KeyspaceDescriptor,
+  MaskDescriptor,
+  Schema,
+} from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -33,37 +39,61 @@ export interface MaskScope {
 /** Throws InvalidRequestError where dynamic_data_masking_enabled is off. */
 export function checkMasksEnabled({ hasColumnMasks }: FunctionContext): void {
   if (hasColumnMasks === true) return
-  throw new InvalidRequestError("Cannot mask columns because dynamic data masking is not enabled. You can enable it with the dynamic_data_masking_enabled property on cassandra.yaml")
+  throw new InvalidRequestError(
+    "Cannot mask columns because dynamic data masking is not enabled. You can enable it with the dynamic_data_masking_enabled property on cassandra.yaml",
+  )
 }
 
 /** The column with its mask; null: without one. Throws InvalidRequestError. */
 export function withMask(column: ColumnDescriptor, written: ColumnMask | null, scope: MaskScope): ColumnDescriptor {
   const { mask: _mask, ...plain } = column
-  return written === null ? plain : { ...plain, mask: describeMask(column, written.function === null ? DEFAULT_MASK : written, scope) }
+  return written === null
+    ? plain
+    : { ...plain, mask: describeMask(column, written.function === null ? DEFAULT_MASK : written, scope) }
 }
 
-function describeMask({ name, type }: ColumnDescriptor, mask: ColumnMask, { schema, keyspace, functions }: MaskScope): MaskDescriptor {
+function describeMask(
+  { name, type }: ColumnDescriptor,
+  mask: ColumnMask,
+  { schema, keyspace, functions }: MaskScope,
+): MaskDescriptor {
   const context: TermContext = { schema, keyspace, variables: new BindVariables(), functions, table: null }
   const called = mask.function ?? { keyspace: null, name: "" }
   const text = `${called.keyspace === null ? "" : `${called.keyspace}.`}${called.name}(${mask.arguments.map(termText).join(", ")})`
   const column: FunctionArgument = { text: typeName(type), type, test: (parameter) => testType(type, parameter) }
   const args = functionArguments({ kind: "function", name: called, arguments: mask.arguments }, context)
   const found = resolveFunction(called, [column, ...args], functionSite(context, null))
-  if (found === null) throw new InvalidRequestError(`Unable to find masking function for ${name}, no declared function matches the signature ${text}`)
+  if (found === null)
+    throw new InvalidRequestError(
+      `Unable to find masking function for ${name}, no declared function matches the signature ${text}`,
+    )
   checkMasking(found, text, { name, type })
   const argumentTypes = found.argumentTypes.slice(1)
   const values = mask.arguments.map((argument, index) => {
-    const receiver = { keyspace, table: "", name: `arg${index + 1}(${called.name})`, type: argumentTypes[index] as CqlType }
+    const receiver = {
+      keyspace,
+      table: "",
+      name: `arg${index + 1}(${called.name})`,
+      type: argumentTypes[index] as CqlType,
+    }
     const value = compileTerm(argument, receiver, context)
-    if (context.variables.specifications().length > 0) throw new InvalidRequestError("Bind variables cannot be used as arguments of masking functions")
+    if (context.variables.specifications().length > 0)
+      throw new InvalidRequestError("Bind variables cannot be used as arguments of masking functions")
     return value.value(NO_VALUES)
   })
-  return { keyspace: found.keyspace ?? "system", name: found.name, argumentTypes, arguments: values.map((value) => (value === null || value === UNSET ? null : value.toString("base64"))) }
+  return {
+    keyspace: found.keyspace ?? "system",
+    name: found.name,
+    argumentTypes,
+    arguments: values.map((value) => (value === null || value === UNSET ? null : value.toString("base64"))),
+  }
 }
 
 function checkMasking(found: CqlFunction, text: string, { name, type }: Pick<ColumnDescriptor, "name" | "type">): void {
-  if (found.kind === "aggregate") throw new InvalidRequestError(`Aggregate function ${text} cannot be used for masking table columns`)
-  if (found.keyspace === undefined && !found.name.startsWith("mask_")) throw new InvalidRequestError(`Not-masking function ${text} cannot be used for masking table columns`)
+  if (found.kind === "aggregate")
+    throw new InvalidRequestError(`Aggregate function ${text} cannot be used for masking table columns`)
+  if (found.keyspace === undefined && !found.name.startsWith("mask_"))
+    throw new InvalidRequestError(`Not-masking function ${text} cannot be used for masking table columns`)
   if (typeName(found.returnType) === typeName(type)) return
   throw new InvalidRequestError(
     `Masking function ${text} return type is ${typeName(found.returnType)}. This is different to the type of the masked column ${name} of type ${typeName(type)}. ` +
@@ -85,6 +115,9 @@ export function maskText(mask: MaskDescriptor | undefined): string {
 /** Tables of the keyspace with columns that the function masks. */
 export function tablesMaskedBy({ name, argumentTypes }: FunctionDescriptor, keyspace: KeyspaceDescriptor): string[] {
   const masks = ({ type, mask }: ColumnDescriptor): boolean =>
-    mask !== undefined && mask.keyspace === keyspace.name && mask.name === name && signatureOf([type, ...mask.argumentTypes]) === signatureOf(argumentTypes)
+    mask !== undefined &&
+    mask.keyspace === keyspace.name &&
+    mask.name === name &&
+    signatureOf([type, ...mask.argumentTypes]) === signatureOf(argumentTypes)
   return keyspace.tables.filter(({ columns, view }) => view === null && columns.some(masks)).map((table) => table.name)
 }

@@ -14,7 +14,8 @@ export function resultMetadata(columns: readonly ColumnSpecification[]): ResultM
 
 /** A result that is made of values in memory, as [bytes] values. REQUIRES: each row has a value for each column. */
 export function encodedRows(
-  metadata: ResultMetadata, rows: readonly (readonly CqlValue[])[],
+  metadata: ResultMetadata,
+  rows: readonly (readonly CqlValue[])[],
 ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
   const out = new ByteWriter(256)
   for (const row of rows) {

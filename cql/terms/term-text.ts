@@ -45,7 +45,10 @@ function textOf(term: Term, manner: Manner): string {
     case "map":
       return `{${term.entries.map(({ key, value }) => `${text(key)}: ${text(value)}`).join(", ")}}`
     case "udt":
-      return `{${manner.fields(term.fields).map(({ name, value }) => `${name}: ${text(value)}`).join(", ")}}`
+      return `{${manner
+        .fields(term.fields)
+        .map(({ name, value }) => `${name}: ${text(value)}`)
+        .join(", ")}}`
     case "tuple":
       return `(${term.elements.map(text).join(", ")})`
     case "function":
@@ -68,5 +71,7 @@ export function quoteString(text: string): string {
 
 /** Cassandra keeps the fields of a literal in a hash table of Java's, and shows them as they lie there. */
 function hashedFields(fields: Fields): Fields {
-  return inHashOrder(fields, ({ name }) => Buffer.from(name).reduceRight((sum, byte) => (Math.imul(31, sum) + ((byte << 24) >> 24)) | 0, 1))
+  return inHashOrder(fields, ({ name }) =>
+    Buffer.from(name).reduceRight((sum, byte) => (Math.imul(31, sum) + ((byte << 24) >> 24)) | 0, 1),
+  )
 }

@@ -47,6 +47,9 @@ export function pseudoReceiver(column: ColumnSpecification, name: string, type: 
   return { keyspace: column.keyspace, table: column.table, name, type }
 }
 
-export function columnReceiver(table: TableSchema, column: { readonly name: string; readonly type: CqlType }): ColumnSpecification {
+export function columnReceiver(
+  table: TableSchema,
+  column: { readonly name: string; readonly type: CqlType },
+): ColumnSpecification {
   return { keyspace: table.keyspace, table: table.name, name: column.name, type: column.type }
 }

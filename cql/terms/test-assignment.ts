@@ -22,7 +22,8 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
     case "marker":
       return "weak"
     case "list":
-      if (type.kind === "vector") return term.elements.length === type.dimension ? testAll(term.elements, type.element, context) : "none"
+      if (type.kind === "vector")
+        return term.elements.length === type.dimension ? testAll(term.elements, type.element, context) : "none"
       return type.kind === "list" ? testAll(term.elements, type.element, context) : "none"
     case "set":
       return type.kind === "set" ? testAll(term.elements, type.element, context) : "none"
@@ -86,7 +87,10 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
 }
 
 /** What each call of a statement has come to, by the name of the receiver's type. Every overload asks about its arguments: nested calls would take exponential time. */
-const resolvedCalls = new WeakMap<FunctionNode<Term>, { readonly variables: TermContext["variables"]; readonly outcomes: Map<string, CqlType | InvalidRequestError | null> }>()
+const resolvedCalls = new WeakMap<
+  FunctionNode<Term>,
+  { readonly variables: TermContext["variables"]; readonly outcomes: Map<string, CqlType | InvalidRequestError | null> }
+>()
 
 function functionReturnType(term: FunctionNode<Term>, receiver: CqlType | null, context: TermContext): CqlType | null {
   let known = resolvedCalls.get(term)
@@ -98,7 +102,9 @@ function functionReturnType(term: FunctionNode<Term>, receiver: CqlType | null, 
   let outcome = known.outcomes.get(name)
   if (outcome === undefined) {
     try {
-      outcome = resolveFunction(term.name, functionArguments(term, context), functionSite(context, receiver))?.returnType ?? null
+      outcome =
+        resolveFunction(term.name, functionArguments(term, context), functionSite(context, receiver))?.returnType ??
+        null
     } catch (error) {
       if (!(error instanceof InvalidRequestError)) throw error
       outcome = error
@@ -148,12 +154,24 @@ function weakest(tests: readonly Assignable[]): Assignable {
 function testMap(term: MapNode<Term>, type: CqlType, context: TermContext): Assignable {
   if (type.kind === "set" && term.entries.length === 0) return "weak"
   if (type.kind !== "map") return "none"
-  const keys = testAll(term.entries.map(({ key }) => key), type.key, context)
-  const values = testAll(term.entries.map(({ value }) => value), type.value, context)
+  const keys = testAll(
+    term.entries.map(({ key }) => key),
+    type.key,
+    context,
+  )
+  const values = testAll(
+    term.entries.map(({ value }) => value),
+    type.value,
+    context,
+  )
   return weakest([keys, values])
 }
 
-function testFields(fields: readonly { readonly name: string; readonly value: Term }[], type: CqlType, context: TermContext): Assignable {
+function testFields(
+  fields: readonly { readonly name: string; readonly value: Term }[],
+  type: CqlType,
+  context: TermContext,
+): Assignable {
   if (type.kind !== "udt") return "none"
   for (const { name, value } of fields) {
     const field = type.fields[fieldIndex(type.fields, name)]
@@ -165,6 +183,8 @@ function testFields(fields: readonly { readonly name: string; readonly value: Te
 
 function testTuple(elements: readonly Term[], type: CqlType, context: TermContext): Assignable {
   if (type.kind !== "tuple" || elements.length > type.elements.length) return "none"
-  const fits = elements.every((element, index) => testAssignment(element, type.elements[index] as CqlType, context) !== "none")
+  const fits = elements.every(
+    (element, index) => testAssignment(element, type.elements[index] as CqlType, context) !== "none",
+  )
   return fits ? "weak" : "none"
 }

@@ -22,5 +22,7 @@ export function testType(from: CqlType, to: CqlType): Assignable {
 }
 
 function withoutFrozen(type: CqlType): CqlType {
-  return type.kind === "list" || type.kind === "set" || type.kind === "map" || type.kind === "udt" ? { ...type, frozen: false } : type
+  return type.kind === "list" || type.kind === "set" || type.kind === "map" || type.kind === "udt"
+    ? { ...type, frozen: false }
+    : type
 }

@@ -14,7 +14,8 @@ export function parseDate(text: string): number | null {
   return match === null ? null : daysFromDate(Number(match[1]), Number(match[2]), Number(match[3]))
 }
 
-const TIMESTAMP = /^(\d{1,6})-(\d{1,2})-(\d{1,2})(?:[T ](\d{1,2}):(\d{1,2})(?::(\d{1,2})(?:\.(\d{1,9}))?)?)?(?:\s*(Z|UTC|GMT|[+-]\d{2}(?::?\d{2})?)|\s+([A-Z][\w/-]+))?$/
+const TIMESTAMP =
+  /^(\d{1,6})-(\d{1,2})-(\d{1,2})(?:[T ](\d{1,2}):(\d{1,2})(?::(\d{1,2})(?:\.(\d{1,9}))?)?)?(?:\s*(Z|UTC|GMT|[+-]\d{2}(?::?\d{2})?)|\s+([A-Z][\w/-]+))?$/
 const DATE_WITH_ZONE = /^\d{4}-\d{2}-\d{2}\D/
 /**
  * `2026-01-31 12:30:15.123+0100` and its shorter forms to milliseconds since 1970; null when it is no timestamp. As in

@@ -3,11 +3,28 @@ import { InvalidRequestError } from "../errors.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
 
 const NANOS: Readonly<Record<string, bigint>> = {
-  h: 3_600_000_000_000n, m: 60_000_000_000n, s: 1_000_000_000n, ms: 1_000_000n, us: 1_000n, "\u00b5s": 1_000n, ns: 1n,
+  h: 3_600_000_000_000n,
+  m: 60_000_000_000n,
+  s: 1_000_000_000n,
+  ms: 1_000_000n,
+  us: 1_000n,
+  "\u00b5s": 1_000n,
+  ns: 1n,
 }
 /** Units must come in this order, each at most once. */
 const ORDER = ["y", "mo", "w", "d", "h", "m", "s", "ms", "us", "ns"]
-const NAMES = ["years", "months", "weeks", "days", "hours", "minutes", "seconds", "milliseconds", "microseconds", "nanoseconds"]
+const NAMES = [
+  "years",
+  "months",
+  "weeks",
+  "days",
+  "hours",
+  "minutes",
+  "seconds",
+  "milliseconds",
+  "microseconds",
+  "nanoseconds",
+]
 const ALTERNATIVE = /^P(\d{4})-(\d{2})-(\d{2})T(\d{2}):(\d{2}):(\d{2})$/
 const WEEKS = /^P(\d+)W$/
 const DESIGNATORS = /^P(?:(\d+)Y)?(?:(\d+)M)?(?:(\d+)D)?(?:T(?:(\d+)H)?(?:(\d+)M)?(?:(\d+)S)?)?$/
@@ -29,7 +46,8 @@ export function parseDuration(text: string): DurationValue | null {
 }
 
 function checkTotal(unit: string, total: bigint, limit: bigint): void {
-  if (total > limit) throw new InvalidRequestError(`Invalid duration. The total number of ${unit} must be less or equal to ${limit}`)
+  if (total > limit)
+    throw new InvalidRequestError(`Invalid duration. The total number of ${unit} must be less or equal to ${limit}`)
 }
 
 function parseParts(text: string): Parts | null {
@@ -37,7 +55,14 @@ function parseParts(text: string): Parts | null {
   if (weeks !== null) return [0n, BigInt(weeks[1] as string) * 7n, 0n]
   const iso = ALTERNATIVE.exec(text) ?? (text.length > 1 ? DESIGNATORS.exec(text) : null)
   if (iso !== null) {
-    const [years, months, days, hours, minutes, seconds] = iso.slice(1).map((digits) => BigInt(digits ?? 0)) as [bigint, bigint, bigint, bigint, bigint, bigint]
+    const [years, months, days, hours, minutes, seconds] = iso.slice(1).map((digits) => BigInt(digits ?? 0)) as [
+      bigint,
+      bigint,
+      bigint,
+      bigint,
+      bigint,
+      bigint,
+    ]
     return [years * 12n + months, days, ((hours * 60n + minutes) * 60n + seconds) * 1_000_000_000n]
   }
   return parseUnits(text)
@@ -51,8 +76,10 @@ function parseUnits(text: string): Parts | null {
   for (const [, digits, written] of text.matchAll(/(\d+)([a-z\u00b5]+)/gi)) {
     const unit = (written as string).toLowerCase().replace("\u00b5", "u")
     const rank = ORDER.indexOf(unit)
-    if (rank === last) throw new InvalidRequestError(`Invalid duration. The ${NAMES[rank]} are specified multiple times`)
-    if (rank < last) throw new InvalidRequestError(`Invalid duration. The ${NAMES[last]} should be after ${NAMES[rank]}`)
+    if (rank === last)
+      throw new InvalidRequestError(`Invalid duration. The ${NAMES[rank]} are specified multiple times`)
+    if (rank < last)
+      throw new InvalidRequestError(`Invalid duration. The ${NAMES[last]} should be after ${NAMES[rank]}`)
     last = rank
     const count = BigInt(digits as string)
     if (unit === "y") parts[0] += count * 12n

@@ -70,7 +70,12 @@ function parseWhole(text: string): JsonValue {
   const revive = (key: string, value: unknown, context?: { readonly source: string }): unknown => {
     if (key.length > MAX_NAME_LENGTH) throw nameTooLong(key)
     if (typeof value === "number") return new JsonNumber(context?.source ?? String(value))
-    const isObject = typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof JsonNumber) && !(value instanceof Map)
+    const isObject =
+      typeof value === "object" &&
+      value !== null &&
+      !Array.isArray(value) &&
+      !(value instanceof JsonNumber) &&
+      !(value instanceof Map)
     return isObject ? new Map(Object.entries(value)) : value
   }
   return JSON.parse(text, revive) as JsonValue
@@ -78,7 +83,9 @@ function parseWhole(text: string): JsonValue {
 
 function nameTooLong(name: string): SyntaxError {
   const limit = `${MAX_NAME_LENGTH}, from \`StreamReadConstraints.getMaxNameLength()\``
-  return new SyntaxError(`com.fasterxml.jackson.core.exc.StreamConstraintsException: Name length (${name.length}) exceeds the maximum allowed (${limit})`)
+  return new SyntaxError(
+    `com.fasterxml.jackson.core.exc.StreamConstraintsException: Name length (${name.length}) exceeds the maximum allowed (${limit})`,
+  )
 }
 
 /** Null for a JSON null. Throws InvalidRequestError. */
@@ -93,13 +100,22 @@ export function encodeJson(type: CqlType, json: JsonValue, nowMicros: () => numb
       return packCollection(elements.length, elements)
     }
     case "set": {
-      const elements = sortedElements(elementsOf("set", json, (value) => encode(type.element, value)), compareValues(type.element))
+      const elements = sortedElements(
+        elementsOf("set", json, (value) => encode(type.element, value)),
+        compareValues(type.element),
+      )
       return packCollection(elements.length, elements)
     }
     case "vector": {
       const given = arrayOf("vector", json)
-      if (given.length !== type.dimension) throw new InvalidRequestError(`List had incorrect size: expected ${type.dimension} but given ${given.length}; ${textOf(given)}`)
-      return packVector(type.element, elementsOf("vector", given, (value) => encode(type.element, value)))
+      if (given.length !== type.dimension)
+        throw new InvalidRequestError(
+          `List had incorrect size: expected ${type.dimension} but given ${given.length}; ${textOf(given)}`,
+        )
+      return packVector(
+        type.element,
+        elementsOf("vector", given, (value) => encode(type.element, value)),
+      )
     }
     case "map":
       return encodeMap(type.key, type.value, json, encode)
@@ -120,18 +136,25 @@ function elementsOf(kind: string, json: JsonValue, encode: (value: JsonValue) =>
   })
 }
 
-const ARRAY_KINDS: Readonly<Record<string, string>> = { set: " (representing a set)", tuple: " representation of a tuple" }
+const ARRAY_KINDS: Readonly<Record<string, string>> = {
+  set: " (representing a set)",
+  tuple: " representation of a tuple",
+}
 
 /** A collection may come as a string that holds its JSON. */
 function arrayOf(kind: string, json: JsonValue): readonly JsonValue[] {
   const value = typeof json === "string" ? parsedInside(json) : json
-  if (!Array.isArray(value)) throw new InvalidRequestError(`Expected a list${ARRAY_KINDS[kind] ?? ""}, but got a ${kindOf(value)}: ${textOf(value)}`)
+  if (!Array.isArray(value))
+    throw new InvalidRequestError(
+      `Expected a list${ARRAY_KINDS[kind] ?? ""}, but got a ${kindOf(value)}: ${textOf(value)}`,
+    )
   return value
 }
 
 function mapOf(json: JsonValue): ReadonlyMap<string, JsonValue> {
   const value = typeof json === "string" ? parsedInside(json) : json
-  if (!(value instanceof Map)) throw new InvalidRequestError(`Expected a map, but got a ${kindOf(value)}: ${textOf(value)}`)
+  if (!(value instanceof Map))
+    throw new InvalidRequestError(`Expected a map, but got a ${kindOf(value)}: ${textOf(value)}`)
   return value as ReadonlyMap<string, JsonValue>
 }
 
@@ -158,61 +181,90 @@ function encodeMap(keyType: CqlType, valueType: CqlType, json: JsonValue, encode
 
 function encodeTuple(types: readonly CqlType[], json: JsonValue, encode: Encode): Buffer {
   const values = arrayOf("tuple", json)
-  if (values.length > types.length) throw new InvalidRequestError(`Tuple contains extra items (expected ${types.length}): ${textOf(values)}`)
-  if (values.length < types.length) throw new InvalidRequestError(`Tuple is missing items (expected ${types.length}): ${textOf(values)}`)
+  if (values.length > types.length)
+    throw new InvalidRequestError(`Tuple contains extra items (expected ${types.length}): ${textOf(values)}`)
+  if (values.length < types.length)
+    throw new InvalidRequestError(`Tuple is missing items (expected ${types.length}): ${textOf(values)}`)
   return packTuple(types.map((type, index) => encode(type, values[index] as JsonValue)))
 }
 
-function encodeUserType({ name: typeName, fields }: Extract<CqlType, { kind: "udt" }>, json: JsonValue, encode: Encode): Buffer {
+function encodeUserType(
+  { name: typeName, fields }: Extract<CqlType, { kind: "udt" }>,
+  json: JsonValue,
+  encode: Encode,
+): Buffer {
   const given = foldNames(mapOf(json))
   const unknown = [...given.keys()].find((name) => fieldIndex(fields, name) < 0)
-  if (unknown !== undefined) throw new InvalidRequestError(`Unknown field '${unknown}' in value of user defined type ${typeName}`)
+  if (unknown !== undefined)
+    throw new InvalidRequestError(`Unknown field '${unknown}' in value of user defined type ${typeName}`)
   return packTuple(fields.map((field) => encode(field.type, given.get(field.name) ?? null)))
 }
 
 /** Names in lower case, unless they carry double quotes of their own. */
 export function foldNames(map: ReadonlyMap<string, JsonValue>): Map<string, JsonValue> {
-  return new Map([...map].map(([name, value]) => [/^".*"$/s.test(name) ? name.slice(1, -1) : name.toLowerCase(), value]))
+  return new Map(
+    [...map].map(([name, value]) => [/^".*"$/s.test(name) ? name.slice(1, -1) : name.toLowerCase(), value]),
+  )
 }
 
 /** What messages say is wanted. */
 const WANTED: Partial<Record<NativeTypeName, string>> = {
-  ascii: "an ascii string", text: "a UTF-8 string", tinyint: "a byte value", smallint: "a short value", int: "an int value", counter: "a bigint value",
-  date: "a string representation of a date value", time: "a string representation of a time value", inet: "a string representation of an inet value",
-  timestamp: "a long or a datestring representation of a timestamp value", duration: "a string representation of a duration",
-  uuid: "a string representation of a uuid", timeuuid: "a string representation of a timeuuid",
+  ascii: "an ascii string",
+  text: "a UTF-8 string",
+  tinyint: "a byte value",
+  smallint: "a short value",
+  int: "an int value",
+  counter: "a bigint value",
+  date: "a string representation of a date value",
+  time: "a string representation of a time value",
+  inet: "a string representation of an inet value",
+  timestamp: "a long or a datestring representation of a timestamp value",
+  duration: "a string representation of a duration",
+  uuid: "a string representation of a uuid",
+  timeuuid: "a string representation of a timeuuid",
 }
 
 function encodeNative(name: NativeTypeName, json: JsonValue, nowMicros: () => number): Buffer {
   if (typeof json === "string") return encodeNativeText(name, json, nowMicros)
-  if (name === "blob") throw new InvalidRequestError(`Value '${textOf(json)}' is not a valid blob representation: expected a string, but got a ${kindOf(json)}`)
+  if (name === "blob")
+    throw new InvalidRequestError(
+      `Value '${textOf(json)}' is not a valid blob representation: expected a string, but got a ${kindOf(json)}`,
+    )
   const constant = constantOf(name, json)
   if (constant !== null) return encodeConstant(constant, { kind: "native", name }, nowMicros)
-  if (name === "varint" || name === "decimal") throw new InvalidRequestError(`Value '${textOf(json)}' is not a valid representation of a ${name} value`)
-  throw new InvalidRequestError(`Expected ${WANTED[name] ?? `a ${name} value`}, but got a ${kindOf(json)}: ${textOf(json)}`)
+  if (name === "varint" || name === "decimal")
+    throw new InvalidRequestError(`Value '${textOf(json)}' is not a valid representation of a ${name} value`)
+  throw new InvalidRequestError(
+    `Expected ${WANTED[name] ?? `a ${name} value`}, but got a ${kindOf(json)}: ${textOf(json)}`,
+  )
 }
 
 function encodeNativeText(name: NativeTypeName, text: string, nowMicros: () => number): Buffer {
   const refuse = (why: string): InvalidRequestError => new InvalidRequestError(`Value '${text}' is not a valid ${why}`)
   if (name === "varint" && !/^[+-]?\d+$/.test(text)) throw refuse("representation of a varint value")
-  if (name === "decimal" && text !== "" && !/^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text)) throw refuse("representation of a decimal value")
+  if (name === "decimal" && text !== "" && !/^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i.test(text))
+    throw refuse("representation of a decimal value")
   if (name === "boolean" && text === "") return Buffer.alloc(1)
   if (name !== "blob") return valueOfText({ kind: "native", name }, text, nowMicros)
-  if (!/^0x/i.test(text)) throw refuse(`blob representation: String representation of blob is missing 0x prefix: ${text}`)
-  if (!/^0x(?:[0-9a-f]{2})*$/i.test(text)) throw refuse(`blob representation: cannot parse '${text.slice(2)}' as hex bytes`)
+  if (!/^0x/i.test(text))
+    throw refuse(`blob representation: String representation of blob is missing 0x prefix: ${text}`)
+  if (!/^0x(?:[0-9a-f]{2})*$/i.test(text))
+    throw refuse(`blob representation: cannot parse '${text.slice(2)}' as hex bytes`)
   return Buffer.from(text.slice(2), "hex")
 }
 
 /** The constant of CQL that says the same as a number or a boolean; null when it is no value of the type. */
 function constantOf(name: NativeTypeName, json: JsonValue): Constant | null {
-  if (typeof json === "boolean") return name === "boolean" ? { kind: "constant", type: "boolean", text: String(json) } : null
+  if (typeof json === "boolean")
+    return name === "boolean" ? { kind: "constant", type: "boolean", text: String(json) } : null
   if (!(json instanceof JsonNumber)) return null
   const constant = { kind: "constant", type: json.isInteger ? "integer" : "float", text: json.text } as const
   switch (name) {
     case "tinyint":
     case "smallint":
       // Their own refusal names the number.
-      if (!json.isInteger) throw new InvalidRequestError(`Unable to make ${name === "tinyint" ? "byte" : "short"} from '${textOf(json)}'`)
+      if (!json.isInteger)
+        throw new InvalidRequestError(`Unable to make ${name === "tinyint" ? "byte" : "short"} from '${textOf(json)}'`)
       return constant
     case "int":
       return kindOf(json) === "Integer" ? constant : null
@@ -244,7 +296,8 @@ function kindOf(json: JsonValue): string {
 
 function textOf(json: JsonValue): string {
   if (json instanceof JsonNumber) return json.isInteger ? json.text : javaNumber(Number(json.text), false)
-  if (json instanceof Map) return `{${[...(json as ReadonlyMap<string, JsonValue>)].map(([name, value]) => `${name}=${textOf(value)}`).join(", ")}}`
+  if (json instanceof Map)
+    return `{${[...(json as ReadonlyMap<string, JsonValue>)].map(([name, value]) => `${name}=${textOf(value)}`).join(", ")}}`
   if (Array.isArray(json)) return `[${json.map(textOf).join(", ")}]`
   return String(json)
 }

@@ -17,7 +17,21 @@ export type Assignable = "exact" | "weak" | "none"
 
 const FITS: Readonly<Record<ConstantType, ReadonlySet<NativeTypeName>>> = {
   string: new Set(["ascii", "text", "inet", "date", "time", "timestamp"]),
-  integer: new Set(["bigint", "counter", "date", "decimal", "double", "duration", "float", "int", "smallint", "time", "timestamp", "tinyint", "varint"]),
+  integer: new Set([
+    "bigint",
+    "counter",
+    "date",
+    "decimal",
+    "double",
+    "duration",
+    "float",
+    "int",
+    "smallint",
+    "time",
+    "timestamp",
+    "tinyint",
+    "varint",
+  ]),
   uuid: new Set(["uuid", "timeuuid"]),
   float: new Set(["decimal", "double", "float"]),
   boolean: new Set(["boolean"]),
@@ -37,7 +51,10 @@ export function testConstant(constant: Constant, type: CqlType): Assignable {
 
 /** Types by class name whose values may be written as texts (text-values.ts) as well as in hexadecimal. */
 export function hasTextForm(type: CqlType): boolean {
-  return type.kind === "native" && (type.custom?.order !== undefined || type.custom?.className.endsWith(".LexicalUUIDType") === true)
+  return (
+    type.kind === "native" &&
+    (type.custom?.order !== undefined || type.custom?.className.endsWith(".LexicalUUIDType") === true)
+  )
 }
 
 /** The type a constant has where nothing else decides. */
@@ -85,7 +102,10 @@ function encodeString(text: string, name: NativeTypeName, nowMicros: () => numbe
     case "text":
       return Buffer.from(text, "utf8")
     case "ascii":
-      if (!isAscii(text)) throw new InvalidRequestError("Invalid ASCII character in string literal: java.nio.charset.UnmappableCharacterException: Input length = 1")
+      if (!isAscii(text))
+        throw new InvalidRequestError(
+          "Invalid ASCII character in string literal: java.nio.charset.UnmappableCharacterException: Input length = 1",
+        )
       return Buffer.from(text, "latin1")
     case "inet": {
       if (text === "") return Buffer.alloc(0)
@@ -103,9 +123,11 @@ function encodeString(text: string, name: NativeTypeName, nowMicros: () => numbe
 }
 
 function encodeTimestamp(text: string): Buffer {
-  if (/^-?\d+$/.test(text)) return encodeValue(nativeType("timestamp"), inRange(text, 64, `Unable to make long (for date) from: '${text}'`))
+  if (/^-?\d+$/.test(text))
+    return encodeValue(nativeType("timestamp"), inRange(text, 64, `Unable to make long (for date) from: '${text}'`))
   const ms = parseTimestamp(text)
-  if (ms === null || BigInt.asIntN(64, ms) !== ms) throw new InvalidRequestError(`Unable to parse a date/time from '${text}'`)
+  if (ms === null || BigInt.asIntN(64, ms) !== ms)
+    throw new InvalidRequestError(`Unable to parse a date/time from '${text}'`)
   return encodeValue(nativeType("timestamp"), ms)
 }
 
@@ -155,7 +177,8 @@ function encodeTemporal(text: string, name: NativeTypeName): Buffer {
       return encodeTime(text)
     case "duration": {
       const duration = parseDuration(text)
-      if (duration === null) throw new InvalidRequestError(`Unable to convert '${text.replace(/^-/, "")}' to a duration`)
+      if (duration === null)
+        throw new InvalidRequestError(`Unable to convert '${text.replace(/^-/, "")}' to a duration`)
       return encodeValue(nativeType(name), duration)
     }
     default:
@@ -169,13 +192,16 @@ function encodeDate(text: string): Buffer {
   if (/^-?\d+$/.test(text)) {
     // A number is the serialised form: days counted from 2^31 days before 1970.
     const days = parseInteger(text)
-    if (days < 0n || days > 0xffffffffn) throw new InvalidRequestError(`Unable to make unsigned int (for date) from: '${text}'`)
+    if (days < 0n || days > 0xffffffffn)
+      throw new InvalidRequestError(`Unable to make unsigned int (for date) from: '${text}'`)
     return encodeValue(nativeType("date"), Number(days) - DAYS_SHIFT)
   }
   const days = parseDate(text)
   if (days === null) throw new InvalidRequestError(`Unable to coerce '${text}' to a formatted date (long)`)
-  if (days < -DAYS_SHIFT) throw new InvalidRequestError(`Input date ${text} is less than min supported date -5877641-06-23T00:00Z`)
-  if (days >= DAYS_SHIFT) throw new InvalidRequestError(`Input date ${text} is greater than max supported date +5881580-07-11T00:00Z`)
+  if (days < -DAYS_SHIFT)
+    throw new InvalidRequestError(`Input date ${text} is less than min supported date -5877641-06-23T00:00Z`)
+  if (days >= DAYS_SHIFT)
+    throw new InvalidRequestError(`Input date ${text} is greater than max supported date +5881580-07-11T00:00Z`)
   return encodeValue(nativeType("date"), days)
 }
 
@@ -184,11 +210,13 @@ const NANOSECONDS_PER_DAY = 86_400_000_000_000n
 function encodeTime(text: string): Buffer {
   if (/^-?\d+$/.test(text)) {
     const nanoseconds = parseInteger(text)
-    if (nanoseconds < 0n || nanoseconds >= NANOSECONDS_PER_DAY) throw new InvalidRequestError(`Unable to make long (for time) from: '${text}'`)
+    if (nanoseconds < 0n || nanoseconds >= NANOSECONDS_PER_DAY)
+      throw new InvalidRequestError(`Unable to make long (for time) from: '${text}'`)
     return encodeValue(nativeType("time"), nanoseconds)
   }
   const nanoseconds = parseTimeOfDay(text)
-  if (nanoseconds === null) throw new InvalidRequestError(`(TimeType) Unable to coerce '${text}' to a formatted time (long)`)
+  if (nanoseconds === null)
+    throw new InvalidRequestError(`(TimeType) Unable to coerce '${text}' to a formatted time (long)`)
   return encodeValue(nativeType("time"), nanoseconds)
 }
 

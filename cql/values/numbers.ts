@@ -26,7 +26,13 @@ export function isInteger(name: NumericName): name is IntegerName {
   return (INTEGER_TYPES as readonly string[]).includes(name)
 }
 
-const SIZES: Readonly<Record<Exclude<IntegerName, "varint">, number>> = { tinyint: 1, smallint: 2, int: 4, bigint: 8, counter: 8 }
+const SIZES: Readonly<Record<Exclude<IntegerName, "varint">, number>> = {
+  tinyint: 1,
+  smallint: 2,
+  int: 4,
+  bigint: 8,
+  counter: 8,
+}
 
 /**
  * Calculating with a number of millions of digits, or writing them out, takes seconds in which nobody else is served. Each number in a
@@ -37,7 +43,10 @@ const MOST_BYTES = 64 * 1024
 
 /** Throws InvalidRequestError when a serialised number is too large to calculate with. */
 export function checkNumberSize(bytes: Uint8Array): void {
-  if (bytes.length > MOST_BYTES) throw new InvalidRequestError(`A number of ${bytes.length} bytes is too large to calculate with or to be written out`)
+  if (bytes.length > MOST_BYTES)
+    throw new InvalidRequestError(
+      `A number of ${bytes.length} bytes is too large to calculate with or to be written out`,
+    )
 }
 
 /** A whole number of any type. Throws as `checkNumberSize`. */
@@ -48,7 +57,8 @@ export function decodeInteger(bytes: Uint8Array): bigint {
 
 /** REQUIRES: digits, perhaps behind a sign. Throws InvalidRequestError when there are too many. */
 export function parseInteger(text: string): bigint {
-  if (text.length > MOST_DIGITS) throw new InvalidRequestError(`A number may have ${MOST_DIGITS} digits at most, not ${text.length}`)
+  if (text.length > MOST_DIGITS)
+    throw new InvalidRequestError(`A number may have ${MOST_DIGITS} digits at most, not ${text.length}`)
   return BigInt(text)
 }
 
@@ -119,7 +129,8 @@ const MAX_SHIFT = 10_000
 
 /** 10^exponent. Throws InvalidRequestError when it is too large to calculate with. */
 export function powerOfTen(exponent: number): bigint {
-  if (exponent > MAX_SHIFT) throw new InvalidRequestError(`Decimals that differ by more than ${MAX_SHIFT} digits cannot be calculated with`)
+  if (exponent > MAX_SHIFT)
+    throw new InvalidRequestError(`Decimals that differ by more than ${MAX_SHIFT} digits cannot be calculated with`)
   return 10n ** BigInt(exponent)
 }
 

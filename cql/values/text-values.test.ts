@@ -12,7 +12,11 @@ const noTime = (): number => 0
 
 test.each([
   ["a double", () => valueOfText(nativeType("double"), `${DIGITS}x`, noTime), InvalidRequestError],
-  ["a double with blanks", () => valueOfText(nativeType("double"), `1${" ".repeat(100_000)}x`, noTime), InvalidRequestError],
+  [
+    "a double with blanks",
+    () => valueOfText(nativeType("double"), `1${" ".repeat(100_000)}x`, noTime),
+    InvalidRequestError,
+  ],
   ["a decimal", () => valueOfText(nativeType("decimal"), `${DIGITS}x`, noTime), InvalidRequestError],
   ["a decimal in JSON", () => encodeJson(nativeType("decimal"), `${DIGITS}x`, noTime), InvalidRequestError],
   ["a policy", () => speculationOption(`min(${" ".repeat(2000)}`), ConfigurationError],
@@ -25,7 +29,9 @@ test.each([
 
 test("what is written with blanks and points is read as ever", () => {
   for (const text of ["1", "1.", "1.5", ".5", " 1.5e3d ", "+1e-3F", "-Infinity", "NaN"]) {
-    expect(valueOfText(nativeType("double"), text, noTime).readDoubleBE(0)).toBe(Number(text.trim().replace(/[dF]$/, "")))
+    expect(valueOfText(nativeType("double"), text, noTime).readDoubleBE(0)).toBe(
+      Number(text.trim().replace(/[dF]$/, "")),
+    )
   }
   expect(speculationOption("min( 99p , 50ms )")).toBe("MIN(99p,50ms)")
 })

@@ -48,9 +48,15 @@ function tupleOfText(type: TupleType, text: string, nowMicros: () => number): Bu
   const types = type.kind === "tuple" ? type.elements : type.fields.map((field) => field.type)
   const parts = text.split(/(?<!\\):/)
   if (parts.length > types.length) {
-    throw new InvalidRequestError(`Invalid tuple literal: too many elements. Type ${typeName(type)} expects ${types.length} but got ${parts.length}`)
+    throw new InvalidRequestError(
+      `Invalid tuple literal: too many elements. Type ${typeName(type)} expects ${types.length} but got ${parts.length}`,
+    )
   }
-  return packTuple(parts.map((part, index) => (part === "@" ? null : valueOfText(types[index] as CqlType, part.replaceAll(/\\([:@])/g, "$1"), nowMicros))))
+  return packTuple(
+    parts.map((part, index) =>
+      part === "@" ? null : valueOfText(types[index] as CqlType, part.replaceAll(/\\([:@])/g, "$1"), nowMicros),
+    ),
+  )
 }
 
 /** '1:a', and with the aliases of a dynamic one 'i@1:s@a'. A last part ! or _ stands behind or before all that begin like this. */
@@ -58,22 +64,38 @@ function compositeOfText({ components, aliases }: CompositeOrder, text: string, 
   const parts = text === "" ? [] : text.split(/(?<!\\):/)
   const end = parts.at(-1) === "!" ? 1 : parts.at(-1) === "_" ? -1 : 0
   if (end !== 0) parts.pop()
-  return Buffer.concat(parts.map((part, index) => {
-    const alias = aliases !== undefined && part[1] === "@" ? part.charAt(0) : null
-    const type = alias === null ? components[index] : aliases?.[alias]
-    if (type === undefined) throw new InvalidRequestError(`Invalid composite literal: no type for its part '${part}'`)
-    // A value that ends in ! or a backslash is written with one more ! behind it.
-    const value = valueOfText(type, part.slice(alias === null ? 0 : 2).replaceAll("\\:", ":").replace(/!$/, ""), nowMicros)
-    if (value.length > MAX_COMPONENT_BYTES) throw new InvalidRequestError(`Invalid composite literal: a part has ${value.length} bytes`)
-    return packComponent(alias, value, index === parts.length - 1 ? end : 0)
-  }))
+  return Buffer.concat(
+    parts.map((part, index) => {
+      const alias = aliases !== undefined && part[1] === "@" ? part.charAt(0) : null
+      const type = alias === null ? components[index] : aliases?.[alias]
+      if (type === undefined) throw new InvalidRequestError(`Invalid composite literal: no type for its part '${part}'`)
+      // A value that ends in ! or a backslash is written with one more ! behind it.
+      const value = valueOfText(
+        type,
+        part
+          .slice(alias === null ? 0 : 2)
+          .replaceAll("\\:", ":")
+          .replace(/!$/, ""),
+        nowMicros,
+      )
+      if (value.length > MAX_COMPONENT_BYTES)
+        throw new InvalidRequestError(`Invalid composite literal: a part has ${value.length} bytes`)
+      return packComponent(alias, value, index === parts.length - 1 ? end : 0)
+    }),
+  )
 }
 
 const WHOLE = /^[+-]?\d+$/
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
 /** As Java reads it: with blanks around it, and a letter for its size. */
 const FLOATING = /^\s*([+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?(?=[dDfF]?\s*$)))[dDfF]?\s*$/
-const JAVA_NAMES: Partial<Record<NativeTypeName, string>> = { tinyint: "byte", smallint: "short", int: "int", bigint: "long", counter: "long" }
+const JAVA_NAMES: Partial<Record<NativeTypeName, string>> = {
+  tinyint: "byte",
+  smallint: "short",
+  int: "int",
+  bigint: "long",
+  counter: "long",
+}
 
 function nativeOfText(name: NativeTypeName, text: string, nowMicros: () => number): Buffer {
   // Cassandra takes it for every type but date and time, and has values then that cannot be read.
@@ -93,22 +115,34 @@ function formOf(name: NativeTypeName, text: string): { readonly type: ConstantTy
     case "int":
     case "bigint":
     case "counter":
-      return WHOLE.test(text) ? { type: "integer", text: text.replace("+", "") } : refuse(`Unable to make ${JAVA_NAMES[name]} from '${text}'`)
+      return WHOLE.test(text)
+        ? { type: "integer", text: text.replace("+", "") }
+        : refuse(`Unable to make ${JAVA_NAMES[name]} from '${text}'`)
     case "varint":
-      return WHOLE.test(text) ? { type: "integer", text: text.replace("+", "") } : refuse(`unable to make int from '${text}'`)
+      return WHOLE.test(text)
+        ? { type: "integer", text: text.replace("+", "") }
+        : refuse(`unable to make int from '${text}'`)
     case "decimal":
-      return DECIMAL.test(text) ? { type: "float", text: text.replace(/^\+/, "").replace(/^(-?)\./, "$10.") } : refuse(`unable to make BigDecimal from '${text}'`)
+      return DECIMAL.test(text)
+        ? { type: "float", text: text.replace(/^\+/, "").replace(/^(-?)\./, "$10.") }
+        : refuse(`unable to make BigDecimal from '${text}'`)
     case "float":
     case "double":
       return { type: "float", text: FLOATING.exec(text)?.[1] ?? refuse(`Unable to make ${name} from '${text}'`) }
     case "boolean":
-      return /^(?:true|false)$/i.test(text) ? { type: "boolean", text: text.toLowerCase() } : refuse(`Unable to make boolean from '${text}'`)
+      return /^(?:true|false)$/i.test(text)
+        ? { type: "boolean", text: text.toLowerCase() }
+        : refuse(`Unable to make boolean from '${text}'`)
     case "blob":
-      return /^(?:[0-9a-f]{2})*$/i.test(text) ? { type: "hex", text: "0x" + text } : refuse(`cannot parse '${text}' as hex bytes`)
+      return /^(?:[0-9a-f]{2})*$/i.test(text)
+        ? { type: "hex", text: "0x" + text }
+        : refuse(`cannot parse '${text}' as hex bytes`)
     case "uuid":
       return { type: "uuid", text }
     case "timeuuid":
-      return /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text) ? { type: "uuid", text } : refuse(`Unknown timeuuid representation: ${text}`)
+      return /^[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)
+        ? { type: "uuid", text }
+        : refuse(`Unknown timeuuid representation: ${text}`)
     case "duration":
       return { type: "duration", text }
     default:

@@ -7,11 +7,28 @@ const MS_PER_DAY = 86_400_000
 
 /** Abbreviations that everybody reads alike; IST, BST and their like are not among them. */
 const ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
-  ["AEDT", "Australia/Sydney"], ["AEST", "Australia/Sydney"], ["AKDT", "America/Anchorage"], ["AKST", "America/Anchorage"], ["CDT", "America/Chicago"],
-  ["CEST", "Europe/Paris"], ["CET", "Europe/Paris"], ["CST", "America/Chicago"], ["EDT", "America/New_York"], ["EEST", "Europe/Helsinki"],
-  ["EET", "Europe/Helsinki"], ["EST", "America/New_York"], ["EST5EDT", "America/New_York"], ["HST", "Pacific/Honolulu"], ["JST", "Asia/Tokyo"],
-  ["MDT", "America/Denver"], ["MSK", "Europe/Moscow"], ["MST", "America/Denver"], ["PDT", "America/Los_Angeles"], ["PST", "America/Los_Angeles"],
-  ["WEST", "Europe/Lisbon"], ["WET", "Europe/Lisbon"],
+  ["AEDT", "Australia/Sydney"],
+  ["AEST", "Australia/Sydney"],
+  ["AKDT", "America/Anchorage"],
+  ["AKST", "America/Anchorage"],
+  ["CDT", "America/Chicago"],
+  ["CEST", "Europe/Paris"],
+  ["CET", "Europe/Paris"],
+  ["CST", "America/Chicago"],
+  ["EDT", "America/New_York"],
+  ["EEST", "Europe/Helsinki"],
+  ["EET", "Europe/Helsinki"],
+  ["EST", "America/New_York"],
+  ["EST5EDT", "America/New_York"],
+  ["HST", "Pacific/Honolulu"],
+  ["JST", "Asia/Tokyo"],
+  ["MDT", "America/Denver"],
+  ["MSK", "Europe/Moscow"],
+  ["MST", "America/Denver"],
+  ["PDT", "America/Los_Angeles"],
+  ["PST", "America/Los_Angeles"],
+  ["WEST", "Europe/Lisbon"],
+  ["WET", "Europe/Lisbon"],
 ])
 const PLACE = /^(?!Etc\/)[A-Z][A-Za-z_]+(?:\/[A-Z][A-Za-z_-]+)+$/
 
@@ -42,7 +59,15 @@ function formatOf(zone: string): Intl.DateTimeFormat | null {
 function newFormat(timeZone: string | null): Intl.DateTimeFormat | null {
   if (timeZone === null) return null
   try {
-    const parts = { year: "numeric", month: "numeric", day: "numeric", hour: "numeric", minute: "numeric", second: "numeric", era: "short" } as const
+    const parts = {
+      year: "numeric",
+      month: "numeric",
+      day: "numeric",
+      hour: "numeric",
+      minute: "numeric",
+      second: "numeric",
+      era: "short",
+    } as const
     return new Intl.DateTimeFormat("en-US", { ...parts, timeZone, hourCycle: "h23", calendar: "iso8601" })
   } catch (error) {
     if (error instanceof RangeError) return null

@@ -27,30 +27,43 @@ function resolve(node: TypeNode, scope: TypeScope, frozen: boolean): CqlType {
       return resolveNative(node.name)
     case "frozen":
       if (node.type.kind === "native" || node.type.kind === "custom") {
-        throw new SyntaxError(`frozen<> is only allowed on collections, tuples, and user-defined types (got ${typeNodeText(node.type)})`)
+        throw new SyntaxError(
+          `frozen<> is only allowed on collections, tuples, and user-defined types (got ${typeNodeText(node.type)})`,
+        )
       }
       return resolve(node.type, scope, true)
     case "list":
       return { kind: "list", element: resolveElement(node.element, node, scope, frozen), frozen }
     case "set": {
       const element = resolveElement(node.element, node, scope, frozen)
-      if (isDuration(element)) throw new InvalidRequestError(`Durations are not allowed inside sets: ${collectionText(node, frozen)}`)
+      if (isDuration(element))
+        throw new InvalidRequestError(`Durations are not allowed inside sets: ${collectionText(node, frozen)}`)
       return { kind: "set", element, frozen }
     }
     case "map": {
       const key = resolveElement(node.key, node, scope, frozen)
-      if (isDuration(key)) throw new InvalidRequestError(`Durations are not allowed as map keys: ${collectionText(node, frozen)}`)
+      if (isDuration(key))
+        throw new InvalidRequestError(`Durations are not allowed as map keys: ${collectionText(node, frozen)}`)
       return { kind: "map", key, value: resolveElement(node.value, node, scope, frozen), frozen }
     }
     case "tuple":
       checkPartCount(node.elements.length, "A tuple")
-      return { kind: "tuple", elements: node.elements.map((element) => notCounter(resolve(element, scope, true), "Counters are not allowed inside tuples")) }
+      return {
+        kind: "tuple",
+        elements: node.elements.map((element) =>
+          notCounter(resolve(element, scope, true), "Counters are not allowed inside tuples"),
+        ),
+      }
     case "vector":
       return resolveVector(node, scope)
     case "user":
       return resolveUserType(node, scope, frozen)
     case "custom":
-      return customType(node.className, (keyspace, name) => resolveUserType({ kind: "user", keyspace, name }, scope, frozen), freeze)
+      return customType(
+        node.className,
+        (keyspace, name) => resolveUserType({ kind: "user", keyspace, name }, scope, frozen),
+        freeze,
+      )
   }
 }
 
@@ -67,8 +80,12 @@ function resolveNative(written: string): CqlType {
 
 /** An element of a collection: not a counter, and of one cell. */
 function resolveElement(node: TypeNode, collection: TypeNode, scope: TypeScope, frozen: boolean): CqlType {
-  if (node.kind === "user" && !frozen) throw new InvalidRequestError(`Non-frozen UDTs are not allowed inside collections: ${typeNodeText(collection)}`)
-  const type = notCounter(resolve(node, scope, frozen), `Counters are not allowed inside collections: ${collectionText(collection, frozen)}`)
+  if (node.kind === "user" && !frozen)
+    throw new InvalidRequestError(`Non-frozen UDTs are not allowed inside collections: ${typeNodeText(collection)}`)
+  const type = notCounter(
+    resolve(node, scope, frozen),
+    `Counters are not allowed inside collections: ${collectionText(collection, frozen)}`,
+  )
   if (isMultiCell(type)) {
     const what = type.kind === "udt" ? "UDTs" : "collections"
     throw new InvalidRequestError(`Non-frozen ${what} are not allowed inside collections: ${typeNodeText(collection)}`)
@@ -79,7 +96,8 @@ function resolveElement(node: TypeNode, collection: TypeNode, scope: TypeScope, 
 /** Its elements have one cell together, whether they are frozen or not: what is written is what clients are told. */
 function resolveVector(node: Extract<TypeNode, { kind: "vector" }>, scope: TypeScope): CqlType {
   const element = resolve(node.element, scope, false)
-  if (node.dimension <= 0) throw new InvalidRequestError(`vectors may only have positive dimensions; given ${node.dimension}`)
+  if (node.dimension <= 0)
+    throw new InvalidRequestError(`vectors may only have positive dimensions; given ${node.dimension}`)
   return { kind: "vector", element, dimension: node.dimension }
 }
 
@@ -114,7 +132,11 @@ export function freeze(type: CqlType): CqlType {
     case "map":
       return { ...type, key: freeze(type.key), value: freeze(type.value), frozen: true }
     case "udt":
-      return { ...type, fields: type.fields.map((field) => ({ name: field.name, type: freeze(field.type) })), frozen: true }
+      return {
+        ...type,
+        fields: type.fields.map((field) => ({ name: field.name, type: freeze(field.type) })),
+        frozen: true,
+      }
   }
 }
 
@@ -165,7 +187,8 @@ export function directParts(type: CqlType): readonly CqlType[] {
 
 /** The type with the user type `changed` in its new form wherever it occurs. */
 export function replaceUserType(type: CqlType, keyspace: string, changed: TypeDescriptor): CqlType {
-  if (type.kind === "udt" && type.keyspace === keyspace && type.name === changed.name) return userType(keyspace, changed, type.frozen)
+  if (type.kind === "udt" && type.keyspace === keyspace && type.name === changed.name)
+    return userType(keyspace, changed, type.frozen)
   return withInnerTypes(type, (inner) => replaceUserType(inner, keyspace, changed))
 }
 
@@ -196,7 +219,8 @@ function withInnerTypes(type: CqlType, change: (inner: CqlType) => CqlType): Cql
 /** A collection as messages print it: what is frozen says so at every level. */
 function collectionText(node: TypeNode, frozen: boolean): string {
   const inner = (part: TypeNode): string => collectionText(part, frozen)
-  const text = (name: string, ...parts: TypeNode[]): string => (frozen ? `frozen<${name}<${parts.map(inner).join(", ")}>>` : `${name}<${parts.map(inner).join(", ")}>`)
+  const text = (name: string, ...parts: TypeNode[]): string =>
+    frozen ? `frozen<${name}<${parts.map(inner).join(", ")}>>` : `${name}<${parts.map(inner).join(", ")}>`
   switch (node.kind) {
     case "list":
     case "set":

@@ -83,11 +83,17 @@ export function civilDate(days: number): { year: number; month: number; day: num
   const shifted = days + 719_468
   const era = Math.floor(shifted / 146_097)
   const dayOfEra = shifted - era * 146_097
-  const yearOfEra = Math.floor((dayOfEra - Math.floor(dayOfEra / 1460) + Math.floor(dayOfEra / 36_524) - Math.floor(dayOfEra / 146_096)) / 365)
+  const yearOfEra = Math.floor(
+    (dayOfEra - Math.floor(dayOfEra / 1460) + Math.floor(dayOfEra / 36_524) - Math.floor(dayOfEra / 146_096)) / 365,
+  )
   const dayOfYear = dayOfEra - (365 * yearOfEra + Math.floor(yearOfEra / 4) - Math.floor(yearOfEra / 100))
   const shiftedMonth = Math.floor((5 * dayOfYear + 2) / 153)
   const month = shiftedMonth < 10 ? shiftedMonth + 3 : shiftedMonth - 9
-  return { year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0), month, day: dayOfYear - Math.floor((153 * shiftedMonth + 2) / 5) + 1 }
+  return {
+    year: yearOfEra + era * 400 + (month <= 2 ? 1 : 0),
+    month,
+    day: dayOfYear - Math.floor((153 * shiftedMonth + 2) / 5) + 1,
+  }
 }
 
 const pad = (value: number, size: number): string => String(value).padStart(size, "0")
@@ -137,14 +143,32 @@ export function durationText(value: DurationValue): string {
   part(Math.floor(months / 12), "y")
   part(months % 12, "mo")
   part(Math.abs(value.days), "d")
-  for (const [unit, size] of [["h", 3_600_000_000_000n], ["m", 60_000_000_000n], ["s", NANOSECONDS_PER_SECOND], ["ms", 1_000_000n], ["us", 1000n], ["ns", 1n]] as const) {
+  for (const [unit, size] of [
+    ["h", 3_600_000_000_000n],
+    ["m", 60_000_000_000n],
+    ["s", NANOSECONDS_PER_SECOND],
+    ["ms", 1_000_000n],
+    ["us", 1000n],
+    ["ns", 1n],
+  ] as const) {
     part(rest / size, unit)
     rest %= size
   }
   return (negative ? "-" : "") + text
 }
 
-const QUOTED: readonly NativeTypeName[] = ["ascii", "text", "blob", "date", "duration", "inet", "time", "timestamp", "timeuuid", "uuid"]
+const QUOTED: readonly NativeTypeName[] = [
+  "ascii",
+  "text",
+  "blob",
+  "date",
+  "duration",
+  "inet",
+  "time",
+  "timestamp",
+  "timeuuid",
+  "uuid",
+]
 
 /** A value as JSON. `isExact`: numbers that a double may not hold, or for which JSON has no word, are text. */
 export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): string {
@@ -154,22 +178,33 @@ export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): 
       return nativeJson(type.name, bytes, isExact)
     case "list":
     case "set":
-      return `[${unpackNullable(bytes).map((element) => jsonText(type.element, element, isExact)).join(", ")}]`
+      return `[${unpackNullable(bytes)
+        .map((element) => jsonText(type.element, element, isExact))
+        .join(", ")}]`
     case "map": {
       const parts = unpackCollection(bytes)
       const entries: string[] = []
-      for (let at = 0; at < parts.length; at += 2) entries.push(`${jsonKey(type.key, parts[at] as Buffer)}: ${jsonText(type.value, parts[at + 1] as Buffer, isExact)}`)
+      for (let at = 0; at < parts.length; at += 2)
+        entries.push(
+          `${jsonKey(type.key, parts[at] as Buffer)}: ${jsonText(type.value, parts[at + 1] as Buffer, isExact)}`,
+        )
       return `{${entries.join(", ")}}`
     }
     case "tuple":
-      return `[${unpackTuple(bytes).map((element, index) => jsonText(type.elements[index] as CqlType, element, isExact)).join(", ")}]`
+      return `[${unpackTuple(bytes)
+        .map((element, index) => jsonText(type.elements[index] as CqlType, element, isExact))
+        .join(", ")}]`
     case "udt": {
       const parts = unpackTuple(bytes)
       return `{${type.fields.map((field, index) => `${jsonName(field.name)}: ${jsonText(field.type, parts[index] ?? null, isExact)}`).join(", ")}}`
     }
     case "vector":
       // Vectors without elements were stored once.
-      return bytes.length === 0 ? "null" : `[${unpackVector(type.element, bytes).map((element) => jsonText(type.element, element, isExact)).join(", ")}]`
+      return bytes.length === 0
+        ? "null"
+        : `[${unpackVector(type.element, bytes)
+            .map((element) => jsonText(type.element, element, isExact))
+            .join(", ")}]`
   }
 }
 

@@ -40,8 +40,10 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
   if (timestamp !== null) {
     if (isConditional) throw new InvalidRequestError("Cannot provide custom timestamp for conditional BATCH")
     if (type === "COUNTER") throw new InvalidRequestError("Cannot provide custom timestamp for counter BATCH")
-    if (plans.some(({ definition }) => definition.attributes.hasTimestamp)) throw new InvalidRequestError("Timestamp must be set either on BATCH or individual statements")
-    if (plans.some(({ table }) => isCounterTable(table))) throw new InvalidRequestError("Cannot provide custom timestamp for a BATCH containing counters")
+    if (plans.some(({ definition }) => definition.attributes.hasTimestamp))
+      throw new InvalidRequestError("Timestamp must be set either on BATCH or individual statements")
+    if (plans.some(({ table }) => isCounterTable(table)))
+      throw new InvalidRequestError("Cannot provide custom timestamp for a BATCH containing counters")
   }
   checkBatchTables(type, plans)
   const [first, ...others] = plans
@@ -52,15 +54,26 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
 }
 
 /** Counters and other tables do not mix, and counters are not logged. Throws InvalidRequestError. */
-export function checkBatchTables(type: BatchPlan["type"], statements: readonly { readonly table: TableSchema }[]): void {
+export function checkBatchTables(
+  type: BatchPlan["type"],
+  statements: readonly { readonly table: TableSchema }[],
+): void {
   const counters = statements.filter(({ table }) => isCounterTable(table)).length
-  if (type === "COUNTER" && counters < statements.length) throw new InvalidRequestError("Cannot include non-counter statement in a counter batch")
-  if (counters > 0 && counters < statements.length) throw new InvalidRequestError("Counter and non-counter mutations cannot exist in the same batch")
-  if (type === "LOGGED" && counters > 0) throw new InvalidRequestError("Cannot include a counter statement in a logged batch")
+  if (type === "COUNTER" && counters < statements.length)
+    throw new InvalidRequestError("Cannot include non-counter statement in a counter batch")
+  if (counters > 0 && counters < statements.length)
+    throw new InvalidRequestError("Counter and non-counter mutations cannot exist in the same batch")
+  if (type === "LOGGED" && counters > 0)
+    throw new InvalidRequestError("Cannot include a counter statement in a logged batch")
 }
 
 function compileTimestamp(term: Term, context: CompileContext): CompiledTerm {
-  const receiver: ColumnSpecification = { keyspace: context.keyspace ?? "", table: "", name: "[timestamp]", type: nativeType("bigint") }
+  const receiver: ColumnSpecification = {
+    keyspace: context.keyspace ?? "",
+    table: "",
+    name: "[timestamp]",
+    type: nativeType("bigint"),
+  }
   return compileTerm(term, receiver, { ...context, table: null })
 }
 
@@ -84,7 +97,12 @@ class Batch implements BatchPlan {
   readonly #timestamp: CompiledTerm | null
   readonly #variables: readonly ColumnSpecification[]
 
-  constructor(type: BatchPlan["type"], statements: readonly ModificationPlan[], timestamp: CompiledTerm | null, variables: readonly ColumnSpecification[]) {
+  constructor(
+    type: BatchPlan["type"],
+    statements: readonly ModificationPlan[],
+    timestamp: CompiledTerm | null,
+    variables: readonly ColumnSpecification[],
+  ) {
     this.type = type
     this.statements = statements
     this.readsFirst = statements.some(({ readsFirst }) => readsFirst)
@@ -104,7 +122,11 @@ class Batch implements BatchPlan {
     try {
       let count = 0
       this.statements.forEach((statement, index) => {
-        count += statement.encodeOrdered(values, timed, prior instanceof BatchPriorRows ? prior.parts[index] : undefined)
+        count += statement.encodeOrdered(
+          values,
+          timed,
+          prior instanceof BatchPriorRows ? prior.parts[index] : undefined,
+        )
       })
       return count
     } catch (error) {
@@ -118,6 +140,11 @@ class Batch implements BatchPlan {
     const bytes = this.#timestamp === null ? UNSET : this.#timestamp.value(values)
     if (bytes === UNSET) return context
     if (bytes === null || bytes.length === 0) throw new InvalidRequestError("Invalid null value of timestamp")
-    return { writer: context.writer, timestampHigh: bytes.readInt32BE(0), timestampLow: bytes.readUInt32BE(4), nowSeconds: context.nowSeconds }
+    return {
+      writer: context.writer,
+      timestampHigh: bytes.readInt32BE(0),
+      timestampLow: bytes.readUInt32BE(4),
+      nowSeconds: context.nowSeconds,
+    }
   }
 }

@@ -32,13 +32,21 @@ export type Conditions =
   | { readonly kind: "exists" }
   | { readonly kind: "notExists" }
   /** In the order written. */
-  | { readonly kind: "columns"; readonly regulars: readonly ColumnCondition[]; readonly statics: readonly ColumnCondition[] }
+  | {
+      readonly kind: "columns"
+      readonly regulars: readonly ColumnCondition[]
+      readonly statics: readonly ColumnCondition[]
+    }
 
 type Operator = ComparisonOperator | "IN" | "CONTAINS" | "CONTAINS KEY"
 
 /** Null: the statement has no IF. */
 export function compileConditions(
-  table: TableSchema, ifExists: boolean, conditions: readonly Condition[], hasTimestamp: boolean, context: TermContext,
+  table: TableSchema,
+  ifExists: boolean,
+  conditions: readonly Condition[],
+  hasTimestamp: boolean,
+  context: TermContext,
 ): Conditions | null {
   if (!ifExists && conditions.length === 0) return null
   if (ifExists) {
@@ -72,12 +80,24 @@ export function onlyStaticConditions(conditions: Conditions | null): boolean {
 function compileCondition(condition: Condition, table: TableSchema, context: TermContext): ColumnCondition {
   const column = findColumn(table, condition.column)
   if (isCounterColumn(column)) throw new InvalidRequestError("Conditions on counters are not supported")
-  const operator: Operator = condition.kind === "comparison" ? condition.operator : condition.kind === "in" ? "IN" : condition.key ? "CONTAINS KEY" : "CONTAINS"
+  const operator: Operator =
+    condition.kind === "comparison"
+      ? condition.operator
+      : condition.kind === "in"
+        ? "IN"
+        : condition.key
+          ? "CONTAINS KEY"
+          : "CONTAINS"
   const source = compileSource(condition, column, table, context)
   if (condition.kind === "comparison") refuseDurations(source.type, condition.operator)
-  const receiver = condition.kind === "contains" ? containsReceiver(column, condition.key, source.receiver) : source.receiver
-  const operands = condition.kind === "in" ? compileInValues(condition.values, column, receiver, context) : compileValue(condition.value, receiver, context)
-  if (isKeyColumn(column)) throw new InvalidRequestError(`PRIMARY KEY column '${column.name}' cannot have IF conditions`)
+  const receiver =
+    condition.kind === "contains" ? containsReceiver(column, condition.key, source.receiver) : source.receiver
+  const operands =
+    condition.kind === "in"
+      ? compileInValues(condition.values, column, receiver, context)
+      : compileValue(condition.value, receiver, context)
+  if (isKeyColumn(column))
+    throw new InvalidRequestError(`PRIMARY KEY column '${column.name}' cannot have IF conditions`)
   const bind = (values: BoundValues): RowTest => {
     const valueOf = source.bind(values)
     const wanted = operands(values)
@@ -111,18 +131,25 @@ function compileSource(condition: Condition, column: ColumnSchema, table: TableS
     case "column":
       return { type: column.type, receiver, bind: () => (row) => row?.value(column) ?? null }
     case "element":
-      return elementSource(column, (name, type) => pseudoReceiver(receiver, name, type), (element) => compileTerm(target.key, element, context))
+      return elementSource(
+        column,
+        (name, type) => pseudoReceiver(receiver, name, type),
+        (element) => compileTerm(target.key, element, context),
+      )
     case "field":
       return fieldSource(column, target.field, receiver)
   }
 }
 
 function elementSource(
-  column: ColumnSchema, receive: (name: string, type: CqlType) => ColumnSpecification, compileKey: (receiver: ColumnSpecification) => CompiledTerm,
+  column: ColumnSchema,
+  receive: (name: string, type: CqlType) => ColumnSpecification,
+  compileKey: (receiver: ColumnSpecification) => CompiledTerm,
 ): Source {
   const { type } = column
   if (type.kind === "set") throw new InvalidRequestError(`Invalid element access syntax for set column ${column.name}`)
-  if (type.kind !== "list" && type.kind !== "map") throw new InvalidRequestError(`Invalid element access syntax for non-collection column ${column.name}`)
+  if (type.kind !== "list" && type.kind !== "map")
+    throw new InvalidRequestError(`Invalid element access syntax for non-collection column ${column.name}`)
   const keyType = type.kind === "list" ? nativeType("int") : type.key
   const term = compileKey(receive(`${type.kind === "list" ? "idx" : "key"}(${column.name})`, keyType))
   const bind: Source["bind"] = (values) => {
@@ -146,7 +173,8 @@ function elementSource(
 
 function fieldSource(column: ColumnSchema, field: string, receiver: ColumnSpecification): Source {
   const { type } = column
-  if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field access syntax for non-UDT column ${column.name}`)
+  if (type.kind !== "udt")
+    throw new InvalidRequestError(`Invalid field access syntax for non-UDT column ${column.name}`)
   const index = fieldIndex(type.fields, field)
   const found = type.fields[index]
   if (found === undefined) throw new InvalidRequestError(`Unknown field ${field} for column ${column.name}`)
@@ -160,21 +188,29 @@ function containsReceiver(column: ColumnSchema, isKey: boolean, receiver: Column
     if (type.kind !== "map") throw new InvalidRequestError(`Cannot use CONTAINS KEY on non-map column ${column.name}`)
     return pseudoReceiver(receiver, `key(${column.name})`, type.key)
   }
-  if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map") throw new InvalidRequestError(`Cannot use CONTAINS on non-collection column ${column.name}`)
+  if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map")
+    throw new InvalidRequestError(`Cannot use CONTAINS on non-collection column ${column.name}`)
   return pseudoReceiver(receiver, `value(${column.name})`, type.kind === "map" ? type.value : type.element)
 }
 
 function refuseDurations(type: CqlType, operator: ComparisonOperator): void {
   if (operator === "=" || operator === "!=" || !referencesDuration(type)) return
-  if (type.kind === "list" || type.kind === "set" || type.kind === "map") throw new InvalidRequestError("Slice conditions are not supported on collections containing durations")
-  if (type.kind === "tuple") throw new InvalidRequestError("Slice conditions are not supported on tuples containing durations")
-  if (type.kind === "udt") throw new InvalidRequestError("Slice conditions are not supported on UDTs containing durations")
+  if (type.kind === "list" || type.kind === "set" || type.kind === "map")
+    throw new InvalidRequestError("Slice conditions are not supported on collections containing durations")
+  if (type.kind === "tuple")
+    throw new InvalidRequestError("Slice conditions are not supported on tuples containing durations")
+  if (type.kind === "udt")
+    throw new InvalidRequestError("Slice conditions are not supported on UDTs containing durations")
   throw new InvalidRequestError(`Slice conditions ( ${operator} ) are not supported on durations`)
 }
 
 type Operands = (values: BoundValues) => readonly (Buffer | null)[]
 
-function compileValue(value: Parameters<typeof compileTerm>[0], receiver: ColumnSpecification, context: TermContext): Operands {
+function compileValue(
+  value: Parameters<typeof compileTerm>[0],
+  receiver: ColumnSpecification,
+  context: TermContext,
+): Operands {
   const term = compileTerm(value, receiver, context)
   return (values) => {
     const bytes = term.value(values)
@@ -184,7 +220,12 @@ function compileValue(value: Parameters<typeof compileTerm>[0], receiver: Column
 }
 
 /** Unset members of a list are left out. */
-function compileInValues(given: InValues, column: ColumnSchema, receiver: ColumnSpecification, context: TermContext): Operands {
+function compileInValues(
+  given: InValues,
+  column: ColumnSchema,
+  receiver: ColumnSpecification,
+  context: TermContext,
+): Operands {
   if (given.kind === "values") {
     const terms = given.values.map((value) => compileTerm(value, receiver, context))
     return (values) => terms.map((term) => term.value(values)).filter((bytes) => bytes !== UNSET)
@@ -206,7 +247,8 @@ function holds(operator: ComparisonOperator, type: CqlType, value: Buffer | null
     throw new InvalidRequestError(`Invalid comparison with null for operator "${operator}"`)
   }
   const isOrder = operator !== "=" && operator !== "!="
-  if (isOrder && isMultiCell(type) && type.kind !== "udt" && operand.readInt32BE(0) === 0) throw new InvalidRequestError(`Invalid comparison with an empty ${type.kind} for operator "${operator}"`)
+  if (isOrder && isMultiCell(type) && type.kind !== "udt" && operand.readInt32BE(0) === 0)
+    throw new InvalidRequestError(`Invalid comparison with an empty ${type.kind} for operator "${operator}"`)
   // A collection that is not frozen has no null: without elements it is empty. But it is not less than others then.
   const left = value ?? (!isOrder && isMultiCell(type) && type.kind !== "udt" ? packCollection(0, []) : null)
   if (left === null) return operator === "!="

@@ -22,13 +22,18 @@ export class ConditionalPlan implements CasPlan {
   /** The statements share one set of markers. */
   bind(values: BoundValues, nowSeconds: number): CasRequest {
     const own = this.statements[0]?.ownValues(values) ?? values
-    return new BoundCas(this.statements.map((plan) => ({ plan, values: own })), this.#isBatch, nowSeconds)
+    return new BoundCas(
+      this.statements.map((plan) => ({ plan, values: own })),
+      this.#isBatch,
+      nowSeconds,
+    )
   }
 }
 
 function checkOneTable(statements: readonly ModificationPlan[]): void {
   const first = statements[0]
-  if (statements.some(({ table }) => table.id !== first?.table.id)) throw new InvalidRequestError("Batch with conditions cannot span multiple tables")
+  if (statements.some(({ table }) => table.id !== first?.table.id))
+    throw new InvalidRequestError("Batch with conditions cannot span multiple tables")
 }
 
 /** One entry of a BATCH message: a statement, conditional or not, with values of its own. */
@@ -41,7 +46,10 @@ export interface ConditionalEntry {
 export function bindConditionalBatch(entries: readonly ConditionalEntry[], nowSeconds: number): CasRequest {
   const members = entries.map(({ plan, values }) => {
     const statement = plan instanceof ConditionalPlan && plan.statements.length === 1 ? plan.statements[0] : plan
-    if (!(statement instanceof ModificationPlan)) throw new InvalidRequestError("Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.")
+    if (!(statement instanceof ModificationPlan))
+      throw new InvalidRequestError(
+        "Invalid statement in batch: only UPDATE, INSERT and DELETE statements are allowed.",
+      )
     return { plan: statement, values: statement.ownValues(values) }
   })
   checkOneTable(members.map(({ plan }) => plan))

@@ -76,7 +76,8 @@ export class BoundCas implements CasRequest {
     let key: Buffer | null = null
     for (const member of members) {
       const own = this.#keyOf(member)
-      if (key !== null && !key.equals(own)) throw new InvalidRequestError("Batch with conditions cannot span multiple partitions")
+      if (key !== null && !key.equals(own))
+        throw new InvalidRequestError("Batch with conditions cannot span multiple partitions")
       key = own
       this.#add(member)
     }
@@ -96,25 +97,37 @@ export class BoundCas implements CasRequest {
   applies(): boolean {
     const existing = this.#existing
     if (this.#statics !== null && !holds(this.#statics, existing.statics)) return false
-    for (const conditions of this.#rows.things) if (!holds(conditions, existing.at(conditions.clustering as Uint8Array))) return false
+    for (const conditions of this.#rows.things)
+      if (!holds(conditions, existing.at(conditions.clustering as Uint8Array))) return false
     return true
   }
 
   encode(context: EncodeContext): number {
-    const { plan: { definition: { simple } }, values: first } = this.#members[0] as CasMember
+    const {
+      plan: {
+        definition: { simple },
+      },
+      values: first,
+    } = this.#members[0] as CasMember
     if (this.#members.length === 1 && simple?.isComplete(first) === true) return simple.encode(first, context)
     const writer = new MutationWriter(256)
     const listPaths = new BallotPaths(toNumber(context.timestampHigh, context.timestampLow))
     let count = 0
-    for (const { plan, values } of this.#members) count += plan.encodeFrom(values, { ...context, writer, listPaths }, () => this.#existing)
+    for (const { plan, values } of this.#members)
+      count += plan.encodeFrom(values, { ...context, writer, listPaths }, () => this.#existing)
     if (count === 0) return 0
-    const combined = combineMutations(writer.out.view(), count, { tableById: (id) => (id === this.table.id ? this.table : null) })
+    const combined = combineMutations(writer.out.view(), count, {
+      tableById: (id) => (id === this.table.id ? this.table : null),
+    })
     assert(combined.count === 1, "statements on one partition make one mutation")
     context.writer.out.bytes(combined.bytes)
     return 1
   }
 
-  result(applied: boolean, hidesMasked = false): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
+  result(
+    applied: boolean,
+    hidesMasked = false,
+  ): { readonly metadata: ResultMetadata; readonly count: number; readonly rows: Buffer } {
     const flag = flagMetadata(this.table)
     const shown = applied ? [] : this.#shownRows()
     if (shown.length === 0) return { metadata: flag, count: 1, rows: applied ? APPLIED : NOT_APPLIED }
@@ -123,9 +136,14 @@ export class BoundCas implements CasRequest {
     const key = partitionKeyValues(this.table, this.key)
     for (const row of shown) {
       out.bytes(NOT_APPLIED)
-      for (const column of columns) writeValue(out, hidesMasked && column.mask !== undefined ? null : this.#valueOf(column, key, row))
+      for (const column of columns)
+        writeValue(out, hidesMasked && column.mask !== undefined ? null : this.#valueOf(column, key, row))
     }
-    return { metadata: resultMetadata([...flag.columns, ...columns.map((column) => columnReceiver(this.table, column))]), count: shown.length, rows: out.view() }
+    return {
+      metadata: resultMetadata([...flag.columns, ...columns.map((column) => columnReceiver(this.table, column))]),
+      count: shown.length,
+      rows: out.view(),
+    }
   }
 
   #keyOf({ plan, values }: CasMember): Buffer {
@@ -134,10 +152,14 @@ export class BoundCas implements CasRequest {
     const isIn = target.keys.some(({ kind }) => kind === "in")
     if (isIn && this.#isBatch) {
       // Cassandra does not expect its own refusal.
-      throw new RequestError(ERROR_CODE.server, "java.lang.IllegalArgumentException: Batch with conditions cannot span multiple partitions (you cannot use IN on the partition key)")
+      throw new RequestError(
+        ERROR_CODE.server,
+        "java.lang.IllegalArgumentException: Batch with conditions cannot span multiple partitions (you cannot use IN on the partition key)",
+      )
     }
     const keys = boundKeys(target.keys, null, values)
-    if (keys.length > 1) throw new InvalidRequestError(`IN on the partition key is not supported with conditional ${what}`)
+    if (keys.length > 1)
+      throw new InvalidRequestError(`IN on the partition key is not supported with conditional ${what}`)
     if (target.clustering.some(({ kind }) => kind === "in")) {
       throw new InvalidRequestError(`IN on the clustering key columns is not supported with conditional ${what}`)
     }
@@ -149,11 +171,20 @@ export class BoundCas implements CasRequest {
   #add({ plan, values }: CasMember): void {
     const { conditions = null, target } = plan.definition
     const clustering = plan.namesRows ? (plan.clusterings(values)[0] ?? null) : null
-    if (clustering !== null && plan.definition.operations.some(({ needsRead, column }) => needsRead === true && column.kind !== "static")) this.#alsoRead.push(clustering)
+    if (
+      clustering !== null &&
+      plan.definition.operations.some(({ needsRead, column }) => needsRead === true && column.kind !== "static")
+    )
+      this.#alsoRead.push(clustering)
     if (conditions === null) return
     if (conditions.kind !== "columns") {
-      const onlyStatics = plan.definition.operations.length > 0 && plan.definition.operations.every(({ column }) => column.kind === "static")
-      this.#addExistence(conditions.kind, onlyStatics && target.clustering.length === 0 && this.table.clustering.length > 0 ? null : clustering)
+      const onlyStatics =
+        plan.definition.operations.length > 0 &&
+        plan.definition.operations.every(({ column }) => column.kind === "static")
+      this.#addExistence(
+        conditions.kind,
+        onlyStatics && target.clustering.length === 0 && this.table.clustering.length > 0 ? null : clustering,
+      )
       this.#conditionColumns = null
       return
     }
@@ -177,22 +208,28 @@ export class BoundCas implements CasRequest {
   #addExistence(kind: "exists" | "notExists", clustering: Uint8Array | null): void {
     const previous = this.#conditionsAt(clustering)
     if (previous?.kind === kind) return
-    if (previous?.kind === "columns") throw new InvalidRequestError(`Cannot mix IF conditions and IF ${kind === "notExists" ? "NOT " : ""}EXISTS for the same row`)
-    if (previous !== null) throw new InvalidRequestError("Cannot mix IF EXISTS and IF NOT EXISTS conditions for the same row")
+    if (previous?.kind === "columns")
+      throw new InvalidRequestError(
+        `Cannot mix IF conditions and IF ${kind === "notExists" ? "NOT " : ""}EXISTS for the same row`,
+      )
+    if (previous !== null)
+      throw new InvalidRequestError("Cannot mix IF EXISTS and IF NOT EXISTS conditions for the same row")
     this.#setConditions({ clustering, kind, tests: [] })
   }
 
   #addColumns(conditions: readonly ColumnCondition[], clustering: Uint8Array | null, values: BoundValues): void {
     if (conditions.length === 0) return
     let known = this.#conditionsAt(clustering)
-    if (known !== null && known.kind !== "columns") throw new InvalidRequestError("Cannot mix IF conditions and IF NOT EXISTS for the same row")
+    if (known !== null && known.kind !== "columns")
+      throw new InvalidRequestError("Cannot mix IF conditions and IF NOT EXISTS for the same row")
     if (known === null) {
       known = { clustering, kind: "columns", tests: [] }
       this.#setConditions(known)
     }
     // Those of collections last: one may be refused for its value, which does not matter when another does not hold.
     const isLast = ({ column }: ColumnCondition): number => Number(isMultiCell(column.type))
-    for (const condition of conditions.toSorted((a, b) => isLast(a) - isLast(b))) known.tests.push(condition.bind(values))
+    for (const condition of conditions.toSorted((a, b) => isLast(a) - isLast(b)))
+      known.tests.push(condition.bind(values))
   }
 
   /** Static columns are looked at when a statement with conditions writes one, or a condition names it; regular ones when any statement has a row. */
@@ -201,7 +238,8 @@ export class BoundCas implements CasRequest {
     const { clustering } = this.table
     return this.#members.some(({ plan: { definition } }) =>
       column.kind === "static"
-        ? (definition.conditions ?? null) !== null && definition.operations.some((operation) => operation.column.kind === "static")
+        ? (definition.conditions ?? null) !== null &&
+          definition.operations.some((operation) => operation.column.kind === "static")
         : clustering.length === 0 || definition.target.clustering.length > 0,
     )
   }
@@ -209,17 +247,27 @@ export class BoundCas implements CasRequest {
   #shownColumns(): readonly ColumnSchema[] {
     const columns = this.#conditionColumns
     if (columns === null) return this.table.columns
-    return this.#isBatch ? [...new Set([...this.table.partitionKey, ...this.table.clustering, ...columns])] : [...columns]
+    return this.#isBatch
+      ? [...new Set([...this.table.partitionKey, ...this.table.clustering, ...columns])]
+      : [...columns]
   }
 
   /** Null stands for a partition that has only a static row. */
   #shownRows(): readonly (ExistingRow | null)[] {
     const { rows, statics } = this.#existing
     // When only static columns are looked at a row is there by its marker, and by nothing else.
-    const isThere = this.table.regulars.some((column) => this.#isRead(column)) ? (): boolean => true : (row: ExistingRow): boolean => row.hasMarker
-    const shown = this.#rows.things.length === 0 ? rows.filter(isThere) : rows.filter(({ clustering }) => this.#rows.get(clustering) !== null)
+    const isThere = this.table.regulars.some((column) => this.#isRead(column))
+      ? (): boolean => true
+      : (row: ExistingRow): boolean => row.hasMarker
+    const shown =
+      this.#rows.things.length === 0
+        ? rows.filter(isThere)
+        : rows.filter(({ clustering }) => this.#rows.get(clustering) !== null)
     if (shown.length > 0) return shown
-    return statics !== null && this.table.statics.some((column) => this.#isRead(column) && statics.value(column) !== null) ? [null] : []
+    return statics !== null &&
+      this.table.statics.some((column) => this.#isRead(column) && statics.value(column) !== null)
+      ? [null]
+      : []
   }
 
   #valueOf(column: ColumnSchema, key: readonly Buffer[], row: ExistingRow | null): Buffer | null {
@@ -243,7 +291,9 @@ const flags = new WeakMap<TableSchema, ResultMetadata>()
 function flagMetadata(table: TableSchema): ResultMetadata {
   const known = flags.get(table)
   if (known !== undefined) return known
-  const metadata = resultMetadata([{ keyspace: table.keyspace, table: table.name, name: "[applied]", type: nativeType("boolean") }])
+  const metadata = resultMetadata([
+    { keyspace: table.keyspace, table: table.name, name: "[applied]", type: nativeType("boolean") },
+  ])
   flags.set(table, metadata)
   return metadata
 }
@@ -269,6 +319,8 @@ export function checkConditionalDelete(plan: ModificationPlan): void {
   const { conditions = null, target, operations } = definition
   if (conditions === null || restrictedColumns(target) === table.clustering.length) return
   const must = "DELETE statements must restrict all PRIMARY KEY columns with equality relations"
-  if (operations.length === 0 || operations.some(({ column }) => column.kind !== "static")) throw new InvalidRequestError(`${must} in order to delete non static columns`)
-  if (!onlyStaticConditions(conditions)) throw new InvalidRequestError(`${must} in order to use IF condition on non static columns`)
+  if (operations.length === 0 || operations.some(({ column }) => column.kind !== "static"))
+    throw new InvalidRequestError(`${must} in order to delete non static columns`)
+  if (!onlyStaticConditions(conditions))
+    throw new InvalidRequestError(`${must} in order to use IF condition on non static columns`)
 }

@@ -17,8 +17,10 @@ const EMPTY: CqlType = { kind: "native", name: "blob", custom: { className: EMPT
 /** The columns of a compact table, given those that were declared. Throws InvalidRequestError. */
 export function compactColumns(columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
   const others = columns.filter(({ position }) => position < 0)
-  if (others.some(({ type }) => isMultiCell(type))) throw new InvalidRequestError("Non-frozen collections and UDTs are not supported with COMPACT STORAGE")
-  if (others.some(({ kind }) => kind === "static")) throw new InvalidRequestError("Static columns are not supported in COMPACT STORAGE tables")
+  if (others.some(({ type }) => isMultiCell(type)))
+    throw new InvalidRequestError("Non-frozen collections and UDTs are not supported with COMPACT STORAGE")
+  if (others.some(({ kind }) => kind === "static"))
+    throw new InvalidRequestError("Static columns are not supported in COMPACT STORAGE tables")
   if (columns.some(({ kind }) => kind === "clustering")) {
     if (others.length > 1) {
       throw new InvalidRequestError(
@@ -60,7 +62,9 @@ export function dropCompactStorage(table: TableDescriptor): TableDescriptor {
   if (compact !== true) throw new InvalidRequestError("Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE")
   const columns = table.columns.map((column) => (column.hidden === "compact" ? { ...column, hidden: null } : column))
   const nothing = columnOfNothing(table)
-  return nothing === null ? { ...rest, columns } : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, nothing] }
+  return nothing === null
+    ? { ...rest, columns }
+    : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, nothing] }
 }
 
 /** What system_schema.tables says of the form. */
@@ -97,5 +101,6 @@ export function insertMarksRows(table: TableSchema): boolean {
 /** Of an INSERT; `isGiven`: whether it has the column. */
 export function checkCompactInsert(table: TableSchema, isGiven: (column: ColumnSchema) => boolean): void {
   const missing = table.descriptor.compact === true ? table.regulars.find((column) => !isGiven(column)) : undefined
-  if (missing !== undefined) throw new InvalidRequestError(`Column ${missing.name} is mandatory for this COMPACT STORAGE table`)
+  if (missing !== undefined)
+    throw new InvalidRequestError(`Column ${missing.name} is mandatory for this COMPACT STORAGE table`)
 }

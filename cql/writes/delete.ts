@@ -16,27 +16,53 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
   const context: TermContext = { ...compileContext, table }
   const operations = statement.targets.map((target) => {
     const column = findColumn(table, target.column)
-    if (isKeyColumn(column)) throw new InvalidRequestError(`Invalid identifier ${column.name} for deletion (should not be a PRIMARY KEY part)`)
+    if (isKeyColumn(column))
+      throw new InvalidRequestError(`Invalid identifier ${column.name} for deletion (should not be a PRIMARY KEY part)`)
     return compileDeletion(target, table, context)
   })
   const attributes = new WriteAttributes(statement.using, table, context)
   const target = compileWriteWhere(table, statement.where, "DELETE", context)
-  const conditions = compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
+  const conditions = compileConditions(
+    table,
+    statement.ifExists,
+    statement.conditions,
+    attributes.hasTimestamp,
+    context,
+  )
   if (operations.length > 0) checkClustering(table, target, operations, conditions)
   const deletes = operations.length === 0
-  const definition = { table, target, attributes, operations, marksRows: false, deletes, isDelete: true, simple: null, conditions }
+  const definition = {
+    table,
+    target,
+    attributes,
+    operations,
+    marksRows: false,
+    deletes,
+    isDelete: true,
+    simple: null,
+    conditions,
+  }
   const plan = new ModificationPlan(definition, compileContext.variables)
   checkConditionalDelete(plan)
   return plan
 }
 
 /** Columns are deleted of single rows only. */
-function checkClustering(table: TableSchema, target: WriteTarget, operations: readonly Operation[], conditions: Conditions | null): void {
+function checkClustering(
+  table: TableSchema,
+  target: WriteTarget,
+  operations: readonly Operation[],
+  conditions: Conditions | null,
+): void {
   if (table.clustering.length === 0) return
   const onlyStatics = operations.every(({ column }) => column.kind === "static") && onlyStaticConditions(conditions)
   if (onlyStatics && target.clustering.length > 0) {
-    throw new InvalidRequestError("Invalid restrictions on clustering columns since the DELETE statement modifies only static columns")
+    throw new InvalidRequestError(
+      "Invalid restrictions on clustering columns since the DELETE statement modifies only static columns",
+    )
   }
-  if (target.clustering.some(({ kind }) => kind === "slice")) throw new InvalidRequestError("Range deletions are not supported for specific columns")
-  if (conditions === null && !onlyStatics && restrictedColumns(target) < table.clustering.length) throw new InvalidRequestError("Range deletions are not supported for specific columns")
+  if (target.clustering.some(({ kind }) => kind === "slice"))
+    throw new InvalidRequestError("Range deletions are not supported for specific columns")
+  if (conditions === null && !onlyStatics && restrictedColumns(target) < table.clustering.length)
+    throw new InvalidRequestError("Range deletions are not supported for specific columns")
 }

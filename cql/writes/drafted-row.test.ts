@@ -20,7 +20,11 @@ const LISTS = [1, 2].map((id) => ({ id, type: parseType("list<int>", () => null)
 
 function draftAt(timestamp: number, ttlSeconds: number = 0): RowDraft {
   return new RowDraft({
-    timestampHigh: 0, timestampLow: timestamp, ttlSeconds, nowSeconds: NOW_SECONDS, listPaths: null,
+    timestampHigh: 0,
+    timestampLow: timestamp,
+    ttlSeconds,
+    nowSeconds: NOW_SECONDS,
+    listPaths: null,
   })
 }
 
@@ -57,26 +61,31 @@ function operationOf(kind: Kind, column: ColumnSchema, index: number, paths: Bal
 test("each operation sees the merge of the existing row and the operations before it", () => {
   const kinds = fc.constantFrom(...KINDS, ...KINDS.filter((kind) => kind !== "clear"))
   const steps = fc.array(fc.tuple(kinds, fc.constantFrom(...LISTS), fc.nat(5)), { maxLength: 30, size: "max" })
-  const stored = fc.option(fc.tuple(fc.nat(5), fc.nat(11)).map(([size, deletedAt]): Row => {
-    const deletion = deletedAt < 10 ? draftAt(deletedAt).deletion() : null
-    return mergeRows([{ ...storedRow(10, size), deletion }], null)!
-  }))
+  const stored = fc.option(
+    fc.tuple(fc.nat(5), fc.nat(11)).map(([size, deletedAt]): Row => {
+      const deletion = deletedAt < 10 ? draftAt(deletedAt).deletion() : null
+      return mergeRows([{ ...storedRow(10, size), deletion }], null)!
+    }),
+  )
   const times = fc.tuple(fc.integer({ min: 7, max: 12 }), fc.constantFrom(0, 60))
-  fc.assert(fc.property(stored, steps, times, (row, drawn, [timestamp, ttlSeconds]) => {
-    const [draft, expected] = [draftAt(timestamp, ttlSeconds), draftAt(timestamp, ttlSeconds)]
-    const paths = new BallotPaths(1.8e15)
-    const operations = drawn.map(([kind, column, index]) => operationOf(kind, column, index, paths))
-    applyOperations(operations, draft, NO_VALUES, row === null ? null : new ExistingRow(row, NOW_SECONDS))
+  fc.assert(
+    fc.property(stored, steps, times, (row, drawn, [timestamp, ttlSeconds]) => {
+      const [draft, expected] = [draftAt(timestamp, ttlSeconds), draftAt(timestamp, ttlSeconds)]
+      const paths = new BallotPaths(1.8e15)
+      const operations = drawn.map(([kind, column, index]) => operationOf(kind, column, index, paths))
+      applyOperations(operations, draft, NO_VALUES, row === null ? null : new ExistingRow(row, NOW_SECONDS))
 
-    const samePaths = new BallotPaths(1.8e15)
-    for (const [kind, column, index] of drawn) {
-      const merged = mergeRows([expected.build(false, null), ...(row === null ? [] : [row])], null)
-      const cells = merged === null ? [] : new ExistingRow(merged, NOW_SECONDS).cells(column)
-      const takeEqual = (_: unknown, wanted: Buffer): Cell[] => cells.filter(({ value }) => wanted.equals(value!))
-      operationOf(kind, column, index, samePaths).apply(expected, NO_VALUES, { cells: () => cells, takeEqual })
-    }
-    expect(draft.build(false, null)).toEqual(expected.build(false, null))
-  }), { numRuns: 300 })
+      const samePaths = new BallotPaths(1.8e15)
+      for (const [kind, column, index] of drawn) {
+        const merged = mergeRows([expected.build(false, null), ...(row === null ? [] : [row])], null)
+        const cells = merged === null ? [] : new ExistingRow(merged, NOW_SECONDS).cells(column)
+        const takeEqual = (_: unknown, wanted: Buffer): Cell[] => cells.filter(({ value }) => wanted.equals(value!))
+        operationOf(kind, column, index, samePaths).apply(expected, NO_VALUES, { cells: () => cells, takeEqual })
+      }
+      expect(draft.build(false, null)).toEqual(expected.build(false, null))
+    }),
+    { numRuns: 300 },
+  )
 })
 
 test.each<[string, Kind[]]>([
@@ -85,16 +94,18 @@ test.each<[string, Kind[]]>([
 ])("%s do not each read the whole list", (_, kinds) => {
   const size = 250
   let reads = 0
-  const counted = (cell: Cell): Cell => new Proxy(cell, {
-    get: (target, name) => {
-      reads++
-      return target[name as keyof Cell]
-    },
-  })
+  const counted = (cell: Cell): Cell =>
+    new Proxy(cell, {
+      get: (target, name) => {
+        reads++
+        return target[name as keyof Cell]
+      },
+    })
   const row = storedRow(10, size, size)
   const paths = new BallotPaths(1.8e15)
   const operations = Array.from({ length: size }, (_, index) =>
-    kinds.map((kind) => operationOf(kind, LISTS[0] as ColumnSchema, index, paths))).flat()
+    kinds.map((kind) => operationOf(kind, LISTS[0] as ColumnSchema, index, paths)),
+  ).flat()
   const draft = draftAt(20)
   applyOperations(operations, draft, NO_VALUES, new ExistingRow({ ...row, cells: row.cells.map(counted) }, NOW_SECONDS))
   expect(draft.cells.length).toBe(operations.length)

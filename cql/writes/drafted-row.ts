@@ -16,7 +16,10 @@ const comparePaths = compareValues(nativeType("timeuuid"))
 
 /** Applies the operations to `draft` in order. Throws InvalidRequestError. */
 export function applyOperations(
-  operations: readonly Operation[], draft: RowDraft, values: BoundValues, existing: ExistingRow | null,
+  operations: readonly Operation[],
+  draft: RowDraft,
+  values: BoundValues,
+  existing: ExistingRow | null,
 ): void {
   let drafted: DraftedRow | null = null
   for (const operation of operations) {

@@ -150,7 +150,8 @@ export class ExistingRows implements RowSink {
   partitionEnd(): void {}
 
   #saw(written: { readonly timestampHigh: number; readonly timestampLow: number } | null): void {
-    if (written !== null) this.newestMicros = Math.max(this.newestMicros, toNumber(written.timestampHigh, written.timestampLow))
+    if (written !== null)
+      this.newestMicros = Math.max(this.newestMicros, toNumber(written.timestampHigh, written.timestampLow))
   }
 
   /** Live rows in clustering order. */
@@ -197,12 +198,28 @@ export function distinctReads(reads: readonly PriorRead[]): PriorRead[] {
  * Reads the rows at `clusterings` (encoded, in any order) of one partition, and its static row; without clusterings the first
  * live row, which tells whether the partition is there at all.
  */
-export function rowsCommand(table: TableSchema, key: Buffer, clusterings: readonly Uint8Array[], nowSeconds: number): ReadCommand {
+export function rowsCommand(
+  table: TableSchema,
+  key: Buffer,
+  clusterings: readonly Uint8Array[],
+  nowSeconds: number,
+): ReadCommand {
   const distinct = new ByClustering<Uint8Array>(table)
   for (const clustering of clusterings) distinct.set(clustering, clustering)
-  const slices = distinct.things.map((clustering) => ({ start: clustering, startInclusive: true, end: clustering, endInclusive: true }))
+  const slices = distinct.things.map((clustering) => ({
+    start: clustering,
+    startInclusive: true,
+    end: clustering,
+    endInclusive: true,
+  }))
   return {
-    table, nowSeconds, target: { kind: "partition", token: tokenOf(key), key }, slices: table.clustering.length === 0 || slices.length === 0 ? null : slices,
-    reversed: false, limit: slices.length === 0 ? 1 : NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table,
+    nowSeconds,
+    target: { kind: "partition", token: tokenOf(key), key },
+    slices: table.clustering.length === 0 || slices.length === 0 ? null : slices,
+    reversed: false,
+    limit: slices.length === 0 ? 1 : NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
 }

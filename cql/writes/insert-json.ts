@@ -12,7 +12,14 @@ import { type Conditions, checkConditional } from "./cas-conditions.ts"
 import { drawnOnce } from "../terms/bind-variables.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type JsonValue, encodeJson, foldNames, parseJson } from "../values/json-values.ts"
-import { type CompileContext, type CompiledTerm, type TermContext, type TermValue, UNSET, columnReceiver } from "../terms/term.ts"
+import {
+  type CompileContext,
+  type CompiledTerm,
+  type TermContext,
+  type TermValue,
+  UNSET,
+  columnReceiver,
+} from "../terms/term.ts"
 import { WriteAttributes } from "./write-attributes.ts"
 import { setOperation } from "./write-operations.ts"
 import { insertMarksRows } from "./compact.ts"
@@ -22,7 +29,8 @@ import { equalTo } from "./write-where.ts"
 
 export function compileInsertJson(statement: InsertJsonStatement, compileContext: CompileContext): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
-  if (isCounterTable(table)) throw new InvalidRequestError("INSERT statements are not allowed on counter tables, use UPDATE instead")
+  if (isCounterTable(table))
+    throw new InvalidRequestError("INSERT statements are not allowed on counter tables, use UPDATE instead")
   const context: TermContext = { ...compileContext, table }
   const receiver = { keyspace: table.keyspace, table: table.name, name: "[json]", type: nativeType("text") }
   const source = new JsonSource(table, compileTerm(statement.json, receiver, context), context.functions)
@@ -32,11 +40,25 @@ export function compileInsertJson(statement: InsertJsonStatement, compileContext
     keys: table.partitionKey.map((column) => equalTo(column, termOf(column))),
     clustering: table.clustering.map((column) => equalTo(column, termOf(column))),
   }
-  const operations = [...table.statics, ...table.regulars].map((column) => setOperation(column, termOf(column), context))
+  const operations = [...table.statics, ...table.regulars].map((column) =>
+    setOperation(column, termOf(column), context),
+  )
   const attributes = new WriteAttributes(statement.using, table, context)
   const conditions: Conditions | null = statement.ifNotExists ? { kind: "notExists" } : null
   if (conditions !== null) checkConditional(table, attributes.hasTimestamp)
-  return new ModificationPlan({ table, target, attributes, operations, marksRows: insertMarksRows(table), deletes: false, simple: null, conditions }, compileContext.variables)
+  return new ModificationPlan(
+    {
+      table,
+      target,
+      attributes,
+      operations,
+      marksRows: insertMarksRows(table),
+      deletes: false,
+      simple: null,
+      conditions,
+    },
+    compileContext.variables,
+  )
 }
 
 /**
@@ -83,7 +105,8 @@ class JsonSource {
   #parse(text: string): ReadonlyMap<string, Buffer | null> {
     const json = parsed(text)
     if (json === null) throw new InvalidRequestError("Got null for INSERT JSON values")
-    if (!(json instanceof Map)) throw new InvalidRequestError(`Could not decode JSON string as a map. (String was: ${text})`)
+    if (!(json instanceof Map))
+      throw new InvalidRequestError(`Could not decode JSON string as a map. (String was: ${text})`)
     const given = foldNames(json as ReadonlyMap<string, JsonValue>)
     const columns = new Map<string, Buffer | null>()
     this.#hasMoment = false
@@ -107,7 +130,8 @@ class JsonSource {
       return encodeJson(column.type, json, nowMicros)
     } catch (error) {
       // Durations are refused by what reads them, without the column.
-      if (!(error instanceof InvalidRequestError) || /^Unable to convert '.*' to a duration$/s.test(error.message)) throw error
+      if (!(error instanceof InvalidRequestError) || /^Unable to convert '.*' to a duration$/s.test(error.message))
+        throw error
       throw new InvalidRequestError(`Error decoding JSON value for ${column.name}: ${error.message}`)
     }
   }
@@ -117,7 +141,9 @@ function parsed(text: string): JsonValue {
   try {
     return parseJson(text)
   } catch (error) {
-    throw new InvalidRequestError(`Could not decode JSON string as a map: ${(error as Error).message}. (String was: ${text})`)
+    throw new InvalidRequestError(
+      `Could not decode JSON string as a map: ${(error as Error).message}. (String was: ${text})`,
+    )
   }
 }
 

@@ -17,9 +17,11 @@ import { equalTo } from "./write-where.ts"
 
 export function compileInsert(statement: InsertStatement, compileContext: CompileContext): ModificationPlan {
   const table = findWritableTable(statement.table, compileContext)
-  if (isCounterTable(table)) throw new InvalidRequestError("INSERT statements are not allowed on counter tables, use UPDATE instead")
+  if (isCounterTable(table))
+    throw new InvalidRequestError("INSERT statements are not allowed on counter tables, use UPDATE instead")
   const context: TermContext = { ...compileContext, table }
-  if (statement.columns.length !== statement.values.length) throw new InvalidRequestError("Unmatched column names/values")
+  if (statement.columns.length !== statement.values.length)
+    throw new InvalidRequestError("Unmatched column names/values")
   const given = new Map<ColumnSchema, Term>()
   const operations: Operation[] = []
   statement.columns.forEach((name, index) => {
@@ -32,13 +34,18 @@ export function compileInsert(statement: InsertStatement, compileContext: Compil
   checkKeyColumns(table, given)
   checkCompactInsert(table, (column) => given.has(column))
   const restrict = (columns: readonly ColumnSchema[]) =>
-    columns.filter((column) => given.has(column)).map((column) => equalTo(column, compileTerm(given.get(column) as Term, columnReceiver(table, column), context)))
+    columns
+      .filter((column) => given.has(column))
+      .map((column) => equalTo(column, compileTerm(given.get(column) as Term, columnReceiver(table, column), context)))
   const target = { keys: restrict(table.partitionKey), clustering: restrict(table.clustering) }
   const attributes = new WriteAttributes(statement.using, table, context)
   const conditions: Conditions | null = statement.ifNotExists ? { kind: "notExists" } : null
   if (conditions !== null) checkConditional(table, attributes.hasTimestamp)
   const simple = attributes.areDefaults ? SimpleWrite.of(table, target, operations, insertMarksRows(table)) : null
-  return new ModificationPlan({ table, target, attributes, operations, marksRows: insertMarksRows(table), deletes: false, simple, conditions }, compileContext.variables)
+  return new ModificationPlan(
+    { table, target, attributes, operations, marksRows: insertMarksRows(table), deletes: false, simple, conditions },
+    compileContext.variables,
+  )
 }
 
 /** All key columns are given; of the clustering columns none may be, when only static columns are written, and the last may be missing in compact tables. */
@@ -51,7 +58,10 @@ function checkKeyColumns(table: TableSchema, given: ReadonlyMap<ColumnSchema, Te
   if (clustering.length === 0) return
   if (clustering.length < table.clustering.length && mayLackClusterings(table)) return checkGap(table, clustering)
   const columns = [...given.keys()].filter((column) => !isKeyColumn(column))
-  const onlyStatics = clustering.length === table.clustering.length && columns.length > 0 && columns.every(({ kind }) => kind === "static")
+  const onlyStatics =
+    clustering.length === table.clustering.length &&
+    columns.length > 0 &&
+    columns.every(({ kind }) => kind === "static")
   if (!onlyStatics) throw new InvalidRequestError(`Some clustering keys are missing: ${names(clustering)}`)
 }
 
@@ -60,5 +70,7 @@ function checkGap(table: TableSchema, missing: readonly ColumnSchema[]): void {
   const [first] = missing as [ColumnSchema, ...ColumnSchema[]]
   const behind = table.clustering.slice(first.position).find((column) => !missing.includes(column))
   if (behind === undefined) return
-  throw new InvalidRequestError(`PRIMARY KEY column "${behind.name}" cannot be restricted as preceding column "${first.name}" is not restricted`)
+  throw new InvalidRequestError(
+    `PRIMARY KEY column "${behind.name}" cannot be restricted as preceding column "${first.name}" is not restricted`,
+  )
 }

@@ -14,45 +14,79 @@ import { type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../t
 import type { Operation } from "./write-operation.ts"
 
 /** `list[index] = value`. */
-export function compileSetListElement(column: ColumnSchema, index: Term, value: Term, receiver: ColumnSpecification, context: TermContext): Operation {
+export function compileSetListElement(
+  column: ColumnSchema,
+  index: Term,
+  value: Term,
+  receiver: ColumnSpecification,
+  context: TermContext,
+): Operation {
   const { type } = column
   assert(type.kind === "list", "a list")
   const at = compileIndex(column, index, receiver, context)
   const term = compileTerm(value, pseudoReceiver(receiver, `value(${column.name})`, type.element), context)
-  return { column, simple: null, needsRead: true, apply: (row, values, existing) => {
-    const position = at.value(values)
-    const bytes = term.value(values)
-    if (position === null) throw new InvalidRequestError("Invalid null value for list index")
-    if (position === UNSET) throw new InvalidRequestError("Invalid unset value for list index")
-    const path = pathAt(existing, column, position, "Attempted to set an element on a list which is null")
-    if (bytes === null) row.remove(column.id, path)
-    else if (bytes !== UNSET) row.put(column.id, path, bytes)
-  } }
+  return {
+    column,
+    simple: null,
+    needsRead: true,
+    apply: (row, values, existing) => {
+      const position = at.value(values)
+      const bytes = term.value(values)
+      if (position === null) throw new InvalidRequestError("Invalid null value for list index")
+      if (position === UNSET) throw new InvalidRequestError("Invalid unset value for list index")
+      const path = pathAt(existing, column, position, "Attempted to set an element on a list which is null")
+      if (bytes === null) row.remove(column.id, path)
+      else if (bytes !== UNSET) row.put(column.id, path, bytes)
+    },
+  }
 }
 
 /** `DELETE list[index]`. */
-export function compileListElementDeletion(column: ColumnSchema, index: Term, receiver: ColumnSpecification, context: TermContext): Operation {
+export function compileListElementDeletion(
+  column: ColumnSchema,
+  index: Term,
+  receiver: ColumnSpecification,
+  context: TermContext,
+): Operation {
   const at = compileIndex(column, index, receiver, context)
-  return { column, simple: null, needsRead: true, apply: (row, values, existing) => {
-    const position = at.value(values)
-    if (position === null) throw new InvalidRequestError("Invalid null value for list index")
-    if (position === UNSET) return
-    row.remove(column.id, pathAt(existing, column, position, "Attempted to delete an element from a list which is null"))
-  } }
+  return {
+    column,
+    simple: null,
+    needsRead: true,
+    apply: (row, values, existing) => {
+      const position = at.value(values)
+      if (position === null) throw new InvalidRequestError("Invalid null value for list index")
+      if (position === UNSET) return
+      row.remove(
+        column.id,
+        pathAt(existing, column, position, "Attempted to delete an element from a list which is null"),
+      )
+    },
+  }
 }
 
 /** `list = list - values`. */
 export function compileListSubtraction(column: ColumnSchema, term: CompiledTerm): Operation {
-  return { column, simple: null, needsRead: true, apply: (row, values, existing) => {
-    const bytes = term.value(values)
-    if (bytes === null || bytes === UNSET || existing === null) return
-    for (const element of unpackCollection(bytes)) {
-      for (const { path } of existing.takeEqual(column, element)) row.remove(column.id, path)
-    }
-  } }
+  return {
+    column,
+    simple: null,
+    needsRead: true,
+    apply: (row, values, existing) => {
+      const bytes = term.value(values)
+      if (bytes === null || bytes === UNSET || existing === null) return
+      for (const element of unpackCollection(bytes)) {
+        for (const { path } of existing.takeEqual(column, element)) row.remove(column.id, path)
+      }
+    },
+  }
 }
 
-function compileIndex(column: ColumnSchema, index: Term, receiver: ColumnSpecification, context: TermContext): CompiledTerm {
+function compileIndex(
+  column: ColumnSchema,
+  index: Term,
+  receiver: ColumnSpecification,
+  context: TermContext,
+): CompiledTerm {
   return compileTerm(index, pseudoReceiver(receiver, `idx(${column.name})`, nativeType("int")), context)
 }
 
@@ -61,6 +95,7 @@ function pathAt(existing: ExistingCells | null, column: ColumnSchema, position: 
   if (cells.length === 0) throw new InvalidRequestError(missing)
   const index = position.readInt32BE(0)
   const cell: Cell | undefined = cells[index]
-  if (cell === undefined) throw new InvalidRequestError(`List index ${index} out of bound, list has size ${cells.length}`)
+  if (cell === undefined)
+    throw new InvalidRequestError(`List index ${index} out of bound, list has size ${cells.length}`)
   return cell.path as Uint8Array
 }

@@ -34,20 +34,44 @@ export class RowDraft {
   put(column: number, path: Uint8Array | null, value: Uint8Array): void {
     const { timestampHigh, timestampLow, ttlSeconds, nowSeconds } = this.time
     const kind = ttlSeconds === 0 ? CELL_KIND.plain : CELL_KIND.expiring
-    this.#cells.push({ column, path, kind, timestampHigh, timestampLow, ttlSeconds, expiresAt: ttlSeconds === 0 ? 0 : nowSeconds + ttlSeconds, value })
+    this.#cells.push({
+      column,
+      path,
+      kind,
+      timestampHigh,
+      timestampLow,
+      ttlSeconds,
+      expiresAt: ttlSeconds === 0 ? 0 : nowSeconds + ttlSeconds,
+      value,
+    })
   }
 
   /** Adds to a counter: to what the statement adds to it already. */
   add(column: number, count: Uint8Array): void {
     const known = this.#cells.findIndex((cell) => cell.column === column && cell.path === null)
     const before = known < 0 ? null : this.#cells.splice(known, 1)[0]
-    this.put(column, null, before === undefined || before === null ? count : countBytes(countOf(before.value as Uint8Array) + countOf(count)))
+    this.put(
+      column,
+      null,
+      before === undefined || before === null
+        ? count
+        : countBytes(countOf(before.value as Uint8Array) + countOf(count)),
+    )
   }
 
   /** A tombstone. */
   remove(column: number, path: Uint8Array | null): void {
     const { timestampHigh, timestampLow, nowSeconds } = this.time
-    this.#cells.push({ column, path, kind: CELL_KIND.tombstone, timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: nowSeconds, value: null })
+    this.#cells.push({
+      column,
+      path,
+      kind: CELL_KIND.tombstone,
+      timestampHigh,
+      timestampLow,
+      ttlSeconds: 0,
+      expiresAt: nowSeconds,
+      value: null,
+    })
   }
 
   /** Removes all elements of a collection or user type. */
@@ -60,7 +84,11 @@ export class RowDraft {
   }
 
   deletion(): Deletion {
-    return { timestampHigh: this.time.timestampHigh, timestampLow: this.time.timestampLow, localDeletionTime: this.time.nowSeconds }
+    return {
+      timestampHigh: this.time.timestampHigh,
+      timestampLow: this.time.timestampLow,
+      localDeletionTime: this.time.nowSeconds,
+    }
   }
 
   marker(): Marker {
@@ -75,8 +103,12 @@ export class RowDraft {
       .filter((item, index, all) => item.column !== all[index - 1]?.column)
     const isRemoved = (cell: Cell): boolean =>
       removes(complexDeletionOf(complexDeletions, cell.column), cell.timestampHigh, cell.timestampLow)
-    const cells = this.#cells.filter((cell) => !isRemoved(cell)).toSorted((a, b) => compareCellPlaces(a, b) || compareCells(b, a))
-    const distinct = cells.filter((cell, index) => index === 0 || compareCellPlaces(cells[index - 1] as Cell, cell) !== 0)
+    const cells = this.#cells
+      .filter((cell) => !isRemoved(cell))
+      .toSorted((a, b) => compareCellPlaces(a, b) || compareCells(b, a))
+    const distinct = cells.filter(
+      (cell, index) => index === 0 || compareCellPlaces(cells[index - 1] as Cell, cell) !== 0,
+    )
     return { isStatic, clustering: NO_CLUSTERING, marker, deletion: null, complexDeletions, cells: distinct }
   }
 }
@@ -84,5 +116,9 @@ export class RowDraft {
 /** A microsecond before the statement's own time. */
 export function deletionBefore({ timestampHigh, timestampLow, nowSeconds }: WriteTime): Deletion {
   const borrows = timestampLow === 0
-  return { timestampHigh: borrows ? timestampHigh - 1 : timestampHigh, timestampLow: borrows ? 0xffffffff : timestampLow - 1, localDeletionTime: nowSeconds }
+  return {
+    timestampHigh: borrows ? timestampHigh - 1 : timestampHigh,
+    timestampLow: borrows ? 0xffffffff : timestampLow - 1,
+    localDeletionTime: nowSeconds,
+  }
 }

@@ -59,7 +59,13 @@ export class SimpleWrite {
   /** Where keys of several columns are put together. */
   #keyBuffer = NOTHING
 
-  private constructor(table: TableSchema, marksRow: boolean, key: readonly CompiledTerm[], clustering: readonly CompiledTerm[], operations: readonly Operation[]) {
+  private constructor(
+    table: TableSchema,
+    marksRow: boolean,
+    key: readonly CompiledTerm[],
+    clustering: readonly CompiledTerm[],
+    operations: readonly Operation[],
+  ) {
     this.#table = table
     this.#marksRow = marksRow
     this.#neverEmpty = neverEmptyClustering(table)
@@ -71,14 +77,26 @@ export class SimpleWrite {
     this.#statics = statics.length === 0 ? null : columnsOf(statics)
     this.#regulars = writesRow ? columnsOf(regulars) : null
     const terms = [...key, ...clustering, ...operations.map(({ simple }) => simple as CompiledTerm)]
-    this.#checks = terms.filter(({ marker }) => marker >= 0).map(({ marker, receiver: { type } }) => (
-      { marker, operations: operationsOf(type), form: canonicalFormOf(type, table.descriptor.keepsVectors) }))
+    this.#checks = terms
+      .filter(({ marker }) => marker >= 0)
+      .map(({ marker, receiver: { type } }) => ({
+        marker,
+        operations: operationsOf(type),
+        form: canonicalFormOf(type, table.descriptor.keepsVectors),
+      }))
   }
 
   /** Null when the statement has not the simple form. REQUIRES: the timestamp is the request's and nothing expires. */
-  static of(table: TableSchema, target: WriteTarget, operations: readonly Operation[], marksRow: boolean): SimpleWrite | null {
+  static of(
+    table: TableSchema,
+    target: WriteTarget,
+    operations: readonly Operation[],
+    marksRow: boolean,
+  ): SimpleWrite | null {
     const key = simpleTerms(target.keys.map((restriction) => (restriction.kind === "eq" ? restriction.term : null)))
-    const clustering = simpleTerms(target.clustering.map((restriction) => (restriction.kind === "eq" ? restriction.term : null)))
+    const clustering = simpleTerms(
+      target.clustering.map((restriction) => (restriction.kind === "eq" ? restriction.term : null)),
+    )
     const content = simpleTerms(operations.map(({ simple }) => simple))
     if (key === null || clustering === null || content === null) return null
     // Of a compact table, without its last columns.
@@ -126,7 +144,8 @@ export class SimpleWrite {
 
   #checkClustering(values: BoundValues): void {
     let size = 0
-    for (let index = 0; index < this.#clustering.length; index++) size += 4 + sizeOf(this.#clustering[index] as Source, values)
+    for (let index = 0; index < this.#clustering.length; index++)
+      size += 4 + sizeOf(this.#clustering[index] as Source, values)
     if (size === 4 && this.#neverEmpty !== null) throw emptyClustering(this.#neverEmpty)
     checkClusteringSize(size, this.#clustering.length)
   }
@@ -148,7 +167,11 @@ export class SimpleWrite {
     const sources = this.#key
     let size = 0
     for (let index = 0; index < sources.length; index++) size += 3 + sizeOf(sources[index] as Source, values)
-    if (size > MAX_KEY_SIZE) throw keyTooLong(size, sources.map((source) => sizeOf(source, values)))
+    if (size > MAX_KEY_SIZE)
+      throw keyTooLong(
+        size,
+        sources.map((source) => sizeOf(source, values)),
+      )
     if (this.#keyBuffer.length < size) this.#keyBuffer = Buffer.allocUnsafe(Math.max(256, size))
     const key = this.#keyBuffer
     let at = 0
@@ -173,7 +196,9 @@ function isFormed(form: ToCanonicalForm, bytes: Buffer): boolean {
 
 /** Null when one is missing, is null, or is known only when it is asked. */
 function simpleTerms(terms: readonly (CompiledTerm | null)[]): readonly CompiledTerm[] | null {
-  const simple = terms.filter((term) => term !== null && (term.marker >= 0 || (term.constant !== undefined && term.constant !== null)))
+  const simple = terms.filter(
+    (term) => term !== null && (term.marker >= 0 || (term.constant !== undefined && term.constant !== null)),
+  )
   return simple.length === terms.length ? (simple as CompiledTerm[]) : null
 }
 
@@ -186,7 +211,11 @@ function columnsOf(operations: readonly Operation[]): Columns {
   const sources = sorted.map(({ simple }) => sourceOf(simple as CompiledTerm))
   const first = sources[0]?.marker ?? -1
   const isRun = sources.length > 1 && first >= 0 && sources.every(({ marker }, index) => marker === first + index)
-  return { header: encodeColumnsHeader(sorted.map(({ column }) => column.id)), sources, firstMarker: isRun ? first : -1 }
+  return {
+    header: encodeColumnsHeader(sorted.map(({ column }) => column.id)),
+    sources,
+    firstMarker: isRun ? first : -1,
+  }
 }
 
 function sizeOf(source: Source, values: BoundValues): number {
@@ -199,7 +228,11 @@ function writeColumns(writer: MutationWriter, columns: Columns, values: BoundVal
   const last = first + columns.sources.length - 1
   // A row's values have the form they have in the frame. One copy of five values costs 0.3 us less than five copies.
   if (first >= 0 && lieTogether(values, first, last)) {
-    writer.values(values.buffer, (values.offsets[first] as number) - 4, (values.offsets[last] as number) + (values.lengths[last] as number))
+    writer.values(
+      values.buffer,
+      (values.offsets[first] as number) - 4,
+      (values.offsets[last] as number) + (values.lengths[last] as number),
+    )
   } else writeValues(writer, columns.sources, values)
   writer.endRow()
 }

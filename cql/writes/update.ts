@@ -21,17 +21,33 @@ export function compileUpdate(statement: UpdateStatement, compileContext: Compil
     return compileAssignment(assignment, table, context)
   })
   const target = compileWriteWhere(table, statement.where, "UPDATE", context)
-  const conditions = compileConditions(table, statement.ifExists, statement.conditions, attributes.hasTimestamp, context)
+  const conditions = compileConditions(
+    table,
+    statement.ifExists,
+    statement.conditions,
+    attributes.hasTimestamp,
+    context,
+  )
   checkClustering(table, target, operations, conditions)
   const simple = attributes.areDefaults ? SimpleWrite.of(table, target, operations, false) : null
-  return new ModificationPlan({ table, target, attributes, operations, marksRows: false, deletes: false, simple, conditions }, compileContext.variables)
+  return new ModificationPlan(
+    { table, target, attributes, operations, marksRows: false, deletes: false, simple, conditions },
+    compileContext.variables,
+  )
 }
 
-function checkClustering(table: TableSchema, target: WriteTarget, operations: readonly Operation[], conditions: Conditions | null): void {
+function checkClustering(
+  table: TableSchema,
+  target: WriteTarget,
+  operations: readonly Operation[],
+  conditions: Conditions | null,
+): void {
   if (table.clustering.length === 0) return
   const onlyStatics = operations.every(({ column }) => column.kind === "static") && onlyStaticConditions(conditions)
   if (onlyStatics && target.clustering.length > 0) {
-    throw new InvalidRequestError("Invalid restrictions on clustering columns since the UPDATE statement modifies only static columns")
+    throw new InvalidRequestError(
+      "Invalid restrictions on clustering columns since the UPDATE statement modifies only static columns",
+    )
   }
   if (target.clustering.some(({ kind }) => kind === "slice")) {
     throw new InvalidRequestError("Slice restrictions are not supported on the clustering columns in UPDATE statements")

@@ -31,11 +31,20 @@ export class WriteAttributes {
   readonly #defaultTtlSeconds: number
 
   constructor(using: UsingClause, table: TableSchema, context: TermContext) {
-    const receiver = (name: string, type: "bigint" | "int") => ({ keyspace: table.keyspace, table: table.name, name, type: nativeType(type) })
-    this.#timestamp = using.timestamp === null ? null : compileTerm(using.timestamp, receiver("[timestamp]", "bigint"), context)
-    this.#timeToLive = using.timeToLive === null ? null : compileTerm(using.timeToLive, receiver("[ttl]", "int"), context)
-    if (isCounterTable(table) && using.timestamp !== null) throw new InvalidRequestError("Cannot provide custom timestamp for counter updates")
-    if (isCounterTable(table) && using.timeToLive !== null) throw new InvalidRequestError("Cannot provide custom TTL for counter updates")
+    const receiver = (name: string, type: "bigint" | "int") => ({
+      keyspace: table.keyspace,
+      table: table.name,
+      name,
+      type: nativeType(type),
+    })
+    this.#timestamp =
+      using.timestamp === null ? null : compileTerm(using.timestamp, receiver("[timestamp]", "bigint"), context)
+    this.#timeToLive =
+      using.timeToLive === null ? null : compileTerm(using.timeToLive, receiver("[ttl]", "int"), context)
+    if (isCounterTable(table) && using.timestamp !== null)
+      throw new InvalidRequestError("Cannot provide custom timestamp for counter updates")
+    if (isCounterTable(table) && using.timeToLive !== null)
+      throw new InvalidRequestError("Cannot provide custom TTL for counter updates")
     this.#defaultTtlSeconds = table.options.defaultTimeToLive
   }
 
@@ -80,7 +89,8 @@ export class WriteAttributes {
     if (bytes === null || bytes.length === 0) return 0
     const seconds = bytes.readInt32BE(0)
     if (seconds < 0) throw new InvalidRequestError(`A TTL must be greater or equal to 0, but was ${seconds}`)
-    if (seconds > MAX_TTL_SECONDS) throw new InvalidRequestError(`ttl is too large. requested (${seconds}) maximum (${MAX_TTL_SECONDS})`)
+    if (seconds > MAX_TTL_SECONDS)
+      throw new InvalidRequestError(`ttl is too large. requested (${seconds}) maximum (${MAX_TTL_SECONDS})`)
     return seconds
   }
 }

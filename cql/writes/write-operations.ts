@@ -49,13 +49,21 @@ export function compileSet(column: ColumnSchema, value: Term, table: TableSchema
 
 export function setOperation(column: ColumnSchema, term: CompiledTerm, context: TermContext): Operation {
   const { id, type } = column
-  if (isCounterType(type)) throw new InvalidRequestError(`Cannot set the value of counter column ${column.name} (counters can only be incremented/decremented, not set)`)
-  if (!isMultiCell(type)) return operation(column, term, (row, bytes) => (bytes === null ? row.remove(id, null) : row.put(id, null, bytes)))
+  if (isCounterType(type))
+    throw new InvalidRequestError(
+      `Cannot set the value of counter column ${column.name} (counters can only be incremented/decremented, not set)`,
+    )
+  if (!isMultiCell(type))
+    return operation(column, term, (row, bytes) => (bytes === null ? row.remove(id, null) : row.put(id, null, bytes)))
   const paths = listPathsOf(context.functions)
-  return { column, simple: null, apply: whenSet(term, (row, bytes) => {
-    row.clearBefore(id)
-    if (bytes !== null) putElements(row, id, type, bytes, paths)
-  }) }
+  return {
+    column,
+    simple: null,
+    apply: whenSet(term, (row, bytes) => {
+      row.clearBefore(id)
+      if (bytes !== null) putElements(row, id, type, bytes, paths)
+    }),
+  }
 }
 
 type Change = (row: RowDraft, bytes: Buffer | null) => void
@@ -109,32 +117,51 @@ function fieldPath(index: number): Buffer {
 /** `column = column + value`. */
 function compileAdd(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   const { id, type } = column
-  if (isCounterType(type)) return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), 1n)
+  if (isCounterType(type))
+    return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), 1n)
   requireCollection(column, `${column.name} = ${column.name} + ${termText(value)}`, "counter")
   const term = compileTerm(value, columnReceiver(table, column), context)
   const paths = listPathsOf(context.functions)
-  return { column, simple: null, apply: whenSet(term, (row, bytes) => {
-    if (bytes !== null) putElements(row, id, type, bytes, paths)
-  }) }
+  return {
+    column,
+    simple: null,
+    apply: whenSet(term, (row, bytes) => {
+      if (bytes !== null) putElements(row, id, type, bytes, paths)
+    }),
+  }
 }
 
 /** `column = column - value`: elements of a set, keys of a map. */
 function compileSubtract(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   const { id, type } = column
   const text = `${column.name} = ${column.name} - ${termText(value)}`
-  if (isCounterType(type)) return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), -1n)
+  if (isCounterType(type))
+    return counterOperation(column, compileTerm(value, columnReceiver(table, column), context), -1n)
   requireCollection(column, text, "counter")
   const receiver = columnReceiver(table, column)
-  if (type.kind === "map" && value.kind !== "set" && value.kind !== "marker" && value.kind !== "null" && !isEmptyBraces(value)) {
+  if (
+    type.kind === "map" &&
+    value.kind !== "set" &&
+    value.kind !== "marker" &&
+    value.kind !== "null" &&
+    !isEmptyBraces(value)
+  ) {
     throw new InvalidRequestError(`Value for a map substraction has to be a set, but was: '${termText(value)}'`)
   }
   if (type.kind === "list") return compileListSubtraction(column, compileTerm(value, receiver, context))
-  const elements = type.kind === "map" ? pseudoReceiver(receiver, receiver.name, { kind: "set", element: type.key, frozen: false }) : receiver
+  const elements =
+    type.kind === "map"
+      ? pseudoReceiver(receiver, receiver.name, { kind: "set", element: type.key, frozen: false })
+      : receiver
   const term = compileTerm(value, elements, context)
-  return { column, simple: null, apply: whenSet(term, (row, bytes) => {
-    if (bytes === null) return
-    for (const element of unpackCollection(bytes)) row.remove(id, element)
-  }) }
+  return {
+    column,
+    simple: null,
+    apply: whenSet(term, (row, bytes) => {
+      if (bytes === null) return
+      for (const element of unpackCollection(bytes)) row.remove(id, element)
+    }),
+  }
 }
 
 function isEmptyBraces(value: Term): boolean {
@@ -145,19 +172,32 @@ function isEmptyBraces(value: Term): boolean {
 function compilePrepend(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   // Cassandra writes a minus here.
   const text = `${column.name} = ${termText(value)} - ${column.name}`
-  if (column.type.kind !== "list") throw new InvalidRequestError(`Invalid operation (${text}) for non list column ${column.name}`)
-  if (!isMultiCell(column.type)) throw new InvalidRequestError(`Invalid operation (${text}) for frozen list column ${column.name}`)
+  if (column.type.kind !== "list")
+    throw new InvalidRequestError(`Invalid operation (${text}) for non list column ${column.name}`)
+  if (!isMultiCell(column.type))
+    throw new InvalidRequestError(`Invalid operation (${text}) for frozen list column ${column.name}`)
   const term = compileTerm(value, columnReceiver(table, column), context)
   const paths = listPathsOf(context.functions)
-  return { column, simple: null, apply: whenSet(term, (row, bytes) => {
-    if (bytes === null) return
-    // The last element gets its place first: the one before it goes in front of it.
-    for (const element of unpackCollection(bytes).reverse()) row.put(column.id, (row.time.listPaths ?? paths).prepend(), element)
-  }) }
+  return {
+    column,
+    simple: null,
+    apply: whenSet(term, (row, bytes) => {
+      if (bytes === null) return
+      // The last element gets its place first: the one before it goes in front of it.
+      for (const element of unpackCollection(bytes).reverse())
+        row.put(column.id, (row.time.listPaths ?? paths).prepend(), element)
+    }),
+  }
 }
 
 /** `column[key] = value`. */
-function compileSetElement(column: ColumnSchema, key: Term, value: Term, table: TableSchema, context: TermContext): Operation {
+function compileSetElement(
+  column: ColumnSchema,
+  key: Term,
+  value: Term,
+  table: TableSchema,
+  context: TermContext,
+): Operation {
   const { type } = column
   const text = `${column.name}[${termText(key)}] = ${termText(value)}`
   requireCollection(column, text, "collection")
@@ -166,13 +206,17 @@ function compileSetElement(column: ColumnSchema, key: Term, value: Term, table: 
   const receiver = columnReceiver(table, column)
   const keyTerm = compileTerm(key, pseudoReceiver(receiver, `key(${column.name})`, type.key), context)
   const term = compileTerm(value, pseudoReceiver(receiver, `value(${column.name})`, type.value), context)
-  return { column, simple: null, apply: (row, values) => {
-    const path = mapKey(keyTerm, values)
-    const bytes = term.value(values)
-    if (bytes === UNSET) return
-    if (bytes === null) row.remove(column.id, path)
-    else row.put(column.id, path, bytes)
-  } }
+  return {
+    column,
+    simple: null,
+    apply: (row, values) => {
+      const path = mapKey(keyTerm, values)
+      const bytes = term.value(values)
+      if (bytes === UNSET) return
+      if (bytes === null) row.remove(column.id, path)
+      else row.put(column.id, path, bytes)
+    },
+  }
 }
 
 function mapKey(term: CompiledTerm, values: BoundValues, noun = "map key"): Buffer {
@@ -183,16 +227,33 @@ function mapKey(term: CompiledTerm, values: BoundValues, noun = "map key"): Buff
 }
 
 /** `column.field = value`. */
-function compileSetField(column: ColumnSchema, field: string, value: Term, table: TableSchema, context: TermContext): Operation {
+function compileSetField(
+  column: ColumnSchema,
+  field: string,
+  value: Term,
+  table: TableSchema,
+  context: TermContext,
+): Operation {
   const text = `${column.name}.${field} = ${termText(value)}`
   const { type } = column
-  if (type.kind !== "udt") throw new InvalidRequestError(`Invalid operation (${text}) for non-UDT column ${column.name}`)
+  if (type.kind !== "udt")
+    throw new InvalidRequestError(`Invalid operation (${text}) for non-UDT column ${column.name}`)
   if (type.frozen) throw new InvalidRequestError(`Invalid operation (${text}) for frozen UDT column ${column.name}`)
   const index = fieldPosition(column, type, field)
   const fieldType = type.fields[index]?.type as CqlType
-  const term = compileTerm(value, pseudoReceiver(columnReceiver(table, column), `${column.name}.${field}`, fieldType), context)
+  const term = compileTerm(
+    value,
+    pseudoReceiver(columnReceiver(table, column), `${column.name}.${field}`, fieldType),
+    context,
+  )
   const path = fieldPath(index)
-  return { column, simple: null, apply: whenSet(term, (row, bytes) => (bytes === null ? row.remove(column.id, path) : row.put(column.id, path, bytes))) }
+  return {
+    column,
+    simple: null,
+    apply: whenSet(term, (row, bytes) =>
+      bytes === null ? row.remove(column.id, path) : row.put(column.id, path, bytes),
+    ),
+  }
 }
 
 function fieldPosition(column: ColumnSchema, type: UdtType, field: string): number {
@@ -208,8 +269,10 @@ function requireCollection(column: ColumnSchema, text: string, wanted: "counter"
   if (!isCollection && (type.kind === "tuple" || type.kind === "udt") && wanted === "counter") {
     throw new InvalidRequestError(`Invalid operation (${text}) for tuple column ${column.name}`)
   }
-  if (!isCollection) throw new InvalidRequestError(`Invalid operation (${text}) for non ${wanted} column ${column.name}`)
-  if (!isMultiCell(type)) throw new InvalidRequestError(`Invalid operation (${text}) for frozen collection column ${column.name}`)
+  if (!isCollection)
+    throw new InvalidRequestError(`Invalid operation (${text}) for non ${wanted} column ${column.name}`)
+  if (!isMultiCell(type))
+    throw new InvalidRequestError(`Invalid operation (${text}) for frozen collection column ${column.name}`)
 }
 
 /** DELETE of a column, an element or a field. */
@@ -217,7 +280,12 @@ export function compileDeletion(target: DeleteTarget, table: TableSchema, contex
   const column = findColumn(table, target.column)
   switch (target.kind) {
     case "column":
-      return { column, simple: null, apply: (row) => (isMultiCell(column.type) || isCounterType(column.type) ? row.clear(column.id) : row.remove(column.id, null)) }
+      return {
+        column,
+        simple: null,
+        apply: (row) =>
+          isMultiCell(column.type) || isCounterType(column.type) ? row.clear(column.id) : row.remove(column.id, null),
+      }
     case "element":
       return compileElementDeletion(column, target.key, table, context)
     case "field":
@@ -227,18 +295,29 @@ export function compileDeletion(target: DeleteTarget, table: TableSchema, contex
 
 function compileElementDeletion(column: ColumnSchema, key: Term, table: TableSchema, context: TermContext): Operation {
   const { type } = column
-  if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map") throw new InvalidRequestError(`Invalid deletion operation for non collection column ${column.name}`)
-  if (type.frozen) throw new InvalidRequestError(`Invalid deletion operation for frozen collection column ${column.name}`)
+  if (type.kind !== "list" && type.kind !== "set" && type.kind !== "map")
+    throw new InvalidRequestError(`Invalid deletion operation for non collection column ${column.name}`)
+  if (type.frozen)
+    throw new InvalidRequestError(`Invalid deletion operation for frozen collection column ${column.name}`)
   if (type.kind === "list") return compileListElementDeletion(column, key, columnReceiver(table, column), context)
   const receiver = columnReceiver(table, column)
-  const part = type.kind === "map" ? pseudoReceiver(receiver, `key(${column.name})`, type.key) : pseudoReceiver(receiver, `value(${column.name})`, type.element)
+  const part =
+    type.kind === "map"
+      ? pseudoReceiver(receiver, `key(${column.name})`, type.key)
+      : pseudoReceiver(receiver, `value(${column.name})`, type.element)
   const term = compileTerm(key, part, context)
-  return { column, simple: null, apply: (row, values) => row.remove(column.id, mapKey(term, values, type.kind === "map" ? "map key" : "set element")) }
+  return {
+    column,
+    simple: null,
+    apply: (row, values) =>
+      row.remove(column.id, mapKey(term, values, type.kind === "map" ? "map key" : "set element")),
+  }
 }
 
 function compileFieldDeletion(column: ColumnSchema, field: string): Operation {
   const { type } = column
-  if (type.kind !== "udt") throw new InvalidRequestError(`Invalid field deletion operation for non-UDT column ${column.name}`)
+  if (type.kind !== "udt")
+    throw new InvalidRequestError(`Invalid field deletion operation for non-UDT column ${column.name}`)
   if (type.frozen) throw new InvalidRequestError(`Frozen UDT column ${column.name} does not support field deletions`)
   const path = fieldPath(fieldPosition(column, type, field))
   return { column, simple: null, apply: (row) => row.remove(column.id, path) }

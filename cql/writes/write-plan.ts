@@ -126,8 +126,14 @@ export class ModificationPlan implements WritePlan {
     const { table, attributes, deletes } = this.definition
     const time = attributes.resolve(values, context)
     const keys = this.#keys(values)
-    const shared = deletes ? this.#deletion(values, time) : this.readsFirst ? null : this.#rows(values, time, null, keys.length)
-    const contents = keys.map((key) => (this.readsFirst ? this.#rows(values, time, existing(key), keys.length) : shared))
+    const shared = deletes
+      ? this.#deletion(values, time)
+      : this.readsFirst
+        ? null
+        : this.#rows(values, time, null, keys.length)
+    const contents = keys.map((key) =>
+      this.readsFirst ? this.#rows(values, time, existing(key), keys.length) : shared,
+    )
     let count = 0
     keys.forEach((key, index) => {
       const content = contents[index] ?? null
@@ -145,19 +151,31 @@ export class ModificationPlan implements WritePlan {
   #keys(values: BoundValues): Buffer[] {
     const { table, target } = this.definition
     const keys = boundKeys(target.keys, null, values)
-    if (keys.length > 1) checkProduct(keys.length, boundSlices(table, target.clustering, values, false)?.length ?? 1, "primary key")
+    if (keys.length > 1)
+      checkProduct(keys.length, boundSlices(table, target.clustering, values, false)?.length ?? 1, "primary key")
     return keys
   }
 
   /** The rows that the operations change in one of `partitions`; null when they change nothing. */
-  #rows(values: BoundValues, time: WriteTime, existing: ExistingRows | null, partitions: number): ((context: EncodeContext) => void) | null {
+  #rows(
+    values: BoundValues,
+    time: WriteTime,
+    existing: ExistingRows | null,
+    partitions: number,
+  ): ((context: EncodeContext) => void) | null {
     const { table, operations } = this.definition
     const statics = this.#staticDraft(values, time, existing?.statics ?? null)
     const staticRow = statics.isEmpty ? null : statics.build(true, null)
     const regulars = operations.filter(({ column }) => column.kind !== "static")
     const rows: Row[] = []
-    if (existing === null) pushAll(rows, this.#regularRows(regulars, this.#writesRows(regulars) ? this.clusterings(values) : [], values, time, null))
-    else for (const clustering of this.clusterings(values)) pushAll(rows, this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
+    if (existing === null)
+      pushAll(
+        rows,
+        this.#regularRows(regulars, this.#writesRows(regulars) ? this.clusterings(values) : [], values, time, null),
+      )
+    else
+      for (const clustering of this.clusterings(values))
+        pushAll(rows, this.#regularRows(regulars, [clustering], values, time, existing.at(clustering)))
     if (table.clustering.length > 0 && rows.length === 0) this.clusterings(values)
     if (staticRow === null && rows.length === 0) return null
     checkCopies(staticRow, partitions)
@@ -186,7 +204,13 @@ export class ModificationPlan implements WritePlan {
   }
 
   /** The same content at each clustering; none when nothing is changed. */
-  #regularRows(operations: readonly Operation[], clusterings: readonly Uint8Array[], values: BoundValues, time: WriteTime, existing: ExistingRow | null): Row[] {
+  #regularRows(
+    operations: readonly Operation[],
+    clusterings: readonly Uint8Array[],
+    values: BoundValues,
+    time: WriteTime,
+    existing: ExistingRow | null,
+  ): Row[] {
     const { marksRows } = this.definition
     const draft = new RowDraft(time)
     applyOperations(operations, draft, values, existing)
@@ -221,24 +245,47 @@ export class ModificationPlan implements WritePlan {
     const deletion = isEarlier ? deletionBefore(time) : new RowDraft(time).deletion()
     if (target.clustering.length === 0) return ({ writer }) => writer.partitionDeletion(deletion)
     if (this.namesRows) {
-      const row: Row = { isStatic: false, clustering: encodeClustering([]), marker: null, deletion, complexDeletions: [], cells: [] }
+      const row: Row = {
+        isStatic: false,
+        clustering: encodeClustering([]),
+        marker: null,
+        deletion,
+        complexDeletions: [],
+        cells: [],
+      }
       const rows = rowsAt(this.clusterings(values), row)
-      return rows.length === 0 ? null : ({ writer }) => { for (const item of rows) writer.row(item) }
+      return rows.length === 0
+        ? null
+        : ({ writer }) => {
+            for (const item of rows) writer.row(item)
+          }
     }
     const slices = boundSlices(table, target.clustering, values, false) ?? []
     for (const slice of slices) {
       checkedClustering(slice.start)
       checkedClustering(slice.end)
     }
-    return slices.length === 0 ? null : ({ writer }) => { for (const slice of slices) writer.rangeTombstone({ ...slice, deletion }) }
+    return slices.length === 0
+      ? null
+      : ({ writer }) => {
+          for (const slice of slices) writer.rangeTombstone({ ...slice, deletion })
+        }
   }
 }
 
 /** IN writes the same cells many times, and all of them are encoded before any size is known. */
 function checkCopies(row: Row | null, copies: number): void {
   if (row === null || copies < 2) return
-  const bytes = copies * row.cells.reduce((sum, { path, value }) => sum + CELL_OVERHEAD_BYTES + (path?.length ?? 0) + (value?.length ?? 0), 0)
-  if (bytes > MAX_COPIED_BYTES) throw new InvalidRequestError(`The statement writes about ${bytes} bytes to ${copies} rows; at most ${MAX_COPIED_BYTES} are allowed`)
+  const bytes =
+    copies *
+    row.cells.reduce(
+      (sum, { path, value }) => sum + CELL_OVERHEAD_BYTES + (path?.length ?? 0) + (value?.length ?? 0),
+      0,
+    )
+  if (bytes > MAX_COPIED_BYTES)
+    throw new InvalidRequestError(
+      `The statement writes about ${bytes} bytes to ${copies} rows; at most ${MAX_COPIED_BYTES} are allowed`,
+    )
 }
 
 function rowsAt(clusterings: readonly Uint8Array[], row: Row): Row[] {

@@ -24,8 +24,10 @@ export function findWritableTable(name: TableName, context: CompileContext): Tab
 }
 
 export function refuseReadOnly(table: TableSchema, what: "Modification" | "Truncation"): void {
-  if (READ_ONLY_KEYSPACES.has(table.keyspace)) throw new RequestError(ERROR_CODE.unauthorized, `${table.keyspace} keyspace is not user-modifiable.`)
-  if (table.kind === "virtual") throw new InvalidRequestError(`${what} is not supported by table ${table.keyspace}.${table.name}`)
+  if (READ_ONLY_KEYSPACES.has(table.keyspace))
+    throw new RequestError(ERROR_CODE.unauthorized, `${table.keyspace} keyspace is not user-modifiable.`)
+  if (table.kind === "virtual")
+    throw new InvalidRequestError(`${what} is not supported by table ${table.keyspace}.${table.name}`)
 }
 
 /** The column of that name. */

@@ -34,16 +34,29 @@ export function namesRows(table: TableSchema, target: WriteTarget): boolean {
 }
 
 /** `statement` is UPDATE or DELETE, for messages. Throws InvalidRequestError. */
-export function compileWriteWhere(table: TableSchema, relations: readonly Relation[], statement: string, context: TermContext): WriteTarget {
+export function compileWriteWhere(
+  table: TableSchema,
+  relations: readonly Relation[],
+  statement: string,
+  context: TermContext,
+): WriteTarget {
   const contains = relations.find((relation) => relation.kind === "contains")
-  if (contains !== undefined) throw new InvalidRequestError(`Cannot use ${statement} with ${contains.key ? "CONTAINS KEY" : "CONTAINS"}`)
+  if (contains !== undefined)
+    throw new InvalidRequestError(`Cannot use ${statement} with ${contains.key ? "CONTAINS KEY" : "CONTAINS"}`)
   // Filtering is allowed here so that it is told apart below in the words that belong to writes.
   const where = compileWhere(table, relations, { allowFiltering: true, forWrite: true }, context)
-  if (where.token !== null) throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${statement} statements`)
+  if (where.token !== null)
+    throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${statement} statements`)
   if (where.keys === null) refuseKeys(table, where.filters, statement)
   const others = [...where.filters.flatMap(({ columns }) => columns), ...where.conditions.map(({ column }) => column)]
   const nonKey = others.filter(({ kind }) => kind === "regular" || kind === "static")
-  if (nonKey.length > 0) throw new InvalidRequestError(`Non PRIMARY KEY columns found in where clause: ${nonKey.map(({ name }) => name).sort().join(", ")} `)
+  if (nonKey.length > 0)
+    throw new InvalidRequestError(
+      `Non PRIMARY KEY columns found in where clause: ${nonKey
+        .map(({ name }) => name)
+        .sort()
+        .join(", ")} `,
+    )
   const gap = others.find(({ kind }) => kind === "clustering")
   if (gap !== undefined) refuseGap(table, gap, where.clustering)
   return { keys: where.keys, clustering: where.clustering }
@@ -52,17 +65,24 @@ export function compileWriteWhere(table: TableSchema, relations: readonly Relati
 function refuseKeys(table: TableSchema, filters: readonly Restriction[], statement: string): never {
   const filtered = new Set(filters.flatMap(({ columns }) => columns))
   const missing = table.partitionKey.filter((column) => !filtered.has(column))
-  if (missing.length > 0) throw new InvalidRequestError(`Some partition key parts are missing: ${missing.map(({ name }) => name).join(", ")}`)
-  throw new InvalidRequestError(`Only EQ and IN relation are supported on the partition key (unless you use the token() function) for ${statement} statements`)
+  if (missing.length > 0)
+    throw new InvalidRequestError(`Some partition key parts are missing: ${missing.map(({ name }) => name).join(", ")}`)
+  throw new InvalidRequestError(
+    `Only EQ and IN relation are supported on the partition key (unless you use the token() function) for ${statement} statements`,
+  )
 }
 
 function refuseGap(table: TableSchema, column: ColumnSchema, prefix: readonly Restriction[]): never {
   const last = prefix.at(-1)
   if (last?.kind === "slice") {
     const before = last.columns[0] as ColumnSchema
-    throw new InvalidRequestError(`Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`)
+    throw new InvalidRequestError(
+      `Clustering column "${column.name}" cannot be restricted (preceding column "${before.name}" is restricted by a non-EQ relation)`,
+    )
   }
   const restricted = prefix.reduce((count, { columns }) => count + columns.length, 0)
   const expected = table.clustering[restricted] as ColumnSchema
-  throw new InvalidRequestError(`PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`)
+  throw new InvalidRequestError(
+    `PRIMARY KEY column "${column.name}" cannot be restricted as preceding column "${expected.name}" is not restricted`,
+  )
 }

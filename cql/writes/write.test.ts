@@ -30,7 +30,10 @@ import { ModificationPlan } from "./write-plan.ts"
 const FILE = new URL("testdata/writes.txt", import.meta.url)
 const NOW_SECONDS = 1_700_000_000
 /** Stands still: what needs later times must make them itself. */
-const FUNCTIONS: FunctionContext = { nowMicros: () => NOW_SECONDS * 1_000_000, randomBytes: (count) => Buffer.alloc(count, 0x55) }
+const FUNCTIONS: FunctionContext = {
+  nowMicros: () => NOW_SECONDS * 1_000_000,
+  randomBytes: (count) => Buffer.alloc(count, 0x55),
+}
 
 const TABLES = [
   "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -60,12 +63,20 @@ function contextOf(writer: MutationWriter): EncodeContext {
 
 /** Values given as terms of CQL, for the statement's variables; `unset` too. */
 function bind(texts: readonly string[], variables: readonly ColumnSpecification[]): BoundValues {
-  return boundValues(texts.map((text, index) => {
-    if (text === "unset") return undefined
-    const term = (parseStatement(`INSERT INTO t (a) VALUES (${text})`) as InsertStatement).values[0] as Term
-    const variable = variables[index] as ColumnSpecification
-    return compileTerm(term, variable, { schema, keyspace: "ks", variables: new BindVariables(), functions: FUNCTIONS, table: null }).value(NO_VALUES) as Buffer | null
-  }))
+  return boundValues(
+    texts.map((text, index) => {
+      if (text === "unset") return undefined
+      const term = (parseStatement(`INSERT INTO t (a) VALUES (${text})`) as InsertStatement).values[0] as Term
+      const variable = variables[index] as ColumnSpecification
+      return compileTerm(term, variable, {
+        schema,
+        keyspace: "ks",
+        variables: new BindVariables(),
+        functions: FUNCTIONS,
+        table: null,
+      }).value(NO_VALUES) as Buffer | null
+    }),
+  )
 }
 
 /** `undefined` is unset. The buffer starts with bytes of something else, as a frame does. */
@@ -78,14 +89,21 @@ function boundValues(values: readonly (Buffer | null | undefined)[]): BoundValue
   }
   const lengths = values.map((value) => (value === undefined ? -2 : value === null ? -1 : value.length))
   const buffer = Buffer.concat([Buffer.alloc(7, 0xee), ...values.map((value) => value ?? Buffer.alloc(0))])
-  return { buffer, count: values.length, offsets: Int32Array.from(offsets), lengths: Int32Array.from(lengths), names: null }
+  return {
+    buffer,
+    count: values.length,
+    offsets: Int32Array.from(offsets),
+    lengths: Int32Array.from(lengths),
+    names: null,
+  }
 }
 
 function encode(prepared: Prepared, values: BoundValues): Buffer[] {
   const writer = new MutationWriter()
   const count = (prepared.plan as WritePlan | BatchPlan).encode(values, contextOf(writer))
   const mutations: Buffer[] = []
-  for (let at = 0; at < writer.out.length; at += writer.out.buffer.readUInt32BE(at)) mutations.push(Buffer.from(writer.out.buffer.subarray(at, at + writer.out.buffer.readUInt32BE(at))))
+  for (let at = 0; at < writer.out.length; at += writer.out.buffer.readUInt32BE(at))
+    mutations.push(Buffer.from(writer.out.buffer.subarray(at, at + writer.out.buffer.readUInt32BE(at))))
   expect(mutations.length).toBe(count)
   return mutations
 }
@@ -97,7 +115,8 @@ function valueText(column: Pick<ColumnSchema, "type">, bytes: Uint8Array): strin
     if (Buffer.isBuffer(value)) return "0x" + value.toString("hex")
     if (Array.isArray(value)) return value.map(plain)
     if (typeof value === "number" && !Number.isFinite(value)) return String(value)
-    if (typeof value === "object" && value !== null) return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, plain(item)]))
+    if (typeof value === "object" && value !== null)
+      return Object.fromEntries(Object.entries(value).map(([name, item]) => [name, plain(item)]))
     return value
   }
   return JSON.stringify(plain(decodeValue(column.type, Buffer.from(bytes))))
@@ -117,7 +136,13 @@ function cellText(table: TableSchema, cell: Cell): string {
   const stamp = timeText(cell.timestampHigh, cell.timestampLow)
   if (cell.kind === CELL_KIND.tombstone) return `${place} deleted at ${seconds(cell.expiresAt)}${stamp}`
   const { type } = column
-  const valueType = !isMultiCell(type) ? type : type.kind === "list" ? type.element : type.kind === "map" ? type.value : null
+  const valueType = !isMultiCell(type)
+    ? type
+    : type.kind === "list"
+      ? type.element
+      : type.kind === "map"
+        ? type.value
+        : null
   const value = Buffer.from(cell.value as Uint8Array)
   const text = valueType === null ? "0x" + value.toString("hex") : valueText({ type: valueType }, value)
   return `${place} = ${text}${cell.kind === CELL_KIND.expiring ? ` for ${cell.ttlSeconds} until ${seconds(cell.expiresAt)}` : ""}${stamp}`
@@ -126,19 +151,29 @@ function cellText(table: TableSchema, cell: Cell): string {
 const seconds = (at: number): string => (at === NOW_SECONDS ? "now" : `now+${at - NOW_SECONDS}`)
 /** Nothing for the request's timestamp. */
 const timeText = (high: number, low: number): string => (high === 0 && low === 1000 ? "" : ` @${int64Text(high, low)}`)
-const deletionText = (deletion: Deletion): string => `deleted at ${seconds(deletion.localDeletionTime)}${timeText(deletion.timestampHigh, deletion.timestampLow)}`
+const deletionText = (deletion: Deletion): string =>
+  `deleted at ${seconds(deletion.localDeletionTime)}${timeText(deletion.timestampHigh, deletion.timestampLow)}`
 
 function clusteringText(table: TableSchema, clustering: Uint8Array): string {
-  return `(${decodeClustering(clustering).map((value, index) => valueText(table.clustering[index] as ColumnSchema, value)).join(", ")})`
+  return `(${decodeClustering(clustering)
+    .map((value, index) => valueText(table.clustering[index] as ColumnSchema, value))
+    .join(", ")})`
 }
 
 function rowText(table: TableSchema, row: Row, simple: boolean): string[] {
   const head = row.isStatic ? "static" : `row ${clusteringText(table, row.clustering)}`
   const { marker } = row
-  const marked = marker === null ? "" : marker.expiresAt === 0 ? ` marker${timeText(marker.timestampHigh, marker.timestampLow)}` : ` marker for ${marker.ttlSeconds} until ${seconds(marker.expiresAt)}`
+  const marked =
+    marker === null
+      ? ""
+      : marker.expiresAt === 0
+        ? ` marker${timeText(marker.timestampHigh, marker.timestampLow)}`
+        : ` marker for ${marker.ttlSeconds} until ${seconds(marker.expiresAt)}`
   return [
     `  ${head}${simple ? " simple" : ""}${marked}${row.deletion === null ? "" : " " + deletionText(row.deletion)}`,
-    ...row.complexDeletions.map(({ column, deletion }) => `    ${table.columnById[column]?.name} ${deletionText(deletion)}`),
+    ...row.complexDeletions.map(
+      ({ column, deletion }) => `    ${table.columnById[column]?.name} ${deletionText(deletion)}`,
+    ),
     ...row.cells.map((cell) => "    " + cellText(table, cell)),
   ]
 }
@@ -149,7 +184,9 @@ function mutationText(mutation: Buffer): string[] {
   visitMutation(new ByteReader(mutation), {
     update(id, deletion) {
       table = schema.tableById(id) as TableSchema
-      const key = partitionKeyValues(table, mutationKey(mutation)).map((value, index) => valueText(table?.partitionKey[index] as ColumnSchema, value))
+      const key = partitionKeyValues(table, mutationKey(mutation)).map((value, index) =>
+        valueText(table?.partitionKey[index] as ColumnSchema, value),
+      )
       lines.push(`${table.name} ${key.join(", ")}${deletion === null ? "" : " " + deletionText(deletion)}`)
     },
     item(bytes, from, to) {
@@ -157,7 +194,9 @@ function mutationText(mutation: Buffer): string[] {
       const reader = new ByteReader(bytes, from, to)
       if ((itemFlags(bytes, from) & FLAG.range) !== 0) {
         const { start, startInclusive, end, endInclusive, deletion } = decodeRangeTombstone(reader)
-        lines.push(`  range ${startInclusive ? "[" : "]"}${clusteringText(owner, start)}, ${clusteringText(owner, end)}${endInclusive ? "]" : "["} ${deletionText(deletion)}`)
+        lines.push(
+          `  range ${startInclusive ? "[" : "]"}${clusteringText(owner, start)}, ${clusteringText(owner, end)}${endInclusive ? "]" : "["} ${deletionText(deletion)}`,
+        )
         return
       }
       const row = decodeRow(reader)
@@ -175,10 +214,17 @@ function run(input: string): string {
   try {
     const prepared = compile(statement)
     const variables = prepared.bindVariables
-    const head = variables.length === 0 ? [] : [`variables ${variables.map(({ name }) => name).join(", ")}; key ${JSON.stringify(prepared.partitionKeyIndexes)}`]
+    const head =
+      variables.length === 0
+        ? []
+        : [
+            `variables ${variables.map(({ name }) => name).join(", ")}; key ${JSON.stringify(prepared.partitionKeyIndexes)}`,
+          ]
     const runs = (values.length === 0 ? [[]] : values).map((texts) => {
       const mutations = encode(prepared, bind(texts, variables))
-      return mutations.length === 0 ? "nothing" : mutations.map((mutation) => mutationText(mutation).join("\n")).join("\n")
+      return mutations.length === 0
+        ? "nothing"
+        : mutations.map((mutation) => mutationText(mutation).join("\n")).join("\n")
     })
     return [...head, ...runs].join("\n")
   } catch (error) {
@@ -189,14 +235,17 @@ function run(input: string): string {
 
 test("writes make the mutations of the golden file", () => {
   const golden = readFileSync(FILE, "utf8")
-  const text = golden.split(/\n\n+/).map((block) => {
-    const lines = block.trimEnd().split("\n")
-    const comments = lines.filter((line) => line.startsWith("#"))
-    const divider = lines.indexOf("----")
-    if (divider < 0) return lines.join("\n") + "\n"
-    const input = lines.slice(comments.length, divider).join("\n")
-    return [...comments, input, "----", run(input)].join("\n") + "\n"
-  }).join("\n")
+  const text = golden
+    .split(/\n\n+/)
+    .map((block) => {
+      const lines = block.trimEnd().split("\n")
+      const comments = lines.filter((line) => line.startsWith("#"))
+      const divider = lines.indexOf("----")
+      if (divider < 0) return lines.join("\n") + "\n"
+      const input = lines.slice(comments.length, divider).join("\n")
+      return [...comments, input, "----", run(input)].join("\n") + "\n"
+    })
+    .join("\n")
   if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(FILE, text)
   expect(text).toBe(readFileSync(FILE, "utf8"))
 })
@@ -227,11 +276,26 @@ describe("the simple form", () => {
     const other = general(prepared)
     const value = (variable: ColumnSpecification): fc.Arbitrary<Buffer | null | undefined> => {
       const { type } = variable
-      const present = type.kind === "native" && type.name === "int" ? fc.integer().map((number) => Buffer.from(Int32Array.of(number).buffer))
-        : type.kind === "native" ? fc.string({ maxLength: 20 }).map((string) => Buffer.from(string))
-        : type.kind === "list" ? fc.array(fc.nat(255), { maxLength: 3 }).map((items) => Buffer.concat([Buffer.from([0, 0, 0, items.length]), ...items.map((item) => Buffer.from([0, 0, 0, 4, 0, 0, 0, item]))]))
-        : fc.constant(Buffer.alloc(8))
-      return fc.oneof({ weight: 20, arbitrary: present }, { weight: 1, arbitrary: fc.constant(null) }, { weight: 1, arbitrary: fc.constant(undefined) })
+      const present =
+        type.kind === "native" && type.name === "int"
+          ? fc.integer().map((number) => Buffer.from(Int32Array.of(number).buffer))
+          : type.kind === "native"
+            ? fc.string({ maxLength: 20 }).map((string) => Buffer.from(string))
+            : type.kind === "list"
+              ? fc
+                  .array(fc.nat(255), { maxLength: 3 })
+                  .map((items) =>
+                    Buffer.concat([
+                      Buffer.from([0, 0, 0, items.length]),
+                      ...items.map((item) => Buffer.from([0, 0, 0, 4, 0, 0, 0, item])),
+                    ]),
+                  )
+              : fc.constant(Buffer.alloc(8))
+      return fc.oneof(
+        { weight: 20, arbitrary: present },
+        { weight: 1, arbitrary: fc.constant(null) },
+        { weight: 1, arbitrary: fc.constant(undefined) },
+      )
     }
     const outcome = (statement: Prepared, values: BoundValues): string[] => {
       try {
@@ -241,10 +305,13 @@ describe("the simple form", () => {
         return [error.message]
       }
     }
-    fc.assert(fc.property(fc.tuple(...prepared.bindVariables.map(value)), (values) => {
-      const bound = boundValues(values)
-      expect(outcome(prepared, bound)).toEqual(outcome(other, bound))
-    }), { seed: 5, numRuns: 200 })
+    fc.assert(
+      fc.property(fc.tuple(...prepared.bindVariables.map(value)), (values) => {
+        const bound = boundValues(values)
+        expect(outcome(prepared, bound)).toEqual(outcome(other, bound))
+      }),
+      { seed: 5, numRuns: 200 },
+    )
   })
 })
 
@@ -260,7 +327,12 @@ test("values sent by name are found, others are refused", () => {
 test("values that lie together in the frame, apart, or in another order make the same row", () => {
   const prepared = compile("INSERT INTO simple (k, a, b) VALUES (?, ?, ?)")
   const frame = (...order: readonly string[]): BoundValues => {
-    const value: Readonly<Record<string, Buffer>> = { k: Buffer.from("key"), b: Buffer.from([0, 0, 0, 1]), a: Buffer.from([0, 0, 0, 2]), gap: Buffer.alloc(3) }
+    const value: Readonly<Record<string, Buffer>> = {
+      k: Buffer.from("key"),
+      b: Buffer.from([0, 0, 0, 1]),
+      a: Buffer.from([0, 0, 0, 2]),
+      gap: Buffer.alloc(3),
+    }
     const at: Record<string, number> = {}
     const parts: Buffer[] = []
     let size = 0
@@ -273,11 +345,23 @@ test("values that lie together in the frame, apart, or in another order make the
       parts.push(length, bytes)
     }
     const names = ["k", "a", "b"]
-    return { buffer: Buffer.concat(parts), count: 3, offsets: Int32Array.from(names, (name) => at[name] as number), lengths: Int32Array.of(3, 4, 4), names: null }
+    return {
+      buffer: Buffer.concat(parts),
+      count: 3,
+      offsets: Int32Array.from(names, (name) => at[name] as number),
+      lengths: Int32Array.of(3, 4, 4),
+      names: null,
+    }
   }
   const together = encode(prepared, frame("k", "a", "b"))
   expect(together.flatMap(mutationText)).toEqual(['simple "key"', "  row () simple marker", "    a = 2", "    b = 1"])
-  for (const order of [["a", "b", "k"], ["k", "b", "a"], ["b", "k", "a"], ["k", "a", "gap", "b"]]) expect(encode(prepared, frame(...order))).toEqual(together)
+  for (const order of [
+    ["a", "b", "k"],
+    ["k", "b", "a"],
+    ["b", "k", "a"],
+    ["k", "a", "gap", "b"],
+  ])
+    expect(encode(prepared, frame(...order))).toEqual(together)
 })
 
 test("a prepared statement's id is that of its keyspace and text", () => {

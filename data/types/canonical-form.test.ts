@@ -28,12 +28,16 @@ const types = fc.letrec<{ type: CqlType }>((tie) => ({
 function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
   switch (type.kind) {
     case "native":
-      return type.name === "text" ? fc.constantFrom(..."abc").map((text) => Buffer.from(text)) : fc.integer({ min: 0, max: 3 }).map((value) => operationsOf(type).encode(value))
+      return type.name === "text"
+        ? fc.constantFrom(..."abc").map((text) => Buffer.from(text))
+        : fc.integer({ min: 0, max: 3 }).map((value) => operationsOf(type).encode(value))
     case "set":
     case "list":
       return fc.array(bytesOf(type.element), { maxLength: 4 }).map((parts) => packCollection(parts.length, parts))
     case "map":
-      return fc.array(fc.tuple(bytesOf(type.key), bytesOf(type.value)), { maxLength: 4 }).map((entries) => packCollection(entries.length, entries.flat()))
+      return fc
+        .array(fc.tuple(bytesOf(type.key), bytesOf(type.value)), { maxLength: 4 })
+        .map((entries) => packCollection(entries.length, entries.flat()))
     case "tuple":
       return fc.tuple(...type.elements.map((element) => fc.option(bytesOf(element)))).map(packTuple)
     case "vector":
@@ -49,17 +53,37 @@ function reversed(type: CqlType, bytes: Buffer): Buffer {
     case "native":
       return bytes
     case "set":
-      return packed(unpackCollection(bytes).map((part) => reversed(type.element, part)).toReversed(), 1)
+      return packed(
+        unpackCollection(bytes)
+          .map((part) => reversed(type.element, part))
+          .toReversed(),
+        1,
+      )
     case "list":
-      return packed(unpackCollection(bytes).map((part) => reversed(type.element, part)), 1)
+      return packed(
+        unpackCollection(bytes).map((part) => reversed(type.element, part)),
+        1,
+      )
     case "map": {
-      const parts = unpackCollection(bytes).map((part, index) => reversed(index % 2 === 0 ? type.key : type.value, part))
-      return packed(parts.map((_part, index) => parts[parts.length - 2 - index + 2 * (index % 2)] as Buffer), 2)
+      const parts = unpackCollection(bytes).map((part, index) =>
+        reversed(index % 2 === 0 ? type.key : type.value, part),
+      )
+      return packed(
+        parts.map((_part, index) => parts[parts.length - 2 - index + 2 * (index % 2)] as Buffer),
+        2,
+      )
     }
     case "tuple":
-      return packTuple(unpackTuple(bytes).map((part, index) => (part === null ? null : reversed(type.elements[index] as CqlType, part))))
+      return packTuple(
+        unpackTuple(bytes).map((part, index) =>
+          part === null ? null : reversed(type.elements[index] as CqlType, part),
+        ),
+      )
     case "vector":
-      return packVector(type.element, unpackVector(type.element, bytes).map((part) => reversed(type.element, part)))
+      return packVector(
+        type.element,
+        unpackVector(type.element, bytes).map((part) => reversed(type.element, part)),
+      )
     case "udt":
       throw new Error("as a tuple")
   }
@@ -71,14 +95,17 @@ function packed(parts: readonly Buffer[], stride: number): Buffer {
 
 test("a value has one form, in whatever order its parts come", () => {
   const cases = types.chain((type) => fc.tuple(fc.constant(type), bytesOf(type)))
-  fc.assert(fc.property(cases, ([type, bytes]) => {
-    expect(validate(type, bytes)).toBeNull()
-    const form = canonicalFormOf(type) ?? ((same: Buffer) => same)
-    const formed = form(bytes)
-    expect(validate(type, formed)).toBeNull()
-    expect(form(formed)).toBe(formed)
-    expect(form(reversed(type, formed))).toEqual(formed)
-  }), { numRuns: 3000 })
+  fc.assert(
+    fc.property(cases, ([type, bytes]) => {
+      expect(validate(type, bytes)).toBeNull()
+      const form = canonicalFormOf(type) ?? ((same: Buffer) => same)
+      const formed = form(bytes)
+      expect(validate(type, formed)).toBeNull()
+      expect(form(formed)).toBe(formed)
+      expect(form(reversed(type, formed))).toEqual(formed)
+    }),
+    { numRuns: 3000 },
+  )
 })
 
 test("elements ascend, each once, at every depth", () => {
@@ -86,7 +113,9 @@ test("elements ascend, each once, at every depth", () => {
   const type: CqlType = { kind: "tuple", elements: [{ kind: "map", key: inner, value: inner, frozen: true }] }
   const [one, two] = [1, 2].map((value) => operationsOf(INT).encode(value)) as [Buffer, Buffer]
   const [odd, formed] = [packed([two, one, two], 1), packed([one, two], 1)]
-  expect(canonicalFormOf(type)?.(packTuple([packed([odd, odd, packed([one], 1), odd], 2)]))).toEqual(packTuple([packed([packed([one], 1), formed, formed, formed], 2)]))
+  expect(canonicalFormOf(type)?.(packTuple([packed([odd, odd, packed([one], 1), odd], 2)]))).toEqual(
+    packTuple([packed([packed([one], 1), formed, formed, formed], 2)]),
+  )
   expect(canonicalFormOf(type)?.(Buffer.from("fffffff9", "hex"))).toEqual(packTuple([null]))
 })
 
@@ -98,7 +127,9 @@ test("of equal keys the first stays, with the last value; of equal elements the 
   expect(canonicalFormOf(set)?.(packCollection(2, [oneWithZeros, one]))).toEqual(packCollection(1, [oneWithZeros]))
   const map: CqlType = { kind: "map", key: decimal, value: INT, frozen: true }
   const [first, last] = [operationsOf(INT).encode(1), operationsOf(INT).encode(2)]
-  expect(canonicalFormOf(map)?.(packCollection(2, [oneWithZeros, first, one, last]))).toEqual(packCollection(1, [oneWithZeros, last]))
+  expect(canonicalFormOf(map)?.(packCollection(2, [oneWithZeros, first, one, last]))).toEqual(
+    packCollection(1, [oneWithZeros, last]),
+  )
 })
 
 test("types of one form cost nothing", () => {

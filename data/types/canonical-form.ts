@@ -44,7 +44,11 @@ function build(type: Exclude<CqlType, { kind: "native" }>, formOf: FormOf): ToCa
     case "udt":
       return ofFields(type.fields.map((field) => formOf(field.type)))
     case "vector":
-      return ofElements(formOf(type.element), (bytes) => unpackVector(type.element, bytes), (parts) => packVector(type.element, parts))
+      return ofElements(
+        formOf(type.element),
+        (bytes) => unpackVector(type.element, bytes),
+        (parts) => packVector(type.element, parts),
+      )
     case "set":
       return ofSet(type.element, formOf)
     case "map":
@@ -53,7 +57,9 @@ function build(type: Exclude<CqlType, { kind: "native" }>, formOf: FormOf): ToCa
 }
 
 function ofElements(
-  form: ToCanonicalForm | null, unpack: (bytes: Buffer) => readonly Buffer[], pack: (parts: readonly Buffer[]) => Buffer,
+  form: ToCanonicalForm | null,
+  unpack: (bytes: Buffer) => readonly Buffer[],
+  pack: (parts: readonly Buffer[]) => Buffer,
 ): ToCanonicalForm | null {
   if (form === null) return null
   return (bytes) => {
@@ -65,11 +71,12 @@ function ofElements(
 
 function ofFields(forms: readonly (ToCanonicalForm | null)[]): ToCanonicalForm {
   const isFlat = forms.every((form) => form === null)
-  return (bytes) => (isFlat && hasPlainNulls(bytes) ? bytes : sameOr(bytes, packTuple(formedParts(unpackTuple(bytes), forms))))
+  return (bytes) =>
+    isFlat && hasPlainNulls(bytes) ? bytes : sameOr(bytes, packTuple(formedParts(unpackTuple(bytes), forms)))
 }
 
 function hasPlainNulls(bytes: Buffer): boolean {
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const size = int32At(bytes, at)
     if (size < -1) return false
     at += 4 + Math.max(size, 0)
@@ -78,7 +85,10 @@ function hasPlainNulls(bytes: Buffer): boolean {
 }
 
 /** `forms` go round. The same array when nothing changes. */
-function formedParts<Part extends Buffer | null>(parts: readonly Part[], forms: readonly (ToCanonicalForm | null)[]): readonly Part[] {
+function formedParts<Part extends Buffer | null>(
+  parts: readonly Part[],
+  forms: readonly (ToCanonicalForm | null)[],
+): readonly Part[] {
   const formed = parts.map((part, index) => {
     const form = forms[index % forms.length] as ToCanonicalForm | null
     return part === null || form === null ? part : (form(part) as Part)
@@ -103,7 +113,14 @@ function ofMap(key: CqlType, value: CqlType, formOf: FormOf): ToCanonicalForm {
   return (bytes) => {
     if (isFlat && ascends(bytes, 2, compare)) return bytes
     const parts = formedParts(unpackCollection(bytes), forms)
-    return sameOr(bytes, packMap(parts.filter((_part, index) => index % 2 === 0), parts.filter((_part, index) => index % 2 === 1), key))
+    return sameOr(
+      bytes,
+      packMap(
+        parts.filter((_part, index) => index % 2 === 0),
+        parts.filter((_part, index) => index % 2 === 1),
+        key,
+      ),
+    )
   }
 }
 
@@ -115,7 +132,7 @@ function sameOr(bytes: Buffer, formed: Buffer): Buffer {
 function ascends(bytes: Buffer, stride: 1 | 2, compare: ValueComparator): boolean {
   let previousFrom = -1
   let previousTo = -1
-  for (let at = 4; at < bytes.length; ) {
+  for (let at = 4; at < bytes.length;) {
     const from = at + 4
     const to = from + int32At(bytes, at)
     if (previousFrom >= 0 && compare(bytes, previousFrom, previousTo, bytes, from, to) >= 0) return false

@@ -42,7 +42,13 @@ export function unpackNullable(bytes: Buffer): (Buffer | null)[] {
 }
 
 /** Validates a collection whose elements go round `types` (one for a list or set, two for a map). */
-function validateCollection(kind: string, types: readonly TypeOperations[], bytes: Uint8Array, from: number, to: number): string | null {
+function validateCollection(
+  kind: string,
+  types: readonly TypeOperations[],
+  bytes: Uint8Array,
+  from: number,
+  to: number,
+): string | null {
   const short = `Not enough bytes to read a ${kind}`
   if (to - from < 4) return short
   const count = int32At(bytes, from)
@@ -52,7 +58,8 @@ function validateCollection(kind: string, types: readonly TypeOperations[], byte
     for (const type of types) {
       if (to - at < 4) return short
       const size = int32At(bytes, at)
-      if (size < 0) return kind === "list" ? "null is not supported inside collections" : "Null value read when not allowed"
+      if (size < 0)
+        return kind === "list" ? "null is not supported inside collections" : "Null value read when not allowed"
       if (to - at - 4 < size) return short
       const message = type.validate(bytes, at + 4, at + 4 + size)
       if (message !== null) return message
@@ -114,7 +121,10 @@ export function sortedElements(elements: readonly Buffer[], compare: ValueCompar
 export function setOperations(element: TypeOperations): TypeOperations {
   return {
     encode(value) {
-      const elements = sortedElements(toArray(value).map((item) => element.encode(item)), element.compare)
+      const elements = sortedElements(
+        toArray(value).map((item) => element.encode(item)),
+        element.compare,
+      )
       return packCollection(elements.length, elements)
     },
     decode: (bytes) => unpackCollection(bytes).map((part) => element.decode(part)),
@@ -128,7 +138,9 @@ export function mapOperations(key: TypeOperations, value: TypeOperations): TypeO
   return {
     encode(map) {
       assert(map instanceof Map, "a Map")
-      const entries = [...(map as ReadonlyMap<CqlValue, CqlValue>)].map(([k, v]) => [key.encode(k), value.encode(v)] as const)
+      const entries = [...(map as ReadonlyMap<CqlValue, CqlValue>)].map(
+        ([k, v]) => [key.encode(k), value.encode(v)] as const,
+      )
       entries.sort(([a], [b]) => key.compare(a, 0, a.length, b, 0, b.length))
       return packCollection(entries.length, entries.flat())
     },

@@ -10,18 +10,30 @@ const plain = compositeOperations({ components: [ASCII, INT] }, operationsOf).co
 const dynamic = compositeOperations({ components: [], aliases: { a: ASCII, i: INT } }, operationsOf).compare
 
 /** Composites, and what looks like them. */
-const component = fc.tuple(fc.constantFrom([], [0x80, 0x61], [0x80, 0x69], [0, 1, 0x62]), fc.constantFrom([0, 0], [0, 1, 0x61], [0, 1, 0x62], [0, 2, 0x61, 0x61], [0, 4, 0, 0, 0, 1], [0, 4, 0xff, 0, 0, 1]), fc.constantFrom([0], [0], [1], [0xff]))
-const bytes = fc.tuple(fc.array(component, { maxLength: 3 }), fc.constantFrom([], [], [], [0], [0, 5, 1])).map(([list, rest]) => Buffer.from([...list.flat(2), ...rest]))
+const component = fc.tuple(
+  fc.constantFrom([], [0x80, 0x61], [0x80, 0x69], [0, 1, 0x62]),
+  fc.constantFrom([0, 0], [0, 1, 0x61], [0, 1, 0x62], [0, 2, 0x61, 0x61], [0, 4, 0, 0, 0, 1], [0, 4, 0xff, 0, 0, 1]),
+  fc.constantFrom([0], [0], [1], [0xff]),
+)
+const bytes = fc
+  .tuple(fc.array(component, { maxLength: 3 }), fc.constantFrom([], [], [], [0], [0, 5, 1]))
+  .map(([list, rest]) => Buffer.from([...list.flat(2), ...rest]))
 
-test.each([["plain", plain], ["dynamic", dynamic]])("law: %s composites have one order, whatever their bytes", (_, compare) => {
+test.each([
+  ["plain", plain],
+  ["dynamic", dynamic],
+])("law: %s composites have one order, whatever their bytes", (_, compare) => {
   const order = (a: Buffer, b: Buffer): number => Math.sign(compare(a, 0, a.length, b, 0, b.length))
-  fc.assert(fc.property(bytes, bytes, bytes, (a, b, c) => {
-    expect(order(a, a)).toBe(0)
-    expect(order(a, b) + order(b, a)).toBe(0)
-    if (order(a, b) <= 0 && order(b, c) <= 0) expect(order(a, c)).toBeLessThanOrEqual(0)
-    // Rows go by it: other bytes are another row.
-    if (order(a, b) === 0) expect(a).toEqual(b)
-  }), { numRuns: 20_000 })
+  fc.assert(
+    fc.property(bytes, bytes, bytes, (a, b, c) => {
+      expect(order(a, a)).toBe(0)
+      expect(order(a, b) + order(b, a)).toBe(0)
+      if (order(a, b) <= 0 && order(b, c) <= 0) expect(order(a, c)).toBeLessThanOrEqual(0)
+      // Rows go by it: other bytes are another row.
+      if (order(a, b) === 0) expect(a).toEqual(b)
+    }),
+    { numRuns: 20_000 },
+  )
 })
 
 test("what is no value of its component is compared all the same", () => {

@@ -23,22 +23,34 @@ interface Component {
   readonly end: number
 }
 
-export function compositeOperations({ components, aliases, reversed = [], ranks = {} }: CompositeOrder, operationsOf: (type: CqlType) => TypeOperations): TypeOperations {
+export function compositeOperations(
+  { components, aliases, reversed = [], ranks = {} }: CompositeOrder,
+  operationsOf: (type: CqlType) => TypeOperations,
+): TypeOperations {
   const byIndex = components.map(operationsOf)
-  const byAlias = new Map(Object.entries(aliases ?? {}).map(([alias, type]) => [alias.charCodeAt(0), operationsOf(type)]))
+  const byAlias = new Map(
+    Object.entries(aliases ?? {}).map(([alias, type]) => [alias.charCodeAt(0), operationsOf(type)]),
+  )
   const descending = new Set(reversed)
   const isDynamic = aliases !== undefined
-  const typeOf = ({ alias }: Component, index: number): TypeOperations => (isDynamic ? byAlias.get(alias) : byIndex[index]) ?? BLOB
+  const typeOf = ({ alias }: Component, index: number): TypeOperations =>
+    (isDynamic ? byAlias.get(alias) : byIndex[index]) ?? BLOB
   const rankOf = ({ alias }: Component): number => ranks[String.fromCharCode(alias)] ?? ALIAS + alias
-  const signOf = ({ alias }: Component, index: number): number => (descending.has(isDynamic ? String.fromCharCode(alias) : String(index)) ? -1 : 1)
+  const signOf = ({ alias }: Component, index: number): number =>
+    descending.has(isDynamic ? String.fromCharCode(alias) : String(index)) ? -1 : 1
   const valid = (bytes: Uint8Array, from: number, to: number): Component[] | null => {
     const found = componentsOf(bytes, from, to, isDynamic)
-    return found?.every((component, index) => typeOf(component, index).validate(bytes, component.from, component.to) === null) === true ? found : null
+    return found?.every(
+      (component, index) => typeOf(component, index).validate(bytes, component.from, component.to) === null,
+    ) === true
+      ? found
+      : null
   }
   const compare: ValueComparator = (a, aFrom, aTo, b, bFrom, bTo) => {
     const left = valid(a, aFrom, aTo)
     const right = valid(b, bFrom, bTo)
-    if (left === null || right === null) return Number(left === null) - Number(right === null) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
+    if (left === null || right === null)
+      return Number(left === null) - Number(right === null) || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
     for (let index = 0; index < left.length && index < right.length; index++) {
       const [x, y] = [left[index] as Component, right[index] as Component]
       if (rankOf(x) !== rankOf(y)) return rankOf(x) - rankOf(y)
@@ -60,8 +72,9 @@ export function packComponent(alias: string | null, value: Uint8Array, end: numb
 /** Null: the bytes are no composite. */
 function componentsOf(bytes: Uint8Array, start: number, stop: number, isDynamic: boolean): Component[] | null {
   const found: Component[] = []
-  const uint16 = (at: number): number => (at + 2 <= stop ? ((bytes[at] as number) << 8) | (bytes[at + 1] as number) : stop)
-  for (let at = start; at < stop; ) {
+  const uint16 = (at: number): number =>
+    at + 2 <= stop ? ((bytes[at] as number) << 8) | (bytes[at + 1] as number) : stop
+  for (let at = start; at < stop;) {
     const head = isDynamic ? uint16(at) : 0
     const hasAlias = (head & ALIAS) !== 0
     const name = isDynamic ? at + 2 : at
@@ -69,7 +82,12 @@ function componentsOf(bytes: Uint8Array, start: number, stop: number, isDynamic:
     const to = size + 2 + uint16(size)
     // Its last byte says where in a slice it ends.
     if (to >= stop) return null
-    found.push({ alias: hasAlias ? head & ~ALIAS : 0, from: isDynamic && !hasAlias ? name : size + 2, to, end: ((bytes[to] as number) << 24) >> 24 })
+    found.push({
+      alias: hasAlias ? head & ~ALIAS : 0,
+      from: isDynamic && !hasAlias ? name : size + 2,
+      to,
+      end: ((bytes[to] as number) << 24) >> 24,
+    })
     at = to + 1
   }
   return found

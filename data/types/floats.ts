@@ -22,7 +22,8 @@ export const FLOAT: TypeOperations = {
     return bytes
   },
   decode: (bytes) => (bytes.length === 0 ? null : bytes.readFloatBE(0)),
-  validate: (_bytes, from, to) => (to - from === 4 || to === from ? null : `Expected 4 or 0 byte value for a float (${to - from})`),
+  validate: (_bytes, from, to) =>
+    to - from === 4 || to === from ? null : `Expected 4 or 0 byte value for a float (${to - from})`,
   compare: (a, aFrom, aTo, b, bFrom, bTo) =>
     compareEmpty(aFrom, aTo, bFrom, bTo) ?? compareNumbers(view(a).getFloat32(aFrom), view(b).getFloat32(bFrom)),
   vectorElementSize: 4,
@@ -36,14 +37,21 @@ export const DOUBLE: TypeOperations = {
     return bytes
   },
   decode: (bytes) => (bytes.length === 0 ? null : bytes.readDoubleBE(0)),
-  validate: (_bytes, from, to) => (to - from === 8 || to === from ? null : `Expected 8 or 0 byte value for a double (${to - from})`),
+  validate: (_bytes, from, to) =>
+    to - from === 8 || to === from ? null : `Expected 8 or 0 byte value for a double (${to - from})`,
   compare: (a, aFrom, aTo, b, bFrom, bTo) =>
     compareEmpty(aFrom, aTo, bFrom, bTo) ?? compareNumbers(view(a).getFloat64(aFrom), view(b).getFloat64(bFrom)),
   vectorElementSize: 8,
 }
 
 function isDecimal(value: CqlValue): value is DecimalValue {
-  return typeof value === "object" && "unscaled" in value && typeof value.unscaled === "bigint" && "scale" in value && typeof value.scale === "number"
+  return (
+    typeof value === "object" &&
+    "unscaled" in value &&
+    typeof value.unscaled === "bigint" &&
+    "scale" in value &&
+    typeof value.scale === "number"
+  )
 }
 
 export function decodeDecimal(bytes: Uint8Array): DecimalValue {
@@ -79,8 +87,10 @@ export const DECIMAL: TypeOperations = {
     return Buffer.concat([scale, encodeVarint(value.unscaled)])
   },
   decode: (bytes) => (bytes.length === 0 ? null : decodeDecimal(bytes)),
-  validate: (_bytes, from, to) => (to === from || to - from >= 4 ? null : `Expected 0 or at least 4 bytes (${to - from})`),
+  validate: (_bytes, from, to) =>
+    to === from || to - from >= 4 ? null : `Expected 0 or at least 4 bytes (${to - from})`,
   compare: (a, aFrom, aTo, b, bFrom, bTo) =>
-    compareEmpty(aFrom, aTo, bFrom, bTo) ?? compareDecimals(decodeDecimal(a.subarray(aFrom, aTo)), decodeDecimal(b.subarray(bFrom, bTo))),
+    compareEmpty(aFrom, aTo, bFrom, bTo) ??
+    compareDecimals(decodeDecimal(a.subarray(aFrom, aTo)), decodeDecimal(b.subarray(bFrom, bTo))),
   vectorElementSize: null,
 }

@@ -23,7 +23,10 @@ function parseInet6(text: string): Buffer | null {
   const tail = text.includes(".") ? parseInet4(text.slice(lastColon + 1)) : null
   if (text.includes(".") && tail === null) return null
   // An IPv4 tail counts as two groups.
-  const groupsText = tail === null ? text : `${text.slice(0, lastColon + 1)}${tail.readUInt16BE(0).toString(16)}:${tail.readUInt16BE(2).toString(16)}`
+  const groupsText =
+    tail === null
+      ? text
+      : `${text.slice(0, lastColon + 1)}${tail.readUInt16BE(0).toString(16)}:${tail.readUInt16BE(2).toString(16)}`
   const halves = groupsText.split("::")
   if (halves.length > 2) return null
   const groups = halves.map((half) => (half === "" ? [] : half.split(":")))
@@ -39,7 +42,9 @@ function parseInet6(text: string): Buffer | null {
 /** As java.net.Inet6Address prints: all eight groups. It is what JSON and CAST show. */
 export function formatInetInFull(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".")
-  return Array.from({ length: 8 }, (_, group) => (((bytes[2 * group] as number) << 8) | (bytes[2 * group + 1] as number)).toString(16)).join(":")
+  return Array.from({ length: 8 }, (_, group) =>
+    (((bytes[2 * group] as number) << 8) | (bytes[2 * group + 1] as number)).toString(16),
+  ).join(":")
 }
 
 /** IPv4: dotted. IPv6: as RFC 5952 wants it, with the longest run of zero groups left out. */

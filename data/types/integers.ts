@@ -3,12 +3,18 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, compareBytes, compareEmpty, int32At } from "./operations.ts"
 
 function wholeNumber(value: CqlValue, bits: number): number {
-  assert(typeof value === "number" && Number.isInteger(value) && value >= -(2 ** (bits - 1)) && value < 2 ** (bits - 1), `an integer of ${bits} bits`)
+  assert(
+    typeof value === "number" && Number.isInteger(value) && value >= -(2 ** (bits - 1)) && value < 2 ** (bits - 1),
+    `an integer of ${bits} bits`,
+  )
   return value
 }
 
 export function toBigInteger(value: CqlValue): bigint {
-  assert(typeof value === "bigint" || (typeof value === "number" && Number.isSafeInteger(value)), "a bigint or an exact number")
+  assert(
+    typeof value === "bigint" || (typeof value === "number" && Number.isSafeInteger(value)),
+    "a bigint or an exact number",
+  )
   return BigInt(value)
 }
 
@@ -17,7 +23,7 @@ export const TINYINT: TypeOperations = {
   decode: (bytes) => (bytes.length === 0 ? null : bytes.readInt8(0)),
   validate: (_bytes, from, to) => (to - from === 1 ? null : `Expected 1 byte for a tinyint (${to - from})`),
   compare: (a, aFrom, aTo, b, bFrom, bTo) =>
-    compareEmpty(aFrom, aTo, bFrom, bTo) ?? ((a[aFrom] as number) << 24 >> 24) - ((b[bFrom] as number) << 24 >> 24),
+    compareEmpty(aFrom, aTo, bFrom, bTo) ?? (((a[aFrom] as number) << 24) >> 24) - (((b[bFrom] as number) << 24) >> 24),
   vectorElementSize: null,
 }
 
@@ -32,7 +38,7 @@ export const SMALLINT: TypeOperations = {
   compare(a, aFrom, aTo, b, bFrom, bTo) {
     const empty = compareEmpty(aFrom, aTo, bFrom, bTo)
     if (empty !== null) return empty
-    const difference = ((a[aFrom] as number) << 24 >> 24) - ((b[bFrom] as number) << 24 >> 24)
+    const difference = (((a[aFrom] as number) << 24) >> 24) - (((b[bFrom] as number) << 24) >> 24)
     return difference !== 0 ? difference : (a[aFrom + 1] as number) - (b[bFrom + 1] as number)
   },
   vectorElementSize: null,
@@ -56,7 +62,14 @@ export const INT: TypeOperations = {
 }
 
 /** Signed 64 bits. */
-export function compareInt64Bytes(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
+export function compareInt64Bytes(
+  a: Uint8Array,
+  aFrom: number,
+  aTo: number,
+  b: Uint8Array,
+  bFrom: number,
+  bTo: number,
+): number {
   if (aFrom === aTo || bFrom === bTo) return compareEmpty(aFrom, aTo, bFrom, bTo) as number
   const high = int32At(a, aFrom)
   const otherHigh = int32At(b, bFrom)
@@ -90,7 +103,12 @@ export function encodeVarint(value: bigint): Buffer {
   const hexDigits = magnitude.toString(16)
   const bits = (hexDigits.length - 1) * 4 + (32 - Math.clz32(Number.parseInt(hexDigits.charAt(0), 16)))
   const size = Math.floor(bits / 8) + 1
-  return Buffer.from(BigInt.asUintN(size * 8, value).toString(16).padStart(size * 2, "0"), "hex")
+  return Buffer.from(
+    BigInt.asUintN(size * 8, value)
+      .toString(16)
+      .padStart(size * 2, "0"),
+    "hex",
+  )
 }
 
 export function decodeVarint(bytes: Uint8Array): bigint {

@@ -11,7 +11,24 @@ import { nativeType } from "./type-name.ts"
 import { compareValues, validate } from "./type-operations.ts"
 
 const NATIVE: readonly NativeTypeName[] = [
-  "ascii", "bigint", "blob", "boolean", "date", "decimal", "double", "float", "inet", "int", "smallint", "text", "time", "timestamp", "timeuuid", "tinyint", "uuid", "varint",
+  "ascii",
+  "bigint",
+  "blob",
+  "boolean",
+  "date",
+  "decimal",
+  "double",
+  "float",
+  "inet",
+  "int",
+  "smallint",
+  "text",
+  "time",
+  "timestamp",
+  "timeuuid",
+  "tinyint",
+  "uuid",
+  "varint",
 ]
 
 const types = fc.letrec<{ type: CqlType }>((tie) => ({
@@ -33,14 +50,30 @@ function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
       return nativeBytes(type)
     case "set": {
       const compare = compareValues(type.element)
-      return fc.array(bytesOf(type.element), { maxLength: 2 }).map((parts) => sortedElements(parts, compare)).map((parts) => packCollection(parts.length, parts))
+      return fc
+        .array(bytesOf(type.element), { maxLength: 2 })
+        .map((parts) => sortedElements(parts, compare))
+        .map((parts) => packCollection(parts.length, parts))
     }
     case "list":
       return fc.array(bytesOf(type.element), { maxLength: 2 }).map((parts) => packCollection(parts.length, parts))
     case "map":
-      return fc.array(fc.tuple(bytesOf(type.key), bytesOf(type.value)), { maxLength: 2 }).map((entries) => packMap(entries.map(([key]) => key), entries.map(([, value]) => value), type.key))
+      return fc.array(fc.tuple(bytesOf(type.key), bytesOf(type.value)), { maxLength: 2 }).map((entries) =>
+        packMap(
+          entries.map(([key]) => key),
+          entries.map(([, value]) => value),
+          type.key,
+        ),
+      )
     case "tuple":
-      return fc.tuple(fc.tuple(...type.elements.map((element) => fc.option(bytesOf(element), { freq: 2 }))), fc.nat(type.elements.length)).map(([fields, missing]) => packTuple(missing === fields.length ? fields : fields.slice(0, fields.length - missing)))
+      return fc
+        .tuple(
+          fc.tuple(...type.elements.map((element) => fc.option(bytesOf(element), { freq: 2 }))),
+          fc.nat(type.elements.length),
+        )
+        .map(([fields, missing]) =>
+          packTuple(missing === fields.length ? fields : fields.slice(0, fields.length - missing)),
+        )
     case "vector":
       return fc.tuple(bytesOf(type.element), bytesOf(type.element)).map((parts) => packVector(type.element, parts))
     case "udt":
@@ -48,8 +81,11 @@ function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
   }
 }
 
-const hex = (...values: readonly string[]): fc.Arbitrary<Buffer> => fc.constantFrom(...values).map((value) => Buffer.from(value, "hex"))
-const padded = fc.tuple(fc.constantFrom(0n, 1n, -1n, 10n, 100n, 127n, 128n, -128n, -100n, 255n), fc.nat(2)).map(([value, more]) => Buffer.concat([Buffer.alloc(more, value < 0n ? 0xff : 0), encodeVarint(value)]))
+const hex = (...values: readonly string[]): fc.Arbitrary<Buffer> =>
+  fc.constantFrom(...values).map((value) => Buffer.from(value, "hex"))
+const padded = fc
+  .tuple(fc.constantFrom(0n, 1n, -1n, 10n, 100n, 127n, 128n, -128n, -100n, 255n), fc.nat(2))
+  .map(([value, more]) => Buffer.concat([Buffer.alloc(more, value < 0n ? 0xff : 0), encodeVarint(value)]))
 
 function nativeBytes(type: CqlType & { readonly kind: "native" }): fc.Arbitrary<Buffer> {
   switch (type.name) {
@@ -66,14 +102,37 @@ function nativeBytes(type: CqlType & { readonly kind: "native" }): fc.Arbitrary<
     case "float":
       return hex("00000000", "80000000", "7fc00000", "7fc00001", "ffc00000", "7f800001", "3f800000", "7f800000")
     case "double":
-      return hex("0000000000000000", "8000000000000000", "7ff8000000000000", "fff8000000000000", "7ff0000000000001", "7ff0000000000000")
+      return hex(
+        "0000000000000000",
+        "8000000000000000",
+        "7ff8000000000000",
+        "fff8000000000000",
+        "7ff0000000000001",
+        "7ff0000000000000",
+      )
     default: {
-      const sizes: Partial<Record<NativeTypeName, number>> = { tinyint: 1, smallint: 2, int: 4, date: 4, bigint: 8, time: 8, timestamp: 8, uuid: 16, timeuuid: 16, inet: 4 }
-      return fc.tuple(fc.constantFrom(0, 0x10, 0x7f), fc.nat((sizes[type.name] ?? 1) - 1), fc.constantFrom(0, 1)).map(([fill, at, change]) => {
-        const bytes = Buffer.alloc(sizes[type.name] ?? 1, type.name === "timeuuid" ? 0x10 : type.name === "time" ? 0 : fill)
-        bytes[at] = (bytes[at] as number) ^ change
-        return bytes
-      })
+      const sizes: Partial<Record<NativeTypeName, number>> = {
+        tinyint: 1,
+        smallint: 2,
+        int: 4,
+        date: 4,
+        bigint: 8,
+        time: 8,
+        timestamp: 8,
+        uuid: 16,
+        timeuuid: 16,
+        inet: 4,
+      }
+      return fc
+        .tuple(fc.constantFrom(0, 0x10, 0x7f), fc.nat((sizes[type.name] ?? 1) - 1), fc.constantFrom(0, 1))
+        .map(([fill, at, change]) => {
+          const bytes = Buffer.alloc(
+            sizes[type.name] ?? 1,
+            type.name === "timeuuid" ? 0x10 : type.name === "time" ? 0 : fill,
+          )
+          bytes[at] = (bytes[at] as number) ^ change
+          return bytes
+        })
     }
   }
 }
@@ -82,7 +141,12 @@ test("values have the same key form if and only if they are equal", () => {
   let equal = 0
   fc.assert(
     fc.property(
-      fc.oneof(types, fc.constantFrom<NativeTypeName>("boolean", "decimal", "double", "float", "varint").map(nativeType)).chain((type) => fc.tuple(fc.constant(type), bytesOf(type), bytesOf(type))),
+      fc
+        .oneof(
+          types,
+          fc.constantFrom<NativeTypeName>("boolean", "decimal", "double", "float", "varint").map(nativeType),
+        )
+        .chain((type) => fc.tuple(fc.constant(type), bytesOf(type), bytesOf(type))),
       ([type, a, b]) => {
         expect([validate(type, a), validate(type, b)]).toEqual([null, null])
         const form = keyFormOf(type) ?? ((bytes: Buffer) => bytes)
@@ -101,6 +165,12 @@ test("values have the same key form if and only if they are equal", () => {
 })
 
 test("types that are compared by bytes have no key form", () => {
-  expect(NATIVE.filter((name) => keyFormOf(nativeType(name)) !== null)).toEqual(["boolean", "decimal", "double", "float", "varint"])
+  expect(NATIVE.filter((name) => keyFormOf(nativeType(name)) !== null)).toEqual([
+    "boolean",
+    "decimal",
+    "double",
+    "float",
+    "varint",
+  ])
   expect(keyFormOf({ kind: "set", element: nativeType("text"), frozen: true })).toBeNull()
 })

@@ -13,8 +13,16 @@ import type { Buffer } from "../../runtime/pure.ts"
  *   map                                 Map           tuple       array with nulls; udt: object by field name
  */
 export type CqlValue =
-  | string | number | bigint | boolean | Uint8Array | DecimalValue | DurationValue
-  | readonly (CqlValue | null)[] | ReadonlyMap<CqlValue, CqlValue> | UdtValue
+  | string
+  | number
+  | bigint
+  | boolean
+  | Uint8Array
+  | DecimalValue
+  | DurationValue
+  | readonly (CqlValue | null)[]
+  | ReadonlyMap<CqlValue, CqlValue>
+  | UdtValue
 
 export interface UdtValue {
   readonly [field: string]: CqlValue | null
@@ -34,7 +42,14 @@ export interface DurationValue {
 }
 
 /** Cassandra's order of two serialised values. Negative, 0, positive. REQUIRES: both are valid. */
-export type ValueComparator = (a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number) => number
+export type ValueComparator = (
+  a: Uint8Array,
+  aFrom: number,
+  aTo: number,
+  b: Uint8Array,
+  bFrom: number,
+  bTo: number,
+) => number
 
 export interface TypeOperations {
   /** Asserts that the value has the shape the type wants. */
@@ -55,7 +70,14 @@ export function compareEmpty(aFrom: number, aTo: number, bFrom: number, bTo: num
 }
 
 /** Unsigned bytes, a prefix first. */
-export function compareBytes(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
+export function compareBytes(
+  a: Uint8Array,
+  aFrom: number,
+  aTo: number,
+  b: Uint8Array,
+  bFrom: number,
+  bTo: number,
+): number {
   const sizes = aTo - aFrom - (bTo - bFrom)
   const end = sizes < 0 ? aTo : aFrom + (bTo - bFrom)
   const shift = bFrom - aFrom
@@ -68,5 +90,10 @@ export function compareBytes(a: Uint8Array, aFrom: number, aTo: number, b: Uint8
 
 /** A big-endian word, signed. */
 export function int32At(bytes: Uint8Array, at: number): number {
-  return ((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)
+  return (
+    ((bytes[at] as number) << 24) |
+    ((bytes[at + 1] as number) << 16) |
+    ((bytes[at + 2] as number) << 8) |
+    (bytes[at + 3] as number)
+  )
 }

@@ -82,6 +82,7 @@ export const BOOLEAN: TypeOperations = {
   decode: (bytes) => (bytes.length === 0 ? null : bytes[0] !== 0),
   validate: (_bytes, from, to) => (to - from <= 1 ? null : `Expected 1 or 0 byte value (${to - from})`),
   // Anything but 0 is true.
-  compare: (a, aFrom, aTo, b, bFrom, bTo) => compareEmpty(aFrom, aTo, bFrom, bTo) ?? Number(a[aFrom] !== 0) - Number(b[bFrom] !== 0),
+  compare: (a, aFrom, aTo, b, bFrom, bTo) =>
+    compareEmpty(aFrom, aTo, bFrom, bTo) ?? Number(a[aFrom] !== 0) - Number(b[bFrom] !== 0),
   vectorElementSize: 1,
 }

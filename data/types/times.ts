@@ -8,7 +8,8 @@ import { readSignedVint, writeSignedVint } from "./vint.ts"
 export const TIMESTAMP: TypeOperations = {
   encode: encodeInt64,
   decode: (bytes) => (bytes.length === 0 ? null : bytes.readBigInt64BE(0)),
-  validate: (_bytes, from, to) => (to - from === 8 || to === from ? null : `Expected 8 or 0 byte long for date (${to - from})`),
+  validate: (_bytes, from, to) =>
+    to - from === 8 || to === from ? null : `Expected 8 or 0 byte long for date (${to - from})`,
   compare: compareInt64Bytes,
   vectorElementSize: 8,
 }
@@ -41,7 +42,13 @@ export const TIME: TypeOperations = {
 }
 
 function isDuration(value: CqlValue): value is DurationValue {
-  return typeof value === "object" && "months" in value && "days" in value && "nanoseconds" in value && typeof value.nanoseconds === "bigint"
+  return (
+    typeof value === "object" &&
+    "months" in value &&
+    "days" in value &&
+    "nanoseconds" in value &&
+    typeof value.nanoseconds === "bigint"
+  )
 }
 
 function fitsInt32(value: bigint): boolean {
@@ -59,7 +66,11 @@ function readParts(bytes: Uint8Array, from: number, to: number): [bigint, bigint
 export const DURATION: TypeOperations = {
   encode(value) {
     assert(isDuration(value), "a duration is { months, days, nanoseconds }")
-    return Buffer.concat([writeSignedVint(BigInt(value.months)), writeSignedVint(BigInt(value.days)), writeSignedVint(value.nanoseconds)])
+    return Buffer.concat([
+      writeSignedVint(BigInt(value.months)),
+      writeSignedVint(BigInt(value.days)),
+      writeSignedVint(value.nanoseconds),
+    ])
   },
   decode(bytes) {
     const parts = readParts(bytes, 0, bytes.length)
@@ -74,7 +85,9 @@ export const DURATION: TypeOperations = {
     if (!fitsInt32(days)) return `The duration days must be a 32 bits integer but was: ${days}`
     const positive = months >= 0n && days >= 0n && nanoseconds >= 0n
     const negative = months <= 0n && days <= 0n && nanoseconds <= 0n
-    return positive || negative ? null : `The duration months, days and nanoseconds must be all of the same sign (${months}, ${days}, ${nanoseconds})`
+    return positive || negative
+      ? null
+      : `The duration months, days and nanoseconds must be all of the same sign (${months}, ${days}, ${nanoseconds})`
   },
   // Durations have no order (a month is no number of days); this one only tells equal from different.
   compare: compareBytes,

@@ -1,7 +1,14 @@
 // tuple and user-defined type: [bytes] for each field in order, null as size -1. Fields at the end may be missing: values
 // written before a field was added stay valid.
 import { Buffer, assert } from "../../runtime/pure.ts"
-import { type CqlValue, type TypeOperations, type UdtValue, type ValueComparator, compareEmpty, int32At } from "./operations.ts"
+import {
+  type CqlValue,
+  type TypeOperations,
+  type UdtValue,
+  type ValueComparator,
+  compareEmpty,
+  int32At,
+} from "./operations.ts"
 
 /** A tuple value of serialised fields. */
 export function packTuple(fields: readonly (Uint8Array | null)[]): Buffer {
@@ -130,7 +137,8 @@ export function udtOperations(names: readonly string[], types: readonly TypeOper
       }
       return value
     },
-    validate: (bytes, from, to) => validateFields(types, (index) => `${index}th field ${names[index]}`, "UDT", bytes, from, to),
+    validate: (bytes, from, to) =>
+      validateFields(types, (index) => `${index}th field ${names[index]}`, "UDT", bytes, from, to),
     compare: tupleComparator(types.map((type) => type.compare)),
     vectorElementSize: null,
   }

@@ -8,11 +8,31 @@ import { isReservedWord } from "./reserved-words.ts"
 export const EMPTY_CLASS = "org.apache.cassandra.db.marshal.EmptyType"
 
 export const NATIVE_TYPE_NAMES: readonly NativeTypeName[] = [
-  "ascii", "bigint", "blob", "boolean", "counter", "date", "decimal", "double", "duration", "float",
-  "inet", "int", "smallint", "text", "time", "timestamp", "timeuuid", "tinyint", "uuid", "varint",
+  "ascii",
+  "bigint",
+  "blob",
+  "boolean",
+  "counter",
+  "date",
+  "decimal",
+  "double",
+  "duration",
+  "float",
+  "inet",
+  "int",
+  "smallint",
+  "text",
+  "time",
+  "timestamp",
+  "timeuuid",
+  "tinyint",
+  "uuid",
+  "varint",
 ]
 
-const natives = new Map<string, CqlType>(NATIVE_TYPE_NAMES.map((name) => [name, Object.freeze({ kind: "native", name } as const)]))
+const natives = new Map<string, CqlType>(
+  NATIVE_TYPE_NAMES.map((name) => [name, Object.freeze({ kind: "native", name } as const)]),
+)
 
 /** The one object of a native type. */
 export function nativeType(name: NativeTypeName): CqlType {
@@ -27,7 +47,11 @@ export function quoteIdentifier(name: string): string {
 export function typeName(type: CqlType): string {
   switch (type.kind) {
     case "native":
-      return type.custom === undefined ? type.name : type.custom.className === EMPTY_CLASS ? "empty" : `'${type.custom.className}'`
+      return type.custom === undefined
+        ? type.name
+        : type.custom.className === EMPTY_CLASS
+          ? "empty"
+          : `'${type.custom.className}'`
     case "list":
       return frozenName(type.frozen, `list<${typeName(type.element)}>`)
     case "set":
@@ -53,7 +77,9 @@ export class TypeSyntaxError extends Error {
 }
 
 /** What `parseType` asks for a name that is no native type; null: unknown. */
-export type UdtLookup = (name: string) => { readonly keyspace: string; readonly name: string; readonly fields: readonly UdtField[] } | null
+export type UdtLookup = (
+  name: string,
+) => { readonly keyspace: string; readonly name: string; readonly fields: readonly UdtField[] } | null
 
 /** Reads what `typeName` prints (and `varchar`). Throws TypeSyntaxError. */
 export function parseType(text: string, lookupUdt: UdtLookup): CqlType {
@@ -142,6 +168,8 @@ class TypeParser {
   }
 
   #fail(expected: string): never {
-    throw new TypeSyntaxError(`expected ${expected} in type "${this.#text}", found ${this.#tokens[this.#at] ?? "its end"}`)
+    throw new TypeSyntaxError(
+      `expected ${expected} in type "${this.#text}", found ${this.#tokens[this.#at] ?? "its end"}`,
+    )
   }
 }

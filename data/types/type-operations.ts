@@ -16,9 +16,26 @@ import { TIMEUUID, UUID } from "./uuids.ts"
 import { vectorOperations } from "./vector.ts"
 
 const NATIVE: Readonly<Record<NativeTypeName, TypeOperations>> = {
-  ascii: ASCII, bigint: BIGINT, blob: BLOB, boolean: BOOLEAN, counter: COUNTER, date: DATE, decimal: DECIMAL, double: DOUBLE,
-  duration: DURATION, float: FLOAT, inet: INET, int: INT, smallint: SMALLINT, text: TEXT, time: TIME, timestamp: TIMESTAMP,
-  timeuuid: TIMEUUID, tinyint: TINYINT, uuid: UUID, varint: VARINT,
+  ascii: ASCII,
+  bigint: BIGINT,
+  blob: BLOB,
+  boolean: BOOLEAN,
+  counter: COUNTER,
+  date: DATE,
+  decimal: DECIMAL,
+  double: DOUBLE,
+  duration: DURATION,
+  float: FLOAT,
+  inet: INET,
+  int: INT,
+  smallint: SMALLINT,
+  text: TEXT,
+  time: TIME,
+  timestamp: TIMESTAMP,
+  timeuuid: TIMEUUID,
+  tinyint: TINYINT,
+  uuid: UUID,
+  varint: VARINT,
 }
 
 const known = new WeakMap<CqlType, TypeOperations>()
@@ -47,7 +64,10 @@ function buildOperations(type: CqlType): TypeOperations {
     case "tuple":
       return tupleOperations(type.elements.map(operationsOf))
     case "udt":
-      return udtOperations(type.fields.map((field) => field.name), type.fields.map((field) => operationsOf(field.type)))
+      return udtOperations(
+        type.fields.map((field) => field.name),
+        type.fields.map((field) => operationsOf(field.type)),
+      )
     case "vector":
       return vectorOperations(operationsOf(type.element), type.dimension, typeName(type))
   }

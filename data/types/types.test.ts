@@ -21,7 +21,11 @@ const uuid = fc.uint8Array({ minLength: 16, maxLength: 16 }).map((bytes) => {
 const float32 = fc.float({ noNaN: false })
 const duration = fc
   .tuple(fc.nat(0x7fffffff), fc.nat(0x7fffffff), fc.bigInt({ min: 0n, max: (1n << 63n) - 1n }), fc.boolean())
-  .map(([months, days, nanoseconds, negative]) => (negative && months > 0 && days > 0 ? { months: -months, days: -days, nanoseconds: -nanoseconds } : { months, days, nanoseconds }))
+  .map(([months, days, nanoseconds, negative]) =>
+    negative && months > 0 && days > 0
+      ? { months: -months, days: -days, nanoseconds: -nanoseconds }
+      : { months, days, nanoseconds },
+  )
 
 const VALUES: Record<NativeTypeName, fc.Arbitrary<CqlValue>> = {
   ascii: fc.string({ unit: "binary-ascii" }),
@@ -46,17 +50,59 @@ const VALUES: Record<NativeTypeName, fc.Arbitrary<CqlValue>> = {
   varint: fc.bigInt(),
 }
 
-const udt: CqlType = { kind: "udt", keyspace: "k", name: "address", frozen: true, fields: [{ name: "street", type: native("text") }, { name: "Number", type: native("int") }] }
+const udt: CqlType = {
+  kind: "udt",
+  keyspace: "k",
+  name: "address",
+  frozen: true,
+  fields: [
+    { name: "street", type: native("text") },
+    { name: "Number", type: native("int") },
+  ],
+}
 const map: CqlType = { kind: "map", key: native("int"), value: native("text"), frozen: true }
 const COMPOSITES: readonly (readonly [string, CqlType, fc.Arbitrary<CqlValue>])[] = [
   ["list<varint>", { kind: "list", element: native("varint"), frozen: true }, fc.array(fc.bigInt())],
-  ["set<int>", { kind: "set", element: native("int"), frozen: true }, fc.uniqueArray(fc.integer()).map((values) => values.toSorted((a, b) => a - b))],
-  ["map<int, text>", map, fc.uniqueArray(fc.integer(), { maxLength: 5 }).map((keys) => new Map<CqlValue, CqlValue>(keys.toSorted((a, b) => a - b).map((key) => [key, `v${key}`])))],
-  ["tuple<int, text>", { kind: "tuple", elements: [native("int"), native("text")] }, fc.tuple(fc.option(fc.integer()), fc.option(fc.string())) as fc.Arbitrary<CqlValue>],
-  ["udt", udt, fc.tuple(fc.option(fc.string()), fc.option(fc.integer())).map(([street, number]) => ({ street, Number: number }))],
-  ["vector<float, 3>", { kind: "vector", element: native("float"), dimension: 3 }, fc.array(float32, { minLength: 3, maxLength: 3 })],
-  ["vector<text, 2>", { kind: "vector", element: native("text"), dimension: 2 }, fc.array(fc.string(), { minLength: 2, maxLength: 2 })],
-  ["vector<vector<int, 2>, 2>", { kind: "vector", element: { kind: "vector", element: native("int"), dimension: 2 }, dimension: 2 }, fc.array(fc.array(fc.integer(), { minLength: 2, maxLength: 2 }) as fc.Arbitrary<CqlValue>, { minLength: 2, maxLength: 2 })],
+  [
+    "set<int>",
+    { kind: "set", element: native("int"), frozen: true },
+    fc.uniqueArray(fc.integer()).map((values) => values.toSorted((a, b) => a - b)),
+  ],
+  [
+    "map<int, text>",
+    map,
+    fc
+      .uniqueArray(fc.integer(), { maxLength: 5 })
+      .map((keys) => new Map<CqlValue, CqlValue>(keys.toSorted((a, b) => a - b).map((key) => [key, `v${key}`]))),
+  ],
+  [
+    "tuple<int, text>",
+    { kind: "tuple", elements: [native("int"), native("text")] },
+    fc.tuple(fc.option(fc.integer()), fc.option(fc.string())) as fc.Arbitrary<CqlValue>,
+  ],
+  [
+    "udt",
+    udt,
+    fc.tuple(fc.option(fc.string()), fc.option(fc.integer())).map(([street, number]) => ({ street, Number: number })),
+  ],
+  [
+    "vector<float, 3>",
+    { kind: "vector", element: native("float"), dimension: 3 },
+    fc.array(float32, { minLength: 3, maxLength: 3 }),
+  ],
+  [
+    "vector<text, 2>",
+    { kind: "vector", element: native("text"), dimension: 2 },
+    fc.array(fc.string(), { minLength: 2, maxLength: 2 }),
+  ],
+  [
+    "vector<vector<int, 2>, 2>",
+    { kind: "vector", element: { kind: "vector", element: native("int"), dimension: 2 }, dimension: 2 },
+    fc.array(fc.array(fc.integer(), { minLength: 2, maxLength: 2 }) as fc.Arbitrary<CqlValue>, {
+      minLength: 2,
+      maxLength: 2,
+    }),
+  ],
 ]
 const ALL = [...NATIVE_TYPE_NAMES.map((name) => [name, native(name), VALUES[name]] as const), ...COMPOSITES]
 
@@ -107,7 +153,11 @@ describe.each(ALL)("%s", (_name, type, values) => {
     const compare = operationsOf(type).compare
     fc.assert(
       fc.property(values, values, values, (x, y, z) => {
-        const [a, b, c] = [x, y, z].map((value) => encodeValue(type, value)).sort((p, q) => sign(type, p, q)) as [Buffer, Buffer, Buffer]
+        const [a, b, c] = [x, y, z].map((value) => encodeValue(type, value)).sort((p, q) => sign(type, p, q)) as [
+          Buffer,
+          Buffer,
+          Buffer,
+        ]
         expect(sign(type, a, c)).toBeLessThanOrEqual(0)
         expect(sign(type, b, a) + 0).toBe(-sign(type, a, b) + 0)
         const padded = Buffer.concat([Buffer.from([9, 9, 9]), b, Buffer.from([7])])
@@ -120,15 +170,22 @@ describe.each(ALL)("%s", (_name, type, values) => {
 describe("orders", () => {
   const sorts = (type: CqlType, values: readonly CqlValue[]): void => {
     const encoded = values.map((value) => encodeValue(type, value))
-    for (let at = 0; at + 1 < encoded.length; at++) expect([at, sign(type, encoded[at] as Buffer, encoded[at + 1] as Buffer)]).toEqual([at, -1])
+    for (let at = 0; at + 1 < encoded.length; at++)
+      expect([at, sign(type, encoded[at] as Buffer, encoded[at + 1] as Buffer)]).toEqual([at, -1])
   }
-  const equals = (type: CqlType, a: CqlValue, b: CqlValue): void => expect(sign(type, encodeValue(type, a), encodeValue(type, b))).toBe(0)
+  const equals = (type: CqlType, a: CqlValue, b: CqlValue): void =>
+    expect(sign(type, encodeValue(type, a), encodeValue(type, b))).toBe(0)
 
   test("numbers are signed", () => {
     for (const name of ["tinyint", "smallint", "int", "bigint", "timestamp", "varint", "counter"] as const) {
       const bound = name === "tinyint" ? 128 : 32768
       const values = [-bound, -129 < -bound ? -2 : -129, -1, 0, 1, bound - 1]
-      sorts(native(name), operationsOf(native(name)).vectorElementSize === 8 || name === "varint" || name === "counter" ? values.map(BigInt) : values)
+      sorts(
+        native(name),
+        operationsOf(native(name)).vectorElementSize === 8 || name === "varint" || name === "counter"
+          ? values.map(BigInt)
+          : values,
+      )
     }
     const varint = native("varint")
     fc.assert(
@@ -150,19 +207,34 @@ describe("orders", () => {
     equals(decimal, { unscaled: 10n, scale: 1 }, { unscaled: 1n, scale: 0 })
     equals(decimal, { unscaled: 0n, scale: 5 }, { unscaled: 0n, scale: -5 })
     sorts(decimal, [
-      { unscaled: -1n, scale: -2_000_000_000 }, { unscaled: -11n, scale: 1 }, { unscaled: -1n, scale: 0 }, { unscaled: -1n, scale: 2_000_000_000 },
-      { unscaled: 0n, scale: 0 }, { unscaled: 1n, scale: 2_000_000_000 }, { unscaled: 999n, scale: 3 }, { unscaled: 1n, scale: 0 }, { unscaled: 1001n, scale: 3 },
+      { unscaled: -1n, scale: -2_000_000_000 },
+      { unscaled: -11n, scale: 1 },
+      { unscaled: -1n, scale: 0 },
+      { unscaled: -1n, scale: 2_000_000_000 },
+      { unscaled: 0n, scale: 0 },
+      { unscaled: 1n, scale: 2_000_000_000 },
+      { unscaled: 999n, scale: 3 },
+      { unscaled: 1n, scale: 0 },
+      { unscaled: 1001n, scale: 3 },
       { unscaled: 1n, scale: -2_000_000_000 },
     ])
   })
   test("timeuuids by time, then signed bytes; uuids by version", () => {
     sorts(native("timeuuid"), [
-      "ffffffff-0000-1000-8000-000000000000", "00000000-0001-1000-8000-000000000000", "00000000-0000-1001-8080-000000000000",
-      "00000000-0000-1001-8000-000000000000", "00000000-0000-1001-807f-000000000000", "00000000-0000-1001-0000-000000000000",
+      "ffffffff-0000-1000-8000-000000000000",
+      "00000000-0001-1000-8000-000000000000",
+      "00000000-0000-1001-8080-000000000000",
+      "00000000-0000-1001-8000-000000000000",
+      "00000000-0000-1001-807f-000000000000",
+      "00000000-0000-1001-0000-000000000000",
     ])
     sorts(native("uuid"), [
-      "ffffffff-0000-1000-8000-000000000000", "00000000-0001-1000-8000-000000000000", "00000000-0001-1000-8080-000000000000",
-      "00000000-0000-4000-8000-000000000000", "00000000-0000-4000-8000-ff0000000000", "ffffffff-0000-4000-8000-000000000000",
+      "ffffffff-0000-1000-8000-000000000000",
+      "00000000-0001-1000-8000-000000000000",
+      "00000000-0001-1000-8080-000000000000",
+      "00000000-0000-4000-8000-000000000000",
+      "00000000-0000-4000-8000-ff0000000000",
+      "ffffffff-0000-4000-8000-000000000000",
     ])
   })
   test("texts and blobs as unsigned bytes, dates around 1970, false before true", () => {
@@ -178,14 +250,31 @@ describe("orders", () => {
   })
   test("tuples: null first, missing fields at the end are null", () => {
     const tuple: CqlType = { kind: "tuple", elements: [native("int"), native("text")] }
-    sorts(tuple, [[null, "x"], [1, null], [1, "a"], [2, null]])
+    sorts(tuple, [
+      [null, "x"],
+      [1, null],
+      [1, "a"],
+      [2, null],
+    ])
     const full = encodeValue(tuple, [1, null])
     expect(sign(tuple, full, full.subarray(0, 8))).toBe(0)
     expect(sign(tuple, encodeValue(tuple, [1, "a"]), full.subarray(0, 8))).toBe(1)
   })
   test("an empty value comes before all others", () => {
     const empty = Buffer.alloc(0)
-    for (const name of ["int", "bigint", "float", "double", "boolean", "decimal", "varint", "uuid", "timeuuid", "inet", "timestamp"] as const) {
+    for (const name of [
+      "int",
+      "bigint",
+      "float",
+      "double",
+      "boolean",
+      "decimal",
+      "varint",
+      "uuid",
+      "timeuuid",
+      "inet",
+      "timestamp",
+    ] as const) {
       expect(validate(native(name), empty)).toBeNull()
       expect(decodeValue(native(name), empty)).toBeNull()
       const [value] = fc.sample(VALUES[name], 1) as [CqlValue]
@@ -224,23 +313,56 @@ describe("Cassandra's words for invalid values", () => {
     expect(message(list, "00000001")).toBe("Not enough bytes to read a list")
     expect(message(list, "00000000 00")).toBe("Unexpected extraneous bytes after list value")
     expect(message(list, "00000001 00000001 05")).toBe("Expected 4 or 0 byte int (1)")
-    expect(message({ kind: "list", element: native("text"), frozen: true }, "00000001 7fffffff 61")).toBe("Not enough bytes to read a list")
-    expect(message({ kind: "vector", element: native("text"), dimension: 1 }, "05 61")).toBe("Not enough bytes to read a vector<text, 1>")
-    expect(message({ kind: "set", element: native("int"), frozen: true }, "000000")).toBe("Not enough bytes to read a set")
+    expect(message({ kind: "list", element: native("text"), frozen: true }, "00000001 7fffffff 61")).toBe(
+      "Not enough bytes to read a list",
+    )
+    expect(message({ kind: "vector", element: native("text"), dimension: 1 }, "05 61")).toBe(
+      "Not enough bytes to read a vector<text, 1>",
+    )
+    expect(message({ kind: "set", element: native("int"), frozen: true }, "000000")).toBe(
+      "Not enough bytes to read a set",
+    )
     expect(message(map, "00000001 00000004 00000001")).toBe("Not enough bytes to read a map")
-    expect(message({ kind: "tuple", elements: [native("int")] }, "000000")).toBe("Not enough bytes to read size of 0th component")
-    expect(message({ kind: "tuple", elements: [native("int")] }, "00000004 0000")).toBe("Not enough bytes to read 0th component")
-    expect(message({ kind: "tuple", elements: [native("int")] }, "ffffffff 00")).toBe("Invalid remaining data after end of tuple value")
+    expect(message({ kind: "tuple", elements: [native("int")] }, "000000")).toBe(
+      "Not enough bytes to read size of 0th component",
+    )
+    expect(message({ kind: "tuple", elements: [native("int")] }, "00000004 0000")).toBe(
+      "Not enough bytes to read 0th component",
+    )
+    expect(message({ kind: "tuple", elements: [native("int")] }, "ffffffff 00")).toBe(
+      "Invalid remaining data after end of tuple value",
+    )
     expect(message(udt, "ffffffff 0000")).toBe("Not enough bytes to read size of 1th field Number")
-    expect(message({ kind: "vector", element: native("float"), dimension: 2 }, "00000000 00000000 00")).toBe("Unexpected 1 extraneous bytes after vector<float, 2> value")
+    expect(message({ kind: "vector", element: native("float"), dimension: 2 }, "00000000 00000000 00")).toBe(
+      "Unexpected 1 extraneous bytes after vector<float, 2> value",
+    )
   })
 })
 
 test("values are the driver's bytes", () => {
-  const { types } = createRequire(import.meta.url)("cassandra-driver") as { types: { Duration: { fromString(text: string): { toBuffer(): Buffer } }; Integer: { toBuffer(value: unknown): Buffer; fromString(text: string): unknown } } }
-  expect(types.Duration.fromString("1mo2d3s").toBuffer()).toEqual(encodeValue(native("duration"), { months: 1, days: 2, nanoseconds: 3_000_000_000n }))
-  for (const text of ["0", "127", "128", "-128", "-129", "255", "256", "123456789012345678901234567890", "-123456789012345678901234567890"]) {
-    expect(types.Integer.toBuffer(types.Integer.fromString(text)).toString("hex")).toBe(encodeValue(native("varint"), BigInt(text)).toString("hex"))
+  const { types } = createRequire(import.meta.url)("cassandra-driver") as {
+    types: {
+      Duration: { fromString(text: string): { toBuffer(): Buffer } }
+      Integer: { toBuffer(value: unknown): Buffer; fromString(text: string): unknown }
+    }
+  }
+  expect(types.Duration.fromString("1mo2d3s").toBuffer()).toEqual(
+    encodeValue(native("duration"), { months: 1, days: 2, nanoseconds: 3_000_000_000n }),
+  )
+  for (const text of [
+    "0",
+    "127",
+    "128",
+    "-128",
+    "-129",
+    "255",
+    "256",
+    "123456789012345678901234567890",
+    "-123456789012345678901234567890",
+  ]) {
+    expect(types.Integer.toBuffer(types.Integer.fromString(text)).toString("hex")).toBe(
+      encodeValue(native("varint"), BigInt(text)).toString("hex"),
+    )
   }
 })
 
@@ -260,8 +382,29 @@ test("vints", () => {
 })
 
 test("addresses", () => {
-  for (const [text, expected] of [["::", "::"], ["::1", "::1"], ["1:0:0:2::", "1:0:0:2::"], ["2001:DB8::a:0:0:1", "2001:db8::a:0:0:1"], ["::ffff:1.2.3.4", "1.2.3.4"], ["::fffe:1.2.3.4", "::fffe:102:304"], ["10.0.0.255", "10.0.0.255"]] as const) {
+  for (const [text, expected] of [
+    ["::", "::"],
+    ["::1", "::1"],
+    ["1:0:0:2::", "1:0:0:2::"],
+    ["2001:DB8::a:0:0:1", "2001:db8::a:0:0:1"],
+    ["::ffff:1.2.3.4", "1.2.3.4"],
+    ["::fffe:1.2.3.4", "::fffe:102:304"],
+    ["10.0.0.255", "10.0.0.255"],
+  ] as const) {
     expect(formatInet(parseInet(text) as Buffer)).toBe(expected)
   }
-  for (const text of ["", "1.2.3", "1.2.3.256", ":::", "1::2::3", "1:2:3:4:5:6:7", "1:2:3:4:5:6:7:8:9", "g::", "1.2.3.4:5", "01234::", "::1.2.3"]) expect([text, parseInet(text)]).toEqual([text, null])
+  for (const text of [
+    "",
+    "1.2.3",
+    "1.2.3.256",
+    ":::",
+    "1::2::3",
+    "1:2:3:4:5:6:7",
+    "1:2:3:4:5:6:7:8:9",
+    "g::",
+    "1.2.3.4:5",
+    "01234::",
+    "::1.2.3",
+  ])
+    expect([text, parseInet(text)]).toEqual([text, null])
 })

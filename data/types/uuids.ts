@@ -28,7 +28,13 @@ function validateUuid(_bytes: Uint8Array, from: number, to: number): string | nu
 
 /** The upper half of the 60 bits of time, with the version above them. */
 function timeHigh(bytes: Uint8Array, at: number): number {
-  return (((bytes[at + 6] as number) << 24) | ((bytes[at + 7] as number) << 16) | ((bytes[at + 4] as number) << 8) | (bytes[at + 5] as number)) >>> 0
+  return (
+    (((bytes[at + 6] as number) << 24) |
+      ((bytes[at + 7] as number) << 16) |
+      ((bytes[at + 4] as number) << 8) |
+      (bytes[at + 5] as number)) >>>
+    0
+  )
 }
 
 function compareTimes(a: Uint8Array, aFrom: number, b: Uint8Array, bFrom: number): number {
@@ -41,13 +47,20 @@ function compareTimes(a: Uint8Array, aFrom: number, b: Uint8Array, bFrom: number
 }
 
 /** The order of timeuuids; also of the paths of list cells. */
-export function compareTimeuuids(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
+export function compareTimeuuids(
+  a: Uint8Array,
+  aFrom: number,
+  aTo: number,
+  b: Uint8Array,
+  bFrom: number,
+  bTo: number,
+): number {
   const empty = compareEmpty(aFrom, aTo, bFrom, bTo)
   if (empty !== null) return empty
   const times = compareTimes(a, aFrom, b, bFrom)
   if (times !== 0) return times
   for (let index = 8; index < 16; index++) {
-    const difference = ((a[aFrom + index] as number) << 24 >> 24) - ((b[bFrom + index] as number) << 24 >> 24)
+    const difference = (((a[aFrom + index] as number) << 24) >> 24) - (((b[bFrom + index] as number) << 24) >> 24)
     if (difference !== 0) return difference
   }
   return 0
@@ -75,7 +88,9 @@ export const TIMEUUID: TypeOperations = {
   validate(bytes, from, to) {
     const size = validateUuid(bytes, from, to)
     if (size !== null || from === to) return size
-    return ((bytes[from + 6] as number) & 0xf0) === 0x10 ? null : `Invalid version for TimeUUID type: 0x${(bytes[from] as number) >> 4}`
+    return ((bytes[from + 6] as number) & 0xf0) === 0x10
+      ? null
+      : `Invalid version for TimeUUID type: 0x${(bytes[from] as number) >> 4}`
   },
   compare: compareTimeuuids,
   vectorElementSize: 16,

@@ -5,13 +5,15 @@ import { readUnsignedVint, unsignedVintSize, writeUnsignedVint } from "./vint.ts
 
 /** A vector value of serialised elements of a type with this `vectorElementSize`. */
 export function packElements(parts: readonly Uint8Array[], elementSize: number | null): Buffer {
-  return Buffer.concat(elementSize === null ? parts.flatMap((part) => [writeUnsignedVint(BigInt(part.length)), part]) : parts)
+  return Buffer.concat(
+    elementSize === null ? parts.flatMap((part) => [writeUnsignedVint(BigInt(part.length)), part]) : parts,
+  )
 }
 
 /** The serialised elements of a valid vector value, as views; none of the empty value, which early releases stored. */
 export function unpackElements(bytes: Buffer, elementSize: number | null): Buffer[] {
   const parts: Buffer[] = []
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     const span = elementAt(bytes, at, bytes.length, elementSize)
     assert(span !== null, "a valid vector")
     parts.push(bytes.subarray(span.from, span.to))
@@ -37,7 +39,7 @@ export function vectorOperations(element: TypeOperations, dimension: number, nam
   const fixedSize = element.vectorElementSize
   const spans = (bytes: Uint8Array, from: number, to: number): Span[] => {
     const found: Span[] = []
-    for (let at = from; found.length < dimension; ) {
+    for (let at = from; found.length < dimension;) {
       const span = elementAt(bytes, at, to, fixedSize)
       assert(span !== null, "a valid vector")
       found.push(span)
@@ -48,16 +50,23 @@ export function vectorOperations(element: TypeOperations, dimension: number, nam
   return {
     encode(value) {
       assert(Array.isArray(value) && value.length === dimension, `an array of ${dimension}`)
-      return packElements((value as readonly CqlValue[]).map((item) => element.encode(item)), fixedSize)
+      return packElements(
+        (value as readonly CqlValue[]).map((item) => element.encode(item)),
+        fixedSize,
+      )
     },
-    decode: (bytes) => (bytes.length === 0 ? null : spans(bytes, 0, bytes.length).map(({ from, to }) => element.decode(bytes.subarray(from, to)))),
+    decode: (bytes) =>
+      bytes.length === 0
+        ? null
+        : spans(bytes, 0, bytes.length).map(({ from, to }) => element.decode(bytes.subarray(from, to))),
     validate(bytes, from, to) {
       if (from === to) return "Invalid empty vector value"
       let at = from
       for (let index = 0; index < dimension; index++) {
         const span = elementAt(bytes, at, to, fixedSize)
         // A size in more bytes than it needs would be another value of the same elements.
-        if (span === null || (fixedSize === null && span.from - at > unsignedVintSize(span.to - span.from))) return `Not enough bytes to read a ${name}`
+        if (span === null || (fixedSize === null && span.from - at > unsignedVintSize(span.to - span.from)))
+          return `Not enough bytes to read a ${name}`
         const message = element.validate(bytes, span.from, span.to)
         if (message !== null) return message
         at = span.to

@@ -42,7 +42,7 @@ export function writeUnsignedVint(value: bigint): Buffer {
     bytes[at] = Number(rest & 0xffn)
     rest >>= 8n
   }
-  bytes[0] = (0xff00 >> size) & 0xff | (size >= 8 ? 0 : Number(rest))
+  bytes[0] = ((0xff00 >> size) & 0xff) | (size >= 8 ? 0 : Number(rest))
   return bytes
 }
 

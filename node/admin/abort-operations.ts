@@ -85,7 +85,10 @@ async function abortReplacementInMove(parts: MemberParts, node: number, address:
 }
 
 async function abortOfNode(
-  parts: MemberParts, kind: Move["kind"], name: string | null, refusal: string,
+  parts: MemberParts,
+  kind: Move["kind"],
+  name: string | null,
+  refusal: string,
 ): Promise<string> {
   await parts.metadata.reachedNewest()
   const member = name === null ? null : await memberNamed(parts, name)
@@ -105,8 +108,8 @@ async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refus
     if (move.step !== "copy") {
       const blockers = blockersOf(parts).join(", ")
       throw new OperationError(
-        `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed`
-        + (blockers === "" ? "" : `. It waits for nodes that are down: ${blockers}. Start, remove or replace them`),
+        `The ${name} can no longer be aborted: streaming has ended. Let it finish, then reverse it if needed` +
+          (blockers === "" ? "" : `. It waits for nodes that are down: ${blockers}. Start, remove or replace them`),
       )
     }
     const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
@@ -123,9 +126,12 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
     const unconfirmed =
       "This node could not confirm the abort in time; its disk may be full. Repeat the command on another node"
     const timer = clock.after(CONFIRM_TIMEOUT_MS, () => reject(new OperationError(unconfirmed)))
-    void metadata.propose(change)
-      .then(() => resolve(true), (error: unknown) =>
-        (error instanceof StaleSchemaError ? resolve(false) : reject(error)))
+    void metadata
+      .propose(change)
+      .then(
+        () => resolve(true),
+        (error: unknown) => (error instanceof StaleSchemaError ? resolve(false) : reject(error)),
+      )
       .finally(() => clock.cancel(timer))
   })
 }
@@ -133,9 +139,9 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
 /** A replacement may have the address of the dead node: then the name means the replacement. */
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
   await metadata.reachedNewest()
-  const named = [...metadata.current().nodes.values()]
-    .filter(({ hostId, listenAddress, listenPort }) =>
-      [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name))
+  const named = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
+    [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name),
+  )
   const [found, other] = named.length > 1 ? named.filter(({ lost }) => lost === undefined) : named
   if (found === undefined || other !== undefined) {
     throw new OperationError(`"${name}" is not the address or host id of one node`)

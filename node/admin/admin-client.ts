@@ -16,7 +16,10 @@ export interface PrintingAsk extends Ask {
 }
 
 export function tableParameters(keyspace: string | undefined, tables: readonly string[]): Parameters {
-  return [...(keyspace === undefined ? [] : [["keyspace", keyspace] as const]), ...tables.map((table) => ["table", table] as const)]
+  return [
+    ...(keyspace === undefined ? [] : [["keyspace", keyspace] as const]),
+    ...tables.map((table) => ["table", table] as const),
+  ]
 }
 
 export class UsageError extends Error {}
@@ -52,8 +55,13 @@ function post(
     const headers = token === undefined ? {} : { authorization: `Bearer ${token}` }
     request({ host, port, path, method: "POST", headers, signal }, (response) => {
       const parts: Buffer[] = []
-      response.on("data", (part: Buffer) => parts.push(part)).on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() })).on("error", refused)
-    }).on("error", refused).end(body)
+      response
+        .on("data", (part: Buffer) => parts.push(part))
+        .on("end", () => resolve({ status: response.statusCode ?? 0, text: Buffer.concat(parts).toString() }))
+        .on("error", refused)
+    })
+      .on("error", refused)
+      .end(body)
   })
 }
 

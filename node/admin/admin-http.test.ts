@@ -13,19 +13,32 @@ type Ask = (path: string, headers?: Record<string, string>) => Promise<number | 
 /** `caller`: the address that the server sees its connections come from. */
 async function serve(access: Pick<AdminState, "token" | "isOpen">, caller = "127.0.0.1"): Promise<Ask> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
-  const server = await startAdminHttp("127.0.0.1", 0, {
-    ...access, ready: () => true, health: () => ({}), testing: null, metrics: () => [], control: async () => ({}),
-    operations: {} as OperationParts,
-  }, log)
+  const server = await startAdminHttp(
+    "127.0.0.1",
+    0,
+    {
+      ...access,
+      ready: () => true,
+      health: () => ({}),
+      testing: null,
+      metrics: () => [],
+      control: async () => ({}),
+      operations: {} as OperationParts,
+    },
+    log,
+  )
   server.on("connection", (socket) => Object.defineProperty(socket, "remoteAddress", { value: caller }))
   stops.push(() => server.close())
   const { port } = server.address() as AddressInfo
-  return (path, headers = {}) => new Promise((resolve, reject) => {
-    const method = path.startsWith("/operations/") ? "POST" : "GET"
-    request({ host: "127.0.0.1", port, path, method, headers, agent: false }, (response) => {
-      resolve(response.resume().statusCode)
-    }).on("error", reject).end()
-  })
+  return (path, headers = {}) =>
+    new Promise((resolve, reject) => {
+      const method = path.startsWith("/operations/") ? "POST" : "GET"
+      request({ host: "127.0.0.1", port, path, method, headers, agent: false }, (response) => {
+        resolve(response.resume().statusCode)
+      })
+        .on("error", reject)
+        .end()
+    })
 }
 
 test("on loopback everybody, but no web page", async () => {
@@ -34,27 +47,34 @@ test("on loopback everybody, but no web page", async () => {
   expect(await ask("/health", { origin: "http://example.com" })).toBe(403)
 })
 
-test.each(["10.0.0.9", "::ffff:10.0.0.9", "1127.0.0.1", ""])("without a token, '%s' gets only /ready and /health", async (caller) => {
-  const ask = await serve({ token: null, isOpen: false }, caller)
-  for (const path of ["/ready", "/health"]) expect(await ask(path), path).toBe(200)
-  for (const path of ["/operations/any", "/metrics", "/activity", "/nothing"]) expect(await ask(path), path).toBe(403)
-  expect(await ask("/operations/any", { "x-forwarded-for": "127.0.0.1" })).toBe(403)
-  expect(await ask("/health", { origin: "http://example.com" })).toBe(403)
-  expect(await ask("/health", { host: "example.com" })).toBe(403)
-})
+test.each(["10.0.0.9", "::ffff:10.0.0.9", "1127.0.0.1", ""])(
+  "without a token, '%s' gets only /ready and /health",
+  async (caller) => {
+    const ask = await serve({ token: null, isOpen: false }, caller)
+    for (const path of ["/ready", "/health"]) expect(await ask(path), path).toBe(200)
+    for (const path of ["/operations/any", "/metrics", "/activity", "/nothing"]) expect(await ask(path), path).toBe(403)
+    expect(await ask("/operations/any", { "x-forwarded-for": "127.0.0.1" })).toBe(403)
+    expect(await ask("/health", { origin: "http://example.com" })).toBe(403)
+    expect(await ask("/health", { host: "example.com" })).toBe(403)
+  },
+)
 
-test.each(["127.0.0.1", "127.3.2.1", "::1", "::ffff:127.0.0.1"])("without a token, %s runs operations on any admin address", async (caller) => {
-  const ask = await serve({ token: null, isOpen: false }, caller)
-  expect(await ask("/operations/any")).toBe(200)
-  expect(await ask("/operations/any", { origin: "http://example.com" })).toBe(403)
-  expect(await ask("/operations/any", { host: "example.com" })).toBe(403)
-  expect(await ask("/fault?cut=2")).toBe(403)
-})
+test.each(["127.0.0.1", "127.3.2.1", "::1", "::ffff:127.0.0.1"])(
+  "without a token, %s runs operations on any admin address",
+  async (caller) => {
+    const ask = await serve({ token: null, isOpen: false }, caller)
+    expect(await ask("/operations/any")).toBe(200)
+    expect(await ask("/operations/any", { origin: "http://example.com" })).toBe(403)
+    expect(await ask("/operations/any", { host: "example.com" })).toBe(403)
+    expect(await ask("/fault?cut=2")).toBe(403)
+  },
+)
 
 test("with a token whoever has it", async () => {
   const ask = await serve({ token: "a token of this node", isOpen: false })
   expect(await ask("/health", { authorization: "Bearer a token of this node" })).toBe(200)
-  for (const authorization of ["", "Bearer ", "Bearer a token of this nodE", "a token of this node"]) expect(await ask("/health", { authorization }), authorization).toBe(403)
+  for (const authorization of ["", "Bearer ", "Bearer a token of this nodE", "a token of this node"])
+    expect(await ask("/health", { authorization }), authorization).toBe(403)
   expect(await ask("/operations/any")).toBe(403)
   expect(await ask("/ready")).toBe(200)
 })

@@ -84,7 +84,9 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
     case "/activity": {
       const after = Number(url.searchParams.get("after") ?? 0)
       if (Number.isNaN(after)) throw new Error("after: the sequence number of an entry is expected")
-      return send(response, 200, { activity: loggedActivity(state.operations.system).filter(({ sequence }) => sequence > after) })
+      return send(response, 200, {
+        activity: loggedActivity(state.operations.system).filter(({ sequence }) => sequence > after),
+      })
     }
     case "/faults":
       return takeFaults(request, response, state, log)
@@ -101,8 +103,10 @@ function refusalOf({ headers, socket }: IncomingMessage, path: string, { token, 
   // Browsers say for which page they ask: any but the node's own could be anybody's.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
   const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
-  if (token === null && !needsNoToken) return "operations from elsewhere need a token: start the node with --admin-token-file"
-  if (token === null) return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
+  if (token === null && !needsNoToken)
+    return "operations from elsewhere need a token: start the node with --admin-token-file"
+  if (token === null)
+    return isOwnName(headers.host ?? "localhost") ? null : "without a token the node is asked by its address"
   const given = Buffer.from(headers.authorization ?? "")
   const wanted = Buffer.from(`Bearer ${token}`)
   return given.length === wanted.length && timingSafeEqual(given, wanted) ? null : "the token is missing or wrong"
@@ -115,7 +119,10 @@ function isLoopbackCaller(address: string): boolean {
 
 /** Whoever owns another name can make it lead to loopback, and a browser then takes this port for a part of their site (DNS rebinding). */
 function isOwnName(host: string): boolean {
-  const name = host.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1").toLowerCase()
+  const name = host
+    .replace(/:\d+$/, "")
+    .replace(/^\[(.*)\]$/, "$1")
+    .toLowerCase()
   return isIP(name) !== 0 || name === "localhost" || name === hostname().toLowerCase()
 }
 
@@ -123,27 +130,43 @@ function operate(url: URL, request: IncomingMessage, response: ServerResponse, s
   const verb = url.pathname.slice("/operations/".length)
   const operation = Object.hasOwn(OPERATIONS, verb) ? OPERATIONS[verb] : undefined
   if (request.method !== "POST") return send(response, 405, { error: "POST" })
-  const isBounded = request.headers["transfer-encoding"] === undefined && Number(request.headers["content-length"] ?? 0) <= MAX_BODY_BYTES
+  const isBounded =
+    request.headers["transfer-encoding"] === undefined &&
+    Number(request.headers["content-length"] ?? 0) <= MAX_BODY_BYTES
   if (!isBounded) return send(response, 413, { error: `a body says its length, which is at most ${MAX_BODY_BYTES}` })
   if (!UNLOGGED.has(verb)) log.info(`Operation: ${verb} ${url.searchParams.toString()}`)
   const run = async (): Promise<void> => {
-    const result = await (operation?.(state.operations, url.searchParams) ?? state.control(verb, url.searchParams, await buffer(request)))
-    send(response, result === null ? 404 : 200, result ?? { error: `there is no operation ${verb}: nodetool --help lists them` })
+    const result = await (operation?.(state.operations, url.searchParams) ??
+      state.control(verb, url.searchParams, await buffer(request)))
+    send(
+      response,
+      result === null ? 404 : 200,
+      result ?? { error: `there is no operation ${verb}: nodetool --help lists them` },
+    )
   }
-  run().catch(
-    (error: unknown) => {
-      // What the user can do nothing about belongs in the log as well.
-      const isExpected = error instanceof OperationError || error instanceof SnapshotError
-      if (!isExpected) log.error(`Operation ${verb} failed: ${String(error)}`)
-      send(response, isExpected ? 400 : 500, { error: error instanceof Error ? error.message : String(error), ...(error instanceof UsageError ? { isUsage: true } : {}) })
-    },
-  )
+  run().catch((error: unknown) => {
+    // What the user can do nothing about belongs in the log as well.
+    const isExpected = error instanceof OperationError || error instanceof SnapshotError
+    if (!isExpected) log.error(`Operation ${verb} failed: ${String(error)}`)
+    send(response, isExpected ? 400 : 500, {
+      error: error instanceof Error ? error.message : String(error),
+      ...(error instanceof UsageError ? { isUsage: true } : {}),
+    })
+  })
 }
 
 /** True when the request was one of those that only nodes started for testing answer. */
 function answerTesting(url: URL, request: IncomingMessage, response: ServerResponse, testing: TestingState): boolean {
   if (url.pathname === "/watch") send(response, 200, testing.watch())
-  else if (url.pathname === "/replicas") send(response, 200, testing.findKey(url.searchParams.get("table") ?? "", url.searchParams.get("text") ?? url.searchParams.getAll("key")))
+  else if (url.pathname === "/replicas")
+    send(
+      response,
+      200,
+      testing.findKey(
+        url.searchParams.get("table") ?? "",
+        url.searchParams.get("text") ?? url.searchParams.getAll("key"),
+      ),
+    )
   else return answerPage(request, response, url.pathname, testing.dataDirectory)
   return true
 }
@@ -151,14 +174,22 @@ function answerTesting(url: URL, request: IncomingMessage, response: ServerRespo
 function takeFaults(request: IncomingMessage, response: ServerResponse, { testing }: AdminState, log: Log): void {
   if (testing === null) return send(response, 403, { error: NOT_TESTING })
   if (request.method !== "PUT") return send(response, 405, { error: "PUT" })
-  text(request).then((body) => {
-    testing.setFaults(body)
-    log.info(`Faults: ${body}`)
-    send(response, 200, { ok: true })
-  }).catch((error: unknown) => send(response, 400, { error: (error as Error).message }))
+  text(request)
+    .then((body) => {
+      testing.setFaults(body)
+      log.info(`Faults: ${body}`)
+      send(response, 200, { ok: true })
+    })
+    .catch((error: unknown) => send(response, 400, { error: (error as Error).message }))
 }
 
-function takeFaultQuery(url: URL, request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
+function takeFaultQuery(
+  url: URL,
+  request: IncomingMessage,
+  response: ServerResponse,
+  state: AdminState,
+  log: Log,
+): void {
   if (state.testing === null) return send(response, 403, { error: NOT_TESTING })
   if (request.method !== "POST") return send(response, 405, { error: "POST" })
   state.testing.applyFaultQuery(url.searchParams)

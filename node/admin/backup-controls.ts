@@ -18,7 +18,10 @@ const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly tim
 
 export const BACKUP_CONTROLS: Controls = withAllData({
   backuphold: async (node, parameters) => {
-    const { protocol, ports: { clock } } = node
+    const {
+      protocol,
+      ports: { clock },
+    } = node
     checkSnapshotName(parameters.get("tag") ?? "")
     if (HOLDS.has(node)) throw new OperationError("Another backup is being taken")
     checkSettled(node, parameters)
@@ -38,10 +41,19 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     const stored = schema.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view === null)
     const damaged = stored.find(({ id }) => (node.store.scrub?.filesAside(id) ?? 0) > 0)
     if (damaged !== undefined) {
-      throw new OperationError(`${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`)
+      throw new OperationError(
+        `${damaged.keyspace}.${damaged.name} has SSTables that cannot be read: the backup would lack their rows`,
+      )
     }
-    if (stored.length > 0) await storageOf(node).snapshot(tag, stored.map(({ id }) => ({ id, createStatement: null })), { isFlushed: true })
-    const tables = storageOf(node).listSnapshots().filter(({ name }) => name === tag)
+    if (stored.length > 0)
+      await storageOf(node).snapshot(
+        tag,
+        stored.map(({ id }) => ({ id, createStatement: null })),
+        { isFlushed: true },
+      )
+    const tables = storageOf(node)
+      .listSnapshots()
+      .filter(({ name }) => name === tag)
     const members = [...nodes.values()].map(({ hostId }) => hostId)
     const part = { hostId: node.identity.hostId, members, schema, roles, tables }
     return (ring === null ? part : { ...part, ring: unchanged(ring, node) }) satisfies NodeBackup
@@ -56,7 +68,9 @@ export const BACKUP_CONTROLS: Controls = withAllData({
     const folder = storageOf(node).snapshotFolder(tag, wholeNumber(parameters, "table"))
     const file = node.ports.disk.readFile(sstablePath(folder, wholeNumber(parameters, "number")))
     const piece = Buffer.allocUnsafe(PIECE_BYTES)
-    const reading = new Promise<number>((resolve, reject) => file.read(piece, at, (error, count) => (error === null ? resolve(count) : reject(error))))
+    const reading = new Promise<number>((resolve, reject) =>
+      file.read(piece, at, (error, count) => (error === null ? resolve(count) : reject(error))),
+    )
     return { base64: piece.toString("base64", 0, await reading.finally(() => file.close())) }
   },
 })
@@ -72,12 +86,15 @@ function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
  */
 function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): void {
   if (parameters.has("partial")) return
-  if (metadata.current().move !== null) throw new OperationError("Data is moving between nodes: take the backup when that is done")
+  if (metadata.current().move !== null)
+    throw new OperationError("Data is moving between nodes: take the backup when that is done")
 }
 
 function checkHeld(node: NodeParts, parameters: URLSearchParams): void {
   if (HOLDS.get(node)?.tag === parameters.get("tag")) return
-  throw new OperationError(`Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request runs`)
+  throw new OperationError(
+    `Clients are not held for longer than ${LONGEST_HOLD_MS} ms: take the backup when no long request runs`,
+  )
 }
 
 function release(node: NodeParts): void {

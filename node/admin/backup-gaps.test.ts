@@ -4,8 +4,12 @@ import type { BackupRing } from "./backup-ring.ts"
 
 /** One letter for each node, which is its data centre; the replicas of (0, 1], (1, 2] and so on. */
 function ringOf(dataCenters: string, replicas: readonly (readonly number[])[]): BackupRing {
-  const members = [...dataCenters]
-    .map((dataCenter, node) => ({ node, hostId: `${node}`, address: `n${node}`, dataCenter }))
+  const members = [...dataCenters].map((dataCenter, node) => ({
+    node,
+    hostId: `${node}`,
+    address: `n${node}`,
+    dataCenter,
+  }))
   const ranges = replicas.map((read, index) => ({ start: `${index}`, end: `${index + 1}`, read, write: read }))
   return { members, isMoving: false, keyspaces: [{ name: "ks", isPerDataCenter: true, ranges }] }
 }
@@ -19,8 +23,10 @@ test.each(["a", "aa", "aaa", "aaaa", "aaaaa", "aaab", "aaabbb", "aabbcc"])(
   (dataCenters) => {
     const all = [...dataCenters].map((_, node) => node)
     for (const reached of subsetsOf(all)) {
-      const isAvoided = (group: readonly number[]): boolean => subsetsOf(group)
-        .some((set) => set.length === Math.floor(group.length / 2) + 1 && !set.some((node) => reached.includes(node)))
+      const isAvoided = (group: readonly number[]): boolean =>
+        subsetsOf(group).some(
+          (set) => set.length === Math.floor(group.length / 2) + 1 && !set.some((node) => reached.includes(node)),
+        )
       const isLocal = [...dataCenters].some((name) => isAvoided(all.filter((node) => dataCenters[node] === name)))
       const wanted = reached.length === 0 ? "noReplica" : isAvoided(all) ? "quorum" : isLocal ? "localQuorum" : null
       const [range] = gapsOf(ringOf(dataCenters, [all]), reached.map(String)).incompleteRanges

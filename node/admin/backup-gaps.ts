@@ -35,8 +35,12 @@ export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly str
   const incompleteRanges = keyspaces.flatMap((keyspace) => {
     const kinds = keyspace.ranges.map((range) => kindOf(range, keyspace, members, missing))
     return (Object.keys(GAP_TEXTS) as GapKind[]).flatMap((kind) =>
-      joined(keyspace.ranges.filter((_, index) => kinds[index] === kind))
-        .map((range) => ({ keyspace: keyspace.name, kind, ...range })))
+      joined(keyspace.ranges.filter((_, index) => kinds[index] === kind)).map((range) => ({
+        keyspace: keyspace.name,
+        kind,
+        ...range,
+      })),
+    )
   })
   const missingNodes = missing.map(({ hostId, address, dataCenter }) => ({ hostId, address, dataCenter }))
   return { missingNodes, incompleteRanges }
@@ -58,7 +62,10 @@ export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): str
     const { keyspace, kind } = ranges[0] as IncompleteRange
     const percent = (100 * ranges.reduce((sum, range) => sum + shareOf(range), 0)).toPrecision(3)
     lines.push(`warning: keyspace ${keyspace} is incomplete in ${percent}% of the ring: ${GAP_TEXTS[kind]}`)
-    pushAll(lines, ranges.slice(0, PRINTED_RANGES).map(({ start, end }) => `  (${start}, ${end}]`))
+    pushAll(
+      lines,
+      ranges.slice(0, PRINTED_RANGES).map(({ start, end }) => `  (${start}, ${end}]`),
+    )
     if (ranges.length > PRINTED_RANGES) lines.push(`  and ${ranges.length - PRINTED_RANGES} more: see backup.json`)
   }
   const where = incompleteRanges.length === 0 ? "it" : "in all other ranges it"

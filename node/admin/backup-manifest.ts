@@ -39,11 +39,12 @@ export interface NodeFiles {
 }
 
 /** What a node says of its part. */
-export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> & NodeFiles & {
-  readonly members: readonly string[]
-  /** If the backup is partial, and the node's release knows of that. */
-  readonly ring?: BackupRing
-}
+export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
+  NodeFiles & {
+    readonly members: readonly string[]
+    /** If the backup is partial, and the node's release knows of that. */
+    readonly ring?: BackupRing
+  }
 
 /** The lowest format that keeps releases which would misread the backup from restoring it. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
@@ -56,14 +57,19 @@ export function manifestPath(directory: string): string {
 }
 
 /** Each node's part of each table, with the folder of its files. Throws when a file would lie elsewhere. */
-export function partsOf(directory: string, nodes: BackupManifest["nodes"]): { readonly folder: string; readonly info: SnapshotInfo }[] {
-  return nodes.flatMap(({ hostId, tables }) => tables.map((info) => {
-    for (const name of [hostId, String(info.table.id), ...info.sstables.map(({ number }) => String(number))]) {
-      const fault = fileNameFault(name)
-      if (fault !== null) throw new Error(`Invalid file name '${name}' in the backup ${directory}: ${fault}`)
-    }
-    return { folder: `${directory}/${hostId}/${info.table.id}`, info }
-  }))
+export function partsOf(
+  directory: string,
+  nodes: BackupManifest["nodes"],
+): { readonly folder: string; readonly info: SnapshotInfo }[] {
+  return nodes.flatMap(({ hostId, tables }) =>
+    tables.map((info) => {
+      for (const name of [hostId, String(info.table.id), ...info.sstables.map(({ number }) => String(number))]) {
+        const fault = fileNameFault(name)
+        if (fault !== null) throw new Error(`Invalid file name '${name}' in the backup ${directory}: ${fault}`)
+      }
+      return { folder: `${directory}/${hostId}/${info.table.id}`, info }
+    }),
+  )
 }
 
 export function readManifest(directory: string): BackupManifest {

@@ -38,13 +38,23 @@ export interface BackupRing {
 }
 
 export function backupRing(snapshot: Snapshot): BackupRing {
-  const members = [...snapshot.nodes.values()].map(({ node, hostId, listenAddress, listenPort, dataCenter }) =>
-    ({ node, hostId, address: `${listenAddress}:${listenPort}`, dataCenter }))
-  const keyspaces = snapshot.schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0).map(({ name }) => ({
-    name,
-    isPerDataCenter: snapshot.replication(name).kind !== "simple",
-    ranges: snapshot.ranges(name).map(({ startHigh, startLow, endHigh, endLow, placement: { read, write } }) =>
-      ({ start: int64Text(startHigh, startLow), end: int64Text(endHigh, endLow), read, write })),
+  const members = [...snapshot.nodes.values()].map(({ node, hostId, listenAddress, listenPort, dataCenter }) => ({
+    node,
+    hostId,
+    address: `${listenAddress}:${listenPort}`,
+    dataCenter,
   }))
+  const keyspaces = snapshot.schemaDescriptor.keyspaces
+    .filter(({ tables }) => tables.length > 0)
+    .map(({ name }) => ({
+      name,
+      isPerDataCenter: snapshot.replication(name).kind !== "simple",
+      ranges: snapshot.ranges(name).map(({ startHigh, startLow, endHigh, endLow, placement: { read, write } }) => ({
+        start: int64Text(startHigh, startLow),
+        end: int64Text(endHigh, endLow),
+        read,
+        write,
+      })),
+    }))
   return { members, isMoving: snapshot.move !== null, keyspaces }
 }

@@ -17,10 +17,20 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
     const snapshot = system.snapshot()
     const keyspace = keyspaceOf(system, parameters)
     const ranges = snapshot.ranges(keyspace.name).map(({ startHigh, startLow, endHigh, endLow, placement }) => ({
-      startToken: int64Text(startHigh, startLow), endToken: int64Text(endHigh, endLow),
+      startToken: int64Text(startHigh, startLow),
+      endToken: int64Text(endHigh, endLow),
       endpoints: placement.read.flatMap((number) => {
         const node = snapshot.nodes.get(number)
-        return node === undefined ? [] : [{ address: node.listenAddress, nativeAddress: node.nativeAddress, dataCenter: node.dataCenter, rack: node.rack }]
+        return node === undefined
+          ? []
+          : [
+              {
+                address: node.listenAddress,
+                nativeAddress: node.nativeAddress,
+                dataCenter: node.dataCenter,
+                rack: node.rack,
+              },
+            ]
       }),
     }))
     return { schemaVersion: snapshot.schema.version, ranges }
@@ -31,15 +41,27 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
     const isAlive = (node: NodeDescriptor): boolean => node.node === system.self || system.liveness.isAlive(node.node)
     const down = nodes.filter((node) => !isAlive(node))
     return {
-      name: snapshot.clusterName, snitch: SNITCH, partitioner: PARTITIONER, epoch: snapshot.epoch,
+      name: snapshot.clusterName,
+      snitch: SNITCH,
+      partitioner: PARTITIONER,
+      epoch: snapshot.epoch,
       // All follow one log: who is up has this version, or will in a moment.
       schemaVersions: [{ version: snapshot.schema.version, addresses: nodes.filter(isAlive).map(addressOf) }],
-      live: nodes.length - down.length, joining: countOf(nodes, "joining"), leaving: countOf(nodes, "leaving"), unreachable: down.map(addressOf),
+      live: nodes.length - down.length,
+      joining: countOf(nodes, "joining"),
+      leaving: countOf(nodes, "leaving"),
+      unreachable: down.map(addressOf),
       dataCenters: [...new Set(nodes.map(({ dataCenter }) => dataCenter))].sort().map((name) => ({
-        name, nodes: nodes.filter(({ dataCenter }) => dataCenter === name).length, down: down.filter(({ dataCenter }) => dataCenter === name).length,
+        name,
+        nodes: nodes.filter(({ dataCenter }) => dataCenter === name).length,
+        down: down.filter(({ dataCenter }) => dataCenter === name).length,
       })),
-      releaseVersions: [{ version: system.releaseVersion, addresses: nodes.map((node) => `${node.listenAddress}:${node.listenPort}`) }],
-      keyspaces: [...snapshot.schema.keyspaces.values()].filter(({ virtual }) => !virtual).map(({ name, replication }) => ({ name, replication })),
+      releaseVersions: [
+        { version: system.releaseVersion, addresses: nodes.map((node) => `${node.listenAddress}:${node.listenPort}`) },
+      ],
+      keyspaces: [...snapshot.schema.keyspaces.values()]
+        .filter(({ virtual }) => !virtual)
+        .map(({ name, replication }) => ({ name, replication })),
     }
   },
   getendpoints: (parts, parameters) => {
@@ -58,22 +80,39 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
     const snapshot = system.snapshot()
     return {
       nodes: [...snapshot.nodes.values()].map((node) => ({
-        address: node.listenAddress, port: node.listenPort, isAlive: node.node === system.self || system.liveness.isAlive(node.node),
-        status: node.state.toUpperCase(), generation: node.node === system.self ? system.generation : null, schema: snapshot.schema.version, dataCenter: node.dataCenter,
-        rack: node.rack, releaseVersion: system.releaseVersion, nativeAddress: node.nativeAddress, nativePort: node.nativePort, hostId: node.hostId,
+        address: node.listenAddress,
+        port: node.listenPort,
+        isAlive: node.node === system.self || system.liveness.isAlive(node.node),
+        status: node.state.toUpperCase(),
+        generation: node.node === system.self ? system.generation : null,
+        schema: snapshot.schema.version,
+        dataCenter: node.dataCenter,
+        rack: node.rack,
+        releaseVersion: system.releaseVersion,
+        nativeAddress: node.nativeAddress,
+        nativePort: node.nativePort,
+        hostId: node.hostId,
       })),
     }
   },
   failuredetector: ({ system, phi }) => {
     const others = [...system.snapshot().nodes.values()].filter(({ node }) => node !== system.self)
     // Nobody was ever heard of: JSON has no infinity.
-    return { nodes: others.map((node) => ({ address: node.listenAddress, port: node.listenPort, phi: Number.isFinite(phi(node.node)) ? phi(node.node) : null })) }
+    return {
+      nodes: others.map((node) => ({
+        address: node.listenAddress,
+        port: node.listenPort,
+        phi: Number.isFinite(phi(node.node)) ? phi(node.node) : null,
+      })),
+    }
   },
 }
 
 /** Every token of the ring in its order, with the node that has it. */
 export function ringTokens(system: SystemSource): readonly { readonly hostId: string; readonly token: string }[] {
-  const tokens = [...system.snapshot().nodes.values()].flatMap((node) => node.tokens.map((token) => ({ hostId: node.hostId, token })))
+  const tokens = [...system.snapshot().nodes.values()].flatMap((node) =>
+    node.tokens.map((token) => ({ hostId: node.hostId, token })),
+  )
   return tokens.sort((a, b) => (BigInt(a.token) < BigInt(b.token) ? -1 : 1))
 }
 
@@ -92,17 +131,31 @@ function keyspaceOf(system: SystemSource, parameters: URLSearchParams): Keyspace
 }
 
 /** The table and the token of the key that the parameters name. A key of several columns has colons between their values. */
-function placeOf({ system, clock }: ReportParts, parameters: URLSearchParams): { readonly table: TableSchema; readonly token: ReturnType<typeof tokenOf> } {
+function placeOf(
+  { system, clock }: ReportParts,
+  parameters: URLSearchParams,
+): { readonly table: TableSchema; readonly token: ReturnType<typeof tokenOf> } {
   const keyspace = parameters.get("keyspace") ?? ""
   const name = parameters.get("table") ?? ""
   const table = system.snapshot().schema.keyspaces.get(keyspace)?.tables.get(name)
-  if (table === undefined || table.kind === "virtual") throw new UsageError(`Unknown table '${name}' in keyspace '${keyspace}'`)
+  if (table === undefined || table.kind === "virtual")
+    throw new UsageError(`Unknown table '${name}' in keyspace '${keyspace}'`)
   const text = parameters.get("key") ?? ""
   const columns = table.partitionKey
   const values = columns.length === 1 ? [text] : text.split(":")
-  if (values.length !== columns.length) throw new UsageError(`The key of ${keyspace}.${name} has ${columns.length} columns: expected ${columns.map((column) => column.name).join(":")}`)
+  if (values.length !== columns.length)
+    throw new UsageError(
+      `The key of ${keyspace}.${name} has ${columns.length} columns: expected ${columns.map((column) => column.name).join(":")}`,
+    )
   try {
-    return { table, token: tokenOf(serializePartitionKey(columns.map(({ type }, index) => valueOfText(type, values[index] as string, () => clock.nowMicros())))) }
+    return {
+      table,
+      token: tokenOf(
+        serializePartitionKey(
+          columns.map(({ type }, index) => valueOfText(type, values[index] as string, () => clock.nowMicros())),
+        ),
+      ),
+    }
   } catch (error) {
     if (error instanceof InvalidRequestError) throw new UsageError(error.message)
     throw error

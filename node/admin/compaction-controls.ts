@@ -11,57 +11,74 @@ export const COMPACTION_CONTROLS: Controls = {
   enableautocompaction: autoCompaction(true),
   disableautocompaction: autoCompaction(false),
   statusautocompaction: (node, parameters) => ({
-    tables: tablesOf(node, parameters).map(({ id, keyspace, name }) => ({ keyspace, table: name, isRunning: storageOf(node).compactionOptions(id).enabled })),
+    tables: tablesOf(node, parameters).map(({ id, keyspace, name }) => ({
+      keyspace,
+      table: name,
+      isRunning: storageOf(node).compactionOptions(id).enabled,
+    })),
   }),
   getcompactionthroughput: (node) => {
     const { limitBytes, throughputBytes } = storageOf(node).compactor
     return { mebibytesPerSecond: Math.round(limitBytes / MEBIBYTE), isAuto: throughputBytes === null }
   },
   setcompactionthroughput: (node, parameters) => {
-    storageOf(node).compactor.throughputBytes = parameters.get("value") === "auto" ? null : wholeNumber(parameters, "value") * MEBIBYTE
+    storageOf(node).compactor.throughputBytes =
+      parameters.get("value") === "auto" ? null : wholeNumber(parameters, "value") * MEBIBYTE
   },
   getcompactionthreshold: thresholds,
   setcompactionthreshold: (node, parameters) => {
     thresholds(node, parameters)
     const min = wholeNumber(parameters, "minthreshold", 2)
     const max = wholeNumber(parameters, "maxthreshold", min)
-    storageOf(node).overrideCompaction(tableOf(node, parameters).id, { min_threshold: String(min), max_threshold: String(max) })
+    storageOf(node).overrideCompaction(tableOf(node, parameters).id, {
+      min_threshold: String(min),
+      max_threshold: String(max),
+    })
   },
   stop: (node, parameters) => {
     const id = parameters.get("compactionId")
-    if (id === null && parameters.get("type")?.toUpperCase() !== "COMPACTION") throw new UsageError("stop takes COMPACTION, or the id of one")
+    if (id === null && parameters.get("type")?.toUpperCase() !== "COMPACTION")
+      throw new UsageError("stop takes COMPACTION, or the id of one")
     return { stopped: storageOf(node).compactor.interrupt(id) }
   },
-  compactionhistory: async ({ metadata, store, ports }) => ({ compactions: await readHistory(store, metadata.current().schema, ports.clock.nowMicros()) }),
+  compactionhistory: async ({ metadata, store, ports }) => ({
+    compactions: await readHistory(store, metadata.current().schema, ports.clock.nowMicros()),
+  }),
   // Only a merge of all files shows what is deleted in another one.
   garbagecollect: (node, parameters) => storageOf(node).compact(tablesOf(node, parameters).map(({ id }) => id)),
   upgradesstables: rewrite,
   scrub: async (node, parameters) => {
     const files = await storageOf(node).verify(tablesOf(node, parameters).map(({ id }) => id))
     const problems = files.flatMap(({ problem }) => problem ?? [])
-    if (problems.length > 0) throw new OperationError(`Nothing was rewritten. Take these files away, then repair:\n${problems.join("\n")}`)
+    if (problems.length > 0)
+      throw new OperationError(`Nothing was rewritten. Take these files away, then repair:\n${problems.join("\n")}`)
     await rewrite(node, parameters)
   },
   rebuild_index: async (node, parameters) => {
     const table = tableOf(node, parameters)
-    const indexes = parameters.getAll("index").flatMap((names) => names.split(",")).map((name) => {
-      const index = table.indexes.find((each) => name === each.name || name === `${table.name}.${each.name}`)
-      if (index === undefined) throw new OperationError(`${table.keyspace}.${table.name} has no index ${name}`)
-      return index
-    })
+    const indexes = parameters
+      .getAll("index")
+      .flatMap((names) => names.split(","))
+      .map((name) => {
+        const index = table.indexes.find((each) => name === each.name || name === `${table.name}.${each.name}`)
+        if (index === undefined) throw new OperationError(`${table.keyspace}.${table.name} has no index ${name}`)
+        return index
+      })
     for (const index of indexes) await node.views.rebuildIndex(index.table.id)
   },
 }
 
 function autoCompaction(isEnabled: boolean): Control {
   return (node, parameters) => {
-    for (const { id } of tablesOf(node, parameters)) storageOf(node).overrideCompaction(id, { enabled: String(isEnabled) })
+    for (const { id } of tablesOf(node, parameters))
+      storageOf(node).overrideCompaction(id, { enabled: String(isEnabled) })
   }
 }
 
 function thresholds(node: NodeParts, parameters: URLSearchParams): Answer {
   const options = storageOf(node).compactionOptions(tableOf(node, parameters).id)
-  if (!("tiers" in options)) throw new OperationError(`${options.strategy} has no thresholds: it goes by scaling_parameters`)
+  if (!("tiers" in options))
+    throw new OperationError(`${options.strategy} has no thresholds: it goes by scaling_parameters`)
   return { min: options.tiers.minThreshold, max: options.tiers.maxThreshold }
 }
 

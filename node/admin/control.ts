@@ -7,7 +7,11 @@ import { type Answer, chosenTables } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 
 /** Throws OperationError or UsageError. `body`: of the request. */
-export type Control = (node: NodeParts, parameters: URLSearchParams, body: Buffer) => Answer | void | Promise<Answer | void>
+export type Control = (
+  node: NodeParts,
+  parameters: URLSearchParams,
+  body: Buffer,
+) => Answer | void | Promise<Answer | void>
 export type Controls = Readonly<Record<string, Control>>
 
 /** Throws UsageError. */
@@ -37,12 +41,14 @@ export function storageOf({ store }: NodeParts): StoreOperations {
 
 /** For controls that read or write all data and roles. Where clients need passwords, being on the node's machine is not enough for that. */
 export function withAllData(controls: Controls): Controls {
-  const guarded = (control: Control): Control => (node, ...request) => {
-    const { security } = node.config
-    if (security?.hasLogins === true && security.adminToken === null) {
-      throw new OperationError("Where clients log in, backups take a token: start the nodes with --admin-token-file")
+  const guarded =
+    (control: Control): Control =>
+    (node, ...request) => {
+      const { security } = node.config
+      if (security?.hasLogins === true && security.adminToken === null) {
+        throw new OperationError("Where clients log in, backups take a token: start the nodes with --admin-token-file")
+      }
+      return control(node, ...request)
     }
-    return control(node, ...request)
-  }
   return Object.fromEntries(Object.entries(controls).map(([verb, control]) => [verb, guarded(control)]))
 }

@@ -11,11 +11,21 @@ import { RESTORE_CONTROLS } from "./restore-controls.ts"
 import { SECURITY_CONTROLS } from "./security-controls.ts"
 
 export const CONTROLS: Controls = {
-  ...BACKUP_CONTROLS, ...COMPACTION_CONTROLS, ...DIAGNOSTIC_CONTROLS, ...REPLICATION_CONTROLS, ...RESTORE_CONTROLS, ...SECURITY_CONTROLS,
+  ...BACKUP_CONTROLS,
+  ...COMPACTION_CONTROLS,
+  ...DIAGNOSTIC_CONTROLS,
+  ...REPLICATION_CONTROLS,
+  ...RESTORE_CONTROLS,
+  ...SECURITY_CONTROLS,
   ...RECOVERY_CONTROLS,
 }
 
 /** Null: there is no such control. */
-export async function runControl(node: NodeParts, verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null> {
+export async function runControl(
+  node: NodeParts,
+  verb: string,
+  parameters: URLSearchParams,
+  body: Buffer,
+): Promise<Answer | null> {
   return Object.hasOwn(CONTROLS, verb) ? ((await CONTROLS[verb]?.(node, parameters, body)) ?? {}) : null
 }

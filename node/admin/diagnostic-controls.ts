@@ -6,7 +6,14 @@ import type { LogLevel } from "../support/log.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type Controls, tableOf, wholeNumber } from "./control.ts"
 
-const LEVELS = new Map<string, LogLevel>([["ALL", "DEBUG"], ["TRACE", "DEBUG"], ["DEBUG", "DEBUG"], ["INFO", "INFO"], ["WARN", "WARN"], ["ERROR", "ERROR"]])
+const LEVELS = new Map<string, LogLevel>([
+  ["ALL", "DEBUG"],
+  ["TRACE", "DEBUG"],
+  ["DEBUG", "DEBUG"],
+  ["INFO", "INFO"],
+  ["WARN", "WARN"],
+  ["ERROR", "ERROR"],
+])
 const LONGEST_SAMPLE_MS = 600_000
 const MAX_CAPACITY = 1024
 
@@ -48,16 +55,23 @@ class TopKeys {
   }
 
   top(table: TableSchema, count: number): { partition: string; count: number; error: number }[] {
-    return [...this.#counters].sort(([, a], [, b]) => b.count - a.count).slice(0, count).map(([name, counter]) => {
-      const values = partitionKeyValues(table, Buffer.from(name, "latin1"))
-      const texts = table.partitionKey.map(({ type }, index) => jsonText(type, values[index] ?? null).replace(/^"(.*)"$/, "$1"))
-      return { partition: texts.join(":"), ...counter }
-    })
+    return [...this.#counters]
+      .sort(([, a], [, b]) => b.count - a.count)
+      .slice(0, count)
+      .map(([name, counter]) => {
+        const values = partitionKeyValues(table, Buffer.from(name, "latin1"))
+        const texts = table.partitionKey.map(({ type }, index) =>
+          jsonText(type, values[index] ?? null).replace(/^"(.*)"$/, "$1"),
+        )
+        return { partition: texts.join(":"), ...counter }
+      })
   }
 
   #freeCounter(): { count: number; readonly error: number } {
     if (this.#counters.size < this.#capacity) return { count: 0, error: 0 }
-    const [name, { count }] = [...this.#counters].reduce((least, each) => (each[1].count < least[1].count ? each : least))
+    const [name, { count }] = [...this.#counters].reduce((least, each) =>
+      each[1].count < least[1].count ? each : least,
+    )
     this.#counters.delete(name)
     return { count, error: count }
   }

@@ -50,7 +50,9 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   const snapshot = metadata.current()
   const others = [...snapshot.nodes.values()].filter(({ node }) => !numbers.has(node))
   const report: RecoveryReport = {
-    isDryRun: request.isDryRun, epoch: snapshot.epoch, lost: lost.map(endpointOf),
+    isDryRun: request.isDryRun,
+    epoch: snapshot.epoch,
+    lost: lost.map(endpointOf),
     survivors: others.filter(({ node }) => heartbeats.isAlive(node)).map(endpointOf),
     down: others.filter(({ node }) => !heartbeats.isAlive(node)).map(endpointOf),
     keyspaces: possibleLosses(snapshot, numbers),
@@ -64,7 +66,8 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
   try {
     for (const node of numbers) {
       const member = metadata.current().nodes.get(node)
-      if (member !== undefined && member.lost === undefined) await metadata.propose({ kind: "giveUp", node, fate: "replace" })
+      if (member !== undefined && member.lost === undefined)
+        await metadata.propose({ kind: "giveUp", node, fate: "replace" })
     }
   } catch (error) {
     if (!(error instanceof MetadataUnavailableError)) throw error
@@ -74,8 +77,11 @@ export async function forceRecovery(parts: NodeParts, request: RecoveryRequest):
 }
 
 function memberNamed({ metadata }: NodeParts, name: string): NodeDescriptor {
-  const [found, other] = metadata.state().nodes.filter((node) => [node.hostId, node.listenAddress, endpointOf(node)].includes(name))
-  if (found === undefined || other !== undefined) throw new UsageError(`"${name}" is not the address or host id of one node`)
+  const [found, other] = metadata
+    .state()
+    .nodes.filter((node) => [node.hostId, node.listenAddress, endpointOf(node)].includes(name))
+  if (found === undefined || other !== undefined)
+    throw new UsageError(`"${name}" is not the address or host id of one node`)
   return found
 }
 
@@ -101,10 +107,13 @@ function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
     if ([...lost].every((node) => forcedWithout.includes(node))) return false
     throw new OperationError("A majority of the voters is up: use nodetool removenode, or start a node with --replace")
   }
-  const isGone = (node: number): boolean => lost.has(node) || !nodes.some((one) => one.node === node && one.lost === undefined)
+  const isGone = (node: number): boolean =>
+    lost.has(node) || !nodes.some((one) => one.node === node && one.lost === undefined)
   if (voters.filter(isGone).length * 2 < voters.length) {
     const missing = nodes.filter(({ node }) => voters.includes(node) && !isGone(node) && !heartbeats.isAlive(node))
-    throw new OperationError(`The other voters can form a majority. Start them, or name them too: ${missing.map(endpointOf).join(", ")}`)
+    throw new OperationError(
+      `The other voters can form a majority. Start them, or name them too: ${missing.map(endpointOf).join(", ")}`,
+    )
   }
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations, lost)
   if (outdated !== null) throw new OperationError(outdatedMessage(outdated, "A forced recovery"))

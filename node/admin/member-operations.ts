@@ -68,12 +68,22 @@ const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe
 export function membersOf(parts: MemberParts, keyspace: string | null): readonly MemberStatus[] {
   const { metadata, isAlive, loadOf, clockSkew } = parts
   const snapshot = metadata.current()
-  if (keyspace !== null && !snapshot.schema.keyspaces.has(keyspace)) throw new UsageError(`The keyspace ${keyspace}, does not exist`)
-  const users = [...snapshot.schema.keyspaces.values()].filter(({ name }) => name !== "system" && !name.startsWith("system_"))
+  if (keyspace !== null && !snapshot.schema.keyspaces.has(keyspace))
+    throw new UsageError(`The keyspace ${keyspace}, does not exist`)
+  const users = [...snapshot.schema.keyspaces.values()].filter(
+    ({ name }) => name !== "system" && !name.startsWith("system_"),
+  )
   const isAlike = new Set(users.map(({ replication }) => JSON.stringify(replication))).size === 1
   const shown = keyspace ?? (isAlike ? (users[0]?.name ?? null) : null)
   return [...snapshot.nodes.values()].map((node) => ({
-    hostId: node.hostId, address: node.listenAddress, port: node.listenPort, dataCenter: node.dataCenter, rack: node.rack, tokens: node.tokens.length, isUp: isAlive(node.node), state: stateOf(node),
+    hostId: node.hostId,
+    address: node.listenAddress,
+    port: node.listenPort,
+    dataCenter: node.dataCenter,
+    rack: node.rack,
+    tokens: node.tokens.length,
+    isUp: isAlive(node.node),
+    state: stateOf(node),
     loadBytes: loadOf(node.node),
     owns: shown === null ? null : shareOf(snapshot, shown, node.node),
     clockSkewMs: isAlive(node.node) ? (clockSkew?.skewMs(node.node) ?? null) : null,
@@ -88,7 +98,9 @@ export function blockersOf({ metadata, mover }: MemberParts): string[] {
 
 /** As address:port; null for one that is a member no more. */
 export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
-  return voters().map((voter) => metadata.current().nodes.get(voter)).map((node) => (node === undefined ? null : `${node.listenAddress}:${node.listenPort}`))
+  return voters()
+    .map((voter) => metadata.current().nodes.get(voter))
+    .map((node) => (node === undefined ? null : `${node.listenAddress}:${node.listenPort}`))
 }
 
 function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {
@@ -113,15 +125,18 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
     return propose(metadata, { kind: "remove", node: self })
   }
   await begin(parts, "leave", (snapshot, now) => {
-    const others = [...snapshot.nodes.values()]
-      .filter(({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0)
+    const others = [...snapshot.nodes.values()].filter(
+      ({ node, state, tokens }) => node !== self && state === "normal" && tokens.length > 0,
+    )
     if (others.length === 0) {
       throw new OperationError("no other normal nodes in the ring; decommission would be pointless")
     }
     const stranded = strandedKeyspace(snapshot, self)
     if (stranded !== null) {
-      throw new OperationError(`Decommission would leave keyspace ${stranded} with no replica. `
-        + "Replicate it to another data centre, or drop it, first")
+      throw new OperationError(
+        `Decommission would leave keyspace ${stranded} with no replica. ` +
+          "Replicate it to another data centre, or drop it, first",
+      )
     }
     if (!isForced) checkFactors(snapshot, now, others)
     return null
@@ -132,12 +147,19 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
 export async function removeNode(parts: MemberParts, id: string): Promise<void> {
   const { self, metadata, isAlive } = parts
   const { nodes, move } = metadata.current()
-  const found = [...nodes.values()].find(({ hostId, listenAddress, listenPort }) => hostId === id || listenAddress === id || `${listenAddress}:${listenPort}` === id)
+  const found = [...nodes.values()].find(
+    ({ hostId, listenAddress, listenPort }) =>
+      hostId === id || listenAddress === id || `${listenAddress}:${listenPort}` === id,
+  )
   if (found === undefined) throw new OperationError("Host ID not found.")
   if (found.node === self) throw new OperationError("Cannot remove self")
-  if (isAlive(found.node)) throw new OperationError(`Node /${found.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`)
+  if (isAlive(found.node))
+    throw new OperationError(
+      `Node /${found.listenAddress} is alive and owns this ID. Use decommission command to remove it from the ring`,
+    )
   checkNotStranding(metadata.current(), found)
-  if (found.tokens.length === 0 && move?.node !== found.node) await propose(metadata, { kind: "remove", node: found.node })
+  if (found.tokens.length === 0 && move?.node !== found.node)
+    await propose(metadata, { kind: "remove", node: found.node })
   // The leader begins the move, as soon as no other one goes on.
   else if (found.lost !== "remove") await propose(metadata, { kind: "giveUp", node: found.node, fate: "remove" })
 }
@@ -148,23 +170,32 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
  */
 export async function assassinate({ self, metadata, isAlive }: MemberParts, address: string): Promise<void> {
   const { nodes, move } = metadata.current()
-  const found = [...nodes.values()].find(({ listenAddress, listenPort }) => listenAddress === address || `${listenAddress}:${listenPort}` === address)
+  const found = [...nodes.values()].find(
+    ({ listenAddress, listenPort }) => listenAddress === address || `${listenAddress}:${listenPort}` === address,
+  )
   // Done already, perhaps.
   if (found === undefined) return
-  if (found.node === self || isAlive(found.node)) throw new OperationError(`Endpoint still alive: /${found.listenAddress}:${found.listenPort} heartbeat changed while trying to assassinate it`)
+  if (found.node === self || isAlive(found.node))
+    throw new OperationError(
+      `Endpoint still alive: /${found.listenAddress}:${found.listenPort} heartbeat changed while trying to assassinate it`,
+    )
   checkNotStranding(metadata.current(), found)
-  if (move?.step === "copy" && move.node === found.node) await propose(metadata, { kind: "abandonMove", move: move.epoch })
+  if (move?.step === "copy" && move.node === found.node)
+    await propose(metadata, { kind: "abandonMove", move: move.epoch })
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })
 }
 
 /** The dead node may be the last future replica of a keyspace that ALTER KEYSPACE is moving away from live nodes. */
 function checkNotStranding(snapshot: Snapshot, { node, listenAddress }: NodeDescriptor): void {
-  const stranded = snapshot.move?.kind === "replication" && snapshot.move.step === "copy"
-    ? strandedKeyspace(snapshot, node, true)
-    : null
+  const stranded =
+    snapshot.move?.kind === "replication" && snapshot.move.step === "copy"
+      ? strandedKeyspace(snapshot, node, true)
+      : null
   if (stranded === null) return
-  throw new OperationError(`Removing ${listenAddress} would leave keyspace ${stranded} with no replica. `
-    + "Replace the node, or abort the replication change first, with abortreplication")
+  throw new OperationError(
+    `Removing ${listenAddress} would leave keyspace ${stranded} with no replica. ` +
+      "Replace the node, or abort the replication change first, with abortreplication",
+  )
 }
 
 async function propose(metadata: ClusterMetadata, change: Change): Promise<void> {
@@ -181,15 +212,20 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
   const { metadata, mover, clock } = parts
   const { nodes, schema } = metadata.current()
   const known = [...new Set([...nodes.values()].map((node) => node.dataCenter))].sort()
-  if (dataCenter !== null && !known.includes(dataCenter)) throw new OperationError(`Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`)
-  if (keyspace !== null && !schema.keyspaces.has(keyspace)) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
-  const untilStable = (goesOn: () => boolean): Promise<void> => waitForMove(parts, {
-    refusal: "The rebuild cannot begin while ownership is moving.",
-    deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
-    // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is
-    // stuck.
-    isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
-  })
+  if (dataCenter !== null && !known.includes(dataCenter))
+    throw new OperationError(
+      `Provided datacenter '${dataCenter}' is not a valid datacenter, available datacenters are: ${known.join(",")}`,
+    )
+  if (keyspace !== null && !schema.keyspaces.has(keyspace))
+    throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
+  const untilStable = (goesOn: () => boolean): Promise<void> =>
+    waitForMove(parts, {
+      refusal: "The rebuild cannot begin while ownership is moving.",
+      deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
+      // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is
+      // stuck.
+      isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
+    })
   const outcome = await mover.rebuild(keyspace, dataCenter, untilStable).catch((error: unknown) => {
     if (error instanceof OperationError || kindOfError(error) !== "expected") throw error
     throw new OperationError(`Error while rebuilding node: ${(error as Error).message}`)
@@ -233,7 +269,9 @@ export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
   const isOver = (snapshot: Snapshot): boolean =>
     [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
   return waitForMove(parts, {
-    refusal: CLEANUP_UNSAFE, deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS, isOver,
+    refusal: CLEANUP_UNSAFE,
+    deadlineMs: parts.clock.monotonicMs() + WAIT_TIMEOUT_MS,
+    isOver,
   })
 }
 
@@ -256,7 +294,9 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
     const { length } = others.filter((other) => replication.kind === "simple" || other.dataCenter === dataCenter)
     const isOfUser = name !== "system" && !name.startsWith("system_")
     if (!isOfUser || replication.kind === "local" || factor <= length) continue
-    throw new OperationError(`Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + 1}). Perform a forceful decommission to ignore.`)
+    throw new OperationError(
+      `Not enough live nodes to maintain replication factor in keyspace ${name} (RF = ${factor}, N = ${length + 1}). Perform a forceful decommission to ignore.`,
+    )
   }
 }
 
@@ -265,7 +305,9 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
  * is then, and returns what the node is to become.
  */
 async function begin(
-  parts: MemberParts, kind: MoveKind, prepare: (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null,
+  parts: MemberParts,
+  kind: MoveKind,
+  prepare: (snapshot: Snapshot, own: NodeDescriptor) => NodeDescriptor | null,
 ): Promise<void> {
   const { self, metadata, clock } = parts
   const deadlineMs = clock.monotonicMs() + WAIT_TIMEOUT_MS
@@ -283,7 +325,9 @@ async function begin(
     }
     try {
       return await propose(metadata, {
-        kind: "beginMove", move: { kind, node: self, replaced: 0 }, descriptor: prepare(snapshot, own),
+        kind: "beginMove",
+        move: { kind, node: self, replaced: 0 },
+        descriptor: prepare(snapshot, own),
       })
     } catch (error) {
       // If another move has begun first, this one waits again.

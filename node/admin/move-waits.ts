@@ -11,7 +11,11 @@ import { OperationError } from "./operation-error.ts"
 const STUCK_TIMEOUT_MS = 30_000
 const POLL_MS = 100
 const MOVE_NAMES: Readonly<Record<Move["kind"], string>> = {
-  join: "bootstrap", replace: "replacement", leave: "decommission", remove: "removal", tokens: "move",
+  join: "bootstrap",
+  replace: "replacement",
+  leave: "decommission",
+  remove: "removal",
+  tokens: "move",
   replication: "replication change",
 }
 
@@ -52,7 +56,8 @@ export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOve
 /** Lines for the operator: the node's address, and why its part of the movement fails. */
 export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mover">): string[] {
   const snapshot = metadata.current()
-  return [...mover.failures].filter(([node]) => !isLost(snapshot, node))
+  return [...mover.failures]
+    .filter(([node]) => !isLost(snapshot, node))
     .map(([node, reason]) => `${snapshot.nodes.get(node)?.listenAddress}: ${reason}`)
 }
 

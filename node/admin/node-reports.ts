@@ -14,7 +14,12 @@ import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 /** As nodetool names them; those of Cassandra that have no counterpart here are not among them. */
 const TIMEOUTS: Readonly<Record<string, keyof NodeControls["timeouts"]>> = {
-  read: "readMs", range: "rangeMs", write: "writeMs", counterwrite: "counterWriteMs", cascontention: "casContentionMs", truncate: "truncateMs",
+  read: "readMs",
+  range: "rangeMs",
+  write: "writeMs",
+  counterwrite: "counterWriteMs",
+  cascontention: "casContentionMs",
+  truncate: "truncateMs",
 }
 const LONGEST_TIMEOUT_MS = 3_600_000
 
@@ -26,17 +31,29 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     dropped: activity === null ? [] : droppedMessagesRows(activity).map(numbers),
   }),
   clientstats: ({ system }) => ({
-    clients: [...system.clients()].map(({ remote, role, version, driverName, driverVersion, keyspace, requestCount }) => ({
-      address: remote, user: role ?? "anonymous", protocolVersion: version, driverName, driverVersion, keyspace, requests: requestCount ?? null,
-    })),
+    clients: [...system.clients()].map(
+      ({ remote, role, version, driverName, driverVersion, keyspace, requestCount }) => ({
+        address: remote,
+        user: role ?? "anonymous",
+        protocolVersion: version,
+        driverName,
+        driverVersion,
+        keyspace,
+        requests: requestCount ?? null,
+      }),
+    ),
   }),
   viewbuildstatus: ({ system }, parameters) => {
     const { schema, viewBuilds, nodes } = system.snapshot()
     const keyspace = parameters.get("keyspace") ?? ""
     const name = parameters.get("view") ?? ""
     const view = schema.keyspaces.get(keyspace)?.tables.get(name)
-    const statusOf = (node: number): string | null => (view?.kind === "view" ? buildStatus({ viewBuilds }, view, node) : null)
-    const hosts = [...nodes.values()].map((node) => ({ address: node.listenAddress, status: statusOf(node.node) ?? "UNKNOWN" }))
+    const statusOf = (node: number): string | null =>
+      view?.kind === "view" ? buildStatus({ viewBuilds }, view, node) : null
+    const hosts = [...nodes.values()].map((node) => ({
+      address: node.listenAddress,
+      status: statusOf(node.node) ?? "UNKNOWN",
+    }))
     return { keyspace, view: name, isBuilt: hosts.every(({ status }) => status === "SUCCESS"), hosts }
   },
   statusbinary: ({ controls }) => ({ isRunning: controls.isBinaryOpen() }),
@@ -50,7 +67,8 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
   },
   setactivitylog: ({ system }, parameters) => {
     const text = parameters.get("count") ?? ""
-    if (!/^\d+$/.test(text) || Number(text) > MAX_ACTIVITY) throw new UsageError(`count must be a number from 0 to ${MAX_ACTIVITY}`)
+    if (!/^\d+$/.test(text) || Number(text) > MAX_ACTIVITY)
+      throw new UsageError(`count must be a number from 0 to ${MAX_ACTIVITY}`)
     system.activityLog?.().resize(Number(text))
     return {}
   },
@@ -63,12 +81,16 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
     controls.traceProbability = probability
     return { probability }
   },
-  gettimeout: ({ controls }, parameters) => ({ type: parameters.get("type"), timeoutMs: allTimeouts(controls.timeouts)[timeoutOf(parameters)] }),
+  gettimeout: ({ controls }, parameters) => ({
+    type: parameters.get("type"),
+    timeoutMs: allTimeouts(controls.timeouts)[timeoutOf(parameters)],
+  }),
   settimeout: ({ controls }, parameters) => {
     const type = timeoutOf(parameters)
     const text = parameters.get("timeout") ?? ""
     const timeoutMs = Number(text)
-    if (!/^\d+$/.test(text) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS) throw new UsageError(`timeout must be a whole number of milliseconds from 1 to ${LONGEST_TIMEOUT_MS}`)
+    if (!/^\d+$/.test(text) || timeoutMs < 1 || timeoutMs > LONGEST_TIMEOUT_MS)
+      throw new UsageError(`timeout must be a whole number of milliseconds from 1 to ${LONGEST_TIMEOUT_MS}`)
     controls.timeouts[type] = timeoutMs
     return { type: parameters.get("type"), timeoutMs }
   },
@@ -76,7 +98,8 @@ export const NODE_REPORTS: Readonly<Record<string, AnswerReport>> = {
 
 function timeoutOf(parameters: URLSearchParams): keyof NodeControls["timeouts"] {
   const type = TIMEOUTS[parameters.get("type") ?? ""]
-  if (typeof type !== "string") throw new UsageError(`Timeout type requires one of (${Object.keys(TIMEOUTS).join(", ")})`)
+  if (typeof type !== "string")
+    throw new UsageError(`Timeout type requires one of (${Object.keys(TIMEOUTS).join(", ")})`)
   return type
 }
 
@@ -84,19 +107,39 @@ function info(parts: ReportParts): Report {
   const { system, storage, clock, controls } = parts
   const snapshot = system.snapshot()
   const node = snapshot.nodes.get(system.self)
-  const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) => storage.sstableFigures(id))
+  const sstables = storedTablesOf([...snapshot.schema.keyspaces.values()]).flatMap(({ id }) =>
+    storage.sstableFigures(id),
+  )
   const memory = process.memoryUsage()
   return {
-    hostId: node?.hostId ?? null, isGossipActive: controls.isGossipActive(), isNativeActive: controls.isBinaryOpen(), loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, 0),
-    plainBytes: sstables.reduce((sum, { plainBytes }) => sum + plainBytes, 0), generation: system.generation,
-    uptimeSeconds: Math.floor(clock.nowMicros() / 1e6) - system.generation, heapMebibytes: memory.heapUsed / BYTES_PER_MEBIBYTE,
-    heapLimitMebibytes: getHeapStatistics().heap_size_limit / BYTES_PER_MEBIBYTE, offHeapMebibytes: memory.external / BYTES_PER_MEBIBYTE,
-    dataCenter: node?.dataCenter ?? null, rack: node?.rack ?? null, unexpectedExceptions: parts.unexpectedExceptions(),
-    caches: system.activity === null ? [] : cachesRows(system.activity).map((row) => ({ ...numbers(row), hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"] })), tokens: node?.tokens ?? [], state: node?.state ?? "joining",
+    hostId: node?.hostId ?? null,
+    isGossipActive: controls.isGossipActive(),
+    isNativeActive: controls.isBinaryOpen(),
+    loadBytes: sstables.reduce((sum, { bytes }) => sum + bytes, 0),
+    plainBytes: sstables.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
+    generation: system.generation,
+    uptimeSeconds: Math.floor(clock.nowMicros() / 1e6) - system.generation,
+    heapMebibytes: memory.heapUsed / BYTES_PER_MEBIBYTE,
+    heapLimitMebibytes: getHeapStatistics().heap_size_limit / BYTES_PER_MEBIBYTE,
+    offHeapMebibytes: memory.external / BYTES_PER_MEBIBYTE,
+    dataCenter: node?.dataCenter ?? null,
+    rack: node?.rack ?? null,
+    unexpectedExceptions: parts.unexpectedExceptions(),
+    caches:
+      system.activity === null
+        ? []
+        : cachesRows(system.activity).map((row) => ({
+            ...numbers(row),
+            hit_ratio: Number.isNaN(row["hit_ratio"]) ? 0 : row["hit_ratio"],
+          })),
+    tokens: node?.tokens ?? [],
+    state: node?.state ?? "joining",
   }
 }
 
 /** A row of a system table as JSON has it. */
 function numbers(row: SystemRow): Report {
-  return Object.fromEntries(Object.entries(row).map(([name, value]) => [name, typeof value === "bigint" ? Number(value) : value]))
+  return Object.fromEntries(
+    Object.entries(row).map(([name, value]) => [name, typeof value === "bigint" ? Number(value) : value]),
+  )
 }

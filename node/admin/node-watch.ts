@@ -24,18 +24,32 @@ export interface NodeWatch {
   readonly ring: readonly (readonly [number, string])[]
 }
 
-export function watchNode({ metadata, heartbeats, executor, protocol, views, hints, network, failures, admission }: NodeParts): NodeWatch {
+export function watchNode({
+  metadata,
+  heartbeats,
+  executor,
+  protocol,
+  views,
+  hints,
+  network,
+  failures,
+  admission,
+}: NodeParts): NodeWatch {
   const nodes = [...metadata.current().nodes.values()]
   const places = new Map(nodes.map(({ node, listenAddress, listenPort }) => [node, `${listenAddress}:${listenPort}`]))
   const { preparedExecuted, regularExecuted } = executor.figures
   const links: readonly LinkFigures[] = network.linkFigures?.() ?? []
   return {
-    requests: preparedExecuted + regularExecuted, clients: protocol.connectionCount, viewUpdates: views.pending,
+    requests: preparedExecuted + regularExecuted,
+    clients: protocol.connectionCount,
+    viewUpdates: views.pending,
     stoppedBy: failures.stoppedBy ?? admission.refusal?.reason ?? null,
     hintBytes: nodes.reduce((sum, { node }) => sum + hints.pendingBytes(node), 0),
     up: nodes.filter(({ node }) => heartbeats.isAlive(node)).map(({ node }) => places.get(node) as string),
     sent: Object.fromEntries(links.map(({ node, outgoing }) => [places.get(node) ?? "", outgoing.sentCount])),
-    ring: nodes.flatMap(({ node, tokens }) => tokens.map((token) => [place(BigInt(token)), places.get(node) as string] as const)).toSorted(([one], [other]) => one - other),
+    ring: nodes
+      .flatMap(({ node, tokens }) => tokens.map((token) => [place(BigInt(token)), places.get(node) as string] as const))
+      .toSorted(([one], [other]) => one - other),
   }
 }
 
@@ -64,7 +78,10 @@ export function findKey({ metadata, ports }: NodeParts, table: string, given: re
   const schema = snapshot.schema.table(keyspace, name)
   if (schema === null) throw new Error(`there is no table ${table}`)
   const keyColumns = schema.partitionKey.map((column) => column.name)
-  const key = typeof given !== "string" ? given : (keyColumns.length === 1 ? [given] : given.split(":")).map((text) => JSON.stringify(text))
+  const key =
+    typeof given !== "string"
+      ? given
+      : (keyColumns.length === 1 ? [given] : given.split(":")).map((text) => JSON.stringify(text))
   if (key.length !== keyColumns.length) throw new Error(`the partition key of ${table} is ${keyColumns.join(":")}`)
   const values = schema.partitionKey.map(({ type, name: column }, index) => {
     const bytes = encodeJson(type, parseJson(key[index] as string), () => ports.clock.nowMicros())
@@ -74,11 +91,20 @@ export function findKey({ metadata, ports }: NodeParts, table: string, given: re
   const bytes = serializePartitionKey(values)
   murmur3Token(bytes, 0, bytes.length)
   const [high, low] = [tokenHigh, tokenLow]
-  const replicas = snapshot.placement(keyspace, high, low).read.map((node) => snapshot.nodes.get(node)).filter((node) => node !== undefined)
+  const replicas = snapshot
+    .placement(keyspace, high, low)
+    .read.map((node) => snapshot.nodes.get(node))
+    .filter((node) => node !== undefined)
   return {
-    place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32, replicas: replicas.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`), key, keyColumns,
-    views: schema.views.filter(({ view }) => view?.copy === undefined).map((view) => ({
-      name: `${keyspace}.${view.name}`, keySelectors: view.partitionKey.map((column) => expressionCql(overBase(columnNode(column.name), view, schema))),
-    })),
+    place: (high + 2 ** 31 + (low >>> 0) / 2 ** 32) / 2 ** 32,
+    replicas: replicas.map(({ listenAddress, listenPort }) => `${listenAddress}:${listenPort}`),
+    key,
+    keyColumns,
+    views: schema.views
+      .filter(({ view }) => view?.copy === undefined)
+      .map((view) => ({
+        name: `${keyspace}.${view.name}`,
+        keySelectors: view.partitionKey.map((column) => expressionCql(overBase(columnNode(column.name), view, schema))),
+      })),
   }
 }

@@ -10,16 +10,43 @@ import type { NodeParts } from "../wiring/wire-node.ts"
 
 /** REQUIRES: the node has a store with files, not one of the simulator's. */
 export function operationParts(parts: NodeParts): OperationParts {
-  const { ports: { clock }, self, identity: { hostId }, metadata, heartbeats, store, coordinator, system } = parts
+  const {
+    ports: { clock },
+    self,
+    identity: { hostId },
+    metadata,
+    heartbeats,
+    store,
+    coordinator,
+    system,
+  } = parts
   return {
     members: {
-      self, hostId, metadata, clock, isAlive: (node) => heartbeats.isAlive(node), loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
-      newTokens: () => allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
-      voters: () => metadata.voters, mover: parts.mover, clockSkew: parts.clockSkew, drain: () => drainNode(parts), mode: () => modeOf(parts),
+      self,
+      hostId,
+      metadata,
+      clock,
+      isAlive: (node) => heartbeats.isAlive(node),
+      loadOf: (node) => (node === self ? loadBytes(metadata, store) : heartbeats.loadOf(node)),
+      newTokens: () =>
+        allocateTokens(metadata.current().nodes.values(), parts.config.tokensPerNode, parts.ports.random),
+      voters: () => metadata.voters,
+      mover: parts.mover,
+      clockSkew: parts.clockSkew,
+      drain: () => drainNode(parts),
+      mode: () => modeOf(parts),
     },
-    schema: () => metadata.current().schema, storage: store.operations as StoreOperations, nowMicros: () => clock.nowMicros(),
-    beginImport: () => coordinator.beginImport(), repairs: parts.repairCommands, viewJobs: parts.viewJobs,
-    system, clock, controls: controlsOf(parts), unexpectedExceptions: () => parts.bugs.count, phi: (node) => heartbeats.phi(node),
+    schema: () => metadata.current().schema,
+    storage: store.operations as StoreOperations,
+    nowMicros: () => clock.nowMicros(),
+    beginImport: () => coordinator.beginImport(),
+    repairs: parts.repairCommands,
+    viewJobs: parts.viewJobs,
+    system,
+    clock,
+    controls: controlsOf(parts),
+    unexpectedExceptions: () => parts.bugs.count,
+    phi: (node) => heartbeats.phi(node),
   }
 }
 
@@ -30,7 +57,8 @@ function controlsOf(parts: NodeParts): NodeControls {
     isGossipActive: () => parts.heartbeats.isBeating,
     openBinary: async () => {
       // Else a node that drains, or whose disk has failed, would take clients again.
-      if (!parts.isReady) throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")
+      if (!parts.isReady)
+        throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")
       await openBinary(parts)
     },
     closeBinary: () => closeBinary(parts),

@@ -56,21 +56,34 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     })
     return Promise.resolve({ compactions: running })
   },
-  verify: async (parts, parameters) => ({ files: await parts.storage.verify(chosenTables(parts, parameters).map(({ id }) => id)) }),
+  verify: async (parts, parameters) => ({
+    files: await parts.storage.verify(chosenTables(parts, parameters).map(({ id }) => id)),
+  }),
   snapshot: async (parts, parameters) => {
     const name = parameters.get("tag") ?? String(Math.floor(parts.nowMicros() / 1000))
     const tables = chosenTables(parts, parameters)
-    await parts.storage.snapshot(name, tables.map((table) => snapshotTable(parts.schema(), table)), { isFlushed: !parameters.has("skip-flush") })
+    await parts.storage.snapshot(
+      name,
+      tables.map((table) => snapshotTable(parts.schema(), table)),
+      { isFlushed: !parameters.has("skip-flush") },
+    )
     return { snapshot: name, tables: tables.map(nameOf) }
   },
-  listsnapshots: (parts) => Promise.resolve({ snapshots: parts.storage.listSnapshots().map((info) => describe(parts, info)) }),
+  listsnapshots: (parts) =>
+    Promise.resolve({ snapshots: parts.storage.listSnapshots().map((info) => describe(parts, info)) }),
   clearsnapshot: async (parts, parameters) => {
     const tag = parameters.get("tag")
-    if ((tag === null) !== parameters.has("all")) throw new OperationError(tag === null ? "Specify snapshot name or --all" : "Specify only one of snapshot name or --all")
+    if ((tag === null) !== parameters.has("all"))
+      throw new OperationError(
+        tag === null ? "Specify snapshot name or --all" : "Specify only one of snapshot name or --all",
+      )
     const keyspaces = parameters.getAll("keyspace")
     // Not looked up in the schema: snapshots outlive their keyspaces.
     if (keyspaces.includes("")) throw new OperationError("Keyspace [] does not exist.")
-    const cleared = await parts.storage.clearSnapshots(tag, ({ table }) => keyspaces.length === 0 || keyspaces.includes(table.keyspace))
+    const cleared = await parts.storage.clearSnapshots(
+      tag,
+      ({ table }) => keyspaces.length === 0 || keyspaces.includes(table.keyspace),
+    )
     return { cleared }
   },
   import: async (parts, parameters) => {
@@ -79,9 +92,15 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
     checkSnapshotName(name)
     const table = onlyTable(parts, parameters)
     const write = parts.beginImport()
-    const result = await parts.storage.importSnapshot(name, sourceTable(parts, name, table), table.id, async (mutation) => {
-      if (!(await write(mutation))) throw new OperationError(`${nameOf(table)} was truncated or dropped while the snapshot was being imported`)
-    })
+    const result = await parts.storage.importSnapshot(
+      name,
+      sourceTable(parts, name, table),
+      table.id,
+      async (mutation) => {
+        if (!(await write(mutation)))
+          throw new OperationError(`${nameOf(table)} was truncated or dropped while the snapshot was being imported`)
+      },
+    )
     return { table: nameOf(table), ...result }
   },
 }
@@ -89,14 +108,16 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
 /** The tables named, `keyspace` alone: all of it, neither: all of the user's. */
 export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")
-  if (keyspace === null) return [...schema().keyspaces.values()].filter(({ name }) => !isSystem(name)).flatMap(storedTablesOf)
+  if (keyspace === null)
+    return [...schema().keyspaces.values()].filter(({ name }) => !isSystem(name)).flatMap(storedTablesOf)
   const found = schema().keyspaces.get(keyspace)
   if (found === undefined || found.virtual) throw new OperationError(`Keyspace [${keyspace}] does not exist.`)
   const names = parameters.getAll("table")
   if (names.length === 0) return storedTablesOf(found)
   return names.map((name) => {
     const table = found.tables.get(name)
-    if (table === undefined || table.kind === "virtual") throw new OperationError(`Unknown keyspace/cf pair (${keyspace}.${name})`)
+    if (table === undefined || table.kind === "virtual")
+      throw new OperationError(`Unknown keyspace/cf pair (${keyspace}.${name})`)
     return table
   })
 }
@@ -109,7 +130,9 @@ function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSch
 
 /** The table as the snapshot knows it: the one with this table's id, or one that was dropped and had its name. */
 function sourceTable({ storage }: OperationParts, name: string, table: TableSchema): number {
-  const candidates = storage.listSnapshots().filter((info) => info.name === name && info.table.keyspace === table.keyspace && info.table.name === table.name)
+  const candidates = storage
+    .listSnapshots()
+    .filter((info) => info.name === name && info.table.keyspace === table.keyspace && info.table.name === table.name)
   const found = candidates.find((info) => info.table.id === table.id) ?? candidates.at(-1)
   if (found === undefined) throw new OperationError(`Snapshot [${name}] of ${nameOf(table)} does not exist`)
   return found.table.id
@@ -118,7 +141,11 @@ function sourceTable({ storage }: OperationParts, name: string, table: TableSche
 function describe({ storage }: OperationParts, info: SnapshotInfo): Answer {
   const size = info.sstables.reduce((sum, { bytes }) => sum + bytes, 0)
   return {
-    name: info.name, keyspace: info.table.keyspace, table: info.table.name, trueSize: storage.trueSize(info), sizeOnDisk: size,
+    name: info.name,
+    keyspace: info.table.keyspace,
+    table: info.table.name,
+    trueSize: storage.trueSize(info),
+    sizeOnDisk: size,
     createdAt: new Date(info.createdAtMicros / 1000).toISOString(),
   }
 }

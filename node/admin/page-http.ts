@@ -12,12 +12,22 @@ import { text } from "node:stream/consumers"
 import { fileURLToPath } from "node:url"
 import { readControlPlace } from "../local/control-place.ts"
 
-const ALLOWED = /^(GET \/cluster\/(watch|copies)(\?.*)?|POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume)))$/
+const ALLOWED =
+  /^(GET \/cluster\/(watch|copies)(\?.*)?|POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume)))$/
 
 /** True when the request was for the page. */
-export function answerPage(request: IncomingMessage, response: ServerResponse, path: string, dataDirectory: string): boolean {
+export function answerPage(
+  request: IncomingMessage,
+  response: ServerResponse,
+  path: string,
+  dataDirectory: string,
+): boolean {
   if (path === "/") {
-    response.writeHead(200, { "content-type": "text/html; charset=utf-8", "cache-control": "no-store", "x-frame-options": "DENY" })
+    response.writeHead(200, {
+      "content-type": "text/html; charset=utf-8",
+      "cache-control": "no-store",
+      "x-frame-options": "DENY",
+    })
     response.end(readFileSync(fileURLToPath(new URL("./page.html", import.meta.url))))
     return true
   }
@@ -36,8 +46,14 @@ async function forward(request: IncomingMessage, response: ServerResponse, dataD
   const origin = request.headers.origin ?? `http://${request.headers.host}`
   const method = request.method === "POST" ? "POST" : "GET"
   const answer = await fetch(place.url + (request.url as string).slice("/cluster".length), {
-    method, headers: { authorization: `Bearer ${place.token}`, "x-page": origin }, ...(method === "POST" ? { body: await text(request) } : {}),
+    method,
+    headers: { authorization: `Bearer ${place.token}`, "x-page": origin },
+    ...(method === "POST" ? { body: await text(request) } : {}),
   })
-  response.writeHead(answer.status, { "content-type": "application/json", "cache-control": "no-store", ...(answer.status === 403 ? {} : { "access-control-allow-origin": origin }) })
+  response.writeHead(answer.status, {
+    "content-type": "application/json",
+    "cache-control": "no-store",
+    ...(answer.status === 403 ? {} : { "access-control-allow-origin": origin }),
+  })
   response.end(await answer.text())
 }

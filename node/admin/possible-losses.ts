@@ -17,15 +17,23 @@ export interface KeyspaceLoss {
 
 export function possibleLosses(snapshot: Snapshot, lost: ReadonlySet<number>): KeyspaceLoss[] {
   const isGone = (node: number): boolean => lost.has(node) || snapshot.nodes.get(node)?.lost !== undefined
-  return snapshot.schemaDescriptor.keyspaces.filter(({ tables }) => tables.length > 0).map(({ name }) => {
-    const loss = { keyspace: name, allData: 0, quorumWrites: 0, weakerWrites: 0 }
-    for (const { startHigh, startLow, endHigh, endLow, placement: { read } } of snapshot.ranges(name)) {
-      const size = (endHigh - startHigh) * 2 ** 32 + (endLow - startLow)
-      const gone = read.filter(isGone).length
-      if (gone === 0) continue
-      const kind = gone === read.length ? "allData" : gone >= quorum(read.length) ? "quorumWrites" : "weakerWrites"
-      loss[kind] += (size > 0 ? size : size + RING) / RING
-    }
-    return loss
-  })
+  return snapshot.schemaDescriptor.keyspaces
+    .filter(({ tables }) => tables.length > 0)
+    .map(({ name }) => {
+      const loss = { keyspace: name, allData: 0, quorumWrites: 0, weakerWrites: 0 }
+      for (const {
+        startHigh,
+        startLow,
+        endHigh,
+        endLow,
+        placement: { read },
+      } of snapshot.ranges(name)) {
+        const size = (endHigh - startHigh) * 2 ** 32 + (endLow - startLow)
+        const gone = read.filter(isGone).length
+        if (gone === 0) continue
+        const kind = gone === read.length ? "allData" : gone >= quorum(read.length) ? "quorumWrites" : "weakerWrites"
+        loss[kind] += (size > 0 ? size : size + RING) / RING
+      }
+      return loss
+    })
 }

@@ -13,21 +13,36 @@ export interface RepairParts {
 }
 
 /** Without a keyspace: those to ask for one after the other. */
-export function beginRepair({ schema, repairs, members }: RepairParts, parameters: URLSearchParams): Readonly<Record<string, unknown>> {
+export function beginRepair(
+  { schema, repairs, members }: RepairParts,
+  parameters: URLSearchParams,
+): Readonly<Record<string, unknown>> {
   const { keyspaces } = schema()
   const name = parameters.get("keyspace")
-  if (name === null) return { keyspaces: [...keyspaces.values()].filter(isRepairedUnasked).map((keyspace) => keyspace.name) }
+  if (name === null)
+    return { keyspaces: [...keyspaces.values()].filter(isRepairedUnasked).map((keyspace) => keyspace.name) }
   const keyspace = keyspaces.get(name)
   if (keyspace === undefined || keyspace.virtual) throw new UsageError(`Keyspace [${name}] does not exist.`)
   const range = rangeOf(parameters)
   const isPrimary = range === null && parameters.has("primary-range")
   const among = chosenNodes(members, parameters)
-  const command = repairs.start({ keyspace, among, tables: chosenTables(keyspace, parameters.getAll("table")), isPrimary, isFull: parameters.has("full"), range, options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")) })
+  const command = repairs.start({
+    keyspace,
+    among,
+    tables: chosenTables(keyspace, parameters.getAll("table")),
+    isPrimary,
+    isFull: parameters.has("full"),
+    range,
+    options: new Map([...parameters].filter(([key]) => key !== "keyspace" && key !== "table")),
+  })
   return { command }
 }
 
 /** What the command has told since its line number `from`. */
-export function repairProgress({ repairs }: RepairParts, parameters: URLSearchParams): Readonly<Record<string, unknown>> {
+export function repairProgress(
+  { repairs }: RepairParts,
+  parameters: URLSearchParams,
+): Readonly<Record<string, unknown>> {
   const progress = repairs.progress(Number(parameters.get("command")))
   if (progress === null) throw new OperationError(`There is no repair command #${parameters.get("command") ?? ""}`)
   return { state: progress.state, lines: progress.lines.slice(Number(parameters.get("from") ?? 0)) }
@@ -35,7 +50,12 @@ export function repairProgress({ repairs }: RepairParts, parameters: URLSearchPa
 
 /** As in Cassandra, the history of repairs itself is repaired by name only. */
 function isRepairedUnasked({ name, virtual, replication, tables }: KeyspaceSchema): boolean {
-  return !virtual && name !== "system_distributed" && !(replication["class"] ?? "").endsWith("LocalStrategy") && [...tables.values()].some(({ kind }) => kind === "table")
+  return (
+    !virtual &&
+    name !== "system_distributed" &&
+    !(replication["class"] ?? "").endsWith("LocalStrategy") &&
+    [...tables.values()].some(({ kind }) => kind === "table")
+  )
 }
 
 /** Views stand for their tables: these tell them what they lack. */
@@ -44,7 +64,8 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
   if (names.length === 0) return all.filter(({ kind }) => kind === "table")
   const chosen = names.flatMap((name) => {
     const named = keyspace.tables.get(name)
-    if (named?.kind !== "table" && named?.kind !== "view") throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
+    if (named?.kind !== "table" && named?.kind !== "view")
+      throw new OperationError(`Unknown keyspace/cf pair (${keyspace.name}.${name})`)
     const { view } = named
     return view === null ? [named] : all.filter(({ id }) => baseTablesOf(view).includes(id))
   })
@@ -55,11 +76,14 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
 function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParams): number[] | undefined {
   const all = [...metadata.current().nodes.values()]
   const named = (parameter: string, namesOf: (node: NodeDescriptor) => string[]): NodeDescriptor[] | undefined =>
-    parameters.get(parameter)?.split(",").flatMap((name) => {
-      const found = all.filter((node) => namesOf(node).includes(name))
-      if (found.length === 0) throw new OperationError(`${name} is not among the ${parameter} of the cluster`)
-      return found
-    })
+    parameters
+      .get(parameter)
+      ?.split(",")
+      .flatMap((name) => {
+        const found = all.filter((node) => namesOf(node).includes(name))
+        if (found.length === 0) throw new OperationError(`${name} is not among the ${parameter} of the cluster`)
+        return found
+      })
   const hosts = named("hosts", ({ listenAddress, listenPort }) => [listenAddress, `${listenAddress}:${listenPort}`])
   const inCenters = named("data-centers", ({ dataCenter }) => [dataCenter])
   if (hosts !== undefined && inCenters !== undefined) throw new OperationError("Cannot combine -dc and -hosts options.")
@@ -76,6 +100,9 @@ function rangeOf(parameters: URLSearchParams): TokenRange | null {
 
 function tokenOf(text: string): Token {
   const token = parseToken(text)
-  if (token === null) throw new OperationError(`Invalid token for Murmur3Partitioner. Got ${text} but expected a long value (unsigned 8 bytes integer).`)
+  if (token === null)
+    throw new OperationError(
+      `Invalid token for Murmur3Partitioner. Got ${text} but expected a long value (unsigned 8 bytes integer).`,
+    )
   return token
 }

@@ -23,11 +23,24 @@ export const REPLICATION_CONTROLS: Controls = {
       if (peer === undefined) return []
       const [oldest, newest] = [oldestMicros, newestMicros].map((micros) => new Date(micros / 1000).toISOString())
       const { hostId, listenAddress, listenPort, rack, dataCenter } = peer
-      return [{ hostId, address: `${listenAddress}:${listenPort}`, rack, dataCenter, status: heartbeats.isAlive(node) ? "UP" : "DOWN", files, newest, oldest }]
+      return [
+        {
+          hostId,
+          address: `${listenAddress}:${listenPort}`,
+          rack,
+          dataCenter,
+          status: heartbeats.isAlive(node) ? "UP" : "DOWN",
+          files,
+          newest,
+          oldest,
+        },
+      ]
     }),
   }),
   replaybatchlog: ({ coordinator }) => coordinator.batchReplay.replay(),
-  getbatchlogreplaythrottle: ({ coordinator }) => ({ kibibytesPerSecond: coordinator.batchReplay.bytesPerSecond / 1024 }),
+  getbatchlogreplaythrottle: ({ coordinator }) => ({
+    kibibytesPerSecond: coordinator.batchReplay.bytesPerSecond / 1024,
+  }),
   setbatchlogreplaythrottle: ({ coordinator }, parameters) => {
     coordinator.batchReplay.bytesPerSecond = wholeNumber(parameters, "value") * 1024
   },
@@ -38,8 +51,10 @@ export const REPLICATION_CONTROLS: Controls = {
 }
 
 function memberAt({ metadata }: NodeParts, name: string): NodeDescriptor {
-  const [found, other] = [...metadata.current().nodes.values()]
-    .filter(({ hostId, listenAddress, listenPort }) => [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name))
-  if (found === undefined || other !== undefined) throw new OperationError(`"${name}" is not the address or host id of one node`)
+  const [found, other] = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>
+    [hostId, listenAddress, `${listenAddress}:${listenPort}`].includes(name),
+  )
+  if (found === undefined || other !== undefined)
+    throw new OperationError(`"${name}" is not the address or host id of one node`)
   return found
 }

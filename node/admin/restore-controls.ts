@@ -11,7 +11,12 @@ import { canonicalJson } from "../../data/canonical-json.ts"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import { firstTable } from "../../data/mutation-updates.ts"
 import { rolesPatch } from "../../data/roles.ts"
-import { FIRST_USER_TABLE, type KeyspaceDescriptor, type SchemaDescriptor, type TableDescriptor } from "../../data/schema.ts"
+import {
+  FIRST_USER_TABLE,
+  type KeyspaceDescriptor,
+  type SchemaDescriptor,
+  type TableDescriptor,
+} from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { BackupManifest } from "./backup-manifest.ts"
 import { OperationError } from "./member-operations.ts"
@@ -40,7 +45,11 @@ export const RESTORE_CONTROLS: Controls = withAllData({
   },
   restorerows: async (node, _, body) => {
     const { schema } = node.metadata.current()
-    if (decodeMutations(body).some(({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS)) {
+    if (
+      decodeMutations(body).some(
+        ({ table }) => schema.tableById(table)?.options.gcGraceSeconds !== LOADING_GRACE_SECONDS,
+      )
+    ) {
       throw new OperationError("These rows are of a table that is not being restored")
     }
     const mutations: Buffer[] = []
@@ -58,13 +67,22 @@ export const RESTORE_CONTROLS: Controls = withAllData({
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
     if (!isBegun) throw new OperationError("The schema was changed during the restore")
     // Roles first: once the schema is whole, a restore is not run again.
-    if (roles.roles.length > 0) await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
-    await change(node, { kind: "schema", expected: now.schemaEpoch, schema: builtAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)) })
+    if (roles.roles.length > 0)
+      await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
+    await change(node, {
+      kind: "schema",
+      expected: now.schemaEpoch,
+      schema: builtAt(schema, Math.floor(node.ports.clock.nowMicros() / 1e6)),
+    })
   },
 })
 
 /** The backup's definitions as this cluster is to have them; `isBegun`: it has the tables, and waits for rows. */
-async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body: Buffer): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
+async function planOf(
+  { metadata }: NodeParts,
+  parameters: URLSearchParams,
+  body: Buffer,
+): Promise<Definitions & { now: Snapshot; isBegun: boolean }> {
   await metadata.reachedNewest()
   const now = metadata.current()
   const given = JSON.parse(body.toString()) as Definitions
@@ -73,7 +91,12 @@ async function planOf({ metadata }: NodeParts, parameters: URLSearchParams, body
   const own = now.schemaDescriptor.keyspaces.filter((keyspace) => !isUsers(keyspace))
   const users = withViewRules(given.schema, metadata).keyspaces.filter(isUsers)
   const schema = { ...given.schema, keyspaces: [...own, ...users.map((keyspace) => placed(keyspace, now, factor))] }
-  return { now, schema, roles: given.roles, isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)) }
+  return {
+    now,
+    schema,
+    roles: given.roles,
+    isBegun: withoutEpochs(now.schemaDescriptor) === withoutEpochs(forLoading(schema)),
+  }
 }
 
 /** Views are built from their tables, so they follow the current rules at once, unless a node is too old for that. */
@@ -99,14 +122,18 @@ function checkTableIds({ keyspaces }: SchemaDescriptor): void {
 
 function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
   const { class: strategy = "", ...before } = keyspace.replication
-  const room = new Map(strategy.endsWith("SimpleStrategy")
-    ? [["replication_factor", now.nodes.size]]
-    : [...clusterShape(now).dataCenters].map(([name, { nodes }]) => [name, nodes]))
+  const room = new Map(
+    strategy.endsWith("SimpleStrategy")
+      ? [["replication_factor", now.nodes.size]]
+      : [...clusterShape(now).dataCenters].map(([name, { nodes }]) => [name, nodes]),
+  )
   const factors = factor === null ? before : Object.fromEntries([...room.keys()].map((name) => [name, String(factor)]))
   for (const [name, wanted] of Object.entries(factors)) {
     const nodes = room.get(name) ?? 0
     if (Number(wanted) <= nodes) continue
-    throw new OperationError(`Keyspace ${keyspace.name} has ${name}: ${wanted}, and there are ${nodes} nodes for that: choose a --replication-factor`)
+    throw new OperationError(
+      `Keyspace ${keyspace.name} has ${name}: ${wanted}, and there are ${nodes} nodes for that: choose a --replication-factor`,
+    )
   }
   return { ...keyspace, replication: { class: strategy, ...factors } }
 }
@@ -115,7 +142,8 @@ function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | nu
 function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
   const keyspaces = schema.keyspaces.map((keyspace) => ({
     ...keyspace,
-    tables: keyspace.tables.filter(({ view }) => view === null)
+    tables: keyspace.tables
+      .filter(({ view }) => view === null)
       .map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: LOADING_GRACE_SECONDS, cdc: false } })),
   }))
   return { ...schema, keyspaces }
@@ -124,12 +152,23 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
 /** A view that is refreshed now and then shows its table as of a time, which is that of its new build. */
 function builtAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
   const dated = (table: TableDescriptor): TableDescriptor =>
-    table.view === null || isImmediate(table) ? table : { ...table, view: { ...table.view, maintenance: { ...maintenanceOf(table), sinceSeconds } } }
-  return { ...schema, keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(dated) })) }
+    table.view === null || isImmediate(table)
+      ? table
+      : { ...table, view: { ...table.view, maintenance: { ...maintenanceOf(table), sinceSeconds } } }
+  return {
+    ...schema,
+    keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, tables: keyspace.tables.map(dated) })),
+  }
 }
 
 function withoutEpochs({ keyspaces, nextTableId }: SchemaDescriptor): string {
-  return canonicalJson([nextTableId, keyspaces.map((each) => ({ ...each, tables: each.tables.map((table) => ({ ...table, epoch: 0, truncationEpoch: 0 })) }))])
+  return canonicalJson([
+    nextTableId,
+    keyspaces.map((each) => ({
+      ...each,
+      tables: each.tables.map((table) => ({ ...table, epoch: 0, truncationEpoch: 0 })),
+    })),
+  ])
 }
 
 function isUsers({ name }: KeyspaceDescriptor): boolean {
@@ -142,9 +181,12 @@ async function change({ metadata, ports: { clock } }: NodeParts, what: Change): 
 
 async function write({ coordinator, ports: { clock } }: NodeParts, keyspace: string, mutation: Buffer): Promise<void> {
   for (let attempt = 1; ; attempt++) {
-    const error = await new Promise<RequestError | null>((done) => coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done }))
+    const error = await new Promise<RequestError | null>((done) =>
+      coordinator.write(keyspace, mutation, 1, CONSISTENCY.all, "SIMPLE", { done }),
+    )
     if (error === null) return
-    if (attempt === WRITE_ATTEMPTS) throw new OperationError(`${error.message}. Run the restore again when all nodes are up`)
+    if (attempt === WRITE_ATTEMPTS)
+      throw new OperationError(`${error.message}. Run the restore again when all nodes are up`)
     await clock.sleep(RETRY_MS * attempt)
   }
 }

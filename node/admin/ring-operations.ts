@@ -2,10 +2,25 @@
 import { ringTokens } from "./cluster-reports.ts"
 import type { ReportParts } from "./report-parts.ts"
 import {
-  abortBootstrap, abortDecommission, abortMove, abortMovement, abortRebuild, abortRemoval, abortReplication,
+  abortBootstrap,
+  abortDecommission,
+  abortMove,
+  abortMovement,
+  abortRebuild,
+  abortRemoval,
+  abortReplication,
 } from "./abort-operations.ts"
 import {
-  type MemberParts, assassinate, blockersOf, decommission, joinRing, membersOf, moveToken, rebuild, removeNode, votersOf,
+  type MemberParts,
+  assassinate,
+  blockersOf,
+  decommission,
+  joinRing,
+  membersOf,
+  moveToken,
+  rebuild,
+  removeNode,
+  votersOf,
 } from "./member-operations.ts"
 import { failuresOf } from "./move-waits.ts"
 import { UsageError } from "./operation-error.ts"
@@ -18,9 +33,13 @@ type Answer = Readonly<Record<string, unknown>>
 type RingOperation = (parts: RingParts, parameters: URLSearchParams) => Answer | Promise<Answer>
 
 export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
-  status: ({ members }, parameters) => Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
+  status: ({ members }, parameters) =>
+    Promise.resolve({ members: membersOf(members, parameters.get("keyspace")), self: members.hostId }),
   voters: ({ members }) => ({ voters: votersOf(members) }),
-  ring: ({ members, system }, parameters) => ({ members: membersOf(members, parameters.get("keyspace")), tokens: ringTokens(system) }),
+  ring: ({ members, system }, parameters) => ({
+    members: membersOf(members, parameters.get("keyspace")),
+    tokens: ringTokens(system),
+  }),
   decommission: async ({ members }, parameters) => {
     await decommission(members, parameters.has("force"))
     return {}
@@ -43,24 +62,34 @@ export const RING_OPERATIONS: Readonly<Record<string, RingOperation>> = {
     return {}
   },
   abortmovement: async ({ members }) => ({ aborted: await abortMovement(members) }),
-  abortbootstrap: async ({ members }, parameters) =>
-    ({ aborted: await abortBootstrap(members, nodeNamed(parameters)) }),
-  abortdecommission: async ({ members }, parameters) =>
-    ({ aborted: await abortDecommission(members, nodeNamed(parameters)) }),
+  abortbootstrap: async ({ members }, parameters) => ({
+    aborted: await abortBootstrap(members, nodeNamed(parameters)),
+  }),
+  abortdecommission: async ({ members }, parameters) => ({
+    aborted: await abortDecommission(members, nodeNamed(parameters)),
+  }),
   abortmove: async ({ members }, parameters) => ({ aborted: await abortMove(members, nodeNamed(parameters)) }),
   abortremovenode: async ({ members }, parameters) => ({ aborted: await abortRemoval(members, nodeNamed(parameters)) }),
   abortreplication: async ({ members }) => ({ aborted: await abortReplication(members) }),
   abortrebuild: ({ members }) => ({ aborted: abortRebuild(members) }),
   moveprogress: ({ members }) => ({
-    members: membersOf(members, null), self: members.hostId, tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
-    blockers: blockersOf(members), failures: failuresOf(members),
-    removing: [...members.metadata.current().nodes.values()].filter(({ lost }) => lost === "remove")
+    members: membersOf(members, null),
+    self: members.hostId,
+    tokens: members.metadata.current().nodes.get(members.self)?.tokens ?? [],
+    blockers: blockersOf(members),
+    failures: failuresOf(members),
+    removing: [...members.metadata.current().nodes.values()]
+      .filter(({ lost }) => lost === "remove")
       .map(({ hostId }) => hostId),
   }),
   drain: async ({ members }) => ({ isNew: await members.drain() }),
-  netstats: ({ members }) => Promise.resolve({
-    mode: members.mode(), copies: members.mover.copies, failures: failuresOf(members), blockers: blockersOf(members),
-  }),
+  netstats: ({ members }) =>
+    Promise.resolve({
+      mode: members.mode(),
+      copies: members.mover.copies,
+      failures: failuresOf(members),
+      blockers: blockersOf(members),
+    }),
 }
 
 function nodeNamed(parameters: URLSearchParams): string | null {

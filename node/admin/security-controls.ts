@@ -13,14 +13,19 @@ const APPLY_TIMEOUT_MS = 10_000
 export const SECURITY_CONTROLS: Controls = {
   enableauditlog: (node, parameters) => {
     try {
-      audit(node, chosenCategories(parameters.get("includedCategories") ?? "", parameters.get("excludedCategories") ?? ""))
+      audit(
+        node,
+        chosenCategories(parameters.get("includedCategories") ?? "", parameters.get("excludedCategories") ?? ""),
+      )
     } catch (error) {
       throw new UsageError((error as Error).message)
     }
   },
   disableauditlog: (node) => audit(node, []),
   getauditlog: ({ ports }) => ({ categories: ports.audit?.categories ?? [] }),
-  listcidrgroups: (node, parameters) => ({ groups: parameters.has("group") ? [existingGroup(node, parameters)] : groupsOf(node) }),
+  listcidrgroups: (node, parameters) => ({
+    groups: parameters.has("group") ? [existingGroup(node, parameters)] : groupsOf(node),
+  }),
   updatecidrgroup: (node, parameters) => {
     const name = parameters.get("group") ?? ""
     const cidrs = parameters.getAll("cidr").map((text) => {
@@ -59,14 +64,23 @@ function existingGroup(node: NodeParts, parameters: URLSearchParams): CidrGroup 
 
 /** Roles keep the name of a group that is dropped: they lose its addresses, and do not gain all others. */
 async function replaceGroup(node: NodeParts, name: string, by: readonly CidrGroup[]): Promise<void> {
-  const { metadata, ports: { clock } } = node
+  const {
+    metadata,
+    ports: { clock },
+  } = node
   await metadata.reachedNewest()
   const { roles, rolesEpoch } = metadata.current()
   const cidrGroups = [...groupsOf(node).filter((group) => group.name !== name), ...by]
   try {
-    const epoch = await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, { ...roles, cidrGroups }) })
+    const epoch = await metadata.propose({
+      kind: "roles",
+      expected: rolesEpoch,
+      patch: rolesPatch(roles, { ...roles, cidrGroups }),
+    })
     await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
   } catch (error) {
-    throw error instanceof StaleSchemaError || error instanceof MetadataUnavailableError ? new OperationError(`Try again: ${error.message}`) : error
+    throw error instanceof StaleSchemaError || error instanceof MetadataUnavailableError
+      ? new OperationError(`Try again: ${error.message}`)
+      : error
   }
 }

@@ -15,7 +15,10 @@ export const TABLE_REPORTS: Readonly<Record<string, AnswerReport>> = {
   tablestats: (parts, parameters) => {
     const keyspaces = chosen(parts.system, parameters.getAll("name"), parameters.has("ignore"))
     return {
-      tables: [...parts.system.snapshot().schema.keyspaces.values()].reduce((sum, keyspace) => sum + storedTablesOf([keyspace]).length, 0),
+      tables: [...parts.system.snapshot().schema.keyspaces.values()].reduce(
+        (sum, keyspace) => sum + storedTablesOf([keyspace]).length,
+        0,
+      ),
       keyspaces: keyspaces.map(({ keyspace, tables }) => keyspaceStats(parts, keyspace, tables)),
     }
   },
@@ -27,9 +30,15 @@ export const TABLE_REPORTS: Readonly<Record<string, AnswerReport>> = {
   proxyhistograms: ({ system }) => {
     const { activity } = system
     const tables = storedTablesOf([...system.snapshot().schema.keyspaces.values()])
-    const of = (operation: Operation): Spread => spreadOf(tables.flatMap(({ id }) => activity?.requests().of(id)?.[operation] ?? []))
+    const of = (operation: Operation): Spread =>
+      spreadOf(tables.flatMap(({ id }) => activity?.requests().of(id)?.[operation] ?? []))
     const conditional = activity === null ? [] : [activity.requests().conditional]
-    return { readMicros: of(OPERATION.read), writeMicros: of(OPERATION.write), rangeMicros: of(OPERATION.scan), casWriteMicros: spreadOf(conditional) }
+    return {
+      readMicros: of(OPERATION.read),
+      writeMicros: of(OPERATION.write),
+      rangeMicros: of(OPERATION.scan),
+      casWriteMicros: spreadOf(conditional),
+    }
   },
 }
 
@@ -45,11 +54,16 @@ function chosen(system: SystemSource, names: readonly string[], isInverted: bool
     const [keyspace = "", table] = name.split(".")
     const found = keyspaces.find((each) => each.name === keyspace)
     if (found === undefined) throw new UsageError(`Unknown keyspace: ${keyspace}`)
-    if (table !== undefined && found.tables.get(table) === undefined) throw new UsageError(`Unknown tables: [${table}] in keyspace: ${keyspace}`)
+    if (table !== undefined && found.tables.get(table) === undefined)
+      throw new UsageError(`Unknown tables: [${table}] in keyspace: ${keyspace}`)
   }
-  const isNamed = ({ keyspace, name }: TableSchema): boolean => names.includes(keyspace) || names.includes(`${keyspace}.${name}`)
+  const isNamed = ({ keyspace, name }: TableSchema): boolean =>
+    names.includes(keyspace) || names.includes(`${keyspace}.${name}`)
   return keyspaces
-    .map((keyspace) => ({ keyspace, tables: storedTablesOf([keyspace]).filter((table) => names.length === 0 || isNamed(table) !== isInverted) }))
+    .map((keyspace) => ({
+      keyspace,
+      tables: storedTablesOf([keyspace]).filter((table) => names.length === 0 || isNamed(table) !== isInverted),
+    }))
     .filter(({ tables }) => tables.length > 0)
 }
 
@@ -58,7 +72,11 @@ function keyspaceStats(parts: ReportParts, keyspace: KeyspaceSchema, tables: rea
   const reads = all.flatMap((each) => each.reads)
   const writes = all.flatMap((each) => each.writes)
   return {
-    name: keyspace.name, reads: countOf(reads), readMeanMicros: spreadOf(reads).mean, writes: countOf(writes), writeMeanMicros: spreadOf(writes).mean,
+    name: keyspace.name,
+    reads: countOf(reads),
+    readMeanMicros: spreadOf(reads).mean,
+    writes: countOf(writes),
+    writeMeanMicros: spreadOf(writes).mean,
     tables: tables.map((table) => tableStats(parts, table)),
   }
 }
@@ -66,27 +84,49 @@ function keyspaceStats(parts: ReportParts, keyspace: KeyspaceSchema, tables: rea
 function tableStats({ system, storage }: ReportParts, table: TableSchema): Report {
   const { memtableRows, memtableBytes } = system.stats(table.id)
   const sstables = storage.sstableFigures(table.id)
-  const sum = (value: (sstable: (typeof sstables)[number]) => number): number => sstables.reduce((total, sstable) => total + value(sstable), 0)
+  const sum = (value: (sstable: (typeof sstables)[number]) => number): number =>
+    sstables.reduce((total, sstable) => total + value(sstable), 0)
   const snapshots = storage.listSnapshots().filter((info) => info.table.id === table.id)
   const { reads, writes, rows, tombstones } = histogramsOf(system.activity, table)
   const plainBytes = sum((sstable) => sstable.plainBytes)
   return {
-    name: table.name, kind: table.kind, sstables: sstables.length, liveBytes: sum(({ bytes }) => bytes), largestSSTableBytes: maxOf(sstables.map(({ bytes }) => bytes), 0),
+    name: table.name,
+    kind: table.kind,
+    sstables: sstables.length,
+    liveBytes: sum(({ bytes }) => bytes),
+    largestSSTableBytes: maxOf(
+      sstables.map(({ bytes }) => bytes),
+      0,
+    ),
     snapshotBytes: snapshots.reduce((total, info) => total + storage.trueSize(info), 0),
     // Of bytes on the disk to bytes in it; null: nothing is on the disk.
     compressionRatio: plainBytes === 0 ? null : sum(({ bytes }) => bytes) / plainBytes,
     // A partition may be in several SSTables: at most so many.
-    partitions: sum((sstable) => sstable.partitions) + system.stats(table.id).memtablePartitions, memtableRows, memtableBytes,
-    reads: countOf(reads), readMeanMicros: spreadOf(reads).mean, writes: countOf(writes), writeMeanMicros: spreadOf(writes).mean,
-    rowsPerRead: spreadOf(rows), tombstonesPerRead: spreadOf(tombstones), filterBytes: sum((sstable) => sstable.filterBytes),
+    partitions: sum((sstable) => sstable.partitions) + system.stats(table.id).memtablePartitions,
+    memtableRows,
+    memtableBytes,
+    reads: countOf(reads),
+    readMeanMicros: spreadOf(reads).mean,
+    writes: countOf(writes),
+    writeMeanMicros: spreadOf(writes).mean,
+    rowsPerRead: spreadOf(rows),
+    tombstonesPerRead: spreadOf(tombstones),
+    filterBytes: sum((sstable) => sstable.filterBytes),
     filterResidentBytes: sum((sstable) => sstable.filterResidentBytes),
-    droppableTombstones: sum((sstable) => sstable.tombstones), pendingFlushes: system.stats(table.id).flushing,
+    droppableTombstones: sum((sstable) => sstable.tombstones),
+    pendingFlushes: system.stats(table.id).flushing,
   }
 }
 
 function tableHistograms({ system }: ReportParts, table: TableSchema): Report {
   const { reads, writes, sstables } = histogramsOf(system.activity, table)
-  return { keyspace: table.keyspace, table: table.name, readMicros: spreadOf(reads), writeMicros: spreadOf(writes), sstablesPerRead: spreadOf(sstables) }
+  return {
+    keyspace: table.keyspace,
+    table: table.name,
+    readMicros: spreadOf(reads),
+    writeMicros: spreadOf(writes),
+    sstablesPerRead: spreadOf(sstables),
+  }
 }
 
 interface TableHistograms {
@@ -102,7 +142,13 @@ function histogramsOf(activity: NodeActivity | null, { id }: TableSchema): Table
   const figures: TableFigures | null = activity?.local.of(id) ?? null
   if (figures === null) return NOTHING
   const { latencies, rows, tombstones, sstables } = figures
-  return { reads: [latencies[OPERATION.read], latencies[OPERATION.scan]], writes: [latencies[OPERATION.write]], sstables: [sstables], rows: [rows], tombstones: [tombstones] }
+  return {
+    reads: [latencies[OPERATION.read], latencies[OPERATION.scan]],
+    writes: [latencies[OPERATION.write]],
+    sstables: [sstables],
+    rows: [rows],
+    tombstones: [tombstones],
+  }
 }
 
 function countOf(histograms: readonly LatencyHistogram[]): number {

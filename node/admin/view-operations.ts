@@ -27,7 +27,9 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
   // Parameters that are numbers name nodes: how many of their findings the asker has had.
   viewprogress: async ({ viewJobs }, parameters) => {
     const id = parameters.get("job") ?? ""
-    const known = Object.fromEntries([...parameters].filter(([name]) => name !== "job").map(([node, count]) => [node, Number(count) || 0]))
+    const known = Object.fromEntries(
+      [...parameters].filter(([name]) => name !== "job").map(([node, count]) => [node, Number(count) || 0]),
+    )
     // In this order: findings that are asked for after the end are all that there are.
     const job = await viewJobs.outcome(id, POLL_MS).catch(refuse)
     return { job, ...(job.dry_run ? await viewJobs.findings(id, known) : { lines: [], known }) }
@@ -39,23 +41,29 @@ function begin(kind: "verify" | "repair"): Operation {
     const given = parameters.get("view") ?? ""
     const [, keyspace = "", name = ""] = /^(\w+)\.(\w+)$/.exec(given.replaceAll('"', "")) ?? []
     const view = schema().table(keyspace, name)
-    if (view?.kind !== "view") throw new OperationError(`There is no materialized view '${given}': expected KEYSPACE.VIEW`)
+    if (view?.kind !== "view")
+      throw new OperationError(`There is no materialized view '${given}': expected KEYSPACE.VIEW`)
     const isDryRun = kind === "verify" || parameters.has("dry-run")
     return { job: await viewJobs.begin(view, { kind, isDryRun, rowsPerSecond: rateOf(parameters) }).catch(refuse) }
   }
 }
 
 function steer(action: (jobs: ViewJobs, id: string, parameters: URLSearchParams) => Promise<void>): Operation {
-  return ({ viewJobs }, parameters) => action(viewJobs, parameters.get("job") ?? "", parameters).then(() => ({}), refuse)
+  return ({ viewJobs }, parameters) =>
+    action(viewJobs, parameters.get("job") ?? "", parameters).then(() => ({}), refuse)
 }
 
 function rateOf(parameters: URLSearchParams): number {
   const text = parameters.get("rate") ?? "0"
-  if (!/^\d{1,9}$/.test(text)) throw new OperationError(`Invalid rate '${text}': expected rows a second, or 0 for no limit`)
+  if (!/^\d{1,9}$/.test(text))
+    throw new OperationError(`Invalid rate '${text}': expected rows a second, or 0 for no limit`)
   return Number(text)
 }
 
 function refuse(error: unknown): never {
-  if (error instanceof UnavailableError) throw new OperationError(`Every replica is needed, and only ${error.alive} of ${error.required} are up`)
-  throw error instanceof RequestError || error instanceof MetadataUnavailableError ? new OperationError(error.message) : error
+  if (error instanceof UnavailableError)
+    throw new OperationError(`Every replica is needed, and only ${error.alive} of ${error.required} are up`)
+  throw error instanceof RequestError || error instanceof MetadataUnavailableError
+    ? new OperationError(error.message)
+    : error
 }

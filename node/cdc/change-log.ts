@@ -81,7 +81,12 @@ export class ChangeLog implements ChangeSink {
   }
 
   #follow({ schemaDescriptor: { keyspaces } }: Snapshot): void {
-    this.#tables = new Map(keyspaces.flatMap(({ tables }) => tables).filter(({ options }) => options.cdc).map((table) => [table.id, table]))
+    this.#tables = new Map(
+      keyspaces
+        .flatMap(({ tables }) => tables)
+        .filter(({ options }) => options.cdc)
+        .map((table) => [table.id, table]),
+    )
     this.isOn = this.#deps.settings.cdcEnabled && this.#tables.size > 0
   }
 
@@ -90,7 +95,8 @@ export class ChangeLog implements ChangeSink {
     const segment = (this.#open ??= this.#nextSegment())
     for (const id of tablesOf(mutation)) {
       const table = this.#tables.get(id) as TableDescriptor
-      if (!segment.described.has(table)) segment.file.write(encodeRecord(RECORD.table, Buffer.from(JSON.stringify(table))))
+      if (!segment.described.has(table))
+        segment.file.write(encodeRecord(RECORD.table, Buffer.from(JSON.stringify(table))))
       segment.described.add(table)
     }
     segment.file.write(encodeRecord(RECORD.mutation, mutation))
@@ -99,7 +105,8 @@ export class ChangeLog implements ChangeSink {
 
   #nextSegment(): OpenSegment {
     const { disk, clock, settings } = this.#deps
-    const full = (): Error => new DiskError("EDQUOT", this.#folder, "cdc_total_space is used up; free up space by consuming")
+    const full = (): Error =>
+      new DiskError("EDQUOT", this.#folder, "cdc_total_space is used up; free up space by consuming")
     if (clock.monotonicMs() < this.#fullUntilMs) throw full()
     disk.makeDirectory(this.#folder)
     const numbers = segmentsAmong(disk.list(this.#folder))
@@ -117,7 +124,10 @@ export class ChangeLog implements ChangeSink {
     }
     // A disk that refuses every write must not get an empty file for each. The clock keeps numbers rising when the folder was emptied.
     const newest = numbers.at(-1) ?? 0
-    this.#lastNumber = sizes.at(-1) === 0 && newest === this.#lastNumber ? newest : Math.max(newest + 1, Math.floor(clock.nowMicros() / 1000))
+    this.#lastNumber =
+      sizes.at(-1) === 0 && newest === this.#lastNumber
+        ? newest
+        : Math.max(newest + 1, Math.floor(clock.nowMicros() / 1000))
     const file = disk.appendFile(segmentPath(this.#folder, this.#lastNumber))
     return { file, described: new Set(), isNameDurable: false, sync: Promise.resolve(), isSyncDue: false }
   }
@@ -129,7 +139,9 @@ export class ChangeLog implements ChangeSink {
     segment.sync = segment.sync.then(async () => {
       if (settings.commitlogSync === "periodic") await clock.sleep(PERIODIC_SYNC_MS)
       segment.isSyncDue = false
-      await new Promise<void>((resolve, reject) => segment.file.sync((error) => (error === null ? resolve() : reject(error))))
+      await new Promise<void>((resolve, reject) =>
+        segment.file.sync((error) => (error === null ? resolve() : reject(error))),
+      )
       if (!segment.isNameDurable) for (const folder of [this.#folder, dataDirectory]) await syncDirectory(disk, folder)
       segment.isNameDurable = true
     })

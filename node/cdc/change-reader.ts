@@ -5,7 +5,16 @@ import type { TableDescriptor, TableId } from "../../data/schema.ts"
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { RealDisk } from "../../runtime/real/real-disk.ts"
 import { type TableChange, changesOf } from "./change.ts"
-import { CHANGES_FOLDER, CHANGES_VERSION, type ChangeRecord, RECORD, nextRecordAt, recordAt, segmentPath, segmentsAmong } from "./change-segment.ts"
+import {
+  CHANGES_FOLDER,
+  CHANGES_VERSION,
+  type ChangeRecord,
+  RECORD,
+  nextRecordAt,
+  recordAt,
+  segmentPath,
+  segmentsAmong,
+} from "./change-segment.ts"
 
 const POLL_MS = 100
 
@@ -33,7 +42,8 @@ export class ChangeLogError extends Error {
 export async function* readChanges(dataDirectory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
   const { disk = new RealDisk(), after = "0:0:0", signal } = options
   if (!/^\d+:\d+:\d+$/.test(after)) throw new ChangeLogError(`"${after}" is no position`)
-  if (!disk.exists(`${dataDirectory}/metadata`)) throw new ChangeLogError(`${dataDirectory} is not the data directory of a node`)
+  if (!disk.exists(`${dataDirectory}/metadata`))
+    throw new ChangeLogError(`${dataDirectory} is not the data directory of a node`)
   const folder = `${dataDirectory}/${CHANGES_FOLDER}`
   const start = after.split(":").map(Number) as [number, number, number]
   let reader: SegmentReader | null = null
@@ -42,7 +52,8 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
     const numbers = disk.exists(folder) ? segmentsAmong(disk.list(folder)) : []
     const current: number = reader?.segment ?? -1
     const next = numbers.find((number) => number > current)
-    if (reader !== null && current >= start[0]) yield* reader.read(current === start[0] ? [start[1], start[2]] : [-1, 0])
+    if (reader !== null && current >= start[0])
+      yield* reader.read(current === start[0] ? [start[1], start[2]] : [-1, 0])
     if (next !== undefined) {
       if (reader !== null && options.consume === true) disk.remove(reader.path)
       reader = new SegmentReader(disk, folder, next)
@@ -77,14 +88,16 @@ class SegmentReader {
         if (offset > afterOffset) throw this.#damage(offset, "is damaged")
       } else if (record.kind !== RECORD.mutation || offset >= afterOffset) {
         for (const [index, change] of this.#decode(record, offset).entries()) {
-          if (offset > afterOffset || index > afterIndex) yield { position: `${this.segment}:${offset}:${index}`, ...change }
+          if (offset > afterOffset || index > afterIndex)
+            yield { position: `${this.segment}:${offset}:${index}`, ...change }
         }
       }
     }
   }
 
   #decode({ version, kind, payload }: ChangeRecord, offset: number): TableChange[] {
-    if (version !== CHANGES_VERSION) throw new ChangeLogError(`${this.path} has format ${version}; this release reads ${CHANGES_VERSION}`)
+    if (version !== CHANGES_VERSION)
+      throw new ChangeLogError(`${this.path} has format ${version}; this release reads ${CHANGES_VERSION}`)
     if (kind === RECORD.table) {
       const table = JSON.parse(payload.toString()) as TableDescriptor
       this.#tables.set(table.id, table)
@@ -98,7 +111,9 @@ class SegmentReader {
   }
 
   #damage(offset: number, what: string): ChangeLogError {
-    return new ChangeLogError(`${this.path} ${what} at offset ${offset}; to do without that, read after ${this.segment}:${offset + 1}:0`)
+    return new ChangeLogError(
+      `${this.path} ${what} at offset ${offset}; to do without that, read after ${this.segment}:${offset + 1}:0`,
+    )
   }
 
   #rest(): Buffer {
@@ -111,7 +126,9 @@ class SegmentReader {
         file.close()
       }
     } catch (error) {
-      throw error instanceof DiskError && error.code === "ENOENT" ? new ChangeLogError(`${this.path} was removed before it was read to its end`) : error
+      throw error instanceof DiskError && error.code === "ENOENT"
+        ? new ChangeLogError(`${this.path} was removed before it was read to its end`)
+        : error
     }
   }
 }

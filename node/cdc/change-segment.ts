@@ -34,7 +34,10 @@ export function segmentPath(folder: string, segment: number): string {
 
 /** The numbers of the segments among a folder's names, oldest first. */
 export function segmentsAmong(names: readonly string[]): number[] {
-  return names.flatMap((name) => /^Changes-(\d+)\.log$/.exec(name)?.[1] ?? []).map(Number).sort((a, b) => a - b)
+  return names
+    .flatMap((name) => /^Changes-(\d+)\.log$/.exec(name)?.[1] ?? [])
+    .map(Number)
+    .sort((a, b) => a - b)
 }
 
 export function encodeRecord(kind: number, payload: Buffer): Buffer {
@@ -55,12 +58,18 @@ export function recordAt(bytes: Buffer, at: number): ChangeRecord | "short" | "i
   const end = at + HEADER_BYTES + bytes.readUInt32BE(at + 2)
   if (end > bytes.length) return "short"
   const payload = bytes.subarray(at + HEADER_BYTES, end)
-  return crc32(payload) === bytes.readUInt32BE(at + 6) ? { version: bytes[at] as number, kind: bytes[at + 1] as number, payload, end } : "invalid"
+  return crc32(payload) === bytes.readUInt32BE(at + 6)
+    ? { version: bytes[at] as number, kind: bytes[at + 1] as number, payload, end }
+    : "invalid"
 }
 
 /** Where the first whole record behind `at` begins; null: there is none. */
 export function nextRecordAt(bytes: Buffer, at: number): number | null {
-  for (let next = bytes.indexOf(CHANGES_VERSION, at + 1); next !== -1; next = bytes.indexOf(CHANGES_VERSION, next + 1)) {
+  for (
+    let next = bytes.indexOf(CHANGES_VERSION, at + 1);
+    next !== -1;
+    next = bytes.indexOf(CHANGES_VERSION, next + 1)
+  ) {
     if (typeof recordAt(bytes, next) === "object") return next
   }
   return null

@@ -45,30 +45,49 @@ export type Operation =
 /** `key`: the partition key, and the clustering columns where a row is meant that is not the static one. */
 export type TableChange = { readonly keyspace: string; readonly table: string; readonly key: Values } & Operation
 
-export function changesOf(table: TableDescriptor, { key, deletion, rangeTombstones, rows }: PartitionUpdate): TableChange[] {
-  const ofKind = (kind: ColumnKind) => table.columns.filter((column) => column.kind === kind).sort((a, b) => a.position - b.position)
+export function changesOf(
+  table: TableDescriptor,
+  { key, deletion, rangeTombstones, rows }: PartitionUpdate,
+): TableChange[] {
+  const ofKind = (kind: ColumnKind) =>
+    table.columns.filter((column) => column.kind === kind).sort((a, b) => a.position - b.position)
   const keyColumns = ofKind("partition_key")
   const partition = named(keyColumns, splitPartitionKey(keyColumns.length, key))
   const clusteringOf = (bytes: Uint8Array): Values => named(ofKind("clustering"), decodeClustering(bytes))
-  const change = (operation: Operation, clustering: Values = {}): TableChange =>
-    ({ keyspace: table.keyspace, table: table.name, key: { ...partition, ...clustering }, ...operation })
+  const change = (operation: Operation, clustering: Values = {}): TableChange => ({
+    keyspace: table.keyspace,
+    table: table.name,
+    key: { ...partition, ...clustering },
+    ...operation,
+  })
   return [
     ...(deletion === null ? [] : [change({ operation: "delete_partition", ...stampOf(deletion) })]),
-    ...rangeTombstones.map((range) => change({
-      operation: "delete_range", ...stampOf(range.deletion),
-      start: { clustering: clusteringOf(range.start), inclusive: range.startInclusive },
-      end: { clustering: clusteringOf(range.end), inclusive: range.endInclusive },
-    })),
-    ...rows.flatMap((row) => operationsOf(table, row).map((operation) => change(operation, clusteringOf(row.clustering)))),
+    ...rangeTombstones.map((range) =>
+      change({
+        operation: "delete_range",
+        ...stampOf(range.deletion),
+        start: { clustering: clusteringOf(range.start), inclusive: range.startInclusive },
+        end: { clustering: clusteringOf(range.end), inclusive: range.endInclusive },
+      }),
+    ),
+    ...rows.flatMap((row) =>
+      operationsOf(table, row).map((operation) => change(operation, clusteringOf(row.clustering))),
+    ),
   ]
 }
 
 function operationsOf(table: TableDescriptor, row: Row): Operation[] {
   // Cells of columns that were dropped meanwhile are left out.
-  const cells = table.columns.filter(({ hidden }) => hidden === null).flatMap((column): CellChange[] => [
-    ...row.complexDeletions.filter((each) => each.column === column.id).map(({ deletion }) => ({ column: column.name, value: null, ...stampOf(deletion) })),
-    ...row.cells.filter((cell) => cell.column === column.id).map((cell) => ({ column: column.name, ...contentOf(column, cell), ...stampOf(cell) })),
-  ])
+  const cells = table.columns
+    .filter(({ hidden }) => hidden === null)
+    .flatMap((column): CellChange[] => [
+      ...row.complexDeletions
+        .filter((each) => each.column === column.id)
+        .map(({ deletion }) => ({ column: column.name, value: null, ...stampOf(deletion) })),
+      ...row.cells
+        .filter((cell) => cell.column === column.id)
+        .map((cell) => ({ column: column.name, ...contentOf(column, cell), ...stampOf(cell) })),
+    ])
   const operations: Operation[] = row.deletion === null ? [] : [{ operation: "delete_row", ...stampOf(row.deletion) }]
   if (row.marker !== null) operations.push({ operation: "insert", ...stampOf(row.marker), cells })
   else if (row.cells.length + cells.length > 0) operations.push({ operation: "update", cells })
@@ -77,22 +96,28 @@ function operationsOf(table: TableDescriptor, row: Row): Operation[] {
 
 function contentOf(column: ColumnDescriptor, { path, value }: Cell): Pick<CellChange, "element" | "value"> {
   const { type } = column
-  if (path !== null && isCounterColumn(column)) return { element: Buffer.from(path).toString("hex"), value: value && String(countOf(value)) }
+  if (path !== null && isCounterColumn(column))
+    return { element: Buffer.from(path).toString("hex"), value: value && String(countOf(value)) }
   if (path === null || !isMultiCell(type)) return { value: valueOf(type, value) }
   if (type.kind === "set") return { element: valueOf(type.element, path), value: value && true }
   if (type.kind === "map") return { element: valueOf(type.key, path), value: valueOf(type.value, value) }
-  if (type.kind === "list") return { element: valueOf(nativeType("timeuuid"), path), value: valueOf(type.element, value) }
+  if (type.kind === "list")
+    return { element: valueOf(nativeType("timeuuid"), path), value: valueOf(type.element, value) }
   const field = type.kind === "udt" ? type.fields[Buffer.from(path).readUInt16BE(0)] : undefined
   return { element: field?.name ?? null, value: valueOf(field?.type ?? nativeType("blob"), value) }
 }
 
 function stampOf(of: Deletion | Marker): Stamp {
   const timestamp = int64Text(of.timestampHigh, of.timestampLow)
-  return "ttlSeconds" in of && of.ttlSeconds > 0 ? { timestamp, ttl: of.ttlSeconds, expiresAt: of.expiresAt } : { timestamp }
+  return "ttlSeconds" in of && of.ttlSeconds > 0
+    ? { timestamp, ttl: of.ttlSeconds, expiresAt: of.expiresAt }
+    : { timestamp }
 }
 
 function named(columns: readonly ColumnDescriptor[], values: readonly Buffer[]): Values {
-  return Object.fromEntries(columns.slice(0, values.length).map(({ name, type }, index) => [name, valueOf(type, values[index] ?? null)]))
+  return Object.fromEntries(
+    columns.slice(0, values.length).map(({ name, type }, index) => [name, valueOf(type, values[index] ?? null)]),
+  )
 }
 
 function valueOf(type: CqlType, bytes: Uint8Array | null): unknown {

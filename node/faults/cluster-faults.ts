@@ -49,7 +49,10 @@ export class ClusterFaults {
 
   /** Resolves when it has begun. Throws FaultWordsError; when a node refuses, the fault does not begin anywhere. */
   async add(words: readonly string[]): Promise<ListedFault> {
-    const fault = parseFault(words, this.#nodes.map(({ name }) => name))
+    const fault = parseFault(
+      words,
+      this.#nodes.map(({ name }) => name),
+    )
     const listed: ListedFault = { number: ++this.#lastNumber, words: words.map(quoted).join(" "), fault }
     if (fault.kind === "advance") this.#advancedMs += fault.ms
     this.#list = [...this.#list, listed]
@@ -101,16 +104,22 @@ export class ClusterFaults {
     if (this.#list.length === 0 && this.#advancedMs === 0) return null
     const faults = this.#list.map(({ fault }) => fault)
     const peers = this.#nodes.filter((peer) => peer !== node)
-    const links = peers.map((peer) => [`${peer.address}:${peer.listenPort}`, linkFault(faults, node.name, peer.name)] as const).filter(([, fault]) => fault !== null)
+    const links = peers
+      .map((peer) => [`${peer.address}:${peer.listenPort}`, linkFault(faults, node.name, peer.name)] as const)
+      .filter(([, fault]) => fault !== null)
     let wallMs = 0 - this.#advancedMs
     for (const fault of faults) {
       if (fault.kind === "advance") wallMs += fault.ms
       if (fault.kind === "clock" && fault.node === node.name) wallMs += fault.offsetMs
     }
     return {
-      ...NO_FAULTS, links: Object.fromEntries(links) as Record<string, LinkFault>, clock: { wallMs, advancedMs: this.#advancedMs },
+      ...NO_FAULTS,
+      links: Object.fromEntries(links) as Record<string, LinkFault>,
+      clock: { wallMs, advancedMs: this.#advancedMs },
       disk: faults.flatMap((fault) => (fault.kind === "disk" && fault.node === node.name ? fault.faults : [])),
-      replies: this.#list.flatMap(({ number, fault }) => (fault.kind === "reply" && (fault.node ?? node.name) === node.name ? [{ ...fault.rule, id: number }] : [])),
+      replies: this.#list.flatMap(({ number, fault }) =>
+        fault.kind === "reply" && (fault.node ?? node.name) === node.name ? [{ ...fault.rule, id: number }] : [],
+      ),
     }
   }
 
@@ -124,30 +133,41 @@ export class ClusterFaults {
     if (node.take !== undefined) return node.take(this.of(node) ?? NO_FAULTS)
     if (!node.takesFaults || node.isPaused) return
     const body = JSON.stringify(this.of(node) ?? NO_FAULTS)
-    const response = await fetch(`http://${node.address}:${node.adminPort}/faults`, { method: "PUT", body, signal: AbortSignal.timeout(TIMEOUT_MS) }).catch((error: unknown) => error as Error)
+    const response = await fetch(`http://${node.address}:${node.adminPort}/faults`, {
+      method: "PUT",
+      body,
+      signal: AbortSignal.timeout(TIMEOUT_MS),
+    }).catch((error: unknown) => error as Error)
     if (response instanceof Response) {
       const { error } = (await response.json().catch(() => ({}))) as { error?: string }
       if (!response.ok) throw new Error(`${node.name}: ${error ?? `the answer is ${response.status}`}`)
-    // One that does not listen yet is told when it does; one that has ended, when it starts.
-    } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused) throw new Error(`${node.name} does not answer`)
+      // One that does not listen yet is told when it does; one that has ended, when it starts.
+    } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused)
+      throw new Error(`${node.name} does not answer`)
   }
 }
 
 function linkFault(faults: readonly Fault[], from: string, to: string): LinkFault | null {
   const found = { ...NO_LINK_FAULT }
-  const isLink = (link: readonly [string, string] | null): boolean => link === null || (link.includes(from) && link.includes(to))
+  const isLink = (link: readonly [string, string] | null): boolean =>
+    link === null || (link.includes(from) && link.includes(to))
   for (const fault of faults) {
     if (fault.kind === "partition") {
-      const [ours, theirs] = [from, to].map((name) => fault.groups.findIndex((group) => group.includes(name))) as [number, number]
+      const [ours, theirs] = [from, to].map((name) => fault.groups.findIndex((group) => group.includes(name))) as [
+        number,
+        number,
+      ]
       if (ours === -1 || theirs === -1 || ours === theirs) continue
       if (!fault.isOneWay || ours === 0) found.losesSent = true
       if (!fault.isOneWay || theirs === 0) found.losesReceived = true
     } else if (fault.kind === "delay" && isLink(fault.link)) {
       found.delayMs += fault.delayMs
       found.jitterMs += fault.jitterMs
-    } else if (fault.kind === "drop" && isLink(fault.link)) found.dropShare = 1 - (1 - found.dropShare) * (1 - fault.share)
+    } else if (fault.kind === "drop" && isLink(fault.link))
+      found.dropShare = 1 - (1 - found.dropShare) * (1 - fault.share)
   }
-  const isWhole = !found.losesSent && !found.losesReceived && found.delayMs === 0 && found.jitterMs === 0 && found.dropShare === 0
+  const isWhole =
+    !found.losesSent && !found.losesReceived && found.delayMs === 0 && found.jitterMs === 0 && found.dropShare === 0
   return isWhole ? null : found
 }
 

@@ -16,54 +16,118 @@ test("every usage that the help shows is understood", () => {
 })
 
 test("times, shares and options", () => {
-  expect(parse("delay 1.5s+-20ms node1-node3")).toEqual({ kind: "delay", delayMs: 1500, jitterMs: 20, link: ["node1", "node3"] })
+  expect(parse("delay 1.5s+-20ms node1-node3")).toEqual({
+    kind: "delay",
+    delayMs: 1500,
+    jitterMs: 20,
+    link: ["node1", "node3"],
+  })
   expect(parse("drop 0.5%")).toEqual({ kind: "drop", share: 0.005, link: null })
   expect(parse("clock node2 -2m")).toEqual({ kind: "clock", node: "node2", offsetMs: -120_000 })
   expect(parse("clock advance 2d")).toEqual({ kind: "advance", ms: 172_800_000 })
-  expect(parse("partition --one-way node2 node1,node3")).toEqual({ kind: "partition", groups: [["node2"], ["node1", "node3"]], isOneWay: true })
-  expect(parse("partition node2")).toEqual({ kind: "partition", groups: [["node2"], ["node1", "node3"]], isOneWay: false })
-  expect(parse("disk-slow node1 1s --operation sync --path=commitlog")).toEqual({ kind: "disk", node: "node1", faults: [{ kind: "sync", code: null, delayMs: 1000, path: "commitlog" }] })
+  expect(parse("partition --one-way node2 node1,node3")).toEqual({
+    kind: "partition",
+    groups: [["node2"], ["node1", "node3"]],
+    isOneWay: true,
+  })
+  expect(parse("partition node2")).toEqual({
+    kind: "partition",
+    groups: [["node2"], ["node1", "node3"]],
+    isOneWay: false,
+  })
+  expect(parse("disk-slow node1 1s --operation sync --path=commitlog")).toEqual({
+    kind: "disk",
+    node: "node1",
+    faults: [{ kind: "sync", code: null, delayMs: 1000, path: "commitlog" }],
+  })
   expect(parse("reply --error writetimeout --consistency local_quorum --node node3")).toEqual({
-    kind: "reply", node: "node3", rule: { table: null, statement: null, consistency: "local_quorum", error: "WriteTimeout", delayMs: 0, isOnce: false },
+    kind: "reply",
+    node: "node3",
+    rule: {
+      table: null,
+      statement: null,
+      consistency: "local_quorum",
+      error: "WriteTimeout",
+      delayMs: 0,
+      isOnce: false,
+    },
   })
 })
 
 test.each([
-  ["", "unknown fault"], ["burn node1", "unknown fault \"burn\"; there are partition, delay"], ["partition", "expected nodes"], ["partition node4", "there is no node4; the nodes are node1, node2, node3"],
-  ["partition node1 node1,node2", "on one side only"], ["partition node1,node2,node3", "nobody is left"], ["delay fast", "expected a time"], ["delay 1s±1s±1s", "one ±"],
-  ["delay 1s node1", "expected two nodes"], ["delay 1s node1-node1", "expected two nodes"], ["drop 101%", "expected a share"], ["drop 5", "expected a share"], ["clock node1 3s", "expected + or -"],
-  ["clock advance 999999999d", "expected a time"], ["disk-full node1 --operation sync", "operations of this fault: write"], ["disk-full node1 now", "not understood: now"],
-  ["reply --table ks.t", "say what is answered"], ["reply --error Nonsense", "there is no error Nonsense; there are WriteTimeout"], ["reply --error Overloaded --table t", "with its keyspace"],
-  ["reply --error Overloaded --consistency MOST", "no consistency level MOST"], ["reply --error", "--error needs a value"], ["partition node1 --twoway", "there is no --twoway"],
-  ["constructor", "unknown fault"], ["reply --error Overloaded --statement --once", "--statement needs a value"],
+  ["", "unknown fault"],
+  ["burn node1", 'unknown fault "burn"; there are partition, delay'],
+  ["partition", "expected nodes"],
+  ["partition node4", "there is no node4; the nodes are node1, node2, node3"],
+  ["partition node1 node1,node2", "on one side only"],
+  ["partition node1,node2,node3", "nobody is left"],
+  ["delay fast", "expected a time"],
+  ["delay 1s±1s±1s", "one ±"],
+  ["delay 1s node1", "expected two nodes"],
+  ["delay 1s node1-node1", "expected two nodes"],
+  ["drop 101%", "expected a share"],
+  ["drop 5", "expected a share"],
+  ["clock node1 3s", "expected + or -"],
+  ["clock advance 999999999d", "expected a time"],
+  ["disk-full node1 --operation sync", "operations of this fault: write"],
+  ["disk-full node1 now", "not understood: now"],
+  ["reply --table ks.t", "say what is answered"],
+  ["reply --error Nonsense", "there is no error Nonsense; there are WriteTimeout"],
+  ["reply --error Overloaded --table t", "with its keyspace"],
+  ["reply --error Overloaded --consistency MOST", "no consistency level MOST"],
+  ["reply --error", "--error needs a value"],
+  ["partition node1 --twoway", "there is no --twoway"],
+  ["constructor", "unknown fault"],
+  ["reply --error Overloaded --statement --once", "--statement needs a value"],
 ])("refused: %s", (words, why) => {
   expect(() => parse(words)).toThrow(why)
 })
 
 function clusterOf(names: readonly string[]): { readonly nodes: FaultyNode[]; readonly faults: ClusterFaults } {
-  const nodes = names.map((name, index) => ({ name, address: `10.0.0.${index + 1}`, listenPort: 7000, adminPort: 7199, takesFaults: false, isPaused: false, resume: () => undefined }))
+  const nodes = names.map((name, index) => ({
+    name,
+    address: `10.0.0.${index + 1}`,
+    listenPort: 7000,
+    adminPort: 7199,
+    takesFaults: false,
+    isPaused: false,
+    resume: () => undefined,
+  }))
   return { nodes, faults: new ClusterFaults(nodes) }
 }
 
 test("each node gets its side of what is broken", async () => {
-  const { nodes: [one, two, three], faults } = clusterOf(NAMES)
+  const {
+    nodes: [one, two, three],
+    faults,
+  } = clusterOf(NAMES)
   expect(faults.of(one!)).toBeNull()
   await faults.add(["partition", "node1", "node2", "--one-way"])
-  expect(faults.of(one!)?.links).toEqual({ "10.0.0.2:7000": expect.objectContaining({ losesSent: true, losesReceived: false }) })
-  expect(faults.of(two!)?.links).toEqual({ "10.0.0.1:7000": expect.objectContaining({ losesSent: false, losesReceived: true }) })
+  expect(faults.of(one!)?.links).toEqual({
+    "10.0.0.2:7000": expect.objectContaining({ losesSent: true, losesReceived: false }),
+  })
+  expect(faults.of(two!)?.links).toEqual({
+    "10.0.0.1:7000": expect.objectContaining({ losesSent: false, losesReceived: true }),
+  })
   expect(faults.of(three!)?.links).toEqual({})
   await faults.heal()
   await faults.add(["delay", "10ms", "node1-node2"])
   await faults.add(["delay", "5ms±1ms"])
   await faults.add(["drop", "50%"])
   await faults.add(["drop", "50%", "node1-node3"])
-  expect(faults.of(one!)?.links).toMatchObject({ "10.0.0.2:7000": { delayMs: 15, jitterMs: 1, dropShare: 0.5 }, "10.0.0.3:7000": { delayMs: 5, dropShare: 0.75 } })
+  expect(faults.of(one!)?.links).toMatchObject({
+    "10.0.0.2:7000": { delayMs: 15, jitterMs: 1, dropShare: 0.5 },
+    "10.0.0.3:7000": { delayMs: 5, dropShare: 0.75 },
+  })
   // What a node is told is what it reads.
   expect(readNodeFaults(JSON.stringify(faults.of(one!)))).toEqual(faults.of(one!))
 })
 
 test("time that has passed stays passed for timers, and the time of day is right again after heal", async () => {
-  const { nodes: [one, two], faults } = clusterOf(NAMES)
+  const {
+    nodes: [one, two],
+    faults,
+  } = clusterOf(NAMES)
   const { number } = await faults.add(["clock", "advance", "1h"])
   await faults.add(["clock", "advance", "1m"])
   await faults.add(["clock", "node2", "+3s"])
@@ -76,7 +140,10 @@ test("time that has passed stays passed for timers, and the time of day is right
 })
 
 test("a reply for one time goes to whoever asks first", async () => {
-  const { nodes: [one, two], faults } = clusterOf(NAMES)
+  const {
+    nodes: [one, two],
+    faults,
+  } = clusterOf(NAMES)
   const { number } = await faults.add(["reply", "--error", "Overloaded", "--once"])
   await faults.add(["reply", "--error", "Overloaded", "--node", "node2"])
   expect([one, two].map((node) => faults.of(node!)?.replies.length)).toEqual([1, 2])
@@ -84,7 +151,15 @@ test("a reply for one time goes to whoever asks first", async () => {
   expect([one, two].map((node) => faults.of(node!)?.replies.length)).toEqual([0, 1])
 })
 
-test.each([["[]", "an object"], ["{", "JSON"], [`{"links":{"x":{}}}`, "address:port"], [`{"links":{"x:1":{"delayMs":"1"}}}`, "delayMs: a number"], [`{"link":{}}`, "unknown fault: link"],
-  [`{"disk":[{"kind":"erase"}]}`, "kind of a disk fault"], [`{"replies":[{"error":"x"}]}`, "known errors"], [`{"clock":{"advancedMs":-1}}`, "advancedMs: a number"]])("a node refuses %s", (text, why) => {
+test.each([
+  ["[]", "an object"],
+  ["{", "JSON"],
+  [`{"links":{"x":{}}}`, "address:port"],
+  [`{"links":{"x:1":{"delayMs":"1"}}}`, "delayMs: a number"],
+  [`{"link":{}}`, "unknown fault: link"],
+  [`{"disk":[{"kind":"erase"}]}`, "kind of a disk fault"],
+  [`{"replies":[{"error":"x"}]}`, "known errors"],
+  [`{"clock":{"advancedMs":-1}}`, "advancedMs: a number"],
+])("a node refuses %s", (text, why) => {
   expect(() => readNodeFaults(text)).toThrow(why)
 })

@@ -31,7 +31,10 @@ export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["disk-full node2", "refuse what is written (--path TEXT: only to such files)"],
   ["disk-error node2", "fail writes, syncs and reads (--operation sync: only those)"],
   ["disk-slow node2 [100ms]", "answer syncs and reads late"],
-  ["reply --table ks.t --error WriteTimeout --once", "answer statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms"],
+  [
+    "reply --table ks.t --error WriteTimeout --once",
+    "answer statements with an error; also --statement TEXT, --consistency LEVEL, --node node2, --delay 200ms",
+  ],
 ]
 
 export class FaultWordsError extends Error {}
@@ -44,7 +47,8 @@ export function parseFault(words: readonly string[], nodes: readonly string[]): 
   const given = new GivenWords(words, nodes)
   const verb = given.next("a fault")
   const parse = Object.hasOwn(PARSERS, verb) ? PARSERS[verb] : undefined
-  if (parse === undefined) throw new FaultWordsError(`unknown fault "${verb}"; there are ${Object.keys(PARSERS).join(", ")}`)
+  if (parse === undefined)
+    throw new FaultWordsError(`unknown fault "${verb}"; there are ${Object.keys(PARSERS).join(", ")}`)
   const fault = parse(given)
   given.end()
   return fault
@@ -64,7 +68,12 @@ const PARSERS: Readonly<Record<string, (given: GivenWords) => Fault>> = {
   delay(given) {
     const [delay, jitter, ...rest] = given.next("a time such as 50ms or 50ms±20ms").split(/±|\+-/)
     if (rest.length > 0) throw new FaultWordsError("a time has one ±")
-    return { kind: "delay", delayMs: duration(delay as string), jitterMs: jitter === undefined ? 0 : duration(jitter), link: given.link() }
+    return {
+      kind: "delay",
+      delayMs: duration(delay as string),
+      jitterMs: jitter === undefined ? 0 : duration(jitter),
+      link: given.link(),
+    }
   },
   drop(given) {
     const word = given.next("a share such as 5%")
@@ -86,16 +95,33 @@ const PARSERS: Readonly<Record<string, (given: GivenWords) => Fault>> = {
   "disk-error": (given) => disk(given, ["write", "sync", "read"], "EIO", 0),
   "disk-slow": (given) => disk(given, ["sync", "read"], null, DISK_SLOW_MS),
   reply(given) {
-    const [table, statement, level, error, delay, node] = ["table", "statement", "consistency", "error", "delay", "node"].map((name) => given.option(name))
-    if (error === undefined && delay === undefined) throw new FaultWordsError("say what is answered: --error WriteTimeout, or --delay 200ms")
-    if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table)) throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
-    if (level !== undefined && consistencyOf(level) === null) throw new FaultWordsError(`there is no consistency level ${level}`)
+    const [table, statement, level, error, delay, node] = [
+      "table",
+      "statement",
+      "consistency",
+      "error",
+      "delay",
+      "node",
+    ].map((name) => given.option(name))
+    if (error === undefined && delay === undefined)
+      throw new FaultWordsError("say what is answered: --error WriteTimeout, or --delay 200ms")
+    if (table !== undefined && !/^[^.]+\.[^.]+$/.test(table))
+      throw new FaultWordsError(`a table is named with its keyspace, as in ks.t, not "${table}"`)
+    if (level !== undefined && consistencyOf(level) === null)
+      throw new FaultWordsError(`there is no consistency level ${level}`)
     const known = REPLY_ERRORS.find((name) => name.toLowerCase() === error?.toLowerCase())
-    if (error !== undefined && known === undefined) throw new FaultWordsError(`there is no error ${error}; there are ${REPLY_ERRORS.join(", ")}`)
+    if (error !== undefined && known === undefined)
+      throw new FaultWordsError(`there is no error ${error}; there are ${REPLY_ERRORS.join(", ")}`)
     return {
-      kind: "reply", node: node === undefined ? null : given.known(node),
+      kind: "reply",
+      node: node === undefined ? null : given.known(node),
       rule: {
-        table: table ?? null, statement: statement ?? null, consistency: level ?? null, error: known ?? null, delayMs: delay === undefined ? 0 : duration(delay), isOnce: given.flag("once"),
+        table: table ?? null,
+        statement: statement ?? null,
+        consistency: level ?? null,
+        error: known ?? null,
+        delayMs: delay === undefined ? 0 : duration(delay),
+        isOnce: given.flag("once"),
       },
     }
   },
@@ -165,20 +191,24 @@ class GivenWords {
   }
 
   known(name: string): string {
-    if (!this.nodes.includes(name)) throw new FaultWordsError(`there is no ${name}; the nodes are ${this.nodes.join(", ")}`)
+    if (!this.nodes.includes(name))
+      throw new FaultWordsError(`there is no ${name}; the nodes are ${this.nodes.join(", ")}`)
     return name
   }
   node(): string {
     return this.known(this.next("a node"))
   }
   group(): readonly string[] {
-    return this.next("nodes, as in node2,node3").split(",").map((name) => this.known(name))
+    return this.next("nodes, as in node2,node3")
+      .split(",")
+      .map((name) => this.known(name))
   }
   link(): Link {
     if (!this.hasMore) return null
     const word = this.next("a link")
     const [one, other, ...rest] = word.split("-")
-    if (other === undefined || rest.length > 0 || one === other) throw new FaultWordsError(`expected two nodes as in node1-node2, not "${word}"`)
+    if (other === undefined || rest.length > 0 || one === other)
+      throw new FaultWordsError(`expected two nodes as in node1-node2, not "${word}"`)
     return [this.known(one as string), this.known(other)]
   }
 }

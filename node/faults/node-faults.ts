@@ -24,9 +24,14 @@ export function readNodeFaults(text: string): NodeFaults {
   for (const name of Object.keys(given)) if (!(name in NO_FAULTS)) throw new Error(`unknown fault: ${name}`)
   const clock = recordOf(given["clock"] ?? {}, "clock")
   return {
-    links: Object.fromEntries(Object.entries(recordOf(given["links"] ?? {}, "links")).map(([place, fault]) => [place, readLink(place, fault)])),
+    links: Object.fromEntries(
+      Object.entries(recordOf(given["links"] ?? {}, "links")).map(([place, fault]) => [place, readLink(place, fault)]),
+    ),
     disk: listOf(given["disk"] ?? [], "disk").map(readDisk),
-    clock: { wallMs: numberOf(clock["wallMs"] ?? 0, "wallMs", -MAX_MS), advancedMs: numberOf(clock["advancedMs"] ?? 0, "advancedMs") },
+    clock: {
+      wallMs: numberOf(clock["wallMs"] ?? 0, "wallMs", -MAX_MS),
+      advancedMs: numberOf(clock["advancedMs"] ?? 0, "advancedMs"),
+    },
     replies: listOf(given["replies"] ?? [], "replies").map(readReply),
   }
 }
@@ -38,7 +43,10 @@ function readLink(place: string, value: unknown): LinkFault {
   if (!/:\d+$/.test(place)) throw new Error(`links go by "address:port", not ${place}`)
   const { losesSent, losesReceived, delayMs, jitterMs, dropShare } = { ...NO_LINK_FAULT, ...recordOf(value, place) }
   return {
-    losesSent: losesSent === true, losesReceived: losesReceived === true, delayMs: numberOf(delayMs, "delayMs"), jitterMs: numberOf(jitterMs, "jitterMs"),
+    losesSent: losesSent === true,
+    losesReceived: losesReceived === true,
+    delayMs: numberOf(delayMs, "delayMs"),
+    jitterMs: numberOf(jitterMs, "jitterMs"),
     dropShare: numberOf(dropShare, "dropShare", 0, 1),
   }
 }
@@ -56,15 +64,22 @@ function readReply(value: unknown): ReplyRule {
   const [error, consistency] = [textOf(given["error"], "error"), textOf(given["consistency"], "consistency")]
   const isKnown = error === null || REPLY_ERRORS.some((name) => name === error)
   if (!isKnown) throw new Error(`known errors: ${REPLY_ERRORS.join(", ")}`)
-  if (consistency !== null && consistencyOf(consistency) === null) throw new Error(`unknown consistency level ${consistency}`)
+  if (consistency !== null && consistencyOf(consistency) === null)
+    throw new Error(`unknown consistency level ${consistency}`)
   return {
-    id: numberOf(given["id"] ?? 0, "id"), table: textOf(given["table"], "table"), statement: textOf(given["statement"], "statement"), consistency,
-    error: error as ReplyRule["error"], delayMs: numberOf(given["delayMs"] ?? 0, "delayMs"), isOnce: given["isOnce"] === true,
+    id: numberOf(given["id"] ?? 0, "id"),
+    table: textOf(given["table"], "table"),
+    statement: textOf(given["statement"], "statement"),
+    consistency,
+    error: error as ReplyRule["error"],
+    delayMs: numberOf(given["delayMs"] ?? 0, "delayMs"),
+    isOnce: given["isOnce"] === true,
   }
 }
 
 function recordOf(value: unknown, what: string): Record<string, unknown> {
-  if (typeof value !== "object" || value === null || Array.isArray(value)) throw new Error(`${what}: an object is expected`)
+  if (typeof value !== "object" || value === null || Array.isArray(value))
+    throw new Error(`${what}: an object is expected`)
   return value as Record<string, unknown>
 }
 function listOf(value: unknown, what: string): readonly unknown[] {
@@ -72,7 +87,8 @@ function listOf(value: unknown, what: string): readonly unknown[] {
   return value
 }
 function numberOf(value: unknown, what: string, least = 0, most = MAX_MS): number {
-  if (typeof value !== "number" || !(value >= least && value <= most)) throw new Error(`${what}: a number from ${least} to ${most} is expected`)
+  if (typeof value !== "number" || !(value >= least && value <= most))
+    throw new Error(`${what}: a number from ${least} to ${most} is expected`)
   return value
 }
 function textOf(value: unknown, what: string): string | null {

@@ -8,7 +8,8 @@ function setUp() {
   let links: FaultsByAddress = new Map()
   faults.network({ setFaults: (next) => (links = next), peerAddress: (node) => peers.get(node) ?? null })
   return {
-    peers, faults,
+    peers,
+    faults,
     post: (query: string) => faults.applyQuery(new URLSearchParams(query)),
     linkTo: (node: number) => links.get(`10.0.0.${node}:7000`),
   }
@@ -46,7 +47,9 @@ test("PUT /faults replaces them, and restore leaves its faults alone", () => {
 })
 
 test.each([
-  ["cut=node2", "not a node number: node2"], ["break=2", "unknown fault: break"], ["disk=write", "not a disk fault: write"],
+  ["cut=node2", "not a node number: node2"],
+  ["break=2", "unknown fault: break"],
+  ["disk=write", "not a disk fault: write"],
 ])("%s is refused and changes nothing", (query, message) => {
   const { post, linkTo } = setUp()
   expect(() => post(`cut=2&${query}`)).toThrow(message)

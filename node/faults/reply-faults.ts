@@ -6,8 +6,18 @@
 //    one after the other, only one may use it.
 // 3. An error comes instead of the statement: nothing of it is done. A delay comes before it.
 import {
-  CONSISTENCY, CasWriteUnknownError, ERROR_CODE, OverloadedError, ReadFailureError, ReadTimeoutError, RequestError, UnavailableError, WriteFailureError, WriteTimeoutError,
-  type Consistency, type WriteType,
+  CONSISTENCY,
+  CasWriteUnknownError,
+  ERROR_CODE,
+  OverloadedError,
+  ReadFailureError,
+  ReadTimeoutError,
+  RequestError,
+  UnavailableError,
+  WriteFailureError,
+  WriteTimeoutError,
+  type Consistency,
+  type WriteType,
 } from "../../cql/errors.ts"
 import type { Plan, Prepared } from "../../cql/plan.ts"
 import { ownValues } from "../../cql/own-values.ts"
@@ -20,7 +30,16 @@ import type { Clock } from "../../runtime/clock.ts"
 
 /** The names that drivers give them. */
 export const REPLY_ERRORS = [
-  "WriteTimeout", "ReadTimeout", "Unavailable", "WriteFailure", "ReadFailure", "Overloaded", "ServerError", "IsBootstrapping", "TruncateError", "CasWriteUnknown",
+  "WriteTimeout",
+  "ReadTimeout",
+  "Unavailable",
+  "WriteFailure",
+  "ReadFailure",
+  "Overloaded",
+  "ServerError",
+  "IsBootstrapping",
+  "TruncateError",
+  "CasWriteUnknown",
 ] as const
 
 export interface ReplyRule {
@@ -83,21 +102,35 @@ export class ReplyFaults implements RequestHandler {
   query(text: string, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.query(text, options, reply)
     const own = ownOptions(options)
-    this.#meet(this.#asked([this.#compiled(text, options, reply)]), own, reply, () => this.#handler.query(text, own, reply))
+    this.#meet(this.#asked([this.#compiled(text, options, reply)]), own, reply, () =>
+      this.#handler.query(text, own, reply),
+    )
   }
 
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.execute(id, resultMetadataId, options, reply)
     const own = ownOptions(options)
-    this.#meet(this.#asked([this.#prepared(id)]), own, reply, () => this.#handler.execute(id, resultMetadataId, own, reply))
+    this.#meet(this.#asked([this.#prepared(id)]), own, reply, () =>
+      this.#handler.execute(id, resultMetadataId, own, reply),
+    )
   }
 
   batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void {
     if (this.#rules === null) return this.#handler.batch(type, entries, options, reply)
     const own = ownOptions(options)
-    const ownEntries = entries.map(({ query, preparedId, values }) => ({ query, preparedId, values: ownValues(values) }))
-    const asked = this.#asked(entries.map(({ query, preparedId }) => (query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply))))
-    this.#meet({ ...asked, writeType: writeTypeOfBatch(type) }, own, reply, () => this.#handler.batch(type, ownEntries, own, reply))
+    const ownEntries = entries.map(({ query, preparedId, values }) => ({
+      query,
+      preparedId,
+      values: ownValues(values),
+    }))
+    const asked = this.#asked(
+      entries.map(({ query, preparedId }) =>
+        query === null ? this.#prepared(preparedId ?? "") : this.#compiled(query, options, reply),
+      ),
+    )
+    this.#meet({ ...asked, writeType: writeTypeOfBatch(type) }, own, reply, () =>
+      this.#handler.batch(type, ownEntries, own, reply),
+    )
   }
 
   /** Null: it will be refused, by whoever runs it. */
@@ -117,7 +150,11 @@ export class ReplyFaults implements RequestHandler {
   #asked(statements: readonly (Prepared | null)[]): Asked {
     const known = statements.filter((statement) => statement !== null)
     const [first] = known
-    return { texts: known.map(({ text }) => text.toLowerCase()), tables: known.flatMap(({ plan }) => tablesOf(plan)), writeType: first === undefined ? "SIMPLE" : writeTypeOf(first.plan) }
+    return {
+      texts: known.map(({ text }) => text.toLowerCase()),
+      tables: known.flatMap(({ plan }) => tablesOf(plan)),
+      writeType: first === undefined ? "SIMPLE" : writeTypeOf(first.plan),
+    }
   }
 
   #meet(asked: Asked, options: QueryOptions, reply: Reply, run: () => void): void {
@@ -134,7 +171,11 @@ export class ReplyFaults implements RequestHandler {
   }
 
   /** As if one acknowledgement had been missing. */
-  #errorOf(name: (typeof REPLY_ERRORS)[number], { tables, writeType }: Asked, { consistency }: QueryOptions): RequestError {
+  #errorOf(
+    name: (typeof REPLY_ERRORS)[number],
+    { tables, writeType }: Asked,
+    { consistency }: QueryOptions,
+  ): RequestError {
     const keyspace = tables[0]?.keyspace
     const required = keyspace === undefined ? 1 : this.#parts.blockFor(consistency, keyspace)
     const failure = [{ address: "127.0.0.1", code: 0 }]
@@ -163,10 +204,14 @@ export class ReplyFaults implements RequestHandler {
   }
 }
 
-function fits({ table, statement, consistency: level }: ReplyRule, { tables, texts }: Asked, consistency: Consistency): boolean {
+function fits(
+  { table, statement, consistency: level }: ReplyRule,
+  { tables, texts }: Asked,
+  consistency: Consistency,
+): boolean {
   // What drivers ask when they connect is meant only when it is named.
   const isMeant = ({ keyspace, name }: TableSchema): boolean =>
-    (table === null ? !/^system(_|$)/.test(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`))
+    table === null ? !/^system(_|$)/.test(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`)
   // A statement that touches no rows, such as CREATE, is met by its text alone.
   if (tables.length === 0 ? table !== null || statement === null : !tables.some(isMeant)) return false
   if (statement !== null && !texts.some((text) => text.includes(statement.toLowerCase()))) return false
@@ -175,7 +220,9 @@ function fits({ table, statement, consistency: level }: ReplyRule, { tables, tex
 
 /** By the name that cqlsh takes; null: there is none. */
 export function consistencyOf(name: string): Consistency | null {
-  const known = Object.entries(CONSISTENCY).find(([each]) => each.toLowerCase() === name.replaceAll("_", "").toLowerCase())
+  const known = Object.entries(CONSISTENCY).find(
+    ([each]) => each.toLowerCase() === name.replaceAll("_", "").toLowerCase(),
+  )
   return known === undefined ? null : known[1]
 }
 

@@ -92,14 +92,28 @@ export class LocalCluster {
       node: index + 1,
       ...place,
       words: () => [
-        "--data", place.dataDirectory, "--address", place.address, "--native-port", String(place.nativePort),
-        "--listen-port", String(place.listenPort), "--admin-address", place.address, "--admin-port", String(place.adminPort),
-        "--seeds", this.#nodes.map(({ address, listenPort }) => `${address}:${listenPort}`).join(","), ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
+        "--data",
+        place.dataDirectory,
+        "--address",
+        place.address,
+        "--native-port",
+        String(place.nativePort),
+        "--listen-port",
+        String(place.listenPort),
+        "--admin-address",
+        place.address,
+        "--admin-port",
+        String(place.adminPort),
+        "--seeds",
+        this.#nodes.map(({ address, listenPort }) => `${address}:${listenPort}`).join(","),
+        ...(node === this.#nodes[0] && isNew(this.#nodes) ? ["--begin"] : []),
         ...(this.#replacing.has(node) ? ["--replace", `${place.address}:${place.listenPort}`] : []),
         ...(isNew(this.#nodes) ? ["--node-number", String(index + 1)] : []),
         ...(options.layout === undefined ? [] : placeWords(options.layout, index)),
-        "--cluster-name", options.clusterName ?? DEFAULTS.clusterName,
-        ...(options.testing === false ? [] : this.#testingWords(node)), ...(options.nodeArguments ?? []),
+        "--cluster-name",
+        options.clusterName ?? DEFAULTS.clusterName,
+        ...(options.testing === false ? [] : this.#testingWords(node)),
+        ...(options.nodeArguments ?? []),
       ],
       onLine: (line) => options.output?.(index + 1, line),
       onEnd: (end) => options.onEnd?.(node, end),
@@ -192,7 +206,10 @@ export class LocalCluster {
 /** The numbers of the nodes that have a directory there, in order. Those that were removed leave gaps. */
 export function nodesIn(directory: string): number[] {
   const names = existsSync(directory) ? readdirSync(directory) : []
-  return names.filter((name) => /^node[1-9]\d*$/.test(name)).map((name) => Number(name.slice("node".length))).toSorted((a, b) => a - b)
+  return names
+    .filter((name) => /^node[1-9]\d*$/.test(name))
+    .map((name) => Number(name.slice("node".length)))
+    .toSorted((a, b) => a - b)
 }
 
 /** Those of them that have joined a cluster. */

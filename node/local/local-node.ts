@@ -120,7 +120,10 @@ export class LocalNode {
     const { ready } = this.#run
     let timer: NodeJS.Timeout | undefined
     const late = new Promise<never>((_, reject) => {
-      timer = setTimeout(() => reject(new Error(`${this.name} is not ready after ${START_TIMEOUT_MS / 1000} s; it goes on starting`)), START_TIMEOUT_MS)
+      timer = setTimeout(
+        () => reject(new Error(`${this.name} is not ready after ${START_TIMEOUT_MS / 1000} s; it goes on starting`)),
+        START_TIMEOUT_MS,
+      )
     })
     await Promise.race([ready, late]).finally(() => clearTimeout(timer))
   }
@@ -191,14 +194,21 @@ export class LocalNode {
     const ready = new Promise<void>((resolve, reject) => {
       child.on("message", (word: NodeWord) => {
         if ("claim" in word) {
-          child.send({ claim: word.claim, isGranted: this.#settings.onClaim(word.claim) } satisfies ClaimAnswer, () => undefined)
+          child.send(
+            { claim: word.claim, isGranted: this.#settings.onClaim(word.claim) } satisfies ClaimAnswer,
+            () => undefined,
+          )
           return
         }
         if (this.#state === "starting") this.#state = "running"
         this.#settings.onReady()
         resolve()
       })
-      void gone.then(() => reject(new Error(`${this.name} ended before it was ready${this.lastEnd === null ? "" : endText(this.lastEnd)}`)))
+      void gone.then(() =>
+        reject(
+          new Error(`${this.name} ended before it was ready${this.lastEnd === null ? "" : endText(this.lastEnd)}`),
+        ),
+      )
     })
     // Nobody may be waiting any more when it ends.
     ready.catch(() => undefined)
@@ -207,7 +217,13 @@ export class LocalNode {
 
   #ended(code: number | null, signal: string | null, lastLines: readonly string[]): void {
     if (this.#run === null) return
-    const end: NodeEnd = { code, signal, atMs: Date.now(), wasAsked: this.#state === "stopping" || this.#isRetired, lastLines }
+    const end: NodeEnd = {
+      code,
+      signal,
+      atMs: Date.now(),
+      wasAsked: this.#state === "stopping" || this.#isRetired,
+      lastLines,
+    }
     this.lastEnd = end
     this.#run = null
     this.#isPaused = false
@@ -219,7 +235,9 @@ export class LocalNode {
 /** " (code 1). Its last lines:" and those, indented. */
 export function endText({ code, signal, lastLines }: NodeEnd): string {
   const how = signal === null ? (code === null ? "" : ` (code ${code})`) : ` (${signal})`
-  return lastLines.length === 0 ? `${how}, and printed nothing` : `${how}. Its last lines:\n${lastLines.map((line) => `    ${line}`).join("\n")}`
+  return lastLines.length === 0
+    ? `${how}, and printed nothing`
+    : `${how}. Its last lines:\n${lastLines.map((line) => `    ${line}`).join("\n")}`
 }
 
 function eachLine(stream: NodeJS.ReadableStream | null, fn: (line: string) => void): void {

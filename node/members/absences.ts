@@ -43,7 +43,8 @@ export class Absences {
       const known = this.#absences.get(node) ?? { seconds: 0, latestSeconds: 0 }
       this.#absences.set(node, { seconds: known.seconds + seconds, latestSeconds: known.latestSeconds + seconds })
     }
-    const rounded = this.nodes.sort((a, b) => a - b)
+    const rounded = this.nodes
+      .sort((a, b) => a - b)
       .map((node) => [node, Math.floor(this.secondsOf(node) / SAVE_EVERY_SECONDS) * SAVE_EVERY_SECONDS] as const)
     const saved = Object.fromEntries(rounded.filter(([, away]) => away > 0))
     if (!this.#isSaving && JSON.stringify(saved) !== this.#savedText) void this.#save(saved)

@@ -53,7 +53,9 @@ export class Admission {
 
   /** Null: the node may serve. */
   get refusal(): Refusal | null {
-    const [gravest] = [...this.#accusations.values()].sort((a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs)
+    const [gravest] = [...this.#accusations.values()].sort(
+      (a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs,
+    )
     return gravest === undefined ? null : this.#refusalFor(gravest)
   }
 
@@ -121,12 +123,16 @@ function causeOf(why: Staleness, by: string): string {
     case "left":
       return "This node has left the cluster"
     case "diverged":
-      return `The metadata log of this node has diverged from that of ${by}: the two hold different changes of schema or `
-        + "topology under the same epoch"
+      return (
+        `The metadata log of this node has diverged from that of ${by}: the two hold different changes of schema or ` +
+        "topology under the same epoch"
+      )
     case "old":
       return `The data directory is an old copy: ${by} has heard of newer writes to it, which are missing`
     case "away":
-      return "The node has been away, or unable to store writes, for so long that it may have rows whose deletion the "
-        + "others have purged"
+      return (
+        "The node has been away, or unable to store writes, for so long that it may have rows whose deletion the " +
+        "others have purged"
+      )
   }
 }

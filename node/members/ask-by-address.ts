@@ -6,10 +6,18 @@ import { parseEndpoint } from "../settings/config.ts"
 const QUESTION_TIMEOUT_MS = 5000
 
 /** The answer, or the reason why there is none. Never rejects. */
-export async function askByAddress(network: JoinNetwork, target: string, defaultPort: number, question: Uint8Array): Promise<ControlMessage | string> {
+export async function askByAddress(
+  network: JoinNetwork,
+  target: string,
+  defaultPort: number,
+  question: Uint8Array,
+): Promise<ControlMessage | string> {
   try {
     const { address, port } = parseEndpoint(target, defaultPort)
-    return decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ?? `${target} answers nonsense`
+    return (
+      decodeControl(await network.requestByAddress(address, port, question, QUESTION_TIMEOUT_MS)) ??
+      `${target} answers nonsense`
+    )
   } catch (error) {
     return (error as Error).message
   }

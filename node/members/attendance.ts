@@ -56,7 +56,10 @@ export class Attendance {
     const back = this.#returns.get(node)
     if (back === undefined) {
       // The node came back at some time since the last tick.
-      this.#returns.set(node, { atSeconds: clock.nowMicros() / 1e6 - Math.min(seconds, SUSPENDED_SECONDS) - 1, presentSeconds: 0 })
+      this.#returns.set(node, {
+        atSeconds: clock.nowMicros() / 1e6 - Math.min(seconds, SUSPENDED_SECONDS) - 1,
+        presentSeconds: 0,
+      })
       return false
     }
     back.presentSeconds += seconds

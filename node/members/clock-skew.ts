@@ -48,7 +48,9 @@ export class ClockSkew {
     const { clock, router } = this.#options
     if (node === router.self) return 0
     const measurement = this.#measurements.get(node)
-    return measurement === undefined ? null : Math.round(measurement.offsetMs + clock.monotonicMs() - clock.nowMicros() / 1000)
+    return measurement === undefined
+      ? null
+      : Math.round(measurement.offsetMs + clock.monotonicMs() - clock.nowMicros() / 1000)
   }
 
   /** The skew reaches SKEW_WARNING_MS even if the round trip was as uneven as it can be. */
@@ -77,8 +79,10 @@ export class ClockSkew {
       if (endpoint === null) this.#measurements.delete(node)
       else if (this.isSkewed(node) && !this.#warned.has(node)) {
         this.#warned.add(node)
-        log.warn(`Clock skew: the clock of ${endpoint} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s `
-          + `${skewMs > 0 ? "ahead of" : "behind"} this node's. Writes are ordered by timestamp: synchronize the clocks`)
+        log.warn(
+          `Clock skew: the clock of ${endpoint} is ${(Math.abs(skewMs) / 1000).toFixed(1)} s ` +
+            `${skewMs > 0 ? "ahead of" : "behind"} this node's. Writes are ordered by timestamp: synchronize the clocks`,
+        )
       } else if (Math.abs(skewMs) < SKEW_WARNING_MS / 2 && this.#warned.delete(node)) {
         log.info(`The clock of ${endpoint} agrees with this node's again`)
       }
@@ -97,7 +101,8 @@ export class ClockSkew {
       return
     }
     const errorMs = (clock.monotonicMs() - askedMicros / 1000) / 2
-    if (errorMs >= 0) this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
+    if (errorMs >= 0)
+      this.#measurements.set(from, { offsetMs: (readMicros(reader) - askedMicros) / 1000 - errorMs, errorMs })
   }
 }
 

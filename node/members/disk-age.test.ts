@@ -1,7 +1,11 @@
 import { expect, test } from "vitest"
 import { hasSeen } from "./disk-age.ts"
 
-const RUNS = [{ id: 11, startAge: 3 }, { id: 12, startAge: 7 }, { id: 13, startAge: 20 }]
+const RUNS = [
+  { id: 11, startAge: 3 },
+  { id: 12, startAge: 7 },
+  { id: 13, startAge: 20 },
+]
 
 test.each([
   ["the running process", { run: 13, age: 25 }, true],

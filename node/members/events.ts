@@ -15,24 +15,33 @@ export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
     // The system's, always: comparing their tables as text takes milliseconds.
     if (old === keyspace) continue
     if (old === undefined) events.push({ change: "CREATED", target: "KEYSPACE", keyspace: name, name: "" })
-    else if (JSON.stringify([old.replication, old.durableWrites]) !== JSON.stringify([keyspace.replication, keyspace.durableWrites])) {
+    else if (
+      JSON.stringify([old.replication, old.durableWrites]) !==
+      JSON.stringify([keyspace.replication, keyspace.durableWrites])
+    ) {
       events.push({ change: "UPDATED", target: "KEYSPACE", keyspace: name, name: "" })
     }
     pushAll(events, differences(old, keyspace))
   }
   for (const name of before.schema.keyspaces.keys()) {
-    if (!after.schema.keyspaces.has(name)) events.push({ change: "DROPPED", target: "KEYSPACE", keyspace: name, name: "" })
+    if (!after.schema.keyspaces.has(name))
+      events.push({ change: "DROPPED", target: "KEYSPACE", keyspace: name, name: "" })
   }
   return events
 }
 
 function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema): SchemaEvent[] {
   const events: SchemaEvent[] = []
-  const compare = (target: "TABLE" | "TYPE", before: ReadonlyMap<string, object>, after: ReadonlyMap<string, object>): void => {
+  const compare = (
+    target: "TABLE" | "TYPE",
+    before: ReadonlyMap<string, object>,
+    after: ReadonlyMap<string, object>,
+  ): void => {
     for (const [name, value] of after) {
       const known = before.get(name)
       if (known === undefined) events.push({ change: "CREATED", target, keyspace: keyspace.name, name })
-      else if (known !== value && definitionText(known) !== definitionText(value)) events.push({ change: "UPDATED", target, keyspace: keyspace.name, name })
+      else if (known !== value && definitionText(known) !== definitionText(value))
+        events.push({ change: "UPDATED", target, keyspace: keyspace.name, name })
     }
     for (const name of before.keys()) {
       if (!after.has(name)) events.push({ change: "DROPPED", target, keyspace: keyspace.name, name })
@@ -48,10 +57,23 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
 type UserFunction = FunctionDescriptor | AggregateDescriptor
 
 /** A user type that changes is no change of the functions that take it. */
-function functionDifferences(target: "FUNCTION" | "AGGREGATE", keyspace: string, before: readonly UserFunction[], after: readonly UserFunction[]): SchemaEvent[] {
-  const bySignature = (all: readonly UserFunction[]): Map<string, UserFunction> => new Map(all.map((each) => [JSON.stringify([each.name, each.argumentTypes.map(typeName)]), each]))
-  const text = (each: UserFunction): string => JSON.stringify({ ...each, argumentTypes: null, returnType: typeName(each.returnType), stateType: null })
-  const event = (change: SchemaEvent["change"], { name, argumentTypes }: UserFunction): SchemaEvent => ({ change, target, keyspace, name, argumentTypes: argumentTypes.map(typeName) })
+function functionDifferences(
+  target: "FUNCTION" | "AGGREGATE",
+  keyspace: string,
+  before: readonly UserFunction[],
+  after: readonly UserFunction[],
+): SchemaEvent[] {
+  const bySignature = (all: readonly UserFunction[]): Map<string, UserFunction> =>
+    new Map(all.map((each) => [JSON.stringify([each.name, each.argumentTypes.map(typeName)]), each]))
+  const text = (each: UserFunction): string =>
+    JSON.stringify({ ...each, argumentTypes: null, returnType: typeName(each.returnType), stateType: null })
+  const event = (change: SchemaEvent["change"], { name, argumentTypes }: UserFunction): SchemaEvent => ({
+    change,
+    target,
+    keyspace,
+    name,
+    argumentTypes: argumentTypes.map(typeName),
+  })
   const events: SchemaEvent[] = []
   const [old, now] = [bySignature(before), bySignature(after)]
   for (const [signature, each] of now) {
@@ -70,7 +92,9 @@ function definitionText(descriptor: object): string {
 
 /** Of the tables that clients see, but for those that `other` has as the same objects. */
 function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
-  const shown = [...(keyspace?.tables.values() ?? [])].filter((table) => other?.tables.get(table.name) !== table && !isHiddenView(table))
+  const shown = [...(keyspace?.tables.values() ?? [])].filter(
+    (table) => other?.tables.get(table.name) !== table && !isHiddenView(table),
+  )
   return new Map(shown.map(({ name, descriptor }) => [name, descriptor]))
 }
 
@@ -78,7 +102,10 @@ function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
   const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []
-  const tell = (change: TopologyEvent["change"], { nativeAddress: address, nativePort: port }: NodeDescriptor): void => {
+  const tell = (
+    change: TopologyEvent["change"],
+    { nativeAddress: address, nativePort: port }: NodeDescriptor,
+  ): void => {
     events.push({ kind: "topology", change, address, port })
   }
   for (const [address, node] of now) {

@@ -18,7 +18,14 @@ import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
 import { type JoinAnswer, askToJoin, readQuestion } from "./join.ts"
 import type { Log } from "../support/log.ts"
-import { JoinRefusedError, type Membership, beginCluster, isFirstSeed, isOwnAddress, writeMembership } from "./membership.ts"
+import {
+  JoinRefusedError,
+  type Membership,
+  beginCluster,
+  isFirstSeed,
+  isOwnAddress,
+  writeMembership,
+} from "./membership.ts"
 import type { NodePorts } from "../ports.ts"
 
 /** A member dials a peer that is gone every two seconds at least, and gives an attempt up after as long. */
@@ -30,11 +37,23 @@ const NEXT_WORD_MS = 30_000
 const MAX_ASKED = 100
 
 /** Begins a cluster or joins one, and makes that durable. Throws JoinRefusedError. */
-export async function findMembership(config: NodeConfig, { hostId }: Identity, network: NodeNetwork, ports: NodePorts, log: Log): Promise<Membership> {
-  if (config.joinRing === false && (config.begin === true || config.seeds.every((seed) => isOwnAddress(config, seed)))) {
+export async function findMembership(
+  config: NodeConfig,
+  { hostId }: Identity,
+  network: NodeNetwork,
+  ports: NodePorts,
+  log: Log,
+): Promise<Membership> {
+  if (
+    config.joinRing === false &&
+    (config.begin === true || config.seeds.every((seed) => isOwnAddress(config, seed)))
+  ) {
     throw new JoinRefusedError("A node that does not join the ring cannot begin a cluster: name other nodes in --seeds")
   }
-  const membership = config.begin === true ? beginCluster(config, hostId, ports.random) : await search(config, (each) => new ClusterSearch(each, hostId, network, ports, log).run())
+  const membership =
+    config.begin === true
+      ? beginCluster(config, hostId, ports.random)
+      : await search(config, (each) => new ClusterSearch(each, hostId, network, ports, log).run())
   await writeMembership(ports.disk, config.dataDirectory, membership)
   network.joined({ self: membership.self, clusterId: membership.state.clusterId })
   return membership
@@ -107,7 +126,11 @@ class ClusterSearch {
 
   /** `target` is a name of this node. It is still asked: it may lead to others as well. */
   #metSelf(target: string): void {
-    const { seeds: [first = "", ...others], broadcastAddress, listenPort } = this.#config
+    const {
+      seeds: [first = "", ...others],
+      broadcastAddress,
+      listenPort,
+    } = this.#config
     if (this.#isFirst || target !== this.#targetOf(first)) return
     this.#config = { ...this.#config, seeds: [`${broadcastAddress}:${listenPort}`, ...others] }
     this.#isFirst = isFirstSeed(this.#config)
@@ -140,7 +163,8 @@ class ClusterSearch {
   /** Asks there again and again, from now on. Throws what parseEndpoint throws. */
   #ask(text: string): void {
     const target = this.#targetOf(text)
-    if (this.#isDone || this.#asked.has(target) || this.#asked.size >= MAX_ASKED || isOwnAddress(this.#config, target)) return
+    if (this.#isDone || this.#asked.has(target) || this.#asked.size >= MAX_ASKED || isOwnAddress(this.#config, target))
+      return
     this.#asked.set(target, null)
     void this.#askOn(target)
   }
@@ -163,8 +187,11 @@ class ClusterSearch {
   #beginIfAlone(): void {
     if (this.#isDone || !this.#isFirst || this.#patientAtMs === Infinity) return
     // What was said before may not hold any more: everybody is asked once again.
-    const isEmpty = (word: Word | null): boolean => word !== null && word.answer.kind === "empty" && word.askedMs >= this.#patientAtMs
-      && !(word.answer.isFirst && word.answer.hostId < this.#hostId)
+    const isEmpty = (word: Word | null): boolean =>
+      word !== null &&
+      word.answer.kind === "empty" &&
+      word.askedMs >= this.#patientAtMs &&
+      !(word.answer.isFirst && word.answer.hostId < this.#hostId)
     if (![...this.#asked.values()].every(isEmpty)) return
     this.#log.info("No member was found: this node begins a new cluster")
     this.#finish(beginCluster(this.#config, this.#hostId, this.#ports.random))
@@ -182,9 +209,13 @@ class ClusterSearch {
 
   #sayWhatIsMissing(): void {
     if (this.#isDone) return
-    const missing = [...this.#asked].map(([target, word]) => `${target} (${word === null ? "no answer yet" : wordText(word.answer)})`)
+    const missing = [...this.#asked].map(
+      ([target, word]) => `${target} (${word === null ? "no answer yet" : wordText(word.answer)})`,
+    )
     if (missing.length > 0) {
-      this.#log.info(`JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". A cluster begins at this node once all of them answer that they are empty, or with --begin" : ""}`)
+      this.#log.info(
+        `JOINING: waiting for ${missing.join(", ")}${this.#isFirst ? ". A cluster begins at this node once all of them answer that they are empty, or with --begin" : ""}`,
+      )
     }
     this.#ports.clock.after(NEXT_WORD_MS, () => this.#sayWhatIsMissing())
   }

@@ -26,7 +26,11 @@ class Bench {
         return { brand: "timer" }
       },
     } as Partial<Clock> as Clock
-    const network = { self: 1, start: (handlers: NetworkHandlers) => void (this.#handlers = handlers), send: () => true } as Partial<Network> as Network
+    const network = {
+      self: 1,
+      start: (handlers: NetworkHandlers) => void (this.#handlers = handlers),
+      send: () => true,
+    } as Partial<Network> as Network
     const router = new MessageRouter(network, () => 0, throwBug)
     const heartbeats = new Heartbeats(router, clock, () => [2], {
       up: (node) => this.heard.push(`${node} up`),
@@ -61,7 +65,7 @@ class Bench {
   }
 
   run(forMs: number, withHeartbeats: boolean): void {
-    for (const endMs = this.nowMs + forMs; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + forMs; this.nowMs < endMs;) {
       this.nowMs += HEARTBEAT_INTERVAL_MS
       this.tick()
       if (withHeartbeats) this.arrive()

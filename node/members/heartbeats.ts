@@ -111,7 +111,16 @@ export class Heartbeats implements Liveness {
     const age = optional("age")
     const disk = payload.remaining >= 1 ? payload.uint8("disk") : DISK_STATE.spacious
     const level = payload.remaining >= 1 ? payload.uint8("level") : FEATURE_LEVEL.none
-    if (!events.admits(message, { level, age, run: optional("run"), term: optional("term"), timeline: optional("timeline") })) return
+    if (
+      !events.admits(message, {
+        level,
+        age,
+        run: optional("run"),
+        term: optional("term"),
+        timeline: optional("timeline"),
+      })
+    )
+      return
     this.#levels.set(from, level)
     this.#detector.heartbeat(from, this.#clock.monotonicMs(), this.rest.isPeerCalm(from))
     events.heard(from, message.epoch, pulse)
@@ -133,7 +142,8 @@ export class Heartbeats implements Liveness {
     if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
     const peers = this.#peers()
     const nowMs = this.#clock.monotonicMs()
-    const isMissed = (peer: number): boolean => !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS
+    const isMissed = (peer: number): boolean =>
+      !this.#linked.has(peer) || this.#detector.silenceMs(peer, nowMs) > OVERDUE_MS
     if (this.#events.hasWork() || peers.some(isMissed)) this.rest.stir()
     this.rest.tick(peers)
     this.beat()

@@ -42,8 +42,20 @@ export interface Verdict {
 export function parseHello(text: unknown): Hello | null {
   try {
     const hello = JSON.parse(String(text)) as Hello
-    const { hostId, endpoint, runs, history: { epoch, term, timelines = [] }, servedSeconds } = hello
-    const numbers = [epoch, term, servedSeconds, ...runs.flatMap(({ id, startAge }) => [id, startAge]), ...timelines.map(({ id }) => id)]
+    const {
+      hostId,
+      endpoint,
+      runs,
+      history: { epoch, term, timelines = [] },
+      servedSeconds,
+    } = hello
+    const numbers = [
+      epoch,
+      term,
+      servedSeconds,
+      ...runs.flatMap(({ id, startAge }) => [id, startAge]),
+      ...timelines.map(({ id }) => id),
+    ]
     const isComplete = typeof hostId === "string" && typeof endpoint === "string" && runs.length > 0
     return isComplete && numbers.every(Number.isFinite) ? hello : null
   } catch {

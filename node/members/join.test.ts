@@ -5,7 +5,17 @@ import { encodeControl } from "../metadata/control-message.ts"
 import { askToJoin, readQuestion } from "./join.ts"
 import { describeSelf } from "./membership.ts"
 
-const CONFIG = { clusterName: "c", address: "10.0.0.1", broadcastAddress: "10.0.0.1", listenPort: 7000, nativePort: 9042, seeds: ["10.0.0.1"], dataCenter: "dc1", rack: "r1", tokensPerNode: 16 } as Partial<NodeConfig> as NodeConfig
+const CONFIG = {
+  clusterName: "c",
+  address: "10.0.0.1",
+  broadcastAddress: "10.0.0.1",
+  listenPort: 7000,
+  nativePort: 9042,
+  seeds: ["10.0.0.1"],
+  dataCenter: "dc1",
+  rack: "r1",
+  tokensPerNode: 16,
+} as Partial<NodeConfig> as NodeConfig
 
 /** Each address answers what stands there; others are silent. */
 function networkOf(answers: Readonly<Record<string, Buffer>>): { network: JoinNetwork; questions: Buffer[] } {
@@ -14,7 +24,9 @@ function networkOf(answers: Readonly<Record<string, Buffer>>): { network: JoinNe
     requestByAddress: (address, _port, bytes) => {
       questions.push(Buffer.from(bytes))
       const answer = answers[address]
-      return answer === undefined ? Promise.reject(new Error(`request to ${address}: ECONNREFUSED`)) : Promise.resolve(answer)
+      return answer === undefined
+        ? Promise.reject(new Error(`request to ${address}: ECONNREFUSED`))
+        : Promise.resolve(answer)
     },
     onAnonymous: () => undefined,
   }
@@ -22,19 +34,39 @@ function networkOf(answers: Readonly<Record<string, Buffer>>): { network: JoinNe
 }
 
 test.each([
-  ["a member that takes it in", { "10.0.0.2": ["welcome", 3, "{}"] }, { kind: "welcome", membership: { self: 3, state: {} } }],
-  ["one that sends it on", { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["refused", "no"] }, { kind: "refused", reason: "no" }],
-  ["one whose leader is down", { "10.0.0.2": ["redirect", "10.0.0.3:7000"] }, { kind: "later", reason: "request to 10.0.0.3: ECONNREFUSED" }],
+  [
+    "a member that takes it in",
+    { "10.0.0.2": ["welcome", 3, "{}"] },
+    { kind: "welcome", membership: { self: 3, state: {} } },
+  ],
+  [
+    "one that sends it on",
+    { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["refused", "no"] },
+    { kind: "refused", reason: "no" },
+  ],
+  [
+    "one whose leader is down",
+    { "10.0.0.2": ["redirect", "10.0.0.3:7000"] },
+    { kind: "later", reason: "request to 10.0.0.3: ECONNREFUSED" },
+  ],
   ["one that names itself for ever", { "10.0.0.2": ["redirect", "10.0.0.2:7000"] }, { kind: "later" }],
   ["an empty node", { "10.0.0.2": ["empty", true, "host"] }, { kind: "empty", isFirst: true, hostId: "host" }],
   // A member has spoken: nobody may take its cluster for empty.
-  ["one whose leader has lost its disk", { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["empty", true, "host"] }, { kind: "later" }],
+  [
+    "one whose leader has lost its disk",
+    { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["empty", true, "host"] },
+    { kind: "later" },
+  ],
   ["nobody", {}, { kind: "silent" }],
   ["a welcome that is no JSON", { "10.0.0.2": ["welcome", 3, "{"] }, { kind: "later" }],
   ["an address that is none", { "10.0.0.2": ["redirect", ":"] }, { kind: "later" }],
   ["words nobody knows", { "10.0.0.2": ["hm"] }, { kind: "later" }],
 ] as const)("asking %s", async (_whom, answers, expected) => {
-  const { network } = networkOf(Object.fromEntries(Object.entries(answers).map(([address, message]) => [address, encodeControl(message as readonly string[])])))
+  const { network } = networkOf(
+    Object.fromEntries(
+      Object.entries(answers).map(([address, message]) => [address, encodeControl(message as readonly string[])]),
+    ),
+  )
   expect(await askToJoin({ config: CONFIG, hostId: "own", network }, "10.0.0.2")).toMatchObject(expected)
 })
 
@@ -42,9 +74,20 @@ test("a question is read again, and nothing else is taken for one", async () => 
   const { network, questions } = networkOf({})
   await askToJoin({ config: CONFIG, hostId: "own", network }, "10.0.0.2")
   const [question] = questions as [Buffer]
-  expect(readQuestion(question)).toMatchObject({ tokens: 16, isFirst: true, node: { hostId: "own", listenAddress: "10.0.0.1", listenPort: 7000 } })
+  expect(readQuestion(question)).toMatchObject({
+    tokens: 16,
+    isFirst: true,
+    node: { hostId: "own", listenAddress: "10.0.0.1", listenPort: 7000 },
+  })
   for (let length = 0; length < question.length; length++) expect(readQuestion(question.subarray(0, length))).toBeNull()
-  for (const wrong of [["join"], ["join", "null", 16, true], ["join", "{", 16, true], ["join", "{}", 16, true], ["leave", "{}", 16, true]]) expect(readQuestion(encodeControl(wrong))).toBeNull()
+  for (const wrong of [
+    ["join"],
+    ["join", "null", 16, true],
+    ["join", "{", 16, true],
+    ["join", "{}", 16, true],
+    ["leave", "{}", 16, true],
+  ])
+    expect(readQuestion(encodeControl(wrong))).toBeNull()
 })
 
 test("a question with a malformed descriptor or too many tokens is ignored", () => {
@@ -53,8 +96,16 @@ test("a question with a malformed descriptor or too many tokens is ignored", () 
   expect(read({})).not.toBeNull()
   expect(read({}, 2 ** 30)).toBeNull()
   const wrong = [
-    { listenAddress: "a\nb" }, { listenPort: 70_000 }, { listenPort: 1.5 }, { nativeAddress: null }, { nativePort: -1 },
-    { dataCenter: 1 }, { rack: {} }, { node: 2 ** 40 }, { node: "2" }, { releaseVersion: 5 },
+    { listenAddress: "a\nb" },
+    { listenPort: 70_000 },
+    { listenPort: 1.5 },
+    { nativeAddress: null },
+    { nativePort: -1 },
+    { dataCenter: 1 },
+    { rack: {} },
+    { node: 2 ** 40 },
+    { node: "2" },
+    { releaseVersion: 5 },
   ]
   for (const fields of wrong) expect(read(fields), JSON.stringify(fields)).toBeNull()
 })

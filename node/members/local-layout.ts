@@ -14,7 +14,10 @@ export function settleLayout(directory: string, given: Partial<Layout>, isNew: b
   const saved = existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Layout) : { dataCenters: 1, racks: 1 }
   const { dataCenters = saved.dataCenters, racks = saved.racks } = given
   if (dataCenters === saved.dataCenters && racks === saved.racks) return saved
-  if (!isNew) throw new Error(`${directory} has a cluster of --data-centers ${saved.dataCenters} --racks ${saved.racks}: nodes keep their places.`)
+  if (!isNew)
+    throw new Error(
+      `${directory} has a cluster of --data-centers ${saved.dataCenters} --racks ${saved.racks}: nodes keep their places.`,
+    )
   writeFileSync(path, JSON.stringify({ dataCenters, racks }))
   return { dataCenters, racks }
 }

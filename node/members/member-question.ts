@@ -49,7 +49,11 @@ export async function askWhetherMember(asker: MemberAsker, target: string): Prom
 }
 
 /** By the answer of an older release. */
-function olderVerdict([, epoch, isMember, age = 0, isLate]: ControlMessage, own: Hello, diskAge: DiskAge): Staleness | null {
+function olderVerdict(
+  [, epoch, isMember, age = 0, isLate]: ControlMessage,
+  own: Hello,
+  diskAge: DiskAge,
+): Staleness | null {
   if (isMember === false) return Number(epoch) > own.history.epoch ? "left" : null
   if (own.isKept) return null
   if (Number(age) > diskAge.own) return "old"
@@ -64,6 +68,16 @@ export function memberAnswer(witness: Witness, hostId: unknown, helloText?: unkn
   const { epoch, nodes } = metadata.state()
   const member = nodes.find((node) => node.hostId === hostId)
   if (member === undefined || member.lost !== undefined) return ["member", epoch, false, 0, false, false, hello]
-  const areOthersUp = nodes.every((node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node))
-  return ["member", epoch, true, peerAges.heardOf(member.node)?.age ?? 0, peerJudge.isAway(member.node), areOthersUp, hello]
+  const areOthersUp = nodes.every(
+    (node) => node === member || node.tokens.length === 0 || heartbeats.isAlive(node.node),
+  )
+  return [
+    "member",
+    epoch,
+    true,
+    peerAges.heardOf(member.node)?.age ?? 0,
+    peerJudge.isAway(member.node),
+    areOthersUp,
+    hello,
+  ]
 }

@@ -18,8 +18,24 @@ afterEach(() => {
 })
 
 const CONFIG: NodeConfig = {
-  clusterName: "test", dataDirectory: "d", address: "127.0.0.1", broadcastAddress: "127.0.0.1", nativeAddress: "127.0.0.1", nativePort: 9042, listenPort: 7000, adminAddress: "127.0.0.1", adminPort: 7199,
-  seeds: ["127.0.0.1:7000"], dataCenter: "dc1", rack: "r1", tokensPerNode: 16, testing: false, logLevel: "INFO", memtableSpaceBytes: 1, storage: DEFAULT_STORAGE_SETTINGS, autoSnapshot: false,
+  clusterName: "test",
+  dataDirectory: "d",
+  address: "127.0.0.1",
+  broadcastAddress: "127.0.0.1",
+  nativeAddress: "127.0.0.1",
+  nativePort: 9042,
+  listenPort: 7000,
+  adminAddress: "127.0.0.1",
+  adminPort: 7199,
+  seeds: ["127.0.0.1:7000"],
+  dataCenter: "dc1",
+  rack: "r1",
+  tokensPerNode: 16,
+  testing: false,
+  logLevel: "INFO",
+  memtableSpaceBytes: 1,
+  storage: DEFAULT_STORAGE_SETTINGS,
+  autoSnapshot: false,
 }
 
 test("a cluster begins at its first seed only", () => {
@@ -42,7 +58,10 @@ test("members of a cluster that began before clusters had ids agree on one", () 
   expect([membership?.self, membership?.state.voters]).toEqual([2, [1]])
   // Of the node that began it.
   expect(membership?.state.clusterId).toBe("00063728-5482-4766-91a9-7ceef8d656a4")
-  expect(readStateFile(new RealDisk(), `${directory}/identity`)).toMatchObject({ formatVersion: 1, hostId: "5319bbe9-822c-4cb6-9f19-43604cb99be8" })
+  expect(readStateFile(new RealDisk(), `${directory}/identity`)).toMatchObject({
+    formatVersion: 1,
+    hostId: "5319bbe9-822c-4cb6-9f19-43604cb99be8",
+  })
 })
 
 test("endpoints", () => {
@@ -53,11 +72,25 @@ test("endpoints", () => {
 
 test("events between snapshots: keyspaces created and dropped, nodes new and gone", () => {
   const first = beginCluster(CONFIG, "00000000-0000-4000-8000-000000000001", new SimulatedRandom(1)).state
-  const keyspace = { name: "ks", durableWrites: true, replication: { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: "1" }, tables: [], types: [] }
-  const second = applyChange(first, { kind: "schema", expected: first.schemaEpoch, schema: { ...first.schema, keyspaces: [keyspace] } })
+  const keyspace = {
+    name: "ks",
+    durableWrites: true,
+    replication: { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: "1" },
+    tables: [],
+    types: [],
+  }
+  const second = applyChange(first, {
+    kind: "schema",
+    expected: first.schemaEpoch,
+    schema: { ...first.schema, keyspaces: [keyspace] },
+  })
   const node = { ...(first.nodes[0] as (typeof first.nodes)[0]), node: 2, nativeAddress: "10.0.0.2" }
   const third = applyChange(second, { kind: "node", node })
-  const [a, b, c] = [first, second, third].map((state) => buildSnapshot(state, [], null)) as [ReturnType<typeof buildSnapshot>, ReturnType<typeof buildSnapshot>, ReturnType<typeof buildSnapshot>]
+  const [a, b, c] = [first, second, third].map((state) => buildSnapshot(state, [], null)) as [
+    ReturnType<typeof buildSnapshot>,
+    ReturnType<typeof buildSnapshot>,
+    ReturnType<typeof buildSnapshot>,
+  ]
   expect(schemaEvents(a, b)).toEqual([{ change: "CREATED", target: "KEYSPACE", keyspace: "ks", name: "" }])
   expect(schemaEvents(b, a)).toEqual([{ change: "DROPPED", target: "KEYSPACE", keyspace: "ks", name: "" }])
   expect(topologyEvents(b, c)).toEqual([{ kind: "topology", change: "NEW_NODE", address: "10.0.0.2", port: 9042 }])

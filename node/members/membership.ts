@@ -61,7 +61,13 @@ export async function openMembership(disk: Disk, directory: string): Promise<Mem
 function withVoter(state: MetadataState, leader: number): MetadataState {
   const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
   assert(clusterId !== undefined, "the node that began the cluster is a member")
-  return { ...emptyState(state.clusterName), ...state, clusterId, voters: [leader], lastNode: maxOf(state.nodes.map(({ node }) => node)) }
+  return {
+    ...emptyState(state.clusterName),
+    ...state,
+    clusterId,
+    voters: [leader],
+    lastNode: maxOf(state.nodes.map(({ node }) => node)),
+  }
 }
 
 /** Resolves once it is durable. */
@@ -77,10 +83,19 @@ export class JoinRefusedError extends Error {
 /** What the node says of itself when it joins; tokens and epoch are the leader's to give, and the number, unless the one wished for is free. */
 export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor {
   return {
-    node: config.wishedNumber ?? 0, hostId, state: "normal", dataCenter: config.dataCenter, rack: config.rack,
-    listenAddress: config.broadcastAddress, listenPort: config.listenPort,
-    nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config), nativePort: config.broadcastNativePort ?? config.nativePort,
-    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion, featureLevel: OWN_FEATURE_LEVEL, tokens: [], epoch: 0,
+    node: config.wishedNumber ?? 0,
+    hostId,
+    state: "normal",
+    dataCenter: config.dataCenter,
+    rack: config.rack,
+    listenAddress: config.broadcastAddress,
+    listenPort: config.listenPort,
+    nativeAddress: config.broadcastNativeAddress ?? advertisedNativeAddress(config),
+    nativePort: config.broadcastNativePort ?? config.nativePort,
+    releaseVersion: config.releaseVersion ?? DEFAULTS.releaseVersion,
+    featureLevel: OWN_FEATURE_LEVEL,
+    tokens: [],
+    epoch: 0,
   }
 }
 
@@ -106,5 +121,8 @@ export function isFirstSeed(config: NodeConfig): boolean {
 export function beginCluster(config: NodeConfig, hostId: string, random: Random): Membership {
   const self = config.wishedNumber ?? 1
   const node = { ...describeSelf(config, hostId), node: self, tokens: allocateTokens([], config.tokensPerNode, random) }
-  return { self, state: { ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }), voters: [self] } }
+  return {
+    self,
+    state: { ...applyChange(emptyState(config.clusterName, random.uuid()), { kind: "node", node }), voters: [self] },
+  }
 }

@@ -51,10 +51,13 @@ export class PeerJudge {
       if (this.#logged.size >= MAX_LOGGED) this.#logged.clear()
       this.#logged.add(refusal)
       // A decommissioned node may still run, and a late hello of a process that has ended looks like an old copy's.
-      log[why === "left" || why === "old" ? "info" : "warn"](`${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`)
+      log[why === "left" || why === "old" ? "info" : "warn"](
+        `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`,
+      )
     }
-    const areOthersUp = metadata.leader !== 0
-      && nodes.every((node) => node === member || node.tokens.length === 0 || isPresent(node.node))
+    const areOthersUp =
+      metadata.leader !== 0 &&
+      nodes.every((node) => node === member || node.tokens.length === 0 || isPresent(node.node))
     return { why, run, areOthersUp }
   }
 
@@ -93,11 +96,14 @@ export class PeerJudge {
       return false
     }
     const { nodes } = metadata.current()
-    const older = [...this.#olderThanSaved.add(member.node)].flatMap((node) => nodes.get(node) ?? [])
+    const older = [...this.#olderThanSaved.add(member.node)]
+      .flatMap((node) => nodes.get(node) ?? [])
       .filter(({ lost }) => lost === undefined)
     if (older.length === 1 && whyIrreplaceable(metadata.current(), metadata.voters, member.node) === null) return true
-    log.warn(`The cluster seems to be restored from copies of different moments, and goes on with them. Older than this `
-      + `node's: ${older.map(endpointOf).join(", ")}. Run nodetool repair --full`)
+    log.warn(
+      `The cluster seems to be restored from copies of different moments, and goes on with them. Older than this ` +
+        `node's: ${older.map(endpointOf).join(", ")}. Run nodetool repair --full`,
+    )
     ages.forgetSaved()
     this.#olderThanSaved.clear()
     return false

@@ -9,7 +9,13 @@ import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import type { Identity } from "../support/identity.ts"
-import { isStateFile, makeDurableDirectory, readStateFile, syncDirectory, writeStateFile } from "../support/state-file.ts"
+import {
+  isStateFile,
+  makeDurableDirectory,
+  readStateFile,
+  syncDirectory,
+  writeStateFile,
+} from "../support/state-file.ts"
 
 const NOTE = "superseded"
 /** What belongs to the host id, with all state files. The rest stays: logs, captured changes, an operator's files. */
@@ -29,7 +35,8 @@ export class SupersededError extends Error {
 /** Why the others cannot give the node all that it has; null: they can. */
 export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], self: number): string | null {
   if (voters.includes(self) && voters.length < 3) return "the others have no majority without it"
-  const isAlone = (name: string): boolean => snapshot.ranges(name).some(({ placement: { read } }) => read.length === 1 && read[0] === self)
+  const isAlone = (name: string): boolean =>
+    snapshot.ranges(name).some(({ placement: { read } }) => read.length === 1 && read[0] === self)
   const lone = snapshot.schemaDescriptor.keyspaces.find(({ name, tables }) => tables.length > 0 && isAlone(name))
   return lone === undefined ? null : `it is the only replica of a part of keyspace ${lone.name}`
 }
@@ -38,7 +45,9 @@ export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], 
 export async function supersede(disk: Disk, directory: string, note: Note, reason: string): Promise<never> {
   await writeStateFile(disk, directory, NOTE, note)
   const aside = asideOf(directory, note)
-  throw new SupersededError(`${reason}. The node gets its data from the others. What it had is kept in ${aside}, which may be removed then`)
+  throw new SupersededError(
+    `${reason}. The node gets its data from the others. What it had is kept in ${aside}, which may be removed then`,
+  )
 }
 
 /** The settings to start with. REQUIRES: the directory is locked, and nothing in it is open. */

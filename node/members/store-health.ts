@@ -43,7 +43,9 @@ export class StoreHealth {
 
 /** The deletion of a row that does not exist, from a table that is local to the node. */
 function probe(): Buffer {
-  const table = systemKeyspaces().find(({ name }) => name === "system")?.tables.get("compaction_history")
+  const table = systemKeyspaces()
+    .find(({ name }) => name === "system")
+    ?.tables.get("compaction_history")
   const writer = new MutationWriter(64)
   writer.begin(PROBE_KEY, 0, PROBE_KEY.length)
   writer.beginUpdate(table?.id ?? 0)

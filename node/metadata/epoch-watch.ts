@@ -72,7 +72,9 @@ export class EpochWatch {
       const check = (): void => {
         if (this.#isAppliedByAll(epoch)) finish(true)
       }
-      timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () => finish(this.#isAppliedByAll(epoch)))
+      timer = this.#clock.after(Math.max(0, deadlineMs - this.#clock.monotonicMs()), () =>
+        finish(this.#isAppliedByAll(epoch)),
+      )
       this.#listeners.add(check)
       check()
     })

@@ -47,7 +47,9 @@ export function historyAfter(history: History, entry: LogEntry<unknown>): Histor
   const { index: epoch, term, timeline: id, forcedWithout } = entry
   const next = { ...historyOf(history), epoch, term }
   if (id === undefined) return next
-  const timelines = [...(history.timelines ?? []), { id, term, epoch, previousTerm: history.term }].slice(-MAX_TIMELINES)
+  const timelines = [...(history.timelines ?? []), { id, term, epoch, previousTerm: history.term }].slice(
+    -MAX_TIMELINES,
+  )
   if (forcedWithout === undefined) return { ...next, timelines }
   return { ...next, timelines, forcedWithout, recoveries: (history.recoveries ?? 0) + 1 }
 }

@@ -28,7 +28,9 @@ test("what was given up before it came is not made any more, and what came befor
 })
 
 test("a change that does not fit is refused, and takes an epoch", () => {
-  const state = apply(emptyState("c"), { change: { kind: "schema", expected: 5, schema: { keyspaces: [], nextTableId: 1 } } })
+  const state = apply(emptyState("c"), {
+    change: { kind: "schema", expected: 5, schema: { keyspaces: [], nextTableId: 1 } },
+  })
   expect([state.epoch, state.schemaEpoch, outcomes(state)]).toEqual([1, 0, { 1: 0 }])
 })
 

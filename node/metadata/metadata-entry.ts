@@ -38,7 +38,9 @@ export function applyEntry(state: MetadataState, entry: LogEntry<Proposal>): Met
 
 /** The state after the committed entries behind it, up to the first that `isWanted` refuses. */
 export function applyCommitted(
-  saved: MetadataState, { start, entries, commit }: SavedLog<Proposal>, isWanted: (state: MetadataState, next: MetadataState) => boolean = () => true,
+  saved: MetadataState,
+  { start, entries, commit }: SavedLog<Proposal>,
+  isWanted: (state: MetadataState, next: MetadataState) => boolean = () => true,
 ): MetadataState {
   let state = saved
   for (const entry of entries.slice(state.epoch - start.index, commit - start.index)) {

@@ -102,7 +102,8 @@ export class MetadataLease {
   heard(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
-    if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS && this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS) this.#ask()
+    if (this.#heardMs > this.#endMs - LEASE_MS + RENEWAL_MS && this.#heardMs > this.#lastAskedMs + RENEWAL_RETRY_MS)
+      this.#ask()
   }
 
   answered(question: number, epoch: Epoch): void {

@@ -6,7 +6,13 @@
 //
 // The whole state is a file of its own, written when data have been voided, so that no start does that twice, and when the log has
 // grown. A node that lacks entries which others have no more gets their state. Reads and writes of data never wait for any of this.
-import { type Change, type ClusterMetadata, type Snapshot, StaleSchemaError, type Unsubscribe } from "../../coordinator/cluster/cluster-metadata.ts"
+import {
+  type Change,
+  type ClusterMetadata,
+  type Snapshot,
+  StaleSchemaError,
+  type Unsubscribe,
+} from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { schemaPatch } from "../../coordinator/cluster/schema-patch.ts"
 import { type MetadataState, buildSnapshot, voidsData } from "../../coordinator/cluster/snapshot.ts"
@@ -95,19 +101,36 @@ export class MetadataService implements ClusterMetadata {
     // The store is opened with what is as it was; what voids data needs it.
     this.#state = applyCommitted(options.state, log.saved, (state, next) => !voidsData(state, next))
     this.#snapshot = buildSnapshot(this.#state, options.system, null)
-    this.#epochs = new EpochWatch(clock, this.#state.epoch, () => [...this.#snapshot.nodes.keys()].filter((node) => node !== router.self && options.isAlive(node)))
+    this.#epochs = new EpochWatch(clock, this.#state.epoch, () =>
+      [...this.#snapshot.nodes.keys()].filter((node) => node !== router.self && options.isAlive(node)),
+    )
     this.#replica = new LogReplica<Proposal>({
-      self: router.self, random: random.child("raft"), clock, file: log, failed: options.failed,
-      say: (to, message) => this.#say(to, 0, ["raft", JSON.stringify(message)]), sendState: (to) => this.#sendState(to), stepped: () => this.#stepped(),
+      self: router.self,
+      random: random.child("raft"),
+      clock,
+      file: log,
+      failed: options.failed,
+      say: (to, message) => this.#say(to, 0, ["raft", JSON.stringify(message)]),
+      sendState: (to) => this.#sendState(to),
+      stepped: () => this.#stepped(),
     })
     this.#proposals = new Proposals({
-      self: router.self, run, clock, isLed: (change) => this.#isLed(change.kind === "schemaPatch" || change.kind === "truncate"), handOver: (proposal) => this.#handOver(proposal), silentVoters: (ms) => this.#silentVoters(ms),
+      self: router.self,
+      run,
+      clock,
+      isLed: (change) => this.#isLed(change.kind === "schemaPatch" || change.kind === "truncate"),
+      handOver: (proposal) => this.#handOver(proposal),
+      silentVoters: (ms) => this.#silentVoters(ms),
     })
     this.#proposals.applied(this.#state)
     this.#lease = new MetadataLease({
-      clock, epoch: () => this.#snapshot.epoch, leader: () => this.leader, isOnly: () => this.#snapshot.nodes.size <= 1,
+      clock,
+      epoch: () => this.#snapshot.epoch,
+      leader: () => this.leader,
+      isOnly: () => this.#snapshot.nodes.size <= 1,
       isAnybodyUp: () => [...this.#snapshot.nodes.keys()].some((node) => node !== router.self && options.isAlive(node)),
-      ask: (leader, question) => this.#askNewest(leader, question), waitFor: (epoch, deadlineMs) => this.waitFor(epoch, deadlineMs),
+      ask: (leader, question) => this.#askNewest(leader, question),
+      waitFor: (epoch, deadlineMs) => this.waitFor(epoch, deadlineMs),
     })
     router.handle(VERB.metadata, (message) => this.#receive(message))
   }
@@ -150,7 +173,11 @@ export class MetadataService implements ClusterMetadata {
   history(): History {
     const { log, commit } = this.#replica.raft
     let history = historyOf(this.#state)
-    for (let entry = log.get(history.epoch + 1); entry !== null && entry.index <= commit; entry = log.get(entry.index + 1)) {
+    for (
+      let entry = log.get(history.epoch + 1);
+      entry !== null && entry.index <= commit;
+      entry = log.get(entry.index + 1)
+    ) {
       history = historyAfter(history, entry)
     }
     return history
@@ -169,8 +196,14 @@ export class MetadataService implements ClusterMetadata {
   async propose(change: Change): Promise<Epoch> {
     if (change.kind !== "schema") return this.#proposals.make(change)
     const { schema, schemaEpoch } = this.#state
-    if (change.expected !== schemaEpoch) throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${change.expected}`)
-    return this.#proposals.make({ kind: "schemaPatch", expected: change.expected, patch: schemaPatch(schema, change.schema), ...(change.owner === undefined ? {} : { owner: change.owner }) })
+    if (change.expected !== schemaEpoch)
+      throw new StaleSchemaError(`the schema has changed at epoch ${schemaEpoch}, expected ${change.expected}`)
+    return this.#proposals.make({
+      kind: "schemaPatch",
+      expected: change.expected,
+      patch: schemaPatch(schema, change.schema),
+      ...(change.owner === undefined ? {} : { owner: change.owner }),
+    })
   }
 
   waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
@@ -199,7 +232,10 @@ export class MetadataService implements ClusterMetadata {
   outdatedMember(level: number, except?: ReadonlySet<number>): NodeDescriptor | null {
     const { router, featureLevelOf } = this.#options
     const isOutdated = ({ node, lost, featureLevel = 0 }: NodeDescriptor): boolean =>
-      node !== router.self && lost === undefined && except?.has(node) !== true && (featureLevelOf(node) ?? featureLevel) < level
+      node !== router.self &&
+      lost === undefined &&
+      except?.has(node) !== true &&
+      (featureLevelOf(node) ?? featureLevel) < level
     return this.#state.nodes.find(isOutdated) ?? null
   }
 
@@ -272,7 +308,9 @@ export class MetadataService implements ClusterMetadata {
         resolve(isLed)
       }
       const ask = (): void => {
-        timer = clock.after(ASK_AGAIN_MS, () => (this.leader === leader && clock.monotonicMs() < deadlineMs ? ask() : answered(false)))
+        timer = clock.after(ASK_AGAIN_MS, () =>
+          this.leader === leader && clock.monotonicMs() < deadlineMs ? ask() : answered(false),
+        )
         this.#say(leader, id, [question, about])
       }
       this.#questions.set(id, answered)
@@ -284,14 +322,21 @@ export class MetadataService implements ClusterMetadata {
   async #isSettled(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { leader } = this
     if (leader === 0) return false
-    return leader === this.#options.router.self ? this.#isSettledHere(epoch) : this.#askLeader("settled?", epoch, deadlineMs)
+    return leader === this.#options.router.self
+      ? this.#isSettledHere(epoch)
+      : this.#askLeader("settled?", epoch, deadlineMs)
   }
   /** As leader. */
   #isSettledHere(epoch: Epoch): boolean {
     const { router, isAlive } = this.#options
     const { role, term } = this.#replica.raft
     if (role !== "leader" || this.#snapshot.epoch < epoch) return false
-    return [...this.#snapshot.nodes.keys()].every((node) => node === router.self || this.#epochs.of(node) >= epoch || (!isAlive(node) && !this.#lease.mayBeLeased(node, term)))
+    return [...this.#snapshot.nodes.keys()].every(
+      (node) =>
+        node === router.self ||
+        this.#epochs.of(node) >= epoch ||
+        (!isAlive(node) && !this.#lease.mayBeLeased(node, term)),
+    )
   }
 
   #askNewest(leader: number, question: number): void {
@@ -311,7 +356,13 @@ export class MetadataService implements ClusterMetadata {
     const { clock } = this.#options
     const { raft } = this.#replica
     const deadlineMs = clock.monotonicMs() + VOTERS_MS
-    while (isForUsers && raft.role === "leader" && (this.#nextVoters() !== null || !raft.canChangeVoters) && clock.monotonicMs() < deadlineMs) await clock.sleep(5)
+    while (
+      isForUsers &&
+      raft.role === "leader" &&
+      (this.#nextVoters() !== null || !raft.canChangeVoters) &&
+      clock.monotonicMs() < deadlineMs
+    )
+      await clock.sleep(5)
     return this.#replica.isLeading()
   }
 
@@ -319,9 +370,12 @@ export class MetadataService implements ClusterMetadata {
     const { raft } = this.#replica
     const { router, isAlive } = this.#options
     return chooseVoters({
-      self: router.self, voters: raft.voters, members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
+      self: router.self,
+      voters: raft.voters,
+      members: [...this.#snapshot.nodes.values()].filter(({ tokens }) => tokens.length > 0),
       hasOutdatedMember: this.outdatedMember(FEATURE_LEVEL.operations) !== null,
-      goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)), isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
+      goneMs: (node) => (isAlive(node) ? 0 : this.#silenceMs(node)),
+      isCaughtUp: (node) => raft.matchOf(node) > 0 && raft.log.lastIndex - raft.matchOf(node) <= KEPT_ENTRIES,
     })
   }
 
@@ -336,7 +390,10 @@ export class MetadataService implements ClusterMetadata {
   #silentVoters(ms: number): { readonly silent: readonly string[]; readonly all: number } {
     const { voters } = this.#replica.raft
     const silent = voters.filter((node) => this.#silenceMs(node) > ms)
-    return { silent: silent.map((node) => this.#snapshot.nodes.get(node)?.listenAddress ?? `node ${node}`), all: voters.length }
+    return {
+      silent: silent.map((node) => this.#snapshot.nodes.get(node)?.listenAddress ?? `node ${node}`),
+      all: voters.length,
+    }
   }
 
   #handOver(proposal: Proposal): void {
@@ -381,7 +438,10 @@ export class MetadataService implements ClusterMetadata {
     const { router, clock, isAlive } = this.#options
     const nowMs = clock.monotonicMs()
     if (this.#ahead.epoch > this.#replica.raft.commit && nowMs < this.#ahead.untilMs) return true
-    return nowMs < this.#startedMs + BEHIND_MS && this.#state.nodes.some(({ node }) => node !== router.self && !isAlive(node))
+    return (
+      nowMs < this.#startedMs + BEHIND_MS &&
+      this.#state.nodes.some(({ node }) => node !== router.self && !isAlive(node))
+    )
   }
 
   async #applyCommitted(): Promise<void> {
@@ -441,7 +501,11 @@ export class MetadataService implements ClusterMetadata {
       await save(this.#state)
       raft.log.startAt(first)
       const { start } = raft.log
-      await log.replace((saved) => ({ ...saved, start, entries: saved.entries.filter(({ index }) => index > start.index) }))
+      await log.replace((saved) => ({
+        ...saved,
+        start,
+        entries: saved.entries.filter(({ index }) => index > start.index),
+      }))
     } catch (error) {
       // It stays long, and is tried again with the next entry.
       failed(error)
@@ -485,7 +549,9 @@ export class MetadataService implements ClusterMetadata {
         this.#replica.receive(from, JSON.parse(String(content)) as RaftMessage<Proposal>)
         return
       case "leading?":
-        void this.#takesChanges(content === true).then((isLeading) => this.#say(from, requestId, ["leading", isLeading]))
+        void this.#takesChanges(content === true).then((isLeading) =>
+          this.#say(from, requestId, ["leading", isLeading]),
+        )
         return
       case "leading":
         this.#questions.get(requestId)?.(content === true)

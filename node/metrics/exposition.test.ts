@@ -4,9 +4,17 @@ import { type Sample, metricsPieces } from "./exposition.ts"
 test("a family has one head, and none without samples", () => {
   const families = [
     { name: "none", type: "gauge", help: "Nothing.", samples: [] },
-    { name: "wait", type: "summary", help: "Waits.", samples: [{ labels: { of: 'a"\n' }, value: 1 }], counts: [{ labels: {}, value: 2 }] },
+    {
+      name: "wait",
+      type: "summary",
+      help: "Waits.",
+      samples: [{ labels: { of: 'a"\n' }, value: 1 }],
+      counts: [{ labels: {}, value: 2 }],
+    },
   ] as const
-  expect([...metricsPieces(families, { node: "n" })].join("")).toBe('# HELP wait Waits.\n# TYPE wait summary\nwait{node="n",of="a\\"\\n"} 1\nwait_count{node="n"} 2\n')
+  expect([...metricsPieces(families, { node: "n" })].join("")).toBe(
+    '# HELP wait Waits.\n# TYPE wait summary\nwait{node="n",of="a\\"\\n"} 1\nwait_count{node="n"} 2\n',
+  )
 })
 
 test("a piece costs only its own samples, and all pieces have each sample once", () => {
@@ -17,5 +25,7 @@ test("a piece costs only its own samples, and all pieces have each sample once",
   const pieces = metricsPieces([{ name: "n", type: "gauge", help: "Numbers.", samples: samples() }], {})
   const first = pieces.next().value as string
   expect(made).toBeLessThanOrEqual(250)
-  expect([first, ...pieces].join("").split("\n").slice(2, -1)).toEqual(Array.from({ length: 1001 }, (_, value) => `n{} ${value}`))
+  expect([first, ...pieces].join("").split("\n").slice(2, -1)).toEqual(
+    Array.from({ length: 1001 }, (_, value) => `n{} ${value}`),
+  )
 })

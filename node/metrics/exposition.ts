@@ -20,7 +20,14 @@ export interface Family {
 
 /** Some milliseconds of work. */
 const LINES_PER_PIECE = 250
-const QUANTILES = [["0.5", "p50"], ["0.75", "p75"], ["0.95", "p95"], ["0.98", "p98"], ["0.99", "p99"], ["0.999", "p999"]] as const
+const QUANTILES = [
+  ["0.5", "p50"],
+  ["0.75", "p75"],
+  ["0.95", "p95"],
+  ["0.98", "p98"],
+  ["0.99", "p99"],
+  ["0.999", "p999"],
+] as const
 
 /** The text, in pieces of whole lines; samples are asked for as far as the piece needs them. `shared`: labels of every sample. */
 export function* metricsPieces(families: readonly Family[], shared: Labels): Generator<string> {
@@ -28,7 +35,10 @@ export function* metricsPieces(families: readonly Family[], shared: Labels): Gen
   let lines: string[] = []
   for (const { name, type, help, samples, counts = [] } of families) {
     let head = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`
-    for (const [suffix, all] of [["", samples], ["_count", counts]] as const) {
+    for (const [suffix, all] of [
+      ["", samples],
+      ["_count", counts],
+    ] as const) {
       for (const { labels, value } of all) {
         lines.push(`${head}${name}${suffix}{${[...sharedText, ...labelsText(labels)].join(",")}} ${value}\n`)
         head = ""

@@ -11,28 +11,66 @@ export function viewStatusFamilies(system: SystemSource): Family[] {
   const snapshot = system.snapshot()
   const { viewJobs, viewPressure } = system.views()
   const { views, shares } = viewJobs.ownReport()
-  const all = allViews(snapshot).map((view) => ({ view, report: views[view.id] as ViewReport, labels: { keyspace: view.keyspace, view: view.name } }))
-  const family = (name: string, help: string, samples: Family["samples"]): Family =>
-    ({ name: `belvedere_view_${name}`, type: name.endsWith("_total") ? "counter" : "gauge", help, samples })
+  const all = allViews(snapshot).map((view) => ({
+    view,
+    report: views[view.id] as ViewReport,
+    labels: { keyspace: view.keyspace, view: view.name },
+  }))
+  const family = (name: string, help: string, samples: Family["samples"]): Family => ({
+    name: `belvedere_view_${name}`,
+    type: name.endsWith("_total") ? "counter" : "gauge",
+    help,
+    samples,
+  })
   const ofEach = (name: string, help: string, of: (report: ViewReport, view: TableSchema) => number): Family =>
-    family(name, help, all.map(({ view, report, labels }) => ({ labels, value: of(report, view) })))
-  const mismatches = all.flatMap(({ report, labels }) => MISMATCHES.map((kind) => ({ labels: { ...labels, class: kind }, value: report.mismatches[kind] })))
-  const running = Object.entries(shares).filter(([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"))
+    family(
+      name,
+      help,
+      all.map(({ view, report, labels }) => ({ labels, value: of(report, view) })),
+    )
+  const mismatches = all.flatMap(({ report, labels }) =>
+    MISMATCHES.map((kind) => ({ labels: { ...labels, class: kind }, value: report.mismatches[kind] })),
+  )
+  const running = Object.entries(shares).filter(
+    ([id]) => !snapshot.viewJobs.jobs.some((job) => job.id === id && job.state !== "running"),
+  )
   return [
     ofEach("backlog_bytes", "Size of the obligations that this node keeps for the view.", ({ bytes }) => bytes),
-    ofEach("oldest_obligation_age_seconds", "Age of the oldest write that this node owes the view.", ({ oldestAgeMs }) => oldestAgeMs / 1000),
+    ofEach(
+      "oldest_obligation_age_seconds",
+      "Age of the oldest write that this node owes the view.",
+      ({ oldestAgeMs }) => oldestAgeMs / 1000,
+    ),
     ofEach("dirty_ranges", "Parts of the ring, of 4096, that wait for a scrub.", ({ dirtyBuckets }) => dirtyBuckets),
-    ofEach("last_scrub_timestamp_seconds", "End of this node's last whole background scrub; 0: none.", (report) => report.scrubbedAtMicros / 1e6),
-    ofEach("last_refresh_timestamp_seconds", "Start of the last finished refresh; 0: none.", (_, view) => refreshedAt(snapshot, view) ?? 0),
+    ofEach(
+      "last_scrub_timestamp_seconds",
+      "End of this node's last whole background scrub; 0: none.",
+      (report) => report.scrubbedAtMicros / 1e6,
+    ),
+    ofEach(
+      "last_refresh_timestamp_seconds",
+      "Start of the last finished refresh; 0: none.",
+      (_, view) => refreshedAt(snapshot, view) ?? 0,
+    ),
     family("mismatches_total", "Wrong entries that scrubs and repairs have found on this node.", mismatches),
     ofEach(
       "expression_failures_total",
       "Rows that this node left out of the view because an expression of its key or WHERE failed.",
       ({ failedRows = 0 }) => failedRows,
     ),
-    family("job_progress_ratio", "Of this node's share of a job.", running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction }))),
-    family("pressure_ratio", "Highest backlog of any node, over max_pending_view_updates.", [{ labels: {}, value: viewPressure.level }]),
-    family("throttled_writes_total", "Writes that were answered late because views were behind.", [{ labels: {}, value: viewPressure.throttled }]),
-    family("refused_writes_total", "Writes that were refused because views were behind.", [{ labels: {}, value: viewPressure.refused }]),
+    family(
+      "job_progress_ratio",
+      "Of this node's share of a job.",
+      running.map(([id, { fraction }]) => ({ labels: { job_id: id }, value: fraction })),
+    ),
+    family("pressure_ratio", "Highest backlog of any node, over max_pending_view_updates.", [
+      { labels: {}, value: viewPressure.level },
+    ]),
+    family("throttled_writes_total", "Writes that were answered late because views were behind.", [
+      { labels: {}, value: viewPressure.throttled },
+    ]),
+    family("refused_writes_total", "Writes that were refused because views were behind.", [
+      { labels: {}, value: viewPressure.refused },
+    ]),
   ]
 }

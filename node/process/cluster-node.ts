@@ -63,7 +63,10 @@ export class ClusterNode {
   }
 
   async #run(): Promise<void> {
-    const ports: NodePorts = { ...realPorts(this.#config, this.#faults, this.#log), restart: () => this.#restartLater() }
+    const ports: NodePorts = {
+      ...realPorts(this.#config, this.#faults, this.#log),
+      restart: () => this.#restartLater(),
+    }
     const parts = await wireNode(ports, this.#config, this.#log, NODE_EVENTS)
     const delay = new EventLoopDelay(ports.clock)
     this.#running = { parts, admin: await startAdmin(parts, this.#faults, delay), delay }
@@ -107,12 +110,23 @@ function tlsFiles({ files }: EncryptionSettings, log: Log): TlsFiles {
 }
 
 function clientTls({ clientEncryption: settings }: SecuritySettings, log: Log): TlsOptions | null {
-  return settings === null ? null : { files: tlsFiles(settings, log), isOptional: settings.isOptional, clientCertificates: settings.clientCertificates }
+  return settings === null
+    ? null
+    : {
+        files: tlsFiles(settings, log),
+        isOptional: settings.isOptional,
+        clientCertificates: settings.clientCertificates,
+      }
 }
 
 function linkSecurity({ serverEncryption: settings, clusterSecret: secret }: SecuritySettings, log: Log): LinkSecurity {
   if (settings === null) return { ...OPEN_LINKS, secret }
-  return { secret, tls: tlsFiles(settings, log), verifiesEndpoint: settings.verifiesEndpoint, needsCertificates: settings.clientCertificates === "required" }
+  return {
+    secret,
+    tls: tlsFiles(settings, log),
+    verifiesEndpoint: settings.verifiesEndpoint,
+    needsCertificates: settings.clientCertificates === "required",
+  }
 }
 
 function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): NodePorts {
@@ -120,21 +134,41 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
   const clock = faults?.clock ?? new RealClock()
   const job = (name: string): URL => moduleUrl(`../../storage/jobs/${name}.ts`, import.meta.url)
   return {
-    clock, disk: faults?.disk ?? new RealDisk(), random: new RealRandom(), listener: new RealByteListener(clientTls(security, log)),
+    clock,
+    disk: faults?.disk ?? new RealDisk(),
+    random: new RealRandom(),
+    listener: new RealByteListener(clientTls(security, log)),
     openStore: (parts) => openStore({ ...parts, createVectorGraph: createUsearchGraph }),
     jobs: new RealJobs({
       modules: {
-        flush: job("flush"), ingest: job("ingest"), compact: job("compact"), verify: job("verify"), digest: moduleUrl("../../storage/read/digest-job.ts", import.meta.url),
+        flush: job("flush"),
+        ingest: job("ingest"),
+        compact: job("compact"),
+        verify: job("verify"),
+        digest: moduleUrl("../../storage/read/digest-job.ts", import.meta.url),
       },
       workerCount: 1,
       background: { kinds: ["compact", "verify", "digest"], workerCount: backgroundThreads(config.storage) },
     }),
     audit: new AuditLog(`${config.dataDirectory}/audit.log`, security.auditCategories, () => Date.now(), log),
-    passwordJobs: new RealJobs({ modules: { password: moduleUrl("../security/password-job.ts", import.meta.url) }, workerCount: 1 }),
+    passwordJobs: new RealJobs({
+      modules: { password: moduleUrl("../security/password-job.ts", import.meta.url) },
+      workerCount: 1,
+    }),
     openNetwork: async ({ hostId, incarnation }, member) => {
       const network = new WsNetwork({
-        ...member, hostId, clusterName: config.clusterName, incarnation, listenAddress: config.address, broadcastAddress: config.broadcastAddress, listenPort: config.listenPort,
-        maxQueueBytes: MAX_PEER_QUEUE_BYTES, clock, log: (line) => log.info(line), isTesting: config.testing, security: linkSecurity(security, log),
+        ...member,
+        hostId,
+        clusterName: config.clusterName,
+        incarnation,
+        listenAddress: config.address,
+        broadcastAddress: config.broadcastAddress,
+        listenPort: config.listenPort,
+        maxQueueBytes: MAX_PEER_QUEUE_BYTES,
+        clock,
+        log: (line) => log.info(line),
+        isTesting: config.testing,
+        security: linkSecurity(security, log),
       })
       faults?.network(network)
       await network.listen()
@@ -145,26 +179,48 @@ function realPorts(config: NodeConfig, faults: FaultSwitch | null, log: Log): No
   }
 }
 
-function startAdmin(parts: NodeParts, faults: FaultSwitch | null, { histogram: eventLoopDelay }: EventLoopDelay): Promise<Server> {
+function startAdmin(
+  parts: NodeParts,
+  faults: FaultSwitch | null,
+  { histogram: eventLoopDelay }: EventLoopDelay,
+): Promise<Server> {
   const { config, log } = parts
   const { adminToken } = config.security ?? OPEN
-  return startAdminHttp(config.adminAddress, config.adminPort, {
-    ready: () => parts.isReady && parts.isBinaryOpen,
-    token: adminToken,
-    isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
-    health: () => health(parts),
-    testing: faults === null ? null : {
-      setFaults: (text) => faults.set(text), applyFaultQuery: (query) => faults.applyQuery(query),
-      watch: () => watchNode(parts), findKey: (table, key) => findKey(parts, table, key), dataDirectory: config.dataDirectory,
+  return startAdminHttp(
+    config.adminAddress,
+    config.adminPort,
+    {
+      ready: () => parts.isReady && parts.isBinaryOpen,
+      token: adminToken,
+      isOpen: adminToken === null && (config.testing || isLoopback(config.adminAddress)),
+      health: () => health(parts),
+      testing:
+        faults === null
+          ? null
+          : {
+              setFaults: (text) => faults.set(text),
+              applyFaultQuery: (query) => faults.applyQuery(query),
+              watch: () => watchNode(parts),
+              findKey: (table, key) => findKey(parts, table, key),
+              dataDirectory: config.dataDirectory,
+            },
+      operations: operationParts(parts),
+      control: async (...request) => (await import("../admin/controls.ts")).runControl(parts, ...request),
+      metrics: () =>
+        nodeMetrics({
+          system: parts.system,
+          errors: parts.protocol.errors,
+          connections: parts.protocol.connectionCount,
+          eventLoopDelay,
+          unexpectedExceptions: parts.bugs.count,
+          pendingHintBytes: pendingHintBytes(parts),
+          phi: (node) => parts.heartbeats.phi(node),
+          skewMs: (node) => parts.clockSkew.skewMs(node),
+          absentSeconds: (node) => parts.absences.secondsOf(node),
+        }),
     },
-    operations: operationParts(parts),
-    control: async (...request) => (await import("../admin/controls.ts")).runControl(parts, ...request),
-    metrics: () => nodeMetrics({
-      system: parts.system, errors: parts.protocol.errors, connections: parts.protocol.connectionCount, eventLoopDelay, unexpectedExceptions: parts.bugs.count,
-      pendingHintBytes: pendingHintBytes(parts), phi: (node) => parts.heartbeats.phi(node),
-      skewMs: (node) => parts.clockSkew.skewMs(node), absentSeconds: (node) => parts.absences.secondsOf(node),
-    }),
-  }, log)
+    log,
+  )
 }
 
 function pendingHintBytes({ metadata, hints }: NodeParts): number {

@@ -27,7 +27,8 @@ export class FaultSwitch {
   set(text: string): void {
     const faults = readNodeFaults(text)
     const { wallMs, advancedMs } = faults.clock
-    if (advancedMs < this.clock.advancedMs) throw new Error(`time does not go back: ${this.clock.advancedMs} ms have passed already`)
+    if (advancedMs < this.clock.advancedMs)
+      throw new Error(`time does not go back: ${this.clock.advancedMs} ms have passed already`)
     this.#faults = faults
     this.#queryFaults = NO_QUERY_FAULTS
     this.clock.move(wallMs, advancedMs)

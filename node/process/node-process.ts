@@ -21,12 +21,18 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
   })
   // The parent that started this node may be gone before it: writing to its pipe must not end the node.
   process.stdout.on("error", () => undefined)
-  if (given.ignoredSettings !== undefined) log.warn(`These settings of the configuration file are not known here, or cannot have the value given, and change nothing: ${given.ignoredSettings}`)
+  if (given.ignoredSettings !== undefined)
+    log.warn(
+      `These settings of the configuration file are not known here, or cannot have the value given, and change nothing: ${given.ignoredSettings}`,
+    )
   // The first process of a container ignores what it has no handler for, and a start may wait for seeds without end.
   const endAtOnce = (): never => process.exit(143)
   if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)
   try {
-    const node = await ClusterNode.start({ ...given, seeds: await Promise.all(given.seeds.map((seed) => resolveSeed(seed, given))) }, log)
+    const node = await ClusterNode.start(
+      { ...given, seeds: await Promise.all(given.seeds.map((seed) => resolveSeed(seed, given))) },
+      log,
+    )
     stopOnSignals(node)
     process.off("SIGTERM", endAtOnce).off("SIGINT", endAtOnce)
     process.send?.({ ready: true } satisfies NodeWord)

@@ -3,9 +3,22 @@ import type { NodeDescriptor, NodeState } from "../../data/topology.ts"
 import { GONE_MS, chooseVoters } from "./choose-voters.ts"
 
 /** Racks by node from 1 on; who is gone and for how long; who lags. */
-function choose(voters: readonly number[], racks: string, goneMs: Readonly<Record<number, number>> = {}, lagging: readonly number[] = []): readonly number[] | null {
-  const members = [...racks].map((rack, index) => ({ node: index + 1, dataCenter: "dc1", rack }) as Partial<NodeDescriptor> as NodeDescriptor).filter(({ rack }) => rack !== "-")
-  return chooseVoters({ self: 1, voters, members, goneMs: (node) => goneMs[node] ?? 0, isCaughtUp: (node) => !lagging.includes(node) })
+function choose(
+  voters: readonly number[],
+  racks: string,
+  goneMs: Readonly<Record<number, number>> = {},
+  lagging: readonly number[] = [],
+): readonly number[] | null {
+  const members = [...racks]
+    .map((rack, index) => ({ node: index + 1, dataCenter: "dc1", rack }) as Partial<NodeDescriptor> as NodeDescriptor)
+    .filter(({ rack }) => rack !== "-")
+  return chooseVoters({
+    self: 1,
+    voters,
+    members,
+    goneMs: (node) => goneMs[node] ?? 0,
+    isCaughtUp: (node) => !lagging.includes(node),
+  })
 }
 
 test.each([
@@ -33,8 +46,10 @@ test.each([
 
 test("a joining node does not take the vote of a healthy voter", () => {
   const choice = (last: NodeState): readonly number[] | null => {
-    const members = [..."aabc"].map((rack, index) =>
-      ({ node: index + 1, dataCenter: "dc1", rack, state: rack === "c" ? last : "normal" }) as NodeDescriptor)
+    const members = [..."aabc"].map(
+      (rack, index) =>
+        ({ node: index + 1, dataCenter: "dc1", rack, state: rack === "c" ? last : "normal" }) as NodeDescriptor,
+    )
     return chooseVoters({ self: 1, voters: [1, 2, 3], members, goneMs: () => 0, isCaughtUp: () => true })
   }
   expect([choice("joining"), choice("normal")]).toEqual([null, [1, 2, 3, 4]])

@@ -93,10 +93,21 @@ function bestVoters(electorate: Electorate): readonly NodeDescriptor[] {
   const size = oddAtMost(Math.min(MAX_VOTERS, eligible.length, Math.max(live, voters.length + 1)))
   const chosen: NodeDescriptor[] = []
   const cost = (member: NodeDescriptor): number[] => [
-    Number(member.node !== self), Number(isGone(member)), Number(isJoining(member)), ...crowding(member, chosen),
-    Number(!current.includes(member)), Number(!isUp(member, electorate)), member.node,
+    Number(member.node !== self),
+    Number(isGone(member)),
+    Number(isJoining(member)),
+    ...crowding(member, chosen),
+    Number(!current.includes(member)),
+    Number(!isUp(member, electorate)),
+    member.node,
   ]
-  while (chosen.length < size) chosen.push(lowest(eligible.filter((member) => !chosen.includes(member)), cost))
+  while (chosen.length < size)
+    chosen.push(
+      lowest(
+        eligible.filter((member) => !chosen.includes(member)),
+        cost,
+      ),
+    )
   if (size < MAX_VOTERS || electorate.hasOutdatedMember === true) return chosen
   // With data centres or racks of 3, 1 and 1 nodes, only three voters survive the loss of the first.
   const three = chosen.slice(0, 3)

@@ -20,7 +20,11 @@ test("what was added is there at the next start; an entry takes the place of oth
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("d")
   const file = LogFile.open<string>(disk, "d", START)
-  const steps = [{ hardState: { term: 2, vote: 1 }, entries: [entry(4), entry(5), entry(6)] }, { commit: 4 }, { entries: [entry(5, "other")] }]
+  const steps = [
+    { hardState: { term: 2, vote: 1 }, entries: [entry(4), entry(5), entry(6)] },
+    { commit: 4 },
+    { entries: [entry(5, "other")] },
+  ]
   let added = 0
   for (const step of steps) void file.add(step).then(() => added++)
   await clock.scheduler.run(() => added === 3)
@@ -29,11 +33,18 @@ test("what was added is there at the next start; an entry takes the place of oth
   void file.replace((saved) => ({ ...saved, start: later, entries: saved.entries.slice(1) })).then(() => added++)
   await clock.scheduler.run(() => added === 4)
   expect(contents(disk, later)).toBe("term 2 vote 1 behind 4: other, 4 committed")
-  expect(() => contents(disk)).toThrow("d/metadata.log: at offset 0: the metadata log begins behind epoch 4, and the metadata state is of epoch 3")
+  expect(() => contents(disk)).toThrow(
+    "d/metadata.log: at offset 0: the metadata log begins behind epoch 4, and the metadata state is of epoch 3",
+  )
 })
 
 test("a loss of power at any disk operation leaves what was durable, and at most the step that was being taken", async () => {
-  const states = ["term 1 vote 0 behind 3: , 3 committed", "term 1 vote 0 behind 3: 4, 3 committed", "term 1 vote 0 behind 3: 4 5, 3 committed", "term 1 vote 0 behind 3: 4 5, 5 committed"]
+  const states = [
+    "term 1 vote 0 behind 3: , 3 committed",
+    "term 1 vote 0 behind 3: 4, 3 committed",
+    "term 1 vote 0 behind 3: 4 5, 3 committed",
+    "term 1 vote 0 behind 3: 4 5, 5 committed",
+  ]
   for (let operation = 1; ; operation++) {
     const clock = new SimulatedClock()
     const disk = new SimulatedDisk({ clock, random: new SimulatedRandom(operation) })
@@ -80,7 +91,10 @@ test("a loss of power while a long record is written leaves any of its blocks, a
     disk.powerLoss(new SimulatedRandom(seed))
     outcomes.add(contents(disk).replace(/(long)+/, "long"))
   }
-  expect([...outcomes].sort()).toEqual(["term 1 vote 0 behind 3: 4 long, 3 committed", "term 1 vote 0 behind 3: 4, 3 committed"])
+  expect([...outcomes].sort()).toEqual([
+    "term 1 vote 0 behind 3: 4 long, 3 committed",
+    "term 1 vote 0 behind 3: 4, 3 committed",
+  ])
 })
 
 test("a record that the disk refused is written again, with everything before it", async () => {
@@ -89,9 +103,17 @@ test("a record that the disk refused is written again, with everything before it
   disk.makeDirectory("d")
   const file = LogFile.open<string>(disk, "d", START)
   const outcomes: string[] = []
-  const add = (data: LogEntry<string>): Promise<void> => file.add({ entries: [data] }).then(() => void outcomes.push("added"), (error: unknown) => void outcomes.push(String(error)))
+  const add = (data: LogEntry<string>): Promise<void> =>
+    file.add({ entries: [data] }).then(
+      () => void outcomes.push("added"),
+      (error: unknown) => void outcomes.push(String(error)),
+    )
   await clock.scheduler.run(() => {
-    if (outcomes.length === 0) void add(entry(4)).then(() => disk.failNext("sync", "EIO", "metadata.log")).then(() => add(entry(5))).then(() => add(entry(5)))
+    if (outcomes.length === 0)
+      void add(entry(4))
+        .then(() => disk.failNext("sync", "EIO", "metadata.log"))
+        .then(() => add(entry(5)))
+        .then(() => add(entry(5)))
     return true
   })
   await clock.scheduler.run(() => outcomes.length === 3)
@@ -105,12 +127,17 @@ test("damage before the last record is told, with the file's name", async () => 
   disk.makeDirectory("d")
   const file = LogFile.open<string>(disk, "d", START)
   let isAdded = false
-  void file.add({ entries: [entry(4)] }).then(() => file.add({ entries: [entry(5)] })).then(() => (isAdded = true))
+  void file
+    .add({ entries: [entry(4)] })
+    .then(() => file.add({ entries: [entry(5)] }))
+    .then(() => (isAdded = true))
   await clock.scheduler.run(() => isAdded)
   // In the content, and in the length.
   for (const offset of [20, 10, 11]) {
     disk.corrupt("d/metadata.log", offset)
-    expect(() => LogFile.open<string>(disk, "d", START)).toThrow("d/metadata.log: at offset 8: a record of the metadata log does not match its CRC")
+    expect(() => LogFile.open<string>(disk, "d", START)).toThrow(
+      "d/metadata.log: at offset 8: a record of the metadata log does not match its CRC",
+    )
     disk.corrupt("d/metadata.log", offset)
   }
 })

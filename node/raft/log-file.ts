@@ -50,7 +50,12 @@ export class LogFile<Data> {
   /** `state`: that of the metadata on this disk. Throws an Error that names the file when it is damaged. */
   static open<Data>(disk: Disk, directory: string, state: LogStart): LogFile<Data> {
     const { saved, end } = readLog<Data>(disk, directory, state)
-    return new LogFile(disk, directory, saved, end === null ? null : disk.appendFile(`${directory}/${NAME}`, { truncateTo: end }))
+    return new LogFile(
+      disk,
+      directory,
+      saved,
+      end === null ? null : disk.appendFile(`${directory}/${NAME}`, { truncateTo: end }),
+    )
   }
 
   get saved(): SavedLog<Data> {
@@ -125,9 +130,18 @@ export class LogFile<Data> {
  * What the file says beside the metadata state on this disk, and where its last whole record ends; null: nothing can follow there.
  * Throws an Error that names the file when it is damaged.
  */
-export function readLog<Data>(disk: Disk, directory: string, state: LogStart): { readonly saved: SavedLog<Data>; readonly end: number | null } {
+export function readLog<Data>(
+  disk: Disk,
+  directory: string,
+  state: LogStart,
+): { readonly saved: SavedLog<Data>; readonly end: number | null } {
   const path = `${directory}/${NAME}`
-  const empty: SavedLog<Data> = { hardState: { term: state.term, vote: 0 }, start: state, entries: [], commit: state.index }
+  const empty: SavedLog<Data> = {
+    hardState: { term: state.term, vote: 0 },
+    start: state,
+    entries: [],
+    commit: state.index,
+  }
   if (!disk.exists(path)) return { saved: empty, end: null }
   try {
     const { saved, end } = decodeLog(readWhole(disk, path), empty)
@@ -156,9 +170,14 @@ function encodeRecord(record: unknown): Buffer {
 }
 
 /** What the file says, and where its last whole record ends. Throws CorruptionError. */
-export function decodeLog<Data>(bytes: Buffer, empty: SavedLog<Data>): { readonly saved: SavedLog<Data>; readonly end: number } {
-  if (bytes.length < HEADER_SIZE || bytes.readUInt32BE(0) !== MAGIC) throw new CorruptionError("expected the header of a metadata log", 0)
-  if (bytes.readUInt16BE(4) !== VERSION) throw new CorruptionError(`expected metadata log version ${VERSION}, found ${bytes.readUInt16BE(4)}`, 4)
+export function decodeLog<Data>(
+  bytes: Buffer,
+  empty: SavedLog<Data>,
+): { readonly saved: SavedLog<Data>; readonly end: number } {
+  if (bytes.length < HEADER_SIZE || bytes.readUInt32BE(0) !== MAGIC)
+    throw new CorruptionError("expected the header of a metadata log", 0)
+  if (bytes.readUInt16BE(4) !== VERSION)
+    throw new CorruptionError(`expected metadata log version ${VERSION}, found ${bytes.readUInt16BE(4)}`, 4)
   let saved = empty
   let at = HEADER_SIZE
   for (let content = recordAt(bytes, at); content !== null; content = recordAt(bytes, at)) {
@@ -167,7 +186,8 @@ export function decodeLog<Data>(bytes: Buffer, empty: SavedLog<Data>): { readonl
   }
   // Its length may be what is damaged: nothing says where the next one begins.
   for (let next = at + 1; next < bytes.length; next++) {
-    if (recordAt(bytes, next) !== null) throw new CorruptionError("a record of the metadata log does not match its CRC", at)
+    if (recordAt(bytes, next) !== null)
+      throw new CorruptionError("a record of the metadata log does not match its CRC", at)
   }
   return { saved, end: at }
 }

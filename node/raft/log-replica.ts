@@ -125,7 +125,8 @@ export class LogReplica<Data> {
       this.#confirmations.delete(confirmation)
       resolve(isLeading && raft.confirmedRound >= round)
     }
-    if (raft.isElectionNear && !this.#ticksAlone && this.#timer !== null) this.#tickAlone(this.#options.random.float() * TICK_MS)
+    if (raft.isElectionNear && !this.#ticksAlone && this.#timer !== null)
+      this.#tickAlone(this.#options.random.float() * TICK_MS)
     if (!this.#isWorking && raft.hasOutput) void this.#work()
     this.#options.stepped()
   }
@@ -149,8 +150,14 @@ export class LogReplica<Data> {
   #recordOf({ start, hardState, entries, lastIndex }: RaftOutput<Data>): LogRecord<Data> | null {
     if (start === null && hardState === null && entries.length === 0) return null
     // Whoever votes alone commits by saving.
-    const isAlone = this.raft.role === "leader" && this.raft.voters.length === 1 && this.raft.voters[0] === this.raft.self
-    return { ...(start === null ? {} : { start }), ...(hardState === null ? {} : { hardState }), entries, ...(isAlone ? { commit: lastIndex } : {}) }
+    const isAlone =
+      this.raft.role === "leader" && this.raft.voters.length === 1 && this.raft.voters[0] === this.raft.self
+    return {
+      ...(start === null ? {} : { start }),
+      ...(hardState === null ? {} : { hardState }),
+      entries,
+      ...(isAlone ? { commit: lastIndex } : {}),
+    }
   }
 
   async #save(record: LogRecord<Data>): Promise<void> {

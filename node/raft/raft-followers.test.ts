@@ -12,7 +12,7 @@ test("a follower that lacks many large entries gets them in messages that the ne
   followers.set(new Set([2]))
   const data = "x".repeat(600_000)
   for (let index = 2; index <= 65; index++) log.append({ index, term: 1, voters: null, data })
-  for (let match = 1; match < log.lastIndex; ) {
+  for (let match = 1; match < log.lastIndex;) {
     followers.answered(2, { kind: "appended", term: 1, match })
     const message = sent.at(-1)
     expect(JSON.stringify(message).length).toBeLessThan(MAX_MESSAGE_SIZE)

@@ -56,7 +56,14 @@ export class Followers<Data> {
     const { log, now } = this.#options
     for (const node of nodes) {
       if (this.#followers.has(node)) continue
-      this.#followers.set(node, { match: 0, next: log.lastIndex + 1, isProbed: true, sentAt: null, heardAt: now().tick, confirmedRound: 0 })
+      this.#followers.set(node, {
+        match: 0,
+        next: log.lastIndex + 1,
+        isProbed: true,
+        sentAt: null,
+        heardAt: now().tick,
+        confirmedRound: 0,
+      })
       this.#send(node)
     }
   }
@@ -120,7 +127,11 @@ export class Followers<Data> {
         return
       case "mismatch":
         // The answer to an earlier question, which came late.
-        if (message.previousIndex <= follower.match || (follower.isProbed && message.previousIndex !== follower.next - 1)) return
+        if (
+          message.previousIndex <= follower.match ||
+          (follower.isProbed && message.previousIndex !== follower.next - 1)
+        )
+          return
         follower.next = Math.max(follower.match, Math.min(message.hint, message.previousIndex - 1)) + 1
         follower.isProbed = true
         follower.sentAt = null

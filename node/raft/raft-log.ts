@@ -73,7 +73,10 @@ export class RaftLog<Data> {
   }
 
   append(entry: LogEntry<Data>): void {
-    assert(entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm, "entries follow each other, and terms never fall")
+    assert(
+      entry.index === this.lastIndex + 1 && entry.term >= this.lastTerm,
+      "entries follow each other, and terms never fall",
+    )
     this.#entries.push(entry)
     if (entry.voters !== null) this.#voterChanges.push(entry)
   }

@@ -3,12 +3,23 @@ import type { LogEntry, LogStart } from "./raft-log.ts"
 
 export type RaftMessage<Data> =
   /** Would you vote for me (isTrial), do you? With the end of the asker's log. */
-  | { readonly kind: "vote"; readonly term: number; readonly isTrial: boolean; readonly lastIndex: number; readonly lastTerm: number }
+  | {
+      readonly kind: "vote"
+      readonly term: number
+      readonly isTrial: boolean
+      readonly lastIndex: number
+      readonly lastTerm: number
+    }
   | { readonly kind: "voted"; readonly term: number; readonly isTrial: boolean; readonly isGranted: boolean }
   /** From the leader: entries that follow the one at `previousIndex`. */
   | {
-    readonly kind: "append"; readonly term: number; readonly previousIndex: number; readonly previousTerm: number; readonly entries: readonly LogEntry<Data>[]; readonly commit: number
-  }
+      readonly kind: "append"
+      readonly term: number
+      readonly previousIndex: number
+      readonly previousTerm: number
+      readonly entries: readonly LogEntry<Data>[]
+      readonly commit: number
+    }
   /** The log is the leader's up to `match`. */
   | { readonly kind: "appended"; readonly term: number; readonly match: number }
   /** The entry at `previousIndex` is another one or missing; whatever is the leader's ends at `hint` or before. */

@@ -14,7 +14,11 @@ import type { RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
 import { type LogRecord, type SavedLog, addRecord, besideState } from "./saved-log.ts"
 
 type Data = string
-type Letter = { readonly from: number; readonly to: number; readonly content: RaftMessage<Data> | { readonly state: LogStart } | { readonly pulse: RaftPulse } }
+type Letter = {
+  readonly from: number
+  readonly to: number
+  readonly content: RaftMessage<Data> | { readonly state: LogStart } | { readonly pulse: RaftPulse }
+}
 
 interface Node {
   raft: Raft<Data> | null
@@ -41,7 +45,13 @@ class History {
     this.committed.push({ term: 0, data: null })
     const count = 1 + this.random.below(6)
     for (let node = 1; node <= count; node++) {
-      this.nodes.set(node, { raft: null, log: { hardState: { term: 0, vote: 0 }, start: first, entries: [], commit: 1 }, state: first, saving: null, applied: 1 })
+      this.nodes.set(node, {
+        raft: null,
+        log: { hardState: { term: 0, vote: 0 }, start: first, entries: [], commit: 1 },
+        state: first,
+        saving: null,
+        applied: 1,
+      })
     }
     for (const node of this.nodes.keys()) this.start(node)
   }
@@ -64,7 +74,11 @@ class History {
   }
 
   save(node: Node, { start, hardState, entries }: RaftOutput<Data>): void {
-    const record: LogRecord<Data> = { ...(start === null ? {} : { start }), ...(hardState === null ? {} : { hardState }), entries }
+    const record: LogRecord<Data> = {
+      ...(start === null ? {} : { start }),
+      ...(hardState === null ? {} : { hardState }),
+      entries,
+    }
     node.log = addRecord(node.log, record)
   }
 
@@ -126,7 +140,10 @@ class History {
     if (this.random.below(4) !== 0 || node.saving !== null) return
     node.state = this.stateOf(node)
     raft.log.startAt(node.applied)
-    node.log = addRecord(besideState(node.log, node.state), { start: node.state, entries: node.log.entries.filter(({ index }) => index > node.applied) })
+    node.log = addRecord(besideState(node.log, node.state), {
+      start: node.state,
+      entries: node.log.entries.filter(({ index }) => index > node.applied),
+    })
   }
 
   propose(id: number): void {
@@ -160,7 +177,10 @@ class History {
       this.committed.push({ term, data })
     }
     for (let index = Math.max(raft.log.start.index, raft.commit - 3); index <= raft.commit; index++) {
-      assert(raft.log.termAt(index) === this.committed[index - 1]!.term, `node ${id} has committed another entry ${index}`)
+      assert(
+        raft.log.termAt(index) === this.committed[index - 1]!.term,
+        `node ${id} has committed another entry ${index}`,
+      )
     }
     if (raft.role !== "leader") return
     const known = this.leaders.get(raft.term)
@@ -206,7 +226,10 @@ class History {
       const end = this.committed.findIndex(({ data }) => data === last) + 1
       if (end > 0 && [...this.nodes.values()].every(({ raft }) => raft!.commit >= end)) return
     }
-    const states = [...this.nodes].map(([id, { raft }]) => `${id} ${raft!.role} term ${raft!.term} commit ${raft!.commit} of ${raft!.log.lastIndex} voters ${raft!.voters.join(",")}`)
+    const states = [...this.nodes].map(
+      ([id, { raft }]) =>
+        `${id} ${raft!.role} term ${raft!.term} commit ${raft!.commit} of ${raft!.log.lastIndex} voters ${raft!.voters.join(",")}`,
+    )
     throw new Error(`not settled: ${states.join("; ")}`)
   }
 }
@@ -214,7 +237,10 @@ class History {
 test("what was committed stays, and a term has one leader, whatever is lost, late or restarted", () => {
   const only = process.env["RAFT_SEED"]
   const first = Number(process.env["RAFT_FIRST_SEED"] ?? 1)
-  const seeds = only === undefined ? Array.from({ length: Number(process.env["RAFT_SEEDS"] ?? 100) }, (_, index) => index + first) : [Number(only)]
+  const seeds =
+    only === undefined
+      ? Array.from({ length: Number(process.env["RAFT_SEEDS"] ?? 100) }, (_, index) => index + first)
+      : [Number(only)]
   let committed = 0
   for (const seed of seeds) {
     try {
@@ -232,16 +258,31 @@ test("what was committed stays, and a term has one leader, whatever is lost, lat
 
 test("nodes that all stood at the same time have a leader soon after", () => {
   for (let seed = 1; seed <= 50; seed++) {
-    const log = { hardState: { term: 0, vote: 0 }, start: { index: 1, term: 0, voters: [1, 2, 3] }, entries: [], commit: 1 }
+    const log = {
+      hardState: { term: 0, vote: 0 },
+      start: { index: 1, term: 0, voters: [1, 2, 3] },
+      entries: [],
+      commit: 1,
+    }
     const random = new SimulatedRandom(seed)
     let isTied = true
-    const rafts = [1, 2, 3].map((self) => new Raft<Data>({ self, random: Object.assign(Object.create(random) as typeof random, { below: (limit: number) => (isTied ? 0 : random.below(limit)), child: (name: string) => random.child(name) }), ...log }))
+    const rafts = [1, 2, 3].map(
+      (self) =>
+        new Raft<Data>({
+          self,
+          random: Object.assign(Object.create(random) as typeof random, {
+            below: (limit: number) => (isTied ? 0 : random.below(limit)),
+            child: (name: string) => random.child(name),
+          }),
+          ...log,
+        }),
+    )
     let ticks = 0
     for (; !rafts.some(({ role }) => role === "leader"); ticks++) {
       for (const raft of rafts) raft.tick()
       isTied = false
       // All take a step before anybody hears of it.
-      for (let isWorking = true; isWorking; ) {
+      for (let isWorking = true; isWorking;) {
         const outputs = rafts.map((raft) => raft.take())
         isWorking = outputs.some((output) => output !== null)
         for (const [at, output] of outputs.entries()) {

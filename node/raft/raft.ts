@@ -85,7 +85,9 @@ export class Raft<Data> {
     this.#savedTerm = this.#term
     this.#unsavedFrom = this.log.lastIndex + 1
     this.#followers = new Followers({
-      log: this.log, say: (to, message) => this.#say(to, message), now: () => ({ tick: this.#tick, term: this.#term, commit: this.#commit }),
+      log: this.log,
+      say: (to, message) => this.#say(to, message),
+      now: () => ({ tick: this.#tick, term: this.#term, commit: this.#commit }),
     })
     this.#standSoon()
     // Whoever votes alone need not wait for anybody.
@@ -147,7 +149,10 @@ export class Raft<Data> {
     this.#tick++
     if (this.#role === "leader") {
       // Others may have elected somebody else: this one must not speak for the cluster any more.
-      if (!this.#isMajority((node) => node === this.self || this.#tick - this.#followers.heardAt(node) <= ELECTION_TICKS)) this.resign()
+      if (
+        !this.#isMajority((node) => node === this.self || this.#tick - this.#followers.heardAt(node) <= ELECTION_TICKS)
+      )
+        this.resign()
     } else if (this.#tick >= this.#electionAt && this.#mayStand && !this.isBehind) this.#canvass()
   }
 
@@ -175,7 +180,10 @@ export class Raft<Data> {
 
   /** The index of the new entry. REQUIRES: this node leads; `canChangeVoters` when it is about them. */
   propose(data: Data | null, voters: readonly number[] | null = null): number {
-    assert(this.#role === "leader" && (voters === null || this.canChangeVoters), "only a leader appends, and voters change one at a time")
+    assert(
+      this.#role === "leader" && (voters === null || this.canChangeVoters),
+      "only a leader appends, and voters change one at a time",
+    )
     const index = this.log.lastIndex + 1
     this.log.append({ index, term: this.#term, voters, data })
     if (voters !== null) this.#followEveryone()
@@ -187,11 +195,14 @@ export class Raft<Data> {
   confirm(): number {
     assert(this.#role === "leader", "only a leader asks")
     this.#round++
-    for (const node of this.voters) if (node !== this.self) this.#say(node, { kind: "confirm", term: this.#term, round: this.#round })
+    for (const node of this.voters)
+      if (node !== this.self) this.#say(node, { kind: "confirm", term: this.#term, round: this.#round })
     return this.#round
   }
   get confirmedRound(): number {
-    return this.#reachedByMajority((node) => (node === this.self ? this.#round : this.#followers.confirmedRoundOf(node)))
+    return this.#reachedByMajority((node) =>
+      node === this.self ? this.#round : this.#followers.confirmedRoundOf(node),
+    )
   }
 
   /** A heartbeat tells who leads and what is committed, and shows the leader what was lost on the way. */
@@ -215,7 +226,8 @@ export class Raft<Data> {
     // While a leader is heard nobody needs another: a node that was cut off would only disturb it.
     if (message.kind === "vote" && this.#isLedWithin(ELECTION_TICKS)) return
     // A trial vote is about a term that nobody has begun.
-    const isTrial = (message.kind === "vote" && message.isTrial) || (message.kind === "voted" && message.isTrial && message.isGranted)
+    const isTrial =
+      (message.kind === "vote" && message.isTrial) || (message.kind === "voted" && message.isTrial && message.isGranted)
     if (message.term > this.#term && !isTrial) this.#follow(message.term, 0)
     switch (message.kind) {
       case "vote":
@@ -225,7 +237,8 @@ export class Raft<Data> {
       case "append":
         return this.#takeEntries(from, message)
       case "confirm":
-        if (message.term === this.#term) this.#say(from, { kind: "confirmed", term: message.term, round: message.round })
+        if (message.term === this.#term)
+          this.#say(from, { kind: "confirmed", term: message.term, round: message.round })
         return
       case "appended":
       case "mismatch":
@@ -254,7 +267,12 @@ export class Raft<Data> {
   }
 
   get hasOutput(): boolean {
-    return this.#out.length + this.#followers.behind.size > 0 || this.#unsavedFrom <= this.log.lastIndex || this.#isHardStateNew || this.#isStartNew
+    return (
+      this.#out.length + this.#followers.behind.size > 0 ||
+      this.#unsavedFrom <= this.log.lastIndex ||
+      this.#isHardStateNew ||
+      this.#isStartNew
+    )
   }
 
   /** What is to be done since the last call; null: nothing. REQUIRES: the last output was worked off. */
@@ -266,8 +284,14 @@ export class Raft<Data> {
     // A term is spoken of only once it is durable. Then others may save entries while this node still does.
     const isEarly = ({ message }: Addressed<Data>): boolean => hardState === null && message.kind === "append"
     const output = {
-      early: this.#out.filter(isEarly), start: this.#isStartNew ? this.log.start : null, hardState, entries,
-      messages: this.#out.filter((one) => !isEarly(one)), behind, term: this.#term, lastIndex: this.log.lastIndex,
+      early: this.#out.filter(isEarly),
+      start: this.#isStartNew ? this.log.start : null,
+      hardState,
+      entries,
+      messages: this.#out.filter((one) => !isEarly(one)),
+      behind,
+      term: this.#term,
+      lastIndex: this.log.lastIndex,
     }
     this.#out = []
     this.#followers.behind.clear()
@@ -287,11 +311,23 @@ export class Raft<Data> {
 
   /** Throws where the roles are not what they promise. For tests, after every step. */
   check(): void {
-    assert(this.#commit >= this.log.start.index && this.#commit <= this.log.lastIndex, "what is committed is in the log")
+    assert(
+      this.#commit >= this.log.start.index && this.#commit <= this.log.lastIndex,
+      "what is committed is in the log",
+    )
     assert(this.log.lastTerm <= this.#term, "no entry is of a later term")
-    assert((this.#role === "leader") === (this.#leader === this.self), "a leader knows that it leads, and nobody else leads itself")
-    assert(this.#role === "follower" || this.#role === "leader" || this.#leader === 0, "whoever stands for election knows of no leader")
-    assert(this.#saved < this.#unsavedFrom && this.#unsavedFrom <= this.log.lastIndex + 1, "what is saved is not to be saved again")
+    assert(
+      (this.#role === "leader") === (this.#leader === this.self),
+      "a leader knows that it leads, and nobody else leads itself",
+    )
+    assert(
+      this.#role === "follower" || this.#role === "leader" || this.#leader === 0,
+      "whoever stands for election knows of no leader",
+    )
+    assert(
+      this.#saved < this.#unsavedFrom && this.#unsavedFrom <= this.log.lastIndex + 1,
+      "what is saved is not to be saved again",
+    )
   }
 
   // -- elections
@@ -338,14 +374,16 @@ export class Raft<Data> {
     this.#votes.clear()
     this.#votes.add(this.self)
     const { lastIndex, lastTerm } = this.log
-    for (const node of this.voters) if (node !== this.self) this.#say(node, { kind: "vote", term, isTrial, lastIndex, lastTerm })
+    for (const node of this.voters)
+      if (node !== this.self) this.#say(node, { kind: "vote", term, isTrial, lastIndex, lastTerm })
   }
   get #hasVotes(): boolean {
     return this.#isMajority((node) => this.#votes.has(node))
   }
 
   #answerVote(from: number, { term, isTrial, lastIndex, lastTerm }: RaftMessage<Data> & { kind: "vote" }): void {
-    const isUpToDate = lastTerm > this.log.lastTerm || (lastTerm === this.log.lastTerm && lastIndex >= this.log.lastIndex)
+    const isUpToDate =
+      lastTerm > this.log.lastTerm || (lastTerm === this.log.lastTerm && lastIndex >= this.log.lastIndex)
     const isFree = isTrial ? term > this.#term : term === this.#term && (this.#vote === 0 || this.#vote === from)
     const isGranted = isUpToDate && isFree
     if (isGranted && !isTrial) {
@@ -359,7 +397,9 @@ export class Raft<Data> {
   }
 
   #countVote(from: number, { term, isTrial, isGranted }: RaftMessage<Data> & { kind: "voted" }): void {
-    const isMeant = isTrial ? this.#role === "canvasser" && term === this.#term + 1 : this.#role === "candidate" && term === this.#term
+    const isMeant = isTrial
+      ? this.#role === "canvasser" && term === this.#term + 1
+      : this.#role === "candidate" && term === this.#term
     if (!isMeant) return
     if (!isGranted) {
       // Several stood at the same time, and maybe none has a majority. Whoever has one says so before this node stands again.
@@ -407,7 +447,10 @@ export class Raft<Data> {
     this.#standLater()
   }
 
-  #takeEntries(from: number, { term, previousIndex, previousTerm, entries, commit }: RaftMessage<Data> & { kind: "append" }): void {
+  #takeEntries(
+    from: number,
+    { term, previousIndex, previousTerm, entries, commit }: RaftMessage<Data> & { kind: "append" },
+  ): void {
     if (term < this.#term) {
       // So that whoever led hears of the new term.
       this.#say(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })

@@ -19,12 +19,25 @@ export interface LogRecord<Data> {
   readonly commit?: number
 }
 
-export function addRecord<Data>(saved: SavedLog<Data>, { start, hardState, entries = [], commit = 0 }: LogRecord<Data>): SavedLog<Data> {
+export function addRecord<Data>(
+  saved: SavedLog<Data>,
+  { start, hardState, entries = [], commit = 0 }: LogRecord<Data>,
+): SavedLog<Data> {
   const from = start ?? saved.start
   const [first] = entries
-  const kept = start !== undefined ? [] : first === undefined ? saved.entries : saved.entries.slice(0, first.index - from.index - 1)
+  const kept =
+    start !== undefined
+      ? []
+      : first === undefined
+        ? saved.entries
+        : saved.entries.slice(0, first.index - from.index - 1)
   const keptCommit = start === undefined ? saved.commit : 0
-  return { hardState: hardState ?? saved.hardState, start: from, entries: entries.length === 0 ? kept : [...kept, ...entries], commit: Math.max(keptCommit, commit, from.index) }
+  return {
+    hardState: hardState ?? saved.hardState,
+    start: from,
+    entries: entries.length === 0 ? kept : [...kept, ...entries],
+    commit: Math.max(keptCommit, commit, from.index),
+  }
 }
 
 /**
@@ -34,7 +47,11 @@ export function addRecord<Data>(saved: SavedLog<Data>, { start, hardState, entri
 export function besideState<Data>(saved: SavedLog<Data>, state: LogStart): SavedLog<Data> {
   const { start, entries, commit } = saved
   // The log is cut short only behind a state that is durable.
-  if (state.index < start.index) throw new CorruptionError(`the metadata log begins behind epoch ${start.index}, and the metadata state is of epoch ${state.index}`, 0)
+  if (state.index < start.index)
+    throw new CorruptionError(
+      `the metadata log begins behind epoch ${start.index}, and the metadata state is of epoch ${state.index}`,
+      0,
+    )
   const term = state.index === start.index ? start.term : entries[state.index - start.index - 1]?.term
   if (term === state.term) return { ...saved, commit: Math.max(commit, state.index) }
   return { hardState: saved.hardState, start: state, entries: [], commit: state.index }

@@ -17,17 +17,30 @@ function draw(random: Random, hasFaults: boolean): Electorate {
   const [dataCenters, racks] = [1 + random.below(4), 1 + random.below(4)]
   const skewed = (count: number): number => Math.min(random.below(count), random.below(count + 1))
   const isFaulty = (): boolean => hasFaults && random.below(8) === 0
-  const members = Array.from({ length: 1 + random.below(10) }, (_, index) => ({
-    node: index + 1, dataCenter: `dc${skewed(dataCenters)}`, rack: `rack${skewed(racks)}`,
-    state: isFaulty() ? "joining" : isFaulty() ? "leaving" : "normal",
-    ...(index > 0 && isFaulty() ? { lost: "remove" } : {}),
-  }) as Partial<NodeDescriptor> as NodeDescriptor)
+  const members = Array.from(
+    { length: 1 + random.below(10) },
+    (_, index) =>
+      ({
+        node: index + 1,
+        dataCenter: `dc${skewed(dataCenters)}`,
+        rack: `rack${skewed(racks)}`,
+        state: isFaulty() ? "joining" : isFaulty() ? "leaving" : "normal",
+        ...(index > 0 && isFaulty() ? { lost: "remove" } : {}),
+      }) as Partial<NodeDescriptor> as NodeDescriptor,
+  )
   const goneMs = members.map(({ node }) => (node === 1 ? 0 : isFaulty() ? 10 : isFaulty() ? GONE_MS + 1 : 0))
   const isLagging = members.map(({ node }) => node !== 1 && isFaulty())
-  const others = members.slice(1).map(({ node }) => node).filter(() => random.below(2) === 0)
+  const others = members
+    .slice(1)
+    .map(({ node }) => node)
+    .filter(() => random.below(2) === 0)
   return {
-    self: 1, voters: [1, ...others.slice(0, random.below(6))], members, hasOutdatedMember: isFaulty(),
-    goneMs: (node) => goneMs[node - 1] ?? 0, isCaughtUp: (node) => isLagging[node - 1] !== true,
+    self: 1,
+    voters: [1, ...others.slice(0, random.below(6))],
+    members,
+    hasOutdatedMember: isFaulty(),
+    goneMs: (node) => goneMs[node - 1] ?? 0,
+    isCaughtUp: (node) => isLagging[node - 1] !== true,
   }
 }
 
@@ -56,7 +69,10 @@ function settle(start: Electorate, seed: number): readonly number[] {
       expect([start.goneMs(node), start.isCaughtUp(node), lost], what).toEqual([0, true, undefined])
       expect(state, what).not.toBe("leaving")
       if (state !== "joining" || before.length === 1) continue
-      expect(before.map((voter) => memberOf(start, voter).state), what).not.toContain("joining")
+      expect(
+        before.map((voter) => memberOf(start, voter).state),
+        what,
+      ).not.toContain("joining")
     }
     if (!next.includes(self)) {
       expect(memberOf(start, self).state, what).toBe("leaving")
@@ -70,13 +86,18 @@ function settle(start: Electorate, seed: number): readonly number[] {
 /** Whether the loss of any data centre leaves a majority, the same for racks, and the number of voters. */
 function tolerance(voters: readonly NodeDescriptor[]): string {
   const survives = DOMAINS.map((domain) =>
-    voters.every((lost) => voters.filter((voter) => domain(voter) !== domain(lost)).length * 2 > voters.length))
+    voters.every((lost) => voters.filter((voter) => domain(voter) !== domain(lost)).length * 2 > voters.length),
+  )
   return `${survives.map(Number).join("")}${voters.length}`
 }
 
 function bestTolerance(members: readonly NodeDescriptor[]): string | undefined {
   const sets = members.reduce<NodeDescriptor[][]>((all, member) => all.flatMap((set) => [set, [...set, member]]), [[]])
-  return sets.filter(({ length }) => [1, 3, 5].includes(length)).map(tolerance).sort().at(-1)
+  return sets
+    .filter(({ length }) => [1, 3, 5].includes(length))
+    .map(tolerance)
+    .sort()
+    .at(-1)
 }
 
 test("with members down, lost, lagging, joining and leaving, each step keeps a majority and the steps end", () => {

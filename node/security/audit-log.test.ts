@@ -25,6 +25,12 @@ test("a line for each request of the categories asked for, which nobody can forg
   rmSync(directory, { recursive: true })
 })
 
-test.each(["ALTER ROLE \"it's\" WITH PASSWORD /* ' */ = $$secret$$", "ALTER ROLE u WITH PASSWORD = 'secret", "CREATE USER u WITH PASSWORD 'secret'", "ALTER ROLE u WITH HASHED PASSWORD = 'secret'", "create role u with login=true and password='secret'"])("%s", (statement) => {
+test.each([
+  "ALTER ROLE \"it's\" WITH PASSWORD /* ' */ = $$secret$$",
+  "ALTER ROLE u WITH PASSWORD = 'secret",
+  "CREATE USER u WITH PASSWORD 'secret'",
+  "ALTER ROLE u WITH HASHED PASSWORD = 'secret'",
+  "create role u with login=true and password='secret'",
+])("%s", (statement) => {
   expect(withoutPasswords(statement)).not.toContain("secret")
 })

@@ -35,13 +35,22 @@ export class AuditLog {
     if (!this.categories.includes(category)) return
     const colon = remote.lastIndexOf(":")
     const fields = [
-      `user:${field(role ?? "anonymous")}`, `source:/${remote.slice(0, colon)}`, `port:${remote.slice(colon + 1)}`,
-      `timestamp:${this.#nowMs()}`, `category:${category}`, ...(keyspace === null ? [] : [`ks:${field(keyspace)}`]),
-      `operation:${abridged(withoutPasswords(operation), MAX_CHARACTERS).replaceAll(/[\s\p{Cc}]+/gu, " ").trim()}`,
+      `user:${field(role ?? "anonymous")}`,
+      `source:/${remote.slice(0, colon)}`,
+      `port:${remote.slice(colon + 1)}`,
+      `timestamp:${this.#nowMs()}`,
+      `category:${category}`,
+      ...(keyspace === null ? [] : [`ks:${field(keyspace)}`]),
+      `operation:${abridged(withoutPasswords(operation), MAX_CHARACTERS)
+        .replaceAll(/[\s\p{Cc}]+/gu, " ")
+        .trim()}`,
     ]
     try {
       this.#file ??= openSync(this.#path, "a", 0o600)
-      appendFileSync(this.#file, `${this.#missing === 0 ? "" : `\n${this.#missing} lines are missing here\n`}${fields.join("|")}\n`)
+      appendFileSync(
+        this.#file,
+        `${this.#missing === 0 ? "" : `\n${this.#missing} lines are missing here\n`}${fields.join("|")}\n`,
+      )
       this.#missing = 0
     } catch (error) {
       if (this.#missing++ === 0) this.#log.error(`The audit log has failed: ${(error as Error).message}`)

@@ -74,7 +74,13 @@ export class LoginThrottle {
   }
 
   #attemptsOf(address: string): Attempts {
-    const known = this.#byAddress.get(address) ?? { failures: 0, failedMs: 0, waiting: 0, suspects: new Set(), last: Promise.resolve() }
+    const known = this.#byAddress.get(address) ?? {
+      failures: 0,
+      failedMs: 0,
+      waiting: 0,
+      suspects: new Set(),
+      last: Promise.resolve(),
+    }
     if (this.#clock.monotonicMs() - known.failedMs > FORGOTTEN_AFTER_MS) known.failures = 0
     this.#byAddress.delete(address)
     for (const oldest of this.#byAddress.keys()) {

@@ -8,7 +8,11 @@
 import { type Authenticator, refused } from "../../cql/protocol/authenticator.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { passwordRefusal } from "../../cql/roles/password-rules.ts"
-import { type ClusterMetadata, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
+import {
+  type ClusterMetadata,
+  MetadataUnavailableError,
+  StaleSchemaError,
+} from "../../coordinator/cluster/cluster-metadata.ts"
 import { addressOf } from "../../data/cidr.ts"
 import { findRole, rolesPatch, withRole } from "../../data/roles.ts"
 import { cidrRefusal } from "../../coordinator/statements/access.ts"
@@ -56,7 +60,10 @@ export class Logins implements Authenticator {
   }
 
   async logIn(
-    name: string, password: string, remote: string, client?: Pick<ClientState, "loginEpoch">,
+    name: string,
+    password: string,
+    remote: string,
+    client?: Pick<ClientState, "loginEpoch">,
   ): Promise<string> {
     const { metadata, log, audit } = this.#deps
     const saltedHash = findRole(metadata.current().roles, name)?.saltedHash ?? null
@@ -69,9 +76,14 @@ export class Logins implements Authenticator {
       throw refused(`Provided username ${name} and/or password are incorrect`)
     }
     const { cidrMode, checksSuperuserCidrs } = this.#deps.settings
-    const outside = cidrMode === "OFF" ? null : cidrRefusal(metadata.current().roles, name, remote, checksSuperuserCidrs)
+    const outside =
+      cidrMode === "OFF" ? null : cidrRefusal(metadata.current().roles, name, remote, checksSuperuserCidrs)
     const isKeptOut = outside !== null && cidrMode === "ENFORCE"
-    audit?.("AUTH", { role: name, remote, keyspace: null }, role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE")
+    audit?.(
+      "AUTH",
+      { role: name, remote, keyspace: null },
+      role.canLogin && !isKeptOut ? "LOGIN SUCCESSFUL" : "LOGIN FAILURE",
+    )
     if (!role.canLogin) throw refused(`${name} is not permitted to log in`)
     if (isKeptOut) throw outside
     if (outside !== null) log.warn(`Role ${JSON.stringify(name)} accessed from unauthorized IP ${addressOf(remote)}`)
@@ -81,7 +93,8 @@ export class Logins implements Authenticator {
 
   async #isRight(name: string, password: string, saltedHash: string | null, address: string): Promise<boolean> {
     if (!this.#throttle.isSuspect(address, name) && this.#isRemembered(password, saltedHash)) return true
-    const check = async (): Promise<boolean> => this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash)
+    const check = async (): Promise<boolean> =>
+      this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash)
     // Names that are made up count as one.
     return this.#throttle.attempt(address, saltedHash === null ? "" : name, check)
   }
@@ -137,13 +150,24 @@ export class Logins implements Authenticator {
       const refusal = passwordRefusal(password)
       if (refusal !== null) throw new Error(`CASSANDRA_SUPERUSER_PASSWORD: ${refusal}`)
       saltedHash ??= await this.hashPassword(password)
-      const first = { name: SUPERUSER, canLogin: true, isSuperuser: true, saltedHash, memberOf: [], grants: [], dataCenters: null }
+      const first = {
+        name: SUPERUSER,
+        canLogin: true,
+        isSuperuser: true,
+        saltedHash,
+        memberOf: [],
+        grants: [],
+        dataCenters: null,
+      }
       const key = mayCreatePagingKey(metadata) ? { pagingKey: newPagingKey(random, 0) } : {}
       const next = { ...withRole(roles, first), ...key }
       try {
         await metadata.propose({ kind: "roles", expected: rolesEpoch, patch: rolesPatch(roles, next) })
         log.info(`Created default superuser role '${SUPERUSER}'`)
-        if (given === null) log.warn(`Its password is ${password} - it is said only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`)
+        if (given === null)
+          log.warn(
+            `Its password is ${password} - it is said only here. Change it: ALTER ROLE ${SUPERUSER} WITH PASSWORD = '...'`,
+          )
         return
       } catch (error) {
         // Another node was faster, or there is no majority yet.

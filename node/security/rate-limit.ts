@@ -13,8 +13,10 @@ export function rateLimited(handler: RequestHandler, perSecond: number, clock: C
     tokens = Math.min(perSecond, tokens + ((nowMs - filledMs) * perSecond) / 1000)
     filledMs = nowMs
     if (tokens < 1) {
-      throw new OverloadedError(`Request breached global limit of ${perSecond} requests/second. `
-        + "Server is currently in an overloaded state and cannot accept more requests.")
+      throw new OverloadedError(
+        `Request breached global limit of ${perSecond} requests/second. ` +
+          "Server is currently in an overloaded state and cannot accept more requests.",
+      )
     }
     tokens--
     return handler

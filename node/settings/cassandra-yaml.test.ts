@@ -14,7 +14,8 @@ function read(text: string): YamlWords {
 }
 
 test("settings become words of the command line, with their units", () => {
-  expect(read(`
+  expect(
+    read(`
 cluster_name: 'Test Cluster'
 num_tokens: 4
 listen_address: localhost
@@ -30,22 +31,48 @@ commitlog_segment_size: 32MiB
 compaction_throughput: 64MiB/s
 read_request_timeout: 5000ms
 auto_snapshot: false
-`)).toEqual({
+`),
+  ).toEqual({
     words: [
-      "--cluster-name", "Test Cluster", "--tokens", "4", "--address", "127.0.0.1", "--native-address", "0.0.0.0", "--seeds", "10.0.0.1:7000,10.0.0.2", "--data", "/var/lib/cassandra",
-      "--commitlog-sync-period", "10000", "--commitlog-segment-size", "32", "--compaction-throughput", "64", "--read-timeout", "5000", "--no-auto-snapshot",
+      "--cluster-name",
+      "Test Cluster",
+      "--tokens",
+      "4",
+      "--address",
+      "127.0.0.1",
+      "--native-address",
+      "0.0.0.0",
+      "--seeds",
+      "10.0.0.1:7000,10.0.0.2",
+      "--data",
+      "/var/lib/cassandra",
+      "--commitlog-sync-period",
+      "10000",
+      "--commitlog-segment-size",
+      "32",
+      "--compaction-throughput",
+      "64",
+      "--read-timeout",
+      "5000",
+      "--no-auto-snapshot",
     ],
     ignored: [],
   })
 })
 
 test("classes are named with and without parameters", () => {
-  expect(read("authenticator:\n  class_name: PasswordAuthenticator\nauthorizer: CassandraAuthorizer\n").words).toEqual(["--authenticator", "PasswordAuthenticator", "--authorizer", "CassandraAuthorizer"])
+  expect(read("authenticator:\n  class_name: PasswordAuthenticator\nauthorizer: CassandraAuthorizer\n").words).toEqual([
+    "--authenticator",
+    "PasswordAuthenticator",
+    "--authorizer",
+    "CassandraAuthorizer",
+  ])
   expect(() => read("authenticator: [1]")).toThrow("authenticator must name a class")
 })
 
 test("what the file asks for in security is turned on", () => {
-  expect(read(`
+  expect(
+    read(`
 client_encryption_options: { enabled: true, keystore: node.pem }
 server_encryption_options: { internode_encryption: none, keystore: conf/.keystore }
 audit_logging_options: { enabled: true, excluded_categories: "QUERY, DML" }
@@ -53,24 +80,41 @@ cidr_authorizer: { class_name: CassandraCIDRAuthorizer, parameters: { cidr_autho
 native_transport_max_concurrent_connections: -1
 native_transport_idle_timeout: 1m
 native_transport_max_requests_per_second: 10
-`)).toEqual({
+`),
+  ).toEqual({
     words: [
-      "--client-encryption-options", '{"enabled":true,"keystore":"node.pem"}', "--audit-log", "AUTH,DCL,DDL,OTHER",
-      "--cidr-authorizer", "CassandraCIDRAuthorizer", "--cidr-authorizer-mode", "ENFORCE", "--native-transport-idle-timeout", "60000",
+      "--client-encryption-options",
+      '{"enabled":true,"keystore":"node.pem"}',
+      "--audit-log",
+      "AUTH,DCL,DDL,OTHER",
+      "--cidr-authorizer",
+      "CassandraCIDRAuthorizer",
+      "--cidr-authorizer-mode",
+      "ENFORCE",
+      "--native-transport-idle-timeout",
+      "60000",
     ],
     ignored: [],
   })
 })
 
 test("names of before 4.1 have their unit in them", () => {
-  expect(read("read_request_timeout_in_ms: 7000\ncommitlog_segment_size_in_mb: 16\ncompaction_throughput_mb_per_sec: 16")).toEqual({
-    words: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"], ignored: [],
+  expect(
+    read("read_request_timeout_in_ms: 7000\ncommitlog_segment_size_in_mb: 16\ncompaction_throughput_mb_per_sec: 16"),
+  ).toEqual({
+    words: ["--read-timeout", "7000", "--commitlog-segment-size", "16", "--compaction-throughput", "16"],
+    ignored: [],
   })
 })
 
 test("what is so anyway is silent; what changes nothing is named", () => {
-  expect(read("partitioner: org.apache.cassandra.dht.Murmur3Partitioner\nmaterialized_views_enabled: false\nkey_cache_size:\nfrobnicate: 3\nauto_snapshot: true\n")).toEqual({
-    words: [], ignored: ["materialized_views_enabled", "frobnicate"],
+  expect(
+    read(
+      "partitioner: org.apache.cassandra.dht.Murmur3Partitioner\nmaterialized_views_enabled: false\nkey_cache_size:\nfrobnicate: 3\nauto_snapshot: true\n",
+    ),
+  ).toEqual({
+    words: [],
+    ignored: ["materialized_views_enabled", "frobnicate"],
   })
   expect(read("")).toEqual({ words: [], ignored: [] })
 })

@@ -34,12 +34,19 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   seed_provider: (value) => {
     const seeds = (value as { parameters?: { seeds?: unknown }[] }[] | null)?.[0]?.parameters?.[0]?.seeds
     if (typeof seeds !== "string") throw new Error("seed_provider has no seeds")
-    return ["--seeds", seeds.split(",").map((seed) => seed.trim()).join(",")]
+    return [
+      "--seeds",
+      seeds
+        .split(",")
+        .map((seed) => seed.trim())
+        .join(","),
+    ]
   },
   // Everything that a node keeps is below one directory, which Cassandra's files name as the parent of `data`.
   data_file_directories: (value) => {
     const [first, second] = Array.isArray(value) ? (value as unknown[]) : []
-    if (typeof first !== "string" || second !== undefined) throw new Error("data_file_directories must name one directory")
+    if (typeof first !== "string" || second !== undefined)
+      throw new Error("data_file_directories must name one directory")
     return ["--data", first.replace(/\/data\/?$/, "")]
   },
   commitlog_sync: text("--commitlog-sync"),
@@ -52,7 +59,8 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   disk_failure_policy: text("--disk-failure-policy"),
   file_cache_size: mebibytes("--file-cache-size"),
   concurrent_compactors: text("--concurrent-compactors"),
-  compaction_throughput: (value, setting) => mebibytes("--compaction-throughput")(String(value).replace(/\/s$/, ""), setting),
+  compaction_throughput: (value, setting) =>
+    mebibytes("--compaction-throughput")(String(value).replace(/\/s$/, ""), setting),
   max_hint_window: duration("--max-hint-window"),
   max_hints_size_per_host: mebibytes("--max-hints-size-per-host"),
   max_view_backlog_size: mebibytes("--max-view-backlog-size"),
@@ -70,28 +78,44 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   authorizer: className("--authorizer"),
   network_authorizer: className("--network-authorizer"),
   cidr_authorizer: (value, setting) => {
-    const { cidr_authorizer_mode: mode = "MONITOR", cidr_checks_for_superusers: forAll } = ((value as Section)["parameters"] ?? {}) as Section
+    const { cidr_authorizer_mode: mode = "MONITOR", cidr_checks_for_superusers: forAll } = ((value as Section)[
+      "parameters"
+    ] ?? {}) as Section
     const superusers = String(forAll) === "true" ? ["--cidr-checks-for-superusers"] : []
-    return [...(className("--cidr-authorizer")(value, setting) ?? []), "--cidr-authorizer-mode", String(mode), ...superusers]
+    return [
+      ...(className("--cidr-authorizer")(value, setting) ?? []),
+      "--cidr-authorizer-mode",
+      String(mode),
+      ...superusers,
+    ]
   },
-  client_encryption_options: (value) => ((value as Section)["enabled"] === false ? null : ["--client-encryption-options", JSON.stringify(value)]),
+  client_encryption_options: (value) =>
+    (value as Section)["enabled"] === false ? null : ["--client-encryption-options", JSON.stringify(value)],
   server_encryption_options: (value) => {
     const { legacy_ssl_storage_port_enabled: _, ...options } = value as Section
     return options["internode_encryption"] === "none" ? null : ["--server-encryption-options", JSON.stringify(options)]
   },
   audit_logging_options: (value) => {
     const { enabled, included_categories: included, excluded_categories: excluded } = value as Section
-    return enabled === true ? ["--audit-log", chosenCategories(String(included ?? ""), String(excluded ?? "")).join(",")] : null
+    return enabled === true
+      ? ["--audit-log", chosenCategories(String(included ?? ""), String(excluded ?? "")).join(",")]
+      : null
   },
   native_transport_max_concurrent_connections: limit(text("--native-transport-max-concurrent-connections")),
-  native_transport_max_concurrent_connections_per_ip: limit(text("--native-transport-max-concurrent-connections-per-ip")),
+  native_transport_max_concurrent_connections_per_ip: limit(
+    text("--native-transport-max-concurrent-connections-per-ip"),
+  ),
   native_transport_max_request_data_in_flight: mebibytes("--native-transport-max-request-data-in-flight"),
   native_transport_max_frame_size: mebibytes("--native-transport-max-frame-size"),
   native_transport_idle_timeout: limit(duration("--native-transport-idle-timeout")),
   native_transport_rate_limiting_enabled: flag({}),
   native_transport_max_requests_per_second: (value, _, file) =>
-    file?.["native_transport_rate_limiting_enabled"] === true ? ["--native-transport-max-requests-per-second", String(value)] : null,
-  ...Object.fromEntries(GUARDRAIL_SETTINGS.map((name) => [name, (value: unknown) => ["--guardrail", `${name}=${String(value)}`]])),
+    file?.["native_transport_rate_limiting_enabled"] === true
+      ? ["--native-transport-max-requests-per-second", String(value)]
+      : null,
+  ...Object.fromEntries(
+    GUARDRAIL_SETTINGS.map((name) => [name, (value: unknown) => ["--guardrail", `${name}=${String(value)}`]]),
+  ),
   read_request_timeout: duration("--read-timeout"),
   range_request_timeout: duration("--range-timeout"),
   write_request_timeout: duration("--write-timeout"),
@@ -100,12 +124,23 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
 
 /** Settings that this value of theirs describes: everything is so anyway. */
 const ALWAYS: Readonly<Record<string, readonly unknown[]>> = {
-  partitioner: ["org.apache.cassandra.dht.Murmur3Partitioner", "Murmur3Partitioner"], endpoint_snitch: ["SimpleSnitch", "GossipingPropertyFileSnitch"],
-  start_native_transport: [true], hinted_handoff_enabled: [true], materialized_views_enabled: [true], sasi_indexes_enabled: [true], auto_bootstrap: [true],
+  partitioner: ["org.apache.cassandra.dht.Murmur3Partitioner", "Murmur3Partitioner"],
+  endpoint_snitch: ["SimpleSnitch", "GossipingPropertyFileSnitch"],
+  start_native_transport: [true],
+  hinted_handoff_enabled: [true],
+  materialized_views_enabled: [true],
+  sasi_indexes_enabled: [true],
+  auto_bootstrap: [true],
 }
 
 /** Names of before Cassandra 4.1, which had the unit in them. */
-const OLD_UNITS: Readonly<Record<string, string>> = { _in_ms: "ms", _in_mb: "MiB", _mb: "MiB", _in_kb: "KiB", _mb_per_sec: "MiB/s" }
+const OLD_UNITS: Readonly<Record<string, string>> = {
+  _in_ms: "ms",
+  _in_mb: "MiB",
+  _mb: "MiB",
+  _in_kb: "KiB",
+  _mb_per_sec: "MiB/s",
+}
 
 /** Throws an Error with the name of the file and of the setting. */
 export function readCassandraYaml(path: string): YamlWords {
@@ -115,7 +150,8 @@ export function readCassandraYaml(path: string): YamlWords {
   } catch (error) {
     throw new Error(`${path}: ${(error as Error).message}`)
   }
-  if (settings !== null && (typeof settings !== "object" || Array.isArray(settings))) throw new Error(`${path}: expected names and values`)
+  if (settings !== null && (typeof settings !== "object" || Array.isArray(settings)))
+    throw new Error(`${path}: expected names and values`)
   const words: string[] = []
   const ignored: string[] = []
   for (const [given, value] of Object.entries(settings ?? {})) {
@@ -135,8 +171,12 @@ export function readCassandraYaml(path: string): YamlWords {
 
 function modern(given: string, value: unknown): readonly [string, unknown] {
   if (SETTINGS[given] !== undefined) return [given, value]
-  const suffix = Object.keys(OLD_UNITS).find((each) => given.endsWith(each) && SETTINGS[given.slice(0, -each.length)] !== undefined)
-  return suffix === undefined ? [given, value] : [given.slice(0, -suffix.length), `${String(value)}${OLD_UNITS[suffix] as string}`]
+  const suffix = Object.keys(OLD_UNITS).find(
+    (each) => given.endsWith(each) && SETTINGS[given.slice(0, -each.length)] !== undefined,
+  )
+  return suffix === undefined
+    ? [given, value]
+    : [given.slice(0, -suffix.length), `${String(value)}${OLD_UNITS[suffix] as string}`]
 }
 
 /** dc= and rack= of the file that GossipingPropertyFileSnitch reads. */
@@ -145,7 +185,10 @@ function placeWords(path: string): string[] {
   const text = readFileSync(path, "utf8")
   const value = (name: string): string | undefined => new RegExp(`^\\s*${name}\\s*=\\s*(\\S+)`, "m").exec(text)?.[1]
   const [dataCenter, rack] = [value("dc"), value("rack")]
-  return [...(dataCenter === undefined ? [] : ["--data-center", dataCenter]), ...(rack === undefined ? [] : ["--rack", rack])]
+  return [
+    ...(dataCenter === undefined ? [] : ["--data-center", dataCenter]),
+    ...(rack === undefined ? [] : ["--rack", rack]),
+  ]
 }
 
 function text(option: string): Convert {

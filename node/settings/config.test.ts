@@ -10,5 +10,8 @@ test.each([
   [8192, 128, 128],
   [65536, 256, 128],
 ])("a node that may have %i MiB", (memory, memtables, cache) => {
-  expect([memtableSpaceFor(memory * 2 ** 20) / 2 ** 20, fileCacheSizeFor(memory * 2 ** 20) / 2 ** 20]).toEqual([memtables, cache])
+  expect([memtableSpaceFor(memory * 2 ** 20) / 2 ** 20, fileCacheSizeFor(memory * 2 ** 20) / 2 ** 20]).toEqual([
+    memtables,
+    cache,
+  ])
 })

@@ -105,7 +105,10 @@ const MEBIBYTE = 1024 * 1024
  */
 export function memtableSpaceFor(memoryBytes: number): number {
   const mebibytes = Math.floor(memoryBytes / MEBIBYTE)
-  return Math.max(1, Math.min(256, Math.max(Math.floor(mebibytes / 64), Math.min(64, Math.floor(mebibytes / 16))))) * MEBIBYTE
+  return (
+    Math.max(1, Math.min(256, Math.max(Math.floor(mebibytes / 64), Math.min(64, Math.floor(mebibytes / 16))))) *
+    MEBIBYTE
+  )
 }
 
 export const DEFAULTS = {
@@ -134,16 +137,27 @@ export function parseEndpoint(text: string, defaultPort: number): { address: str
 export function settingRows(config: NodeConfig): [string, string][] {
   const { userDefinedFunctions: functions = DEFAULT_SCRIPT_LIMITS, timeouts = DEFAULT_TIMEOUTS } = config
   return [
-    ["belvedere_version", ownVersion()], ["cluster_name", config.clusterName], ["listen_address", config.address], ["storage_port", String(config.listenPort)],
-    ["rpc_address", config.nativeAddress ?? config.address], ["native_transport_port", String(config.nativePort)], ["num_tokens", String(config.tokensPerNode)],
-    ["read_request_timeout", `${timeouts.readMs}ms`], ["range_request_timeout", `${timeouts.rangeMs}ms`], ["write_request_timeout", `${timeouts.writeMs}ms`],
+    ["belvedere_version", ownVersion()],
+    ["cluster_name", config.clusterName],
+    ["listen_address", config.address],
+    ["storage_port", String(config.listenPort)],
+    ["rpc_address", config.nativeAddress ?? config.address],
+    ["native_transport_port", String(config.nativePort)],
+    ["num_tokens", String(config.tokensPerNode)],
+    ["read_request_timeout", `${timeouts.readMs}ms`],
+    ["range_request_timeout", `${timeouts.rangeMs}ms`],
+    ["write_request_timeout", `${timeouts.writeMs}ms`],
     ["join_ring", String(config.joinRing !== false)],
     ["slow_query_log_timeout", `${config.slowQueryMs ?? DEFAULT_SLOW_QUERY_MS}ms`],
     ...Object.entries(config.guardrails ?? {}).map(([name, value]): [string, string] => [name, String(value)]),
-    ...securitySettingRows(config.security ?? OPEN), ...storageSettingRows(config.storage),
-    ["memtable_heap_space", `${config.memtableSpaceBytes / 1048576}MiB`], ["auto_snapshot", String(config.autoSnapshot)], ["materialized_views_enabled", "true"],
+    ...securitySettingRows(config.security ?? OPEN),
+    ...storageSettingRows(config.storage),
+    ["memtable_heap_space", `${config.memtableSpaceBytes / 1048576}MiB`],
+    ["auto_snapshot", String(config.autoSnapshot)],
+    ["materialized_views_enabled", "true"],
     ["materialized_view_extensions_enabled", String(config.hasViewExtensions !== false)],
     ["dynamic_data_masking_enabled", String(config.hasColumnMasks === true)],
-    ["user_defined_functions_enabled", String(functions !== null)], ["user_defined_functions_fail_timeout", `${(functions ?? DEFAULT_SCRIPT_LIMITS).failTimeoutMs}ms`],
+    ["user_defined_functions_enabled", String(functions !== null)],
+    ["user_defined_functions_fail_timeout", `${(functions ?? DEFAULT_SCRIPT_LIMITS).failTimeoutMs}ms`],
   ]
 }

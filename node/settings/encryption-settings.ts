@@ -18,30 +18,57 @@ export interface EncryptionSettings {
 
 /** The last three say nothing here: the files tell their own type, and a PEM truststore has no password. */
 const COMMON = [
-  "enabled", "keystore", "keystore_password", "truststore", "require_client_auth", "protocol", "cipher_suites",
-  "store_type", "ssl_context_factory", "truststore_password",
+  "enabled",
+  "keystore",
+  "keystore_password",
+  "truststore",
+  "require_client_auth",
+  "protocol",
+  "cipher_suites",
+  "store_type",
+  "ssl_context_factory",
+  "truststore_password",
 ]
-const KNOWN = { client: [...COMMON, "optional"], server: [...COMMON, "internode_encryption", "require_endpoint_verification"] }
+const KNOWN = {
+  client: [...COMMON, "optional"],
+  server: [...COMMON, "internode_encryption", "require_endpoint_verification"],
+}
 
 /** Null: not enabled. Throws an Error that says which setting is wrong. */
 export function encryptionSettings(side: "client" | "server", text: string | undefined): EncryptionSettings | null {
   if (text === undefined) return null
   const name = `${side}_encryption_options`
   const given = parseYaml(text)
-  if (typeof given !== "object" || given === null || Array.isArray(given)) throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
+  if (typeof given !== "object" || given === null || Array.isArray(given))
+    throw new Error(`${name}: expected settings, as in {enabled: true, keystore: node.pem}`)
   const options = given as Readonly<Record<string, unknown>>
   const unknown = Object.keys(options).filter((key) => !KNOWN[side].includes(key))
-  if (unknown.length > 0) throw new Error(`${name}: there is no ${unknown.join(", ")}; there are ${KNOWN[side].join(", ")}`)
+  if (unknown.length > 0)
+    throw new Error(`${name}: there is no ${unknown.join(", ")}; there are ${KNOWN[side].join(", ")}`)
   if (!isEnabled(side, name, options)) return null
-  const { keystore, keystore_password: password, truststore, require_client_auth: auth = side === "server", protocol } = options
+  const {
+    keystore,
+    keystore_password: password,
+    truststore,
+    require_client_auth: auth = side === "server",
+    protocol,
+  } = options
   if (typeof keystore !== "string") throw new Error(`${name}: keystore is missing`)
-  if (typeof auth !== "boolean" && auth !== "optional") throw new Error(`${name}: require_client_auth is true, false or optional`)
-  if (auth !== false && typeof truststore !== "string") throw new Error(`${name}: certificates can only be checked with a truststore`)
-  if (protocol !== undefined && protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3") throw new Error(`${name}: protocol is TLS, TLSv1.2 or TLSv1.3`)
+  if (typeof auth !== "boolean" && auth !== "optional")
+    throw new Error(`${name}: require_client_auth is true, false or optional`)
+  if (auth !== false && typeof truststore !== "string")
+    throw new Error(`${name}: certificates can only be checked with a truststore`)
+  if (protocol !== undefined && protocol !== "TLS" && protocol !== "TLSv1.2" && protocol !== "TLSv1.3")
+    throw new Error(`${name}: protocol is TLS, TLSv1.2 or TLSv1.3`)
   return {
     files: {
-      keystore, ...(password === undefined ? {} : { keystorePassword: String(password) }), ...(typeof truststore === "string" ? { truststore } : {}),
-      ...(protocol === "TLSv1.3" ? { minVersion: protocol } : {}), ...(options["cipher_suites"] === undefined ? {} : { ciphers: ([] as unknown[]).concat(options["cipher_suites"]).join(":") }),
+      keystore,
+      ...(password === undefined ? {} : { keystorePassword: String(password) }),
+      ...(typeof truststore === "string" ? { truststore } : {}),
+      ...(protocol === "TLSv1.3" ? { minVersion: protocol } : {}),
+      ...(options["cipher_suites"] === undefined
+        ? {}
+        : { ciphers: ([] as unknown[]).concat(options["cipher_suites"]).join(":") }),
     },
     isOptional: isTrue(name, options, "optional"),
     clientCertificates: auth === true ? "required" : auth === false ? "none" : "optional",
@@ -52,7 +79,8 @@ export function encryptionSettings(side: "client" | "server", text: string | und
 function isEnabled(side: "client" | "server", name: string, options: Readonly<Record<string, unknown>>): boolean {
   if (side === "client") return isTrue(name, options, "enabled")
   const { internode_encryption: wanted = "none" } = options
-  if (wanted !== "all" && wanted !== "none") throw new Error(`${name}: internode_encryption is all or none; between some nodes only is not possible`)
+  if (wanted !== "all" && wanted !== "none")
+    throw new Error(`${name}: internode_encryption is all or none; between some nodes only is not possible`)
   return wanted === "all"
 }
 

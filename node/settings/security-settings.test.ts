@@ -8,7 +8,8 @@ import { securitySettings } from "./security-settings.ts"
 const WORDS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
 
 test("the superuser's password is the environment's, Cassandra's when asked for, else made up", () => {
-  const passwordOf = (words: object, environment: NodeJS.ProcessEnv): string | null => securitySettings({ ...WORDS, ...words }, environment).superuserPassword
+  const passwordOf = (words: object, environment: NodeJS.ProcessEnv): string | null =>
+    securitySettings({ ...WORDS, ...words }, environment).superuserPassword
   expect(passwordOf({}, {})).toBeNull()
   expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "" })).toBeNull()
   expect(passwordOf({}, { CASSANDRA_SUPERUSER_PASSWORD: "mine" })).toBe("mine")
@@ -16,22 +17,41 @@ test("the superuser's password is the environment's, Cassandra's when asked for,
 })
 
 test("permissions need logins", () => {
-  expect(() => securitySettings({ ...WORDS, authorizer: "CassandraAuthorizer" }, {})).toThrow("AllowAllAuthenticator can't be used with CassandraAuthorizer")
+  expect(() => securitySettings({ ...WORDS, authorizer: "CassandraAuthorizer" }, {})).toThrow(
+    "AllowAllAuthenticator can't be used with CassandraAuthorizer",
+  )
 })
 
 test("encryption options are cassandra.yaml's", () => {
   expect(encryptionSettings("client", "{enabled: false, keystore: x}")).toBeNull()
-  expect(encryptionSettings("client", "{enabled: true, optional: true, keystore: n.p12, keystore_password: 123, truststore: ca.pem, require_client_auth: optional, protocol: TLSv1.3}")).toEqual({
-    files: { keystore: "n.p12", keystorePassword: "123", truststore: "ca.pem", minVersion: "TLSv1.3" }, isOptional: true, clientCertificates: "optional", verifiesEndpoint: false,
+  expect(
+    encryptionSettings(
+      "client",
+      "{enabled: true, optional: true, keystore: n.p12, keystore_password: 123, truststore: ca.pem, require_client_auth: optional, protocol: TLSv1.3}",
+    ),
+  ).toEqual({
+    files: { keystore: "n.p12", keystorePassword: "123", truststore: "ca.pem", minVersion: "TLSv1.3" },
+    isOptional: true,
+    clientCertificates: "optional",
+    verifiesEndpoint: false,
   })
-  expect(encryptionSettings("server", "{internode_encryption: all, keystore: n.pem, truststore: ca.pem, require_endpoint_verification: true}")).toMatchObject({ clientCertificates: "required", verifiesEndpoint: true })
+  expect(
+    encryptionSettings(
+      "server",
+      "{internode_encryption: all, keystore: n.pem, truststore: ca.pem, require_endpoint_verification: true}",
+    ),
+  ).toMatchObject({ clientCertificates: "required", verifiesEndpoint: true })
   expect(encryptionSettings("server", "{keystore: n.pem}")).toBeNull()
 })
 
 test.each([
-  ["client", "nothing", "expected settings"], ["client", "{enabled: true}", "keystore is missing"], ["client", "{enabled: yes please}", "enabled is true or false"],
-  ["client", "{enabled: true, key: n.pem}", "there is no key"], ["client", "{enabled: true, keystore: n.pem, require_client_auth: true}", "only be checked with a truststore"],
-  ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption is all or none"], ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
+  ["client", "nothing", "expected settings"],
+  ["client", "{enabled: true}", "keystore is missing"],
+  ["client", "{enabled: yes please}", "enabled is true or false"],
+  ["client", "{enabled: true, key: n.pem}", "there is no key"],
+  ["client", "{enabled: true, keystore: n.pem, require_client_auth: true}", "only be checked with a truststore"],
+  ["server", "{internode_encryption: dc, keystore: n.pem}", "internode_encryption is all or none"],
+  ["server", "{internode_encryption: all, keystore: n.pem}", "only be checked with a truststore"],
   ["client", "{enabled: true, keystore: n.pem, protocol: SSLv3}", "protocol is TLS"],
 ] as const)("%s %s: %s", (side, text, message) => {
   expect(() => encryptionSettings(side, text)).toThrow(message)

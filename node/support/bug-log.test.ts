@@ -6,7 +6,10 @@ import type { Log } from "./log.ts"
 test("a bug is logged with stack and statement, and counted; a flood of them is counted only", () => {
   const lines: string[] = []
   let nowMs = 5_000
-  const bugs = new BugLog({ error: (line: string) => void lines.push(line) } as Partial<Log> as Log, { monotonicMs: () => nowMs } as Partial<Clock> as Clock)
+  const bugs = new BugLog(
+    { error: (line: string) => void lines.push(line) } as Partial<Log> as Log,
+    { monotonicMs: () => nowMs } as Partial<Clock> as Clock,
+  )
   for (let count = 0; count < 25; count++) bugs.report(new TypeError("odd"), "SELECT 1")
   expect([bugs.count, lines.length]).toEqual([25, 10])
   expect(lines[0]).toMatch(/^Unexpected exception during request; SELECT 1: TypeError: odd\n +at .*bug-log\.test\.ts/)

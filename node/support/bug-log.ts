@@ -44,6 +44,8 @@ function reportOf(error: unknown): string {
 
 /** The message may quote a statement that holds a password. */
 function withoutMessage(error: unknown): string {
-  const frames = reportOf(error).split("\n").filter((line) => line.startsWith("    at "))
+  const frames = reportOf(error)
+    .split("\n")
+    .filter((line) => line.startsWith("    at "))
   return [`${error instanceof Error ? error.name : "Error"}: ${REDACTED}`, ...frames].join("\n")
 }

@@ -28,14 +28,24 @@ export class DataDirectoryError extends Error {
 }
 
 /** Reads or makes the identity, counts this start, and makes that durable. REQUIRES: the directory is locked. */
-export async function openIdentity(disk: Disk, directory: string, clusterName: string, random: Random, mayBeCopy = false): Promise<Identity> {
+export async function openIdentity(
+  disk: Disk,
+  directory: string,
+  clusterName: string,
+  random: Random,
+  mayBeCopy = false,
+): Promise<Identity> {
   const known = readStateFile(disk, `${directory}/${FILE}`) as Identity | null
   if (known !== null) {
     if (known.formatVersion > FORMAT_VERSION) {
-      throw new DataDirectoryError(`${directory} was written by a newer release (format ${known.formatVersion}; this one knows ${FORMAT_VERSION})`)
+      throw new DataDirectoryError(
+        `${directory} was written by a newer release (format ${known.formatVersion}; this one knows ${FORMAT_VERSION})`,
+      )
     }
     if (known.clusterName !== clusterName) {
-      throw new DataDirectoryError(`Saved cluster name ${known.clusterName} != configured name ${clusterName} in ${directory}`)
+      throw new DataDirectoryError(
+        `Saved cluster name ${known.clusterName} != configured name ${clusterName} in ${directory}`,
+      )
     }
   }
   const identity: Identity = {

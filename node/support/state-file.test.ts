@@ -8,7 +8,8 @@ import { decodeStateFile, encodeStateFile, makeDurableDirectory, readStateFile, 
 test("round trip, and every damaged byte and every cut is noticed", () => {
   const file = encodeStateFile({ epoch: 3, name: "ä" })
   expect(decodeStateFile(file)).toEqual({ epoch: 3, name: "ä" })
-  for (let size = 0; size < file.length; size++) expect(() => decodeStateFile(file.subarray(0, size))).toThrow(CorruptionError)
+  for (let size = 0; size < file.length; size++)
+    expect(() => decodeStateFile(file.subarray(0, size))).toThrow(CorruptionError)
   for (let at = 0; at < file.length; at++) {
     // The reserved field carries nothing.
     if (at === 6 || at === 7) continue

@@ -32,11 +32,15 @@ export function encodeStateFile(value: unknown): Buffer {
 
 /** Throws CorruptionError, also for a version that is newer than this program. */
 export function decodeStateFile(file: Buffer): unknown {
-  if (file.length < HEADER_SIZE || file.readUInt32BE(0) !== MAGIC) throw new CorruptionError("expected the header of a state file", 0)
-  if (file.readUInt16BE(4) !== VERSION) throw new CorruptionError(`expected state file version ${VERSION}, found ${file.readUInt16BE(4)}`, 4)
+  if (file.length < HEADER_SIZE || file.readUInt32BE(0) !== MAGIC)
+    throw new CorruptionError("expected the header of a state file", 0)
+  if (file.readUInt16BE(4) !== VERSION)
+    throw new CorruptionError(`expected state file version ${VERSION}, found ${file.readUInt16BE(4)}`, 4)
   const content = file.subarray(HEADER_SIZE, HEADER_SIZE + file.readUInt32BE(8))
-  if (content.length !== file.readUInt32BE(8) || file.length !== HEADER_SIZE + content.length) throw new CorruptionError("the state file is cut off or too long", 8)
-  if (crc32(content) !== file.readUInt32BE(12)) throw new CorruptionError("the state file's content does not match its CRC", 12)
+  if (content.length !== file.readUInt32BE(8) || file.length !== HEADER_SIZE + content.length)
+    throw new CorruptionError("the state file is cut off or too long", 8)
+  if (crc32(content) !== file.readUInt32BE(12))
+    throw new CorruptionError("the state file's content does not match its CRC", 12)
   return JSON.parse(content.toString("utf8"))
 }
 
@@ -92,8 +96,15 @@ export function syncDirectory(disk: Disk, directory: string): Promise<void> {
 }
 
 /** One such file, for whoever knows no disk. */
-export function stateFile(disk: Disk, directory: string, name: string): { read(): unknown; write(value: unknown): Promise<void> } {
-  return { read: () => readStateFile(disk, `${directory}/${name}`), write: (value) => writeStateFile(disk, directory, name, value) }
+export function stateFile(
+  disk: Disk,
+  directory: string,
+  name: string,
+): { read(): unknown; write(value: unknown): Promise<void> } {
+  return {
+    read: () => readStateFile(disk, `${directory}/${name}`),
+    write: (value) => writeStateFile(disk, directory, name, value),
+  }
 }
 
 /** Makes the directory and its name, and those of the directories above it, durable. */

@@ -36,7 +36,10 @@ export function loggedActivity(source: SystemSource): ActivityEntry[] {
 
 export function activityRows(source: SystemSource): SystemRow[] {
   return loggedActivity(source).map(({ sequence, startedAtMicros, durationMicros, values, viewUpdates, ...same }) => ({
-    ...same, sequence: BigInt(sequence), started_at: BigInt(Math.floor(startedAtMicros / 1000)), bound_values: values,
+    ...same,
+    sequence: BigInt(sequence),
+    started_at: BigInt(Math.floor(startedAtMicros / 1000)),
+    bound_values: values,
     duration_micros: durationMicros === null ? null : BigInt(durationMicros),
     view_updates: viewUpdates.map(({ view, node }) => `${view} on ${node}`),
   }))
@@ -60,13 +63,22 @@ export function diskUsageRows(source: SystemSource, keyspaces: readonly Keyspace
 
 export function sstableTasksRows(source: SystemSource, keyspaces: readonly KeyspaceSchema[]): SystemRow[] {
   const rows: SystemRow[] = []
-  const tables = new Map(keyspaces.flatMap((keyspace) => [...keyspace.tables.values()].map((table) => [table.id, table] as const)))
+  const tables = new Map(
+    keyspaces.flatMap((keyspace) => [...keyspace.tables.values()].map((table) => [table.id, table] as const)),
+  )
   for (const { id, table: tableId, totalBytes, doneBytes, inputs, startedAtMicros } of source.compactions()) {
     const table = tables.get(tableId)
     if (table === undefined) continue
     rows.push({
-      keyspace_name: table.keyspace, table_name: table.name, task_id: taskUuid(id, startedAtMicros), kind: "compaction", unit: "bytes",
-      progress: BigInt(doneBytes), total: BigInt(totalBytes), completion_ratio: totalBytes === 0 ? 1 : doneBytes / totalBytes, sstables: inputs,
+      keyspace_name: table.keyspace,
+      table_name: table.name,
+      task_id: taskUuid(id, startedAtMicros),
+      kind: "compaction",
+      unit: "bytes",
+      progress: BigInt(doneBytes),
+      total: BigInt(totalBytes),
+      completion_ratio: totalBytes === 0 ? 1 : doneBytes / totalBytes,
+      sstables: inputs,
     })
   }
   return rows

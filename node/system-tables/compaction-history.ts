@@ -23,7 +23,7 @@ export function taskUuid(id: string, startedAtMicros: number): string {
   const steps = (BigInt(startedAtMicros) * 10n + GREGORIAN_TO_UNIX_STEPS).toString(16).padStart(15, "0")
   // The variant, and the multicast bit: the node number is no network card's.
   const sequence = ((Number.parseInt(id.slice(0, 4), 16) & 0x3fff) | 0x8000).toString(16)
-  const node = ((Number.parseInt(id.slice(4, 6), 16) | 1).toString(16)).padStart(2, "0") + id.slice(6, 16)
+  const node = (Number.parseInt(id.slice(4, 6), 16) | 1).toString(16).padStart(2, "0") + id.slice(6, 16)
   return `${steps.slice(7)}-${steps.slice(3, 7)}-1${steps.slice(0, 3)}-${sequence}-${node}`
 }
 
@@ -31,26 +31,49 @@ export function taskUuid(id: string, startedAtMicros: number): string {
 export function historyMutation(table: TableSchema, record: CompactionRecord, nowMicros: number): Buffer | null {
   if (record.keyspace === table.keyspace && record.table === table.name) return null
   const { defaultTimeToLive } = table.descriptor.options
-  const dying = { timestampHigh: highOf(nowMicros), timestampLow: lowOf(nowMicros), ttlSeconds: defaultTimeToLive, expiresAt: Math.floor(nowMicros / 1e6) + defaultTimeToLive }
+  const dying = {
+    timestampHigh: highOf(nowMicros),
+    timestampLow: lowOf(nowMicros),
+    ttlSeconds: defaultTimeToLive,
+    expiresAt: Math.floor(nowMicros / 1e6) + defaultTimeToLive,
+  }
   const cell = (name: string, path: Buffer | null, value: Buffer): Cell => {
     const column = table.regulars.find((other) => other.name === name)
     assert(column !== undefined, `compaction_history has a column ${name}`)
     return { column: column.id, path, kind: CELL_KIND.expiring, ...dying, value }
   }
   const values: Readonly<Record<string, CqlValue>> = {
-    keyspace_name: record.keyspace, columnfamily_name: record.table, compacted_at: BigInt(Math.floor(record.endedAtMicros / 1000)), bytes_in: BigInt(record.bytesIn), bytes_out: BigInt(record.bytesOut),
-    compaction_properties: new Map([["compaction_type", "Compaction"], ["reason", record.reason], ["strategy", record.strategy]]),
+    keyspace_name: record.keyspace,
+    columnfamily_name: record.table,
+    compacted_at: BigInt(Math.floor(record.endedAtMicros / 1000)),
+    bytes_in: BigInt(record.bytesIn),
+    bytes_out: BigInt(record.bytesOut),
+    compaction_properties: new Map([
+      ["compaction_type", "Compaction"],
+      ["reason", record.reason],
+      ["strategy", record.strategy],
+    ]),
   }
-  const cells = table.regulars.flatMap(({ name, type }) => (values[name] === undefined ? [] : [cell(name, null, encodeValue(type, values[name]))]))
+  const cells = table.regulars.flatMap(({ name, type }) =>
+    values[name] === undefined ? [] : [cell(name, null, encodeValue(type, values[name]))],
+  )
   for (const [index, partitions] of record.merged.entries()) {
-    if (partitions > 0) cells.push(cell("rows_merged", encodeValue(INT, index + 1), encodeValue(BIGINT, BigInt(partitions))))
+    if (partitions > 0)
+      cells.push(cell("rows_merged", encodeValue(INT, index + 1), encodeValue(BIGINT, BigInt(partitions))))
   }
-  const key = encodeValue((table.partitionKey[0] as TableSchema["partitionKey"][number]).type, taskUuid(record.id, record.startedAtMicros))
+  const key = encodeValue(
+    (table.partitionKey[0] as TableSchema["partitionKey"][number]).type,
+    taskUuid(record.id, record.startedAtMicros),
+  )
   const writer = new MutationWriter(512)
   writer.begin(key, 0, key.length)
   writer.beginUpdate(table.id)
   writer.row({
-    isStatic: false, clustering: NO_BYTES, marker: dying, deletion: null, complexDeletions: [],
+    isStatic: false,
+    clustering: NO_BYTES,
+    marker: dying,
+    deletion: null,
+    complexDeletions: [],
     cells: cells.toSorted((a, b) => a.column - b.column || Buffer.compare(a.path ?? NO_BYTES, b.path ?? NO_BYTES)),
   })
   writer.endUpdate()
@@ -62,28 +85,46 @@ export async function readHistory(store: LocalStore, schema: Schema, nowMicros: 
   const table = schema.table("system", "compaction_history") as TableSchema
   const entries: ReturnType<typeof entryOf>[] = []
   let id = ""
-  await store.read({
-    table, nowSeconds: Math.floor(nowMicros / 1e6), target: { kind: "range", range: FULL_RANGE },
-    slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
-  }, {
-    partition: (_, key) => void (id = formatUuid(Buffer.from(key))),
-    row: (bytes, from, to, live) => {
-      if (live) entries.push(entryOf(table, id, decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))).cells))
-      return true
+  await store.read(
+    {
+      table,
+      nowSeconds: Math.floor(nowMicros / 1e6),
+      target: { kind: "range", range: FULL_RANGE },
+      slices: null,
+      reversed: false,
+      limit: NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
     },
-    rangeTombstone: () => {}, partitionEnd: () => {},
-  })
+    {
+      partition: (_, key) => void (id = formatUuid(Buffer.from(key))),
+      row: (bytes, from, to, live) => {
+        if (live)
+          entries.push(entryOf(table, id, decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to)))).cells))
+        return true
+      },
+      rangeTombstone: () => {},
+      partitionEnd: () => {},
+    },
+  )
   return entries.sort((a, b) => b.compacted_at.localeCompare(a.compacted_at))
 }
 
 function entryOf(table: TableSchema, id: string, cells: readonly Cell[]) {
   const cellsOf = (name: string): Cell[] => cells.filter(({ column }) => table.columnById[column]?.name === name)
-  const numberOf = (bytes?: Uint8Array | null): number => (bytes ?? NO_BYTES).reduce((value, byte) => value * 256 + byte, 0)
+  const numberOf = (bytes?: Uint8Array | null): number =>
+    (bytes ?? NO_BYTES).reduce((value, byte) => value * 256 + byte, 0)
   const number = (name: string): number => numberOf(cellsOf(name)[0]?.value)
   const text = (name: string): string => Buffer.from(cellsOf(name)[0]?.value ?? NO_BYTES).toString()
   return {
-    id, keyspace_name: text("keyspace_name"), columnfamily_name: text("columnfamily_name"),
-    compacted_at: new Date(number("compacted_at")).toISOString().slice(0, -1), bytes_in: number("bytes_in"), bytes_out: number("bytes_out"),
-    rows_merged: `{${cellsOf("rows_merged").map(({ path, value }) => `${numberOf(path)}:${numberOf(value)}`).join(", ")}}`,
+    id,
+    keyspace_name: text("keyspace_name"),
+    columnfamily_name: text("columnfamily_name"),
+    compacted_at: new Date(number("compacted_at")).toISOString().slice(0, -1),
+    bytes_in: number("bytes_in"),
+    bytes_out: number("bytes_out"),
+    rows_merged: `{${cellsOf("rows_merged")
+      .map(({ path, value }) => `${numberOf(path)}:${numberOf(value)}`)
+      .join(", ")}}`,
   }
 }

@@ -8,11 +8,43 @@ import type { KeyspaceSchema, TableId, TableSchema } from "../../data/schema.ts"
 import { AUTH_ROWS } from "./auth-rows.ts"
 import { builtIndexesRows, storageAttachedIndexesRows } from "./index-rows.ts"
 import { activityRows, clientsRows, diskUsageRows, settingsRows, sstableTasksRows } from "./activity-rows.ts"
-import { builtViewsRows, gossipRows, localRows, peersRows, peersV2Rows, viewBuildStatusRows, viewBuildsInProgressRows } from "./node-rows.ts"
 import {
-  type SchemaRows, aggregatesRows, columnsRows, columnMasksRows, droppedColumnsRows, functionsRows, indexesRows, keyspacesRows, tablesRows, typesRows, viewsRows, virtualKeyspacesRows, virtualTablesRows,
+  builtViewsRows,
+  gossipRows,
+  localRows,
+  peersRows,
+  peersV2Rows,
+  viewBuildStatusRows,
+  viewBuildsInProgressRows,
+} from "./node-rows.ts"
+import {
+  type SchemaRows,
+  aggregatesRows,
+  columnsRows,
+  columnMasksRows,
+  droppedColumnsRows,
+  functionsRows,
+  indexesRows,
+  keyspacesRows,
+  tablesRows,
+  typesRows,
+  viewsRows,
+  virtualKeyspacesRows,
+  virtualTablesRows,
 } from "./schema-rows.ts"
-import { batchMetricsRows, cachesRows, cqlMetricsRows, maxSSTableDurationRows, maxSSTableSizeRows, pendingHintsRows, refusedHintsRows, slowQueriesRows, snapshotsRows, threadPoolsRows, viewUpdatesRows } from "./figures-rows.ts"
+import {
+  batchMetricsRows,
+  cachesRows,
+  cqlMetricsRows,
+  maxSSTableDurationRows,
+  maxSSTableSizeRows,
+  pendingHintsRows,
+  refusedHintsRows,
+  slowQueriesRows,
+  snapshotsRows,
+  threadPoolsRows,
+  viewUpdatesRows,
+} from "./figures-rows.ts"
 import { droppedMessagesRows, inboundRows, outboundRows } from "./internode-rows.ts"
 import { distributionRows, latencyRows } from "./latency-rows.ts"
 import { systemKeyspaces } from "./system-keyspaces.ts"
@@ -40,21 +72,29 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.coordinator_scan_latency": (source) => requestRows(source, OPERATION.scan),
   "system_views.coordinator_write_latency": (source) => requestRows(source, OPERATION.write),
   "system_views.cql_metrics": (source) => ofActivity(source, cqlMetricsRows),
-  "system_views.internode_inbound": (source) => ofActivity(source, (activity) => inboundRows(activity, source.snapshot())),
-  "system_views.internode_outbound": (source) => ofActivity(source, (activity) => outboundRows(activity, source.snapshot())),
+  "system_views.internode_inbound": (source) =>
+    ofActivity(source, (activity) => inboundRows(activity, source.snapshot())),
+  "system_views.internode_outbound": (source) =>
+    ofActivity(source, (activity) => outboundRows(activity, source.snapshot())),
   "system_views.local_read_latency": (source) => operationRows(source, OPERATION.read),
   "system_views.local_scan_latency": (source) => operationRows(source, OPERATION.scan),
   "system_views.local_write_latency": (source) => operationRows(source, OPERATION.write),
-  "system_views.max_sstable_duration": (source) => ofActivity(source, (activity) => maxSSTableDurationRows(activity, allKeyspaces(source))),
-  "system_views.max_sstable_size": (source) => ofActivity(source, (activity) => maxSSTableSizeRows(activity, allKeyspaces(source))),
+  "system_views.max_sstable_duration": (source) =>
+    ofActivity(source, (activity) => maxSSTableDurationRows(activity, allKeyspaces(source))),
+  "system_views.max_sstable_size": (source) =>
+    ofActivity(source, (activity) => maxSSTableSizeRows(activity, allKeyspaces(source))),
   "system_views.dropped_messages": (source) => ofActivity(source, droppedMessagesRows),
   "system_views.pending_hints": (source) => ofActivity(source, (activity) => pendingHintsRows(activity, source)),
   "system_views.refused_hints": (source) => ofActivity(source, (activity) => refusedHintsRows(activity, source)),
-  "system_views.rows_per_read": (source) => ofActivity(source, ({ local }) => distributionRows((table) => local.of(table)?.rows ?? null, allKeyspaces(source))),
+  "system_views.rows_per_read": (source) =>
+    ofActivity(source, ({ local }) => distributionRows((table) => local.of(table)?.rows ?? null, allKeyspaces(source))),
   "system_views.slow_queries": (source) => ofActivity(source, (activity) => slowQueriesRows(activity, source)),
   "system_views.snapshots": (source) => ofActivity(source, snapshotsRows),
   "system_views.thread_pools": (source) => ofActivity(source, threadPoolsRows),
-  "system_views.tombstones_per_read": (source) => ofActivity(source, ({ local }) => distributionRows((table) => local.of(table)?.tombstones ?? null, allKeyspaces(source))),
+  "system_views.tombstones_per_read": (source) =>
+    ofActivity(source, ({ local }) =>
+      distributionRows((table) => local.of(table)?.tombstones ?? null, allKeyspaces(source)),
+    ),
   "system_views.view_updates": (source) => ofActivity(source, (activity) => viewUpdatesRows(activity, source)),
   "system.IndexInfo": builtIndexesRows,
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
@@ -90,11 +130,15 @@ function ofActivity({ activity }: SystemSource, rows: (activity: NodeActivity) =
 }
 
 function requestRows(source: SystemSource, operation: Operation): SystemRow[] {
-  return ofActivity(source, ({ requests }) => latencyRows((table) => requests().of(table), operation, allKeyspaces(source)))
+  return ofActivity(source, ({ requests }) =>
+    latencyRows((table) => requests().of(table), operation, allKeyspaces(source)),
+  )
 }
 
 function operationRows(source: SystemSource, operation: Operation): SystemRow[] {
-  return ofActivity(source, ({ local }) => latencyRows((table) => local.of(table)?.latencies ?? null, operation, allKeyspaces(source)))
+  return ofActivity(source, ({ local }) =>
+    latencyRows((table) => local.of(table)?.latencies ?? null, operation, allKeyspaces(source)),
+  )
 }
 
 /** Every virtual table of `systemKeyspaces()` by id. */
@@ -122,9 +166,11 @@ function virtualTable(schema: TableSchema, source: SystemSource): VirtualTable {
 
 function rowsOf(name: string, source: SystemSource): VirtualRowsSource {
   const stored = STORED_SCHEMA_ROWS[name]
-  if (stored !== undefined) return schemaRows(source, (keyspaces) => stored(keyspaces.filter((keyspace) => !keyspace.virtual)))
+  if (stored !== undefined)
+    return schemaRows(source, (keyspaces) => stored(keyspaces.filter((keyspace) => !keyspace.virtual)))
   const virtual = VIRTUAL_SCHEMA_ROWS[name]
-  if (virtual !== undefined) return schemaRows(source, (keyspaces) => virtual(keyspaces.filter((keyspace) => keyspace.virtual)))
+  if (virtual !== undefined)
+    return schemaRows(source, (keyspaces) => virtual(keyspaces.filter((keyspace) => keyspace.virtual)))
   const auth = AUTH_ROWS[name]
   if (auth !== undefined) return { rows: () => auth(source.snapshot().roles), version: () => source.snapshot().roles }
   const rows = NODE_ROWS[name]

@@ -2,7 +2,21 @@
 import { COMPACTION_PACKAGE } from "../../cql/schema/compaction.ts"
 import type { TableDescriptor, TableOptions } from "../../data/schema.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
-import { BLOB, BOOLEAN, INET, INT, SMALLINT, TEXT, TIMESTAMP, TIMEUUID, UUID, frozenSet, map, set, tuple } from "./system-types.ts"
+import {
+  BLOB,
+  BOOLEAN,
+  INET,
+  INT,
+  SMALLINT,
+  TEXT,
+  TIMESTAMP,
+  TIMEUUID,
+  UUID,
+  frozenSet,
+  map,
+  set,
+  tuple,
+} from "./system-types.ts"
 
 const THIRTY_DAYS_SECONDS = 2_592_000
 const NINETY_DAYS_SECONDS = 7_776_000
@@ -11,7 +25,10 @@ const BY_DAY: Partial<TableOptions> = {
   comment: "Repair history",
   defaultTimeToLive: THIRTY_DAYS_SECONDS,
   compaction: {
-    class: COMPACTION_PACKAGE + "TimeWindowCompactionStrategy", compaction_window_size: "1", compaction_window_unit: "DAYS", max_threshold: "32",
+    class: COMPACTION_PACKAGE + "TimeWindowCompactionStrategy",
+    compaction_window_size: "1",
+    compaction_window_unit: "DAYS",
+    max_threshold: "32",
     min_threshold: "4",
   },
 }
@@ -32,8 +49,18 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
     partitionKey: { keyspace_name: TEXT, columnfamily_name: TEXT },
     clustering: { id: TIMEUUID },
     regular: {
-      parent_id: TIMEUUID, range_begin: TEXT, range_end: TEXT, coordinator: INET, coordinator_port: INT, participants: set(INET),
-      participants_v2: set(TEXT), exception_message: TEXT, exception_stacktrace: TEXT, status: TEXT, started_at: TIMESTAMP, finished_at: TIMESTAMP,
+      parent_id: TIMEUUID,
+      range_begin: TEXT,
+      range_end: TEXT,
+      coordinator: INET,
+      coordinator_port: INT,
+      participants: set(INET),
+      participants_v2: set(TEXT),
+      exception_message: TEXT,
+      exception_stacktrace: TEXT,
+      status: TEXT,
+      started_at: TIMESTAMP,
+      finished_at: TIMESTAMP,
     },
   },
   {
@@ -42,8 +69,15 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
     options: BY_DAY,
     partitionKey: { parent_id: TIMEUUID },
     regular: {
-      keyspace_name: TEXT, columnfamily_names: set(TEXT), started_at: TIMESTAMP, finished_at: TIMESTAMP, exception_message: TEXT,
-      exception_stacktrace: TEXT, requested_ranges: set(TEXT), successful_ranges: set(TEXT), options: map(TEXT, TEXT),
+      keyspace_name: TEXT,
+      columnfamily_names: set(TEXT),
+      started_at: TIMESTAMP,
+      finished_at: TIMESTAMP,
+      exception_message: TEXT,
+      exception_stacktrace: TEXT,
+      requested_ranges: set(TEXT),
+      successful_ranges: set(TEXT),
+      options: map(TEXT, TEXT),
     },
   },
   {
@@ -63,7 +97,13 @@ const TRACES: readonly SystemTableDefinition[] = [
     options: { comment: "tracing sessions" },
     partitionKey: { session_id: UUID },
     regular: {
-      command: TEXT, client: INET, coordinator: INET, coordinator_port: INT, duration: INT, parameters: map(TEXT, TEXT), request: TEXT,
+      command: TEXT,
+      client: INET,
+      coordinator: INET,
+      coordinator_port: INT,
+      duration: INT,
+      parameters: map(TEXT, TEXT),
+      request: TEXT,
       started_at: TIMESTAMP,
     },
   },
@@ -85,7 +125,13 @@ const AUTH: readonly SystemTableDefinition[] = [
     partitionKey: { role: TEXT },
     regular: { can_login: BOOLEAN, is_superuser: BOOLEAN, member_of: set(TEXT), salted_hash: TEXT },
   },
-  { id: 202, name: "role_members", options: { comment: "role memberships lookup table" }, partitionKey: { role: TEXT }, clustering: { member: TEXT } },
+  {
+    id: 202,
+    name: "role_members",
+    options: { comment: "role memberships lookup table" },
+    partitionKey: { role: TEXT },
+    clustering: { member: TEXT },
+  },
   {
     id: 203,
     name: "role_permissions",
@@ -131,8 +177,12 @@ const AUTH: readonly SystemTableDefinition[] = [
   },
 ]
 
-export const DISTRIBUTED_TABLES: readonly TableDescriptor[] = DISTRIBUTED.map((definition) => systemTable("system_distributed", definition))
-export const TRACES_TABLES: readonly TableDescriptor[] = TRACES.map((definition) => systemTable("system_traces", definition, { gcGraceSeconds: 0 }))
+export const DISTRIBUTED_TABLES: readonly TableDescriptor[] = DISTRIBUTED.map((definition) =>
+  systemTable("system_distributed", definition),
+)
+export const TRACES_TABLES: readonly TableDescriptor[] = TRACES.map((definition) =>
+  systemTable("system_traces", definition, { gcGraceSeconds: 0 }),
+)
 export const AUTH_TABLES: readonly TableDescriptor[] = AUTH.map((definition) =>
   systemTable("system_auth", definition, { gcGraceSeconds: NINETY_DAYS_SECONDS }),
 )

@@ -15,7 +15,12 @@ export function cachesRows({ storage }: NodeActivity): SystemRow[] {
 
 function cacheRow(name: string, { capacityBytes, bytes, entries, hits, requests }: CacheFigures): SystemRow {
   return {
-    name, capacity_bytes: BigInt(capacityBytes), entry_count: entries, hit_count: BigInt(hits), hit_ratio: hits / requests, request_count: BigInt(requests),
+    name,
+    capacity_bytes: BigInt(capacityBytes),
+    entry_count: entries,
+    hit_count: BigInt(hits),
+    hit_ratio: hits / requests,
+    request_count: BigInt(requests),
     size_bytes: BigInt(bytes),
   }
 }
@@ -24,8 +29,11 @@ export function cqlMetricsRows({ statements }: NodeActivity): SystemRow[] {
   const { preparedCount, preparedEvicted, preparedExecuted, regularExecuted } = statements()
   const executed = preparedExecuted + regularExecuted
   return Object.entries({
-    prepared_statements_count: preparedCount, prepared_statements_evicted: preparedEvicted, prepared_statements_executed: preparedExecuted,
-    prepared_statements_ratio: executed === 0 ? 0 : preparedExecuted / executed, regular_statements_executed: regularExecuted,
+    prepared_statements_count: preparedCount,
+    prepared_statements_evicted: preparedEvicted,
+    prepared_statements_executed: preparedExecuted,
+    prepared_statements_ratio: executed === 0 ? 0 : preparedExecuted / executed,
+    regular_statements_executed: regularExecuted,
   }).map(([name, value]) => ({ name, value }))
 }
 
@@ -33,7 +41,13 @@ export function cqlMetricsRows({ statements }: NodeActivity): SystemRow[] {
 export function batchMetricsRows({ batchSizes }: NodeActivity): SystemRow[] {
   return Object.entries(batchSizes()).map(([type, sizes]) => {
     const { max, median, percentile99, percentile999 } = sizes.distribution()
-    return { name: `partitions_per_${type.toLowerCase()}_batch`, max: BigInt(max), p50th: median, p99th: percentile99, p999th: percentile999 }
+    return {
+      name: `partitions_per_${type.toLowerCase()}_batch`,
+      max: BigInt(max),
+      p50th: median,
+      p99th: percentile99,
+      p999th: percentile999,
+    }
   })
 }
 
@@ -47,14 +61,25 @@ export function threadPoolsRows({ jobs }: NodeActivity): SystemRow[] {
 
 function poolRow(name: string, { active, limit, pending, completed }: PoolFigures): SystemRow {
   return {
-    name, active_tasks: active, active_tasks_limit: limit, blocked_tasks: 0n, blocked_tasks_all_time: 0n, completed_tasks: BigInt(completed), pending_tasks: pending,
+    name,
+    active_tasks: active,
+    active_tasks_limit: limit,
+    blocked_tasks: 0n,
+    blocked_tasks_all_time: 0n,
+    completed_tasks: BigInt(completed),
+    pending_tasks: pending,
   }
 }
 
 export function snapshotsRows({ storage }: NodeActivity): SystemRow[] {
   return storage.listSnapshots().map((info) => ({
-    name: info.name, keyspace_name: info.table.keyspace, table_name: info.table.name, created_at: BigInt(Math.floor(info.createdAtMicros / 1000)),
-    ephemeral: false, size_on_disk: BigInt(info.sstables.reduce((sum, { bytes }) => sum + bytes, 0)), true_size: BigInt(storage.trueSize(info)),
+    name: info.name,
+    keyspace_name: info.table.keyspace,
+    table_name: info.table.name,
+    created_at: BigInt(Math.floor(info.createdAtMicros / 1000)),
+    ephemeral: false,
+    size_on_disk: BigInt(info.sstables.reduce((sum, { bytes }) => sum + bytes, 0)),
+    true_size: BigInt(storage.trueSize(info)),
   }))
 }
 
@@ -64,8 +89,15 @@ export function pendingHintsRows({ hints }: NodeActivity, source: SystemSource):
     const peer = nodes.get(node)
     if (peer === undefined) return []
     return {
-      host_id: peer.hostId, address: peer.listenAddress, port: peer.listenPort, dc: peer.dataCenter, rack: peer.rack, files,
-      oldest: BigInt(Math.floor(oldestMicros / 1000)), newest: BigInt(Math.floor(newestMicros / 1000)), status: source.liveness.isAlive(node) ? "UP" : "DOWN",
+      host_id: peer.hostId,
+      address: peer.listenAddress,
+      port: peer.listenPort,
+      dc: peer.dataCenter,
+      rack: peer.rack,
+      files,
+      oldest: BigInt(Math.floor(oldestMicros / 1000)),
+      newest: BigInt(Math.floor(newestMicros / 1000)),
+      status: source.liveness.isAlive(node) ? "UP" : "DOWN",
     }
   })
 }
@@ -74,7 +106,9 @@ export function refusedHintsRows({ hints }: NodeActivity, source: SystemSource):
   const { nodes } = source.snapshot()
   return hints.refused().flatMap(({ node, count }) => {
     const peer = nodes.get(node)
-    return peer === undefined ? [] : [{ host_id: peer.hostId, address: peer.listenAddress, port: peer.listenPort, count: BigInt(count) }]
+    return peer === undefined
+      ? []
+      : [{ host_id: peer.hostId, address: peer.listenAddress, port: peer.listenPort, count: BigInt(count) }]
   })
 }
 
@@ -103,8 +137,12 @@ export function viewUpdatesRows({ views }: NodeActivity, source: SystemSource): 
       if (view.kind !== "view") continue
       const base = view.view === null ? null : schema.tableById(view.view.baseTable)
       rows.push({
-        keyspace_name: keyspace.name, view_name: view.name, base_table_name: base?.name ?? null, build_status: viewBuilds.get(view.id)?.get(source.self) ?? null,
-        pending_updates: BigInt(byView.get(view.id) ?? 0), pending_updates_of_all_views_in_log: BigInt(inLog),
+        keyspace_name: keyspace.name,
+        view_name: view.name,
+        base_table_name: base?.name ?? null,
+        build_status: viewBuilds.get(view.id)?.get(source.self) ?? null,
+        pending_updates: BigInt(byView.get(view.id) ?? 0),
+        pending_updates_of_all_views_in_log: BigInt(inLog),
       })
     }
   }
@@ -118,8 +156,15 @@ export function slowQueriesRows({ requests }: NodeActivity, source: SystemSource
     const table = schema.tableById(id)
     if (table === null) return []
     return {
-      keyspace_name: table.keyspace, table_name: table.name, timestamp: BigInt(Math.floor(atMicros / 1000)), query, times_reported: times, cross_node: false,
-      min_ms: BigInt(Math.round(minMs)), max_ms: BigInt(Math.round(maxMs)), avg_ms: BigInt(Math.round(sumMs / times)),
+      keyspace_name: table.keyspace,
+      table_name: table.name,
+      timestamp: BigInt(Math.floor(atMicros / 1000)),
+      query,
+      times_reported: times,
+      cross_node: false,
+      min_ms: BigInt(Math.round(minMs)),
+      max_ms: BigInt(Math.round(maxMs)),
+      avg_ms: BigInt(Math.round(sumMs / times)),
     }
   })
 }

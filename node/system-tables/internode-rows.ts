@@ -9,9 +9,16 @@ import type { NodeActivity } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
 
 const REQUEST_NAMES: Readonly<Record<number, string>> = {
-  [VERB.write]: "MUTATION_REQ", [VERB.read]: "READ_REQ", [VERB.hint]: "HINT_REQ", [VERB.readRepair]: "READ_REPAIR_REQ", [VERB.batchLog]: "BATCH_STORE_REQ",
-  [VERB.paxosCommit]: "PAXOS_COMMIT_REQ", [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ", [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
-  [VERB.counterWrite]: "COUNTER_MUTATION_REQ", [VERB.view]: "VIEW_REQ",
+  [VERB.write]: "MUTATION_REQ",
+  [VERB.read]: "READ_REQ",
+  [VERB.hint]: "HINT_REQ",
+  [VERB.readRepair]: "READ_REPAIR_REQ",
+  [VERB.batchLog]: "BATCH_STORE_REQ",
+  [VERB.paxosCommit]: "PAXOS_COMMIT_REQ",
+  [VERB.paxosPrepare]: "PAXOS_PREPARE_REQ",
+  [VERB.paxosPropose]: "PAXOS_PROPOSE_REQ",
+  [VERB.counterWrite]: "COUNTER_MUTATION_REQ",
+  [VERB.view]: "VIEW_REQ",
 }
 
 /** One for each kind of request that can wait. */
@@ -27,10 +34,21 @@ export function outboundRows({ network }: NodeActivity, snapshot: Snapshot): Sys
   return network.linkFigures().flatMap((link) => {
     const { outgoing } = link
     return peerRows(link, snapshot, {
-      active_connections: outgoing.isUp ? 1 : 0, connection_attempts: outgoing.attempts, successful_connection_attempts: outgoing.successes,
-      sent_count: outgoing.sentCount, sent_bytes: outgoing.sentBytes, pending_count: outgoing.pendingCount, pending_bytes: outgoing.pendingBytes,
-      using_bytes: outgoing.pendingBytes, using_reserve_bytes: 0, overload_count: outgoing.overloadCount, overload_bytes: outgoing.overloadBytes,
-      error_count: outgoing.errorCount, error_bytes: outgoing.errorBytes, expired_count: outgoing.expiredCount, expired_bytes: outgoing.expiredBytes,
+      active_connections: outgoing.isUp ? 1 : 0,
+      connection_attempts: outgoing.attempts,
+      successful_connection_attempts: outgoing.successes,
+      sent_count: outgoing.sentCount,
+      sent_bytes: outgoing.sentBytes,
+      pending_count: outgoing.pendingCount,
+      pending_bytes: outgoing.pendingBytes,
+      using_bytes: outgoing.pendingBytes,
+      using_reserve_bytes: 0,
+      overload_count: outgoing.overloadCount,
+      overload_bytes: outgoing.overloadBytes,
+      error_count: outgoing.errorCount,
+      error_bytes: outgoing.errorBytes,
+      expired_count: outgoing.expiredCount,
+      expired_bytes: outgoing.expiredBytes,
     })
   })
 }
@@ -40,9 +58,21 @@ export function inboundRows({ network, waiting }: NodeActivity, snapshot: Snapsh
     const { receivedCount, receivedBytes, damagedFrames, throttledCount } = link.incoming
     const { expired, expiredBytes } = waiting.droppedOf(link.node)
     return peerRows(link, snapshot, {
-      received_count: receivedCount, received_bytes: receivedBytes, processed_count: receivedCount, processed_bytes: receivedBytes,
-      scheduled_count: 0, scheduled_bytes: 0, using_bytes: 0, using_reserve_bytes: 0, expired_count: expired, expired_bytes: expiredBytes, error_count: 0, error_bytes: 0,
-      corrupt_frames_recovered: 0, corrupt_frames_unrecovered: damagedFrames, throttled_count: throttledCount,
+      received_count: receivedCount,
+      received_bytes: receivedBytes,
+      processed_count: receivedCount,
+      processed_bytes: receivedBytes,
+      scheduled_count: 0,
+      scheduled_bytes: 0,
+      using_bytes: 0,
+      using_reserve_bytes: 0,
+      expired_count: expired,
+      expired_bytes: expiredBytes,
+      error_count: 0,
+      error_bytes: 0,
+      corrupt_frames_recovered: 0,
+      corrupt_frames_unrecovered: damagedFrames,
+      throttled_count: throttledCount,
     })
   })
 }

@@ -45,7 +45,11 @@ export function peersRows(source: SystemSource): SystemRow[] {
   const snapshot = source.snapshot()
   const addresses = [...snapshot.nodes.values()].map((node) => node.nativeAddress)
   if (new Set(addresses).size < addresses.length) return []
-  return peers(source).map((node) => ({ peer: node.listenAddress, rpc_address: node.nativeAddress, ...peerColumns(node, source) }))
+  return peers(source).map((node) => ({
+    peer: node.listenAddress,
+    rpc_address: node.nativeAddress,
+    ...peerColumns(node, source),
+  }))
 }
 
 export function peersV2Rows(source: SystemSource): SystemRow[] {
@@ -61,7 +65,8 @@ export function peersV2Rows(source: SystemSource): SystemRow[] {
 /** The other nodes that own tokens: drivers refuse a peer without them. */
 function peers(source: SystemSource): NodeDescriptor[] {
   return [...source.snapshot().nodes.values()].filter(
-    (node) => node.node !== source.self && node.tokens.length > 0 && (node.state === "normal" || node.state === "leaving"),
+    (node) =>
+      node.node !== source.self && node.tokens.length > 0 && (node.state === "normal" || node.state === "leaving"),
   )
 }
 
@@ -99,7 +104,11 @@ export function gossipRows(source: SystemSource): SystemRow[] {
 }
 
 export function builtViewsRows(source: SystemSource): SystemRow[] {
-  return viewsOfNode(source, "SUCCESS").map((view) => ({ keyspace_name: view.keyspace, view_name: view.name, status_replicated: true }))
+  return viewsOfNode(source, "SUCCESS").map((view) => ({
+    keyspace_name: view.keyspace,
+    view_name: view.name,
+    status_replicated: true,
+  }))
 }
 
 /** A view is built over the whole ring, so its range is the whole ring. */
@@ -117,7 +126,8 @@ function viewsOfNode(source: SystemSource, status: "STARTED" | "SUCCESS"): Table
   const views: TableSchema[] = []
   for (const id of viewBuilds.keys()) {
     const view = schema.tableById(id)
-    if (view?.kind === "view" && !isHiddenView(view) && buildStatus({ viewBuilds }, view, source.self) === status) views.push(view)
+    if (view?.kind === "view" && !isHiddenView(view) && buildStatus({ viewBuilds }, view, source.self) === status)
+      views.push(view)
   }
   return views
 }
@@ -131,7 +141,8 @@ export function viewBuildStatusRows(source: SystemSource): SystemRow[] {
     for (const number of statuses.keys()) {
       const status = buildStatus({ viewBuilds }, view, number)
       const node = nodes.get(number)
-      if (node !== undefined) rows.push({ keyspace_name: view.keyspace, view_name: view.name, host_id: node.hostId, status })
+      if (node !== undefined)
+        rows.push({ keyspace_name: view.keyspace, view_name: view.name, host_id: node.hostId, status })
     }
   }
   return rows

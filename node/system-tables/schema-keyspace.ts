@@ -9,11 +9,28 @@ const ONE_WEEK_SECONDS = 604_800
 
 /** The columns that `tables` and `views` share. The two read repair chances mean nothing any more; drivers may still read them. */
 const OPTION_COLUMNS: Readonly<Record<string, CqlType>> = {
-  additional_write_policy: TEXT, allow_auto_snapshot: BOOLEAN, bloom_filter_fp_chance: DOUBLE, caching: frozenMap(TEXT, TEXT), cdc: BOOLEAN,
-  comment: TEXT, compaction: frozenMap(TEXT, TEXT), compression: frozenMap(TEXT, TEXT), crc_check_chance: DOUBLE,
-  dclocal_read_repair_chance: DOUBLE, default_time_to_live: INT, extensions: frozenMap(TEXT, BLOB), gc_grace_seconds: INT, id: UUID,
-  incremental_backups: BOOLEAN, max_index_interval: INT, memtable: TEXT, memtable_flush_period_in_ms: INT, min_index_interval: INT,
-  read_repair: TEXT, read_repair_chance: DOUBLE, speculative_retry: TEXT,
+  additional_write_policy: TEXT,
+  allow_auto_snapshot: BOOLEAN,
+  bloom_filter_fp_chance: DOUBLE,
+  caching: frozenMap(TEXT, TEXT),
+  cdc: BOOLEAN,
+  comment: TEXT,
+  compaction: frozenMap(TEXT, TEXT),
+  compression: frozenMap(TEXT, TEXT),
+  crc_check_chance: DOUBLE,
+  dclocal_read_repair_chance: DOUBLE,
+  default_time_to_live: INT,
+  extensions: frozenMap(TEXT, BLOB),
+  gc_grace_seconds: INT,
+  id: UUID,
+  incremental_backups: BOOLEAN,
+  max_index_interval: INT,
+  memtable: TEXT,
+  memtable_flush_period_in_ms: INT,
+  min_index_interval: INT,
+  read_repair: TEXT,
+  read_repair_chance: DOUBLE,
+  speculative_retry: TEXT,
 }
 
 const DEFINITIONS: readonly SystemTableDefinition[] = [
@@ -47,7 +64,10 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
     partitionKey: { keyspace_name: TEXT },
     clustering: { table_name: TEXT, column_name: TEXT },
     regular: {
-      function_keyspace: TEXT, function_name: TEXT, function_argument_types: frozenList(TEXT), function_argument_values: frozenList(TEXT),
+      function_keyspace: TEXT,
+      function_name: TEXT,
+      function_argument_types: frozenList(TEXT),
+      function_argument_values: frozenList(TEXT),
       function_argument_nulls: frozenList(BOOLEAN),
     },
   },
@@ -73,7 +93,13 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
     options: { comment: "view definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { view_name: TEXT },
-    regular: { ...OPTION_COLUMNS, base_table_id: UUID, base_table_name: TEXT, include_all_columns: BOOLEAN, where_clause: TEXT },
+    regular: {
+      ...OPTION_COLUMNS,
+      base_table_id: UUID,
+      base_table_name: TEXT,
+      include_all_columns: BOOLEAN,
+      where_clause: TEXT,
+    },
   },
   {
     id: 58,
@@ -97,7 +123,13 @@ const DEFINITIONS: readonly SystemTableDefinition[] = [
     options: { comment: "user defined function definitions" },
     partitionKey: { keyspace_name: TEXT },
     clustering: { function_name: TEXT, argument_types: frozenList(TEXT) },
-    regular: { argument_names: frozenList(TEXT), body: TEXT, called_on_null_input: BOOLEAN, language: TEXT, return_type: TEXT },
+    regular: {
+      argument_names: frozenList(TEXT),
+      body: TEXT,
+      called_on_null_input: BOOLEAN,
+      language: TEXT,
+      return_type: TEXT,
+    },
   },
   {
     id: 61,

@@ -16,7 +16,11 @@ import type { SystemRow } from "./virtual-rows.ts"
 export type SchemaRows = (keyspaces: readonly KeyspaceSchema[]) => SystemRow[]
 
 export const keyspacesRows: SchemaRows = (keyspaces) =>
-  keyspaces.map((keyspace) => ({ keyspace_name: keyspace.name, durable_writes: keyspace.durableWrites, replication: toMap(keyspace.replication) }))
+  keyspaces.map((keyspace) => ({
+    keyspace_name: keyspace.name,
+    durable_writes: keyspace.durableWrites,
+    replication: toMap(keyspace.replication),
+  }))
 
 export const tablesRows: SchemaRows = (keyspaces) =>
   tablesOf(keyspaces)
@@ -51,7 +55,8 @@ export const viewsRows: SchemaRows = (keyspaces) =>
     return rows
   })
 
-export const columnsRows: SchemaRows = (keyspaces) => tablesOf(keyspaces).flatMap((table) => shownColumns(table).map((column) => columnRow(table, column)))
+export const columnsRows: SchemaRows = (keyspaces) =>
+  tablesOf(keyspaces).flatMap((table) => shownColumns(table).map((column) => columnRow(table, column)))
 
 export const droppedColumnsRows: SchemaRows = (keyspaces) =>
   tablesOf(keyspaces).flatMap((table) => {
@@ -72,16 +77,20 @@ export const columnMasksRows: SchemaRows = (keyspaces) =>
     table.columns.flatMap(({ name, mask }) => {
       if (mask === undefined) return []
       const values = maskArguments(mask)
-      return [{
-        keyspace_name: table.keyspace,
-        table_name: table.name,
-        column_name: name,
-        function_keyspace: mask.keyspace,
-        function_name: mask.name,
-        function_argument_types: mask.argumentTypes.map(typeName),
-        function_argument_values: values.map((value, index) => (value === null ? "" : plainText(mask.argumentTypes[index] as CqlType, value))),
-        function_argument_nulls: values.map((value) => value === null),
-      }]
+      return [
+        {
+          keyspace_name: table.keyspace,
+          table_name: table.name,
+          column_name: name,
+          function_keyspace: mask.keyspace,
+          function_name: mask.name,
+          function_argument_types: mask.argumentTypes.map(typeName),
+          function_argument_values: values.map((value, index) =>
+            value === null ? "" : plainText(mask.argumentTypes[index] as CqlType, value),
+          ),
+          function_argument_nulls: values.map((value) => value === null),
+        },
+      ]
     }),
   )
 
@@ -93,7 +102,9 @@ function plainText(type: CqlType, value: Buffer): string {
     case "tuple":
     case "udt": {
       const types = type.kind === "tuple" ? type.elements : type.fields.map((field) => field.type)
-      return unpackTuple(value).map((part, index) => (part === null ? "@" : plainText(types[index] as CqlType, part))).join(":")
+      return unpackTuple(value)
+        .map((part, index) => (part === null ? "@" : plainText(types[index] as CqlType, part)))
+        .join(":")
     }
     default:
       return value.toString("hex")
@@ -149,18 +160,29 @@ export const aggregatesRows: SchemaRows = (keyspaces) =>
     })),
   )
 
-export const virtualKeyspacesRows: SchemaRows = (keyspaces) => keyspaces.map((keyspace) => ({ keyspace_name: keyspace.name }))
+export const virtualKeyspacesRows: SchemaRows = (keyspaces) =>
+  keyspaces.map((keyspace) => ({ keyspace_name: keyspace.name }))
 
 export const virtualTablesRows: SchemaRows = (keyspaces) =>
-  tablesOf(keyspaces).map((table) => ({ keyspace_name: table.keyspace, table_name: table.name, comment: table.options.comment }))
+  tablesOf(keyspaces).map((table) => ({
+    keyspace_name: table.keyspace,
+    table_name: table.name,
+    comment: table.options.comment,
+  }))
 
 function tablesOf(keyspaces: readonly KeyspaceSchema[]): TableSchema[] {
-  return keyspaces.flatMap((keyspace) => [...keyspace.tables.values()].filter((table) => !isHiddenView(table)).map(shownTable))
+  return keyspaces.flatMap((keyspace) =>
+    [...keyspace.tables.values()].filter((table) => !isHiddenView(table)).map(shownTable),
+  )
 }
 
 function shownColumns(table: TableSchema): ColumnSchema[] {
   const nothing = columnOfNothing(table.descriptor)
-  return [...table.columns, ...table.hidden.filter(({ hidden }) => hidden === "compact"), ...(nothing === null ? [] : [nothing])]
+  return [
+    ...table.columns,
+    ...table.hidden.filter(({ hidden }) => hidden === "compact"),
+    ...(nothing === null ? [] : [nothing]),
+  ]
 }
 
 function toMap(record: Readonly<Record<string, string>>): ReadonlyMap<string, string> {
@@ -182,7 +204,9 @@ function columnRow(table: TableSchema, column: ColumnSchema): SystemRow {
 }
 
 function isCounterTable(table: TableSchema): boolean {
-  return [...table.statics, ...table.regulars].some((column) => column.type.kind === "native" && column.type.name === "counter")
+  return [...table.statics, ...table.regulars].some(
+    (column) => column.type.kind === "native" && column.type.name === "counter",
+  )
 }
 
 /** Cassandra leaves null what is as it always was before the column existed, and so do we. */
@@ -199,7 +223,9 @@ function optionColumns(options: TableOptions): SystemRow {
     crc_check_chance: options.crcCheckChance,
     dclocal_read_repair_chance: 0,
     default_time_to_live: options.defaultTimeToLive,
-    extensions: new Map(Object.entries(options.extensions).map(([name, hex]) => [name, Buffer.from(hex.replace(/^0x/i, ""), "hex")])),
+    extensions: new Map(
+      Object.entries(options.extensions).map(([name, hex]) => [name, Buffer.from(hex.replace(/^0x/i, ""), "hex")]),
+    ),
     gc_grace_seconds: options.gcGraceSeconds,
     incremental_backups: options.incrementalBackups ? null : false,
     max_index_interval: options.maxIndexInterval,

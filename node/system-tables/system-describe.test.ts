@@ -18,12 +18,21 @@ function describe(text: string): string[] {
     SCHEMA,
     { clusterName: "c", partitioner: "p", snitch: "s", keyspace: null, rangeOwnership: () => new Map() },
     {
-      consistency: CONSISTENCY.one, serialConsistency: CONSISTENCY.serial, values: NO_VALUES, skipMetadata: false, pageSize: 0, pagingState: null,
-      hasTimestamp: false, timestampHigh: 0, timestampLow: 0, keyspace: null, nowSeconds: -1,
+      consistency: CONSISTENCY.one,
+      serialConsistency: CONSISTENCY.serial,
+      values: NO_VALUES,
+      skipMetadata: false,
+      pageSize: 0,
+      pagingState: null,
+      hasTimestamp: false,
+      timestampHigh: 0,
+      timestampLow: 0,
+      keyspace: null,
+      nowSeconds: -1,
     },
   )
   const values: string[] = []
-  for (let at = 0; at < rows.length; ) {
+  for (let at = 0; at < rows.length;) {
     const size = rows.readInt32BE(at)
     values.push(rows.toString("utf8", at + 4, at + 4 + size))
     at += 4 + size
@@ -59,7 +68,9 @@ VIRTUAL TABLE system_views.clients (
 })
 
 test("system_views has Cassandra's tables and columns, activity, refused_hints, slow_queries, those of views and gossip_info.alive apart", async () => {
-  await expect(`${describe("DESCRIBE KEYSPACE system_views").join("\n\n")}\n`).toMatchFileSnapshot("testdata/system-views.txt")
+  await expect(`${describe("DESCRIBE KEYSPACE system_views").join("\n\n")}\n`).toMatchFileSnapshot(
+    "testdata/system-views.txt",
+  )
 })
 
 test("FULL SCHEMA tells all, SCHEMA none of the system's", () => {
@@ -73,7 +84,8 @@ test("the stored form of every system table, run again, is the same text", () =>
     if (keyspace.virtual) continue
     const sandbox = new SchemaSandbox()
     sandbox.run(`CREATE KEYSPACE ${keyspace.name} WITH replication = {'class': 'SimpleStrategy'}`)
-    for (const text of describe(`DESCRIBE KEYSPACE ${keyspace.name}`).slice(1)) expect(() => sandbox.run(text)).not.toThrow()
+    for (const text of describe(`DESCRIBE KEYSPACE ${keyspace.name}`).slice(1))
+      expect(() => sandbox.run(text)).not.toThrow()
     for (const table of keyspace.tables.values()) {
       expect(sandbox.table(table.name, keyspace.name).columns).toEqual(table.descriptor.columns)
       expect(sandbox.table(table.name, keyspace.name).options).toEqual(table.descriptor.options)
@@ -85,8 +97,14 @@ test.each<[string, string]>([
   ["CREATE TABLE system.t (a int PRIMARY KEY)", "system keyspace is not user-modifiable."],
   ["DROP TABLE system_traces.sessions", "Cannot DROP <table system_traces.sessions>"],
   ["ALTER KEYSPACE system_views WITH durable_writes = true", "system_views keyspace is not user-modifiable."],
-  ["CREATE KEYSPACE system WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}", "System keyspace 'system' is not user-modifiable"],
+  [
+    "CREATE KEYSPACE system WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
+    "System keyspace 'system' is not user-modifiable",
+  ],
 ])("%s", (text, message) => {
-  const plan = compileSchemaStatement(parseStatement(text) as SchemaStatement, null, { nowMicros: () => 0, randomBytes: () => Buffer.alloc(0) })
+  const plan = compileSchemaStatement(parseStatement(text) as SchemaStatement, null, {
+    nowMicros: () => 0,
+    randomBytes: () => Buffer.alloc(0),
+  })
   expect(() => plan.transform(SCHEMA, DESCRIPTOR, 0, () => "")).toThrow(message)
 })

@@ -3,7 +3,22 @@
 import type { TableDescriptor } from "../../data/schema.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import {
-  BIGINT, BLOB, BOOLEAN, DOUBLE, INET, INT, TEXT, TIMESTAMP, TIMEUUID, UUID, frozenList, frozenMap, list, map, set, tuple,
+  BIGINT,
+  BLOB,
+  BOOLEAN,
+  DOUBLE,
+  INET,
+  INT,
+  TEXT,
+  TIMESTAMP,
+  TIMEUUID,
+  UUID,
+  frozenList,
+  frozenMap,
+  list,
+  map,
+  set,
+  tuple,
 } from "./system-types.ts"
 
 const ONE_HOUR_MS = 3_600_000
@@ -16,9 +31,25 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
     options: { comment: "information about the local node" },
     partitionKey: { key: TEXT },
     regular: {
-      bootstrapped: TEXT, broadcast_address: INET, broadcast_port: INT, cluster_name: TEXT, cql_version: TEXT, data_center: TEXT,
-      gossip_generation: INT, host_id: UUID, listen_address: INET, listen_port: INT, native_protocol_version: TEXT, partitioner: TEXT,
-      rack: TEXT, release_version: TEXT, rpc_address: INET, rpc_port: INT, schema_version: UUID, tokens: set(TEXT), truncated_at: map(UUID, BLOB),
+      bootstrapped: TEXT,
+      broadcast_address: INET,
+      broadcast_port: INT,
+      cluster_name: TEXT,
+      cql_version: TEXT,
+      data_center: TEXT,
+      gossip_generation: INT,
+      host_id: UUID,
+      listen_address: INET,
+      listen_port: INT,
+      native_protocol_version: TEXT,
+      partitioner: TEXT,
+      rack: TEXT,
+      release_version: TEXT,
+      rpc_address: INET,
+      rpc_port: INT,
+      schema_version: UUID,
+      tokens: set(TEXT),
+      truncated_at: map(UUID, BLOB),
     },
   },
   {
@@ -27,7 +58,14 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
     options: { comment: "information about known peers in the cluster" },
     partitionKey: { peer: INET },
     regular: {
-      data_center: TEXT, host_id: UUID, preferred_ip: INET, rack: TEXT, release_version: TEXT, rpc_address: INET, schema_version: UUID, tokens: set(TEXT),
+      data_center: TEXT,
+      host_id: UUID,
+      preferred_ip: INET,
+      rack: TEXT,
+      release_version: TEXT,
+      rpc_address: INET,
+      schema_version: UUID,
+      tokens: set(TEXT),
     },
   },
   {
@@ -37,8 +75,16 @@ const NODE_TABLES: readonly SystemTableDefinition[] = [
     partitionKey: { peer: INET },
     clustering: { peer_port: INT },
     regular: {
-      data_center: TEXT, host_id: UUID, preferred_ip: INET, preferred_port: INT, rack: TEXT, release_version: TEXT, native_address: INET,
-      native_port: INT, schema_version: UUID, tokens: set(TEXT),
+      data_center: TEXT,
+      host_id: UUID,
+      preferred_ip: INET,
+      preferred_port: INT,
+      rack: TEXT,
+      release_version: TEXT,
+      native_address: INET,
+      native_port: INT,
+      schema_version: UUID,
+      tokens: set(TEXT),
     },
   },
   {
@@ -130,7 +176,12 @@ const ESTIMATE_TABLES: readonly SystemTableDefinition[] = [
     options: { comment: "week-long compaction history", defaultTimeToLive: ONE_WEEK_SECONDS },
     partitionKey: { id: TIMEUUID },
     regular: {
-      bytes_in: BIGINT, bytes_out: BIGINT, columnfamily_name: TEXT, compacted_at: TIMESTAMP, keyspace_name: TEXT, rows_merged: map(INT, BIGINT),
+      bytes_in: BIGINT,
+      bytes_out: BIGINT,
+      columnfamily_name: TEXT,
+      compacted_at: TIMESTAMP,
+      keyspace_name: TEXT,
+      rows_merged: map(INT, BIGINT),
       compaction_properties: frozenMap(TEXT, TEXT),
     },
   },
@@ -158,8 +209,14 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
     partitionKey: { row_key: BLOB },
     clustering: { cf_id: UUID },
     regular: {
-      in_progress_ballot: TIMEUUID, in_progress_read_ballot: TIMEUUID, most_recent_commit: BLOB, most_recent_commit_at: TIMEUUID,
-      most_recent_commit_version: INT, proposal: BLOB, proposal_ballot: TIMEUUID, proposal_version: INT,
+      in_progress_ballot: TIMEUUID,
+      in_progress_read_ballot: TIMEUUID,
+      most_recent_commit: BLOB,
+      most_recent_commit_at: TIMEUUID,
+      most_recent_commit_version: INT,
+      proposal: BLOB,
+      proposal_ballot: TIMEUUID,
+      proposal_version: INT,
     },
   },
   {
@@ -176,8 +233,16 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
     options: { comment: "repairs" },
     partitionKey: { parent_id: TIMEUUID },
     regular: {
-      started_at: TIMESTAMP, last_update: TIMESTAMP, repaired_at: TIMESTAMP, state: INT, coordinator: INET, coordinator_port: INT,
-      participants: set(INET), participants_wp: set(TEXT), ranges: set(BLOB), cfids: set(UUID),
+      started_at: TIMESTAMP,
+      last_update: TIMESTAMP,
+      repaired_at: TIMESTAMP,
+      state: INT,
+      coordinator: INET,
+      coordinator_port: INT,
+      participants: set(INET),
+      participants_wp: set(TEXT),
+      ranges: set(BLOB),
+      cfids: set(UUID),
     },
   },
   {
@@ -212,6 +277,9 @@ const OPERATION_TABLES: readonly SystemTableDefinition[] = [
   },
 ]
 
-export const SYSTEM_TABLES: readonly TableDescriptor[] = [...NODE_TABLES, ...VIEW_AND_INDEX_TABLES, ...ESTIMATE_TABLES, ...OPERATION_TABLES].map(
-  (definition) => systemTable("system", definition, { gcGraceSeconds: 0, memtableFlushPeriodInMs: ONE_HOUR_MS }),
-)
+export const SYSTEM_TABLES: readonly TableDescriptor[] = [
+  ...NODE_TABLES,
+  ...VIEW_AND_INDEX_TABLES,
+  ...ESTIMATE_TABLES,
+  ...OPERATION_TABLES,
+].map((definition) => systemTable("system", definition, { gcGraceSeconds: 0, memtableFlushPeriodInMs: ONE_HOUR_MS }))

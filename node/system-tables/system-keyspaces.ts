@@ -26,7 +26,12 @@ const DEFINITIONS: readonly Definition[] = [
   { name: "system", replication: LOCAL, tables: SYSTEM_TABLES, stored: ["batches", "compaction_history", "paxos"] },
   { name: "system_schema", replication: LOCAL, tables: SCHEMA_TABLES },
   { name: "system_auth", replication: simple(1), tables: AUTH_TABLES },
-  { name: "system_distributed", replication: simple(3), tables: DISTRIBUTED_TABLES, stored: ["repair_history", "parent_repair_history"] },
+  {
+    name: "system_distributed",
+    replication: simple(3),
+    tables: DISTRIBUTED_TABLES,
+    stored: ["repair_history", "parent_repair_history"],
+  },
   { name: "system_traces", replication: simple(2), tables: TRACES_TABLES, stored: true },
   { name: "system_virtual_schema", replication: LOCAL, tables: VIRTUAL_SCHEMA_TABLES, virtual: true },
   { name: "system_views", replication: LOCAL, tables: VIEWS_TABLES, virtual: true },

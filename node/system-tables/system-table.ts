@@ -1,7 +1,14 @@
 // Builds the descriptor of a system table from a compact definition. Table ids are fixed for ever, since they stand in
 // byte formats; uuids are those Cassandra gives its own tables: the md5 name UUID of keyspace and table name.
 import type { CqlType } from "../../data/cql-type.ts"
-import { type ColumnDescriptor, type ColumnKind, FIRST_USER_TABLE, type TableDescriptor, type TableId, type TableOptions } from "../../data/schema.ts"
+import {
+  type ColumnDescriptor,
+  type ColumnKind,
+  FIRST_USER_TABLE,
+  type TableDescriptor,
+  type TableId,
+  type TableOptions,
+} from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import { assert, md5 } from "../../runtime/pure.ts"
@@ -26,7 +33,11 @@ export function systemTableUuid(keyspace: string, table: string): string {
   return formatUuid(bytes)
 }
 
-export function systemTable(keyspace: string, definition: SystemTableDefinition, defaults: Partial<TableOptions> = {}): TableDescriptor {
+export function systemTable(
+  keyspace: string,
+  definition: SystemTableDefinition,
+  defaults: Partial<TableOptions> = {},
+): TableDescriptor {
   assert(definition.id > 0 && definition.id < FIRST_USER_TABLE, `system table id ${definition.id}`)
   const columns: ColumnDescriptor[] = []
   addColumns(columns, definition.partitionKey, "partition_key")
@@ -50,7 +61,15 @@ export function systemTable(keyspace: string, definition: SystemTableDefinition,
 function addColumns(columns: ColumnDescriptor[], added: Columns, kind: ColumnKind): void {
   let position = 0
   for (const [name, type] of Object.entries(added)) {
-    columns.push({ id: columns.length, name, type, kind, position: kind === "regular" ? -1 : position, reversed: false, hidden: null })
+    columns.push({
+      id: columns.length,
+      name,
+      type,
+      kind,
+      position: kind === "regular" ? -1 : position,
+      reversed: false,
+      hidden: null,
+    })
     position++
   }
 }

@@ -109,7 +109,10 @@ class Walk {
   #rows(partition: Partition): readonly Buffer[] {
     const { table, slices, reversed, after } = this.#command
     let rows = partition.rows
-    if (slices !== null) rows = rows.filter((row) => slices.some((slice) => isInSlice(table, row.subarray(clusteringStart(0), clusteringEnd(row, 0)), slice)))
+    if (slices !== null)
+      rows = rows.filter((row) =>
+        slices.some((slice) => isInSlice(table, row.subarray(clusteringStart(0), clusteringEnd(row, 0)), slice)),
+      )
     if (after !== null && partition.key.equals(after.key)) {
       const clustering = after.clustering
       if (clustering === null) return []
@@ -138,9 +141,13 @@ function encodePartitions(schema: TableSchema, rows: Iterable<SystemRow>): reado
     }
     partition.rows.push(encodeSystemRow(schema, row))
   }
-  const sorted = [...partitions.values()].sort((a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.key, b.key))
+  const sorted = [...partitions.values()].sort(
+    (a, b) => compareTokens(a.token, b.token) || Buffer.compare(a.key, b.key),
+  )
   for (const partition of sorted) {
-    partition.rows.sort((a, b) => schema.compareClustering(a, clusteringStart(0), clusteringEnd(a, 0), b, clusteringStart(0), clusteringEnd(b, 0)))
+    partition.rows.sort((a, b) =>
+      schema.compareClustering(a, clusteringStart(0), clusteringEnd(a, 0), b, clusteringStart(0), clusteringEnd(b, 0)),
+    )
   }
   return sorted
 }

@@ -10,7 +10,13 @@ import { tableElement } from "../../cql/describe/describe-elements.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 
 /** Before `next` is applied. A snapshot that fails is logged and does not hold up the cluster. */
-export async function takeAutoSnapshots(storage: StoreOperations, before: MetadataState, next: MetadataState, nowMicros: number, log: Log): Promise<void> {
+export async function takeAutoSnapshots(
+  storage: StoreOperations,
+  before: MetadataState,
+  next: MetadataState,
+  nowMicros: number,
+  log: Log,
+): Promise<void> {
   const now = new Map(tablesOf(next.schema).map((table) => [table.id, table]))
   const ended = tablesOf(before.schema).flatMap((table): { table: TableDescriptor; how: "truncated" | "dropped" }[] => {
     const later = now.get(table.id)
@@ -32,7 +38,10 @@ export async function takeAutoSnapshots(storage: StoreOperations, before: Metada
 
 /** Before cleanup after a lowered replication factor. Rejects if the snapshot fails: the rows must stay then. */
 export async function snapshotBeforeCleanup(
-  storage: StoreOperations, schema: Schema, table: TableSchema, name: string,
+  storage: StoreOperations,
+  schema: Schema,
+  table: TableSchema,
+  name: string,
 ): Promise<void> {
   if (table.kind !== "table" || !table.options.allowAutoSnapshot) return
   if (storage.listSnapshots().some((info) => info.name === name && info.table.id === table.id)) return
@@ -46,5 +55,8 @@ function tablesOf(schema: SchemaDescriptor): TableDescriptor[] {
 /** A table as a snapshot is told of it. */
 export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
   const keyspace = schema.keyspaces.get(table.keyspace)
-  return { id: table.id, createStatement: keyspace === undefined || isHiddenView(table) ? null : tableElement(keyspace, table).text(true) }
+  return {
+    id: table.id,
+    createStatement: keyspace === undefined || isHiddenView(table) ? null : tableElement(keyspace, table).text(true),
+  }
 }

@@ -9,8 +9,11 @@ function policyOf(commit: CommitFailurePolicy, disk: DiskFailurePolicy): { polic
   const done: string[] = []
   const silent = (): void => undefined
   const policy = new FailurePolicy({
-    commit, disk, log: { debug: silent, info: silent, warn: silent, error: silent },
-    stopTransports: () => done.push("stop"), exit: (code) => done.push(`exit ${code}`),
+    commit,
+    disk,
+    log: { debug: silent, info: silent, warn: silent, error: silent },
+    stopTransports: () => done.push("stop"),
+    exit: (code) => done.push(`exit ${code}`),
   })
   return { policy, done }
 }
@@ -20,7 +23,12 @@ const READ_ERROR = new DiskError("EIO", "file", "read")
 const DAMAGE = new CorruptFileError("file", 10, "expected a block")
 const FULL = new DiskError("ENOSPC", "file", "write")
 
-test.each([["stop", "stop"], ["stop_commit", ""], ["ignore", ""], ["die", "exit 100"]] as const)("commit_failure_policy %s", (commit, expected) => {
+test.each([
+  ["stop", "stop"],
+  ["stop_commit", ""],
+  ["ignore", ""],
+  ["die", "exit 100"],
+] as const)("commit_failure_policy %s", (commit, expected) => {
   const { policy, done } = policyOf(commit, "ignore")
   policy.logFailed(LOG_ERROR)
   expect(done.join()).toBe(expected)
@@ -28,9 +36,16 @@ test.each([["stop", "stop"], ["stop_commit", ""], ["ignore", ""], ["die", "exit 
 })
 
 test.each([
-  ["stop", "stop", ""], ["stop_paranoid", "stop", "stop"], ["best_effort", "", ""], ["ignore", "", ""], ["die", "exit 100", "exit 100"],
+  ["stop", "stop", ""],
+  ["stop_paranoid", "stop", "stop"],
+  ["best_effort", "", ""],
+  ["ignore", "", ""],
+  ["die", "exit 100", "exit 100"],
 ] as const)("disk_failure_policy %s", (disk, refused, damaged) => {
-  for (const [error, expected] of [[READ_ERROR, refused], [DAMAGE, damaged]] as const) {
+  for (const [error, expected] of [
+    [READ_ERROR, refused],
+    [DAMAGE, damaged],
+  ] as const) {
     for (const report of ["diskFailed", "backgroundFailed"] as const) {
       const { policy, done } = policyOf("ignore", disk)
       policy[report](error)

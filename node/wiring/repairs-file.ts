@@ -6,11 +6,18 @@ import { readStateFile, writeStateFile } from "../support/state-file.ts"
 
 const FILE = "repairs"
 
-export function repairsFile(disk: Disk, directory: string, log: Log): { readonly saved: SavedRecords | null; save(records: SavedRecords): Promise<void> } {
+export function repairsFile(
+  disk: Disk,
+  directory: string,
+  log: Log,
+): { readonly saved: SavedRecords | null; save(records: SavedRecords): Promise<void> } {
   return {
     saved: read(disk, directory, log),
     // A disk that refuses is reported by whoever needs it more.
-    save: (records) => writeStateFile(disk, directory, FILE, records).catch((error: unknown) => log.info(`Repairs are not written down: ${String(error)}`)),
+    save: (records) =>
+      writeStateFile(disk, directory, FILE, records).catch((error: unknown) =>
+        log.info(`Repairs are not written down: ${String(error)}`),
+      ),
   }
 }
 

@@ -69,10 +69,15 @@ export class StaleDataWatch {
 
   /** During the start. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
   async untilAdmitted(): Promise<void> {
-    const { admission, ports: { clock }, log } = this.#parts
+    const {
+      admission,
+      ports: { clock },
+      log,
+    } = this.#parts
     const deadlineMs = clock.monotonicMs() + OTHERS_WAIT_MS
     this.#checkOwnMetadata()
-    if (admission.refusal?.remedy === "wait") log.info("The data directory is stale: waiting for all other nodes to be up")
+    if (admission.refusal?.remedy === "wait")
+      log.info("The data directory is stale: waiting for all other nodes to be up")
     while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
     const { refusal } = admission
     if (refusal === null) return
@@ -131,7 +136,8 @@ export class StaleDataWatch {
 
   async #refuse(refusal: Refusal): Promise<void> {
     const parts = this.#parts
-    if (refusal.reason !== this.#reason) parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
+    if (refusal.reason !== this.#reason)
+      parts.log.error(`Stopping service to clients and to other nodes. ${refusal.reason}`)
     this.#reason = refusal.reason
     parts.isReady = false
     this.#mustReopen ||= parts.isBinaryOpen
@@ -150,17 +156,27 @@ export class StaleDataWatch {
   }
 
   #supersede({ reason }: Refusal): Promise<never> {
-    const { ports: { disk }, config, identity: { hostId } } = this.#parts
+    const {
+      ports: { disk },
+      config,
+      identity: { hostId },
+    } = this.#parts
     return supersede(disk, config.dataDirectory, { hostId, seeds: [...othersOf(this.#parts)] }, reason)
   }
 
   async #askMissing(): Promise<void> {
     const parts = this.#parts
-    const { metadata, network, heartbeats, ports: { clock } } = parts
+    const {
+      metadata,
+      network,
+      heartbeats,
+      ports: { clock },
+    } = parts
     if (this.#isAsking || clock.monotonicMs() - this.#askedMs < ASK_EVERY_MS) return
     const snapshot = metadata.current()
     if (this.#isDecommissioned) return
-    const peers = [...snapshot.nodes.keys()].filter((node) => !heartbeats.isAlive(node))
+    const peers = [...snapshot.nodes.keys()]
+      .filter((node) => !heartbeats.isAlive(node))
       .flatMap((node) => network.peerAddress(node) ?? [])
     if (peers.length === 0) return
     this.#askedMs = clock.monotonicMs()

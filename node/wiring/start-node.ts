@@ -47,16 +47,20 @@ export async function startNode(parts: NodeParts): Promise<void> {
   parts.repairSchedule?.start()
   const asked = Promise.race([asking, ports.clock.sleep(PEERS_WAIT_MS)])
   const announcing = announceAddresses(parts)
-  announcing.catch((error: unknown) => log.error(`The cluster does not know this node's new addresses: ${String(error)}`))
+  announcing.catch((error: unknown) =>
+    log.error(`The cluster does not know this node's new addresses: ${String(error)}`),
+  )
   await Promise.all([Promise.race([announcing, ports.clock.sleep(PEERS_WAIT_MS)]), untilPeersSeen(parts)])
   await asked
   await watch.untilAdmitted()
   parts.diskAge.start(() => parts.store.lastPosition())
   await untilOwner(parts, watch)
-  if (parts.logins !== null) await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
+  if (parts.logins !== null)
+    await Promise.race([parts.logins.makeFirstRole(() => parts.isStopped), ports.clock.sleep(FIRST_ROLE_WAIT_MS)])
   if (parts.logins !== null) {
-    createPagingKeyAfterUpgrade({ ...ports, metadata: parts.metadata }, () => parts.isStopped)
-      .catch((error: unknown) => log.error(`The key for paging states was not created: ${String(error)}`))
+    createPagingKeyAfterUpgrade({ ...ports, metadata: parts.metadata }, () => parts.isStopped).catch((error: unknown) =>
+      log.error(`The key for paging states was not created: ${String(error)}`),
+    )
   }
   await watch.untilAdmitted()
   await openBinary(parts)
@@ -70,14 +74,20 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   const { ports, config, log, protocol } = parts
   if (parts.isBinaryOpen) return
   const nativeAddress = config.nativeAddress ?? config.address
-  if (parts.logins === null && !isLoopback(nativeAddress)) log.warn(`Whoever reaches /${nativeAddress}:${config.nativePort} may do everything: --authenticator PasswordAuthenticator asks for passwords`)
+  if (parts.logins === null && !isLoopback(nativeAddress))
+    log.warn(
+      `Whoever reaches /${nativeAddress}:${config.nativePort} may do everything: --authenticator PasswordAuthenticator asks for passwords`,
+    )
   // Before the wait: whoever asks meanwhile must not open it as well.
   parts.isBinaryOpen = true
   const { clientEncryption, serverEncryption, clusterSecret, adminToken } = config.security ?? OPEN
   if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
     log.info("Passwords and data of clients travel in the clear: --client-encryption-options turns on TLS")
   }
-  for (const [option, secret] of [["--cluster-secret-file", clusterSecret], ["--admin-token-file", adminToken]]) {
+  for (const [option, secret] of [
+    ["--cluster-secret-file", clusterSecret],
+    ["--admin-token-file", adminToken],
+  ]) {
     // Refusing it, or decoding it otherwise, would cut this node off from those that use the same file.
     if (secret?.includes("\uFFFD") !== true) continue
     log.warn(`${option}: bytes that are not UTF-8 all count as one character, which weakens the secret. Use hex digits`)
@@ -95,7 +105,9 @@ export async function openBinary(parts: NodeParts): Promise<void> {
     parts.isBinaryOpen = false
     throw error
   }
-  log.info(`Starting listening for CQL clients on /${nativeAddress}:${config.nativePort} (${clientEncryption === null ? "unencrypted" : "encrypted"})...`)
+  log.info(
+    `Starting listening for CQL clients on /${nativeAddress}:${config.nativePort} (${clientEncryption === null ? "unencrypted" : "encrypted"})...`,
+  )
 }
 
 /** Closes the clients' port and their connections; the node goes on as a replica. */
@@ -112,7 +124,8 @@ export function isLoopback(address: string): boolean {
 
 /** Whoever joins a cluster that holds data serves clients once it has its part of them. */
 async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
-  const isJoining = (): boolean => metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
+  const isJoining = (): boolean =>
+    metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
   if (isJoining()) log.info("JOINING: waiting for the data that this node is to own")
   while (isJoining()) await clock.sleep(20).then(() => watch.untilAdmitted())
   if (!metadata.current().nodes.has(self)) throw new JoinRefusedError(watch.leftReason)
@@ -134,7 +147,14 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
 function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
   // Who is lost is not dialled any more: the node in its place may have its address, and would take both links for the same one.
   const members = [...snapshot.nodes.values()].filter(({ node }) => !isLost(snapshot, node))
-  network.setPeers(members.map(({ node, hostId, listenAddress, listenPort }) => ({ node, hostId, address: listenAddress, port: listenPort })))
+  network.setPeers(
+    members.map(({ node, hostId, listenAddress, listenPort }) => ({
+      node,
+      hostId,
+      address: listenAddress,
+      port: listenPort,
+    })),
+  )
 }
 
 /**
@@ -146,8 +166,13 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   const now = describeSelf(config, identity.hostId)
   const isKnown = (): boolean => {
     const known = metadata.current().nodes.get(self)
-    return known !== undefined && known.listenAddress === now.listenAddress && known.listenPort === now.listenPort
-      && known.nativeAddress === now.nativeAddress && known.nativePort === now.nativePort
+    return (
+      known !== undefined &&
+      known.listenAddress === now.listenAddress &&
+      known.listenPort === now.listenPort &&
+      known.nativeAddress === now.nativeAddress &&
+      known.nativePort === now.nativePort
+    )
   }
   while (!parts.isStopped && !isKnown()) {
     const known = metadata.current().nodes.get(self)
@@ -174,15 +199,21 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
 /** A node that was down is up at once for those that stayed up, but it must hear from them before it coordinates for clients. */
 async function untilPeersSeen({ ports: { clock }, metadata, heartbeats, self }: NodeParts): Promise<void> {
   const deadlineMs = clock.monotonicMs() + PEERS_WAIT_MS
-  const isComplete = (): boolean => [...metadata.current().nodes.keys()].every((node) => node === self || heartbeats.isAlive(node))
+  const isComplete = (): boolean =>
+    [...metadata.current().nodes.keys()].every((node) => node === self || heartbeats.isAlive(node))
   while (!isComplete() && clock.monotonicMs() < deadlineMs) await clock.sleep(10)
 }
 
-function peerChanged({ log, metadata, protocol, hints, views, scrubber, purgeGuard }: NodeParts, node: number, change: "UP" | "DOWN"): void {
+function peerChanged(
+  { log, metadata, protocol, hints, views, scrubber, purgeGuard }: NodeParts,
+  node: number,
+  change: "UP" | "DOWN",
+): void {
   const peer = metadata.current().nodes.get(node)
   if (peer === undefined) return
   log.info(`${peer.listenAddress}:${peer.listenPort} is now ${change}`)
-  if (peer.tokens.length > 0) protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
+  if (peer.tokens.length > 0)
+    protocol.broadcast({ kind: "status", change, address: peer.nativeAddress, port: peer.nativePort })
   if (change === "UP") {
     purgeGuard?.nodeUp(node)
     hints.nodeUp(node)

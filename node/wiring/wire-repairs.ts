@@ -30,9 +30,20 @@ export interface WireRepairsOptions extends Omit<DigestExchangeOptions, "writesO
 
 export function wireRepairs(options: WireRepairsOptions): RepairingParts {
   const { store, coordinator, config } = options
-  const digests = new DigestExchange({ ...options, writesOf: (table, range) => store.writesIn(table, range), writesSettled: () => store.writesSettled() })
-  const repairs = new Repairs({ ...options, digests, reconcile: (command, replicas, sink) => coordinator.reconcile(command, replicas, sink) })
+  const digests = new DigestExchange({
+    ...options,
+    writesOf: (table, range) => store.writesIn(table, range),
+    writesSettled: () => store.writesSettled(),
+  })
+  const repairs = new Repairs({
+    ...options,
+    digests,
+    reconcile: (command, replicas, sink) => coordinator.reconcile(command, replicas, sink),
+  })
   const repairCommands = new RepairCommands({ ...options, repairs, history: new RepairHistory(options) })
-  const repairSchedule = config.autoRepair === false ? null : new RepairSchedule({ ...options, repairs, everySeconds: config.repairEverySeconds })
+  const repairSchedule =
+    config.autoRepair === false
+      ? null
+      : new RepairSchedule({ ...options, repairs, everySeconds: config.repairEverySeconds })
   return { repairs, repairCommands, repairSchedule }
 }

@@ -4,7 +4,15 @@
 // A full disk (ENOSPC, EDQUOT) refuses what makes a file longer. What is written over bytes that were there has its place.
 //
 // A slow disk answers syncs and reads late. A write is not held up: it goes to the operating system's memory, as on a real one.
-import { type AppendFile, type Disk, type DiskDone, DiskError, type DiskLock, type ReadFile, type WriteFile } from "../disk.ts"
+import {
+  type AppendFile,
+  type Disk,
+  type DiskDone,
+  DiskError,
+  type DiskLock,
+  type ReadFile,
+  type WriteFile,
+} from "../disk.ts"
 
 export const DISK_FAULT_KINDS = ["write", "sync", "read"] as const
 export type DiskFaultKind = (typeof DISK_FAULT_KINDS)[number]
@@ -46,7 +54,11 @@ export class FaultyDisk implements Disk {
   }
 
   #delayMs(kind: DiskFaultKind, path: string): number {
-    return this.#faults.reduce((longest, fault) => (fault.kind === kind && path.includes(fault.path) ? Math.max(longest, fault.delayMs) : longest), 0)
+    return this.#faults.reduce(
+      (longest, fault) =>
+        fault.kind === kind && path.includes(fault.path) ? Math.max(longest, fault.delayMs) : longest,
+      0,
+    )
   }
 
   appendFile(path: string, options?: { truncateTo?: number }): AppendFile {
@@ -129,12 +141,17 @@ export class FaultyDisk implements Disk {
     else file.sync(this.#late("sync", path, done))
   }
 
-  #late<T extends readonly unknown[]>(kind: DiskFaultKind, path: string, done: (...answer: T) => void): (...answer: T) => void {
-    const hold = (leftMs: number, answer: T): void => this.#later(Math.min(leftMs, LOOK_AGAIN_MS), () => {
-      const restMs = Math.min(leftMs - LOOK_AGAIN_MS, this.#delayMs(kind, path))
-      if (restMs > 0) hold(restMs, answer)
-      else done(...answer)
-    })
+  #late<T extends readonly unknown[]>(
+    kind: DiskFaultKind,
+    path: string,
+    done: (...answer: T) => void,
+  ): (...answer: T) => void {
+    const hold = (leftMs: number, answer: T): void =>
+      this.#later(Math.min(leftMs, LOOK_AGAIN_MS), () => {
+        const restMs = Math.min(leftMs - LOOK_AGAIN_MS, this.#delayMs(kind, path))
+        if (restMs > 0) hold(restMs, answer)
+        else done(...answer)
+      })
     const delayMs = this.#delayMs(kind, path)
     return delayMs === 0 ? done : (...answer) => hold(delayMs, answer)
   }

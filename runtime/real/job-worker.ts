@@ -63,11 +63,15 @@ async function runJob(order: JobOrder, signal: AbortSignal): Promise<JobAnswer> 
 }
 
 function describe(error: unknown): JobFailure {
-  if (!(error instanceof Error)) return { name: "Error", message: String(error), stack: undefined, code: undefined, path: undefined }
+  if (!(error instanceof Error))
+    return { name: "Error", message: String(error), stack: undefined, code: undefined, path: undefined }
   const { code, path } = error as { code?: unknown; path?: unknown }
   return {
-    name: error.name, message: error.message, stack: error.stack,
-    code: typeof code === "string" ? code : undefined, path: typeof path === "string" ? path : undefined,
+    name: error.name,
+    message: error.message,
+    stack: error.stack,
+    code: typeof code === "string" ? code : undefined,
+    path: typeof path === "string" ? path : undefined,
   }
 }
 

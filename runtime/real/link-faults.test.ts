@@ -11,16 +11,33 @@ let ports: number[]
 
 /** Three nodes, all linked. */
 beforeEach(async () => {
-  networks = [1, 2, 3].map((self) => new WsNetwork({
-    self, hostId: `host-${self}`, clusterName: "test", clusterId: "one", incarnation: 1, listenAddress: ADDRESS, broadcastAddress: ADDRESS, listenPort: 0, maxQueueBytes: 1_000_000,
-    clock: new RealClock(), isTesting: true,
-  }))
+  networks = [1, 2, 3].map(
+    (self) =>
+      new WsNetwork({
+        self,
+        hostId: `host-${self}`,
+        clusterName: "test",
+        clusterId: "one",
+        incarnation: 1,
+        listenAddress: ADDRESS,
+        broadcastAddress: ADDRESS,
+        listenPort: 0,
+        maxQueueBytes: 1_000_000,
+        clock: new RealClock(),
+        isTesting: true,
+      }),
+  )
   ports = (await Promise.all(networks.map((network) => network.listen()))).map(({ port }) => port)
   let links = 0
   networks.forEach((network, index) => {
     received[index] = []
-    network.setPeers(ports.map((port, other) => ({ node: other + 1, hostId: `host-${other + 1}`, address: ADDRESS, port })))
-    network.start({ message: (_from, _lane, bytes) => void received[index]!.push(bytes.toString()), link: () => links++ })
+    network.setPeers(
+      ports.map((port, other) => ({ node: other + 1, hostId: `host-${other + 1}`, address: ADDRESS, port })),
+    )
+    network.start({
+      message: (_from, _lane, bytes) => void received[index]!.push(bytes.toString()),
+      link: () => links++,
+    })
   })
   await until(() => links === 6)
 })

@@ -20,7 +20,13 @@ export interface LinkFault {
 /** Looks up the fault of the link to an "address:port". */
 export type FaultsByAddress = Pick<ReadonlyMap<string, LinkFault>, "size" | "get">
 
-export const NO_LINK_FAULT: LinkFault = { losesSent: false, losesReceived: false, delayMs: 0, jitterMs: 0, dropShare: 0 }
+export const NO_LINK_FAULT: LinkFault = {
+  losesSent: false,
+  losesReceived: false,
+  delayMs: 0,
+  jitterMs: 0,
+  dropShare: 0,
+}
 
 export class LinkFaults {
   #byPlace: FaultsByAddress | null = null

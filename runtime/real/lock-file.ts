@@ -61,7 +61,8 @@ function refuseLive(path: string): void {
   const text = readText(path)
   if (text === null) return
   const pid = Number.parseInt(text, 10)
-  if (Number.isInteger(pid) && pid > 0 && isAlive(pid) && isSame(describe(pid), text)) throw busy(path, `process ${pid}`)
+  if (Number.isInteger(pid) && pid > 0 && isAlive(pid) && isSame(describe(pid), text))
+    throw busy(path, `process ${pid}`)
 }
 
 function isSame(described: string, text: string): boolean {
@@ -111,7 +112,11 @@ function startedAt(pid: number): string | null {
   if (process.platform === "linux") return linuxStat(pid)?.[19] ?? null
   if (process.platform === "win32") return null
   try {
-    return execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], { encoding: "latin1" }).trim().replaceAll(/\s+/g, "_") || null
+    return (
+      execFileSync("ps", ["-o", "lstart=", "-p", String(pid)], { encoding: "latin1" })
+        .trim()
+        .replaceAll(/\s+/g, "_") || null
+    )
   } catch {
     return null
   }

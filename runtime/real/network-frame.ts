@@ -114,9 +114,11 @@ export function readFrame(bytes: Buffer, receive: (lane: Lane, message: Buffer) 
 }
 
 function checkFrame(bytes: Buffer): void {
-  if (bytes.length < FRAME_OVERHEAD) throw new FrameError(`a frame of ${bytes.length} bytes, at least ${FRAME_OVERHEAD} expected`)
+  if (bytes.length < FRAME_OVERHEAD)
+    throw new FrameError(`a frame of ${bytes.length} bytes, at least ${FRAME_OVERHEAD} expected`)
   const end = bytes.length - CRC_SIZE
-  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32BE(end)) throw new FrameError(`wrong CRC over a frame of ${bytes.length} bytes`)
+  if (crc32(bytes.subarray(0, end)) !== bytes.readUInt32BE(end))
+    throw new FrameError(`wrong CRC over a frame of ${bytes.length} bytes`)
   if (bytes[0] !== FRAME_VERSION) throw new FrameError(`frame version ${bytes[0]}, ${FRAME_VERSION} expected`)
   const lane = bytes[1] as number
   if (lane > 2) throw new FrameError(`lane ${lane}`)

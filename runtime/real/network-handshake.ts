@@ -38,7 +38,11 @@ export interface Handshake {
   readonly port: number
 }
 
-export function encodeHandshake({ clusterName, self, hostId, incarnation, clusterId, address, port }: Handshake, version = TRANSPORT_VERSION, oldest = OLDEST_VERSION): Buffer {
+export function encodeHandshake(
+  { clusterName, self, hostId, incarnation, clusterId, address, port }: Handshake,
+  version = TRANSPORT_VERSION,
+  oldest = OLDEST_VERSION,
+): Buffer {
   return msgpack.encode([MAGIC, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest])
 }
 
@@ -52,14 +56,18 @@ export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string
     return "this is no handshake"
   }
   if (!Array.isArray(fields) || fields[0] !== MAGIC) return "this is no handshake"
-  const [, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest = version] = fields as unknown[]
+  const [, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest = version] =
+    fields as unknown[]
   if (!isCount(version) || !isCount(oldest)) return "a malformed handshake"
   const isCompatible = version >= OLDEST_VERSION && oldest <= TRANSPORT_VERSION
   if (!isCompatible) return `transport version ${version}, ours is ${TRANSPORT_VERSION}`
-  if (typeof clusterName !== "string" || typeof hostId !== "string" || !isCount(self) || !isCount(incarnation)) return "a malformed handshake"
+  if (typeof clusterName !== "string" || typeof hostId !== "string" || !isCount(self) || !isCount(incarnation))
+    return "a malformed handshake"
   if (typeof clusterId !== "string" || typeof address !== "string" || !isCount(port)) return "a malformed handshake"
-  if (clusterName !== own.clusterName) return `cluster name "${clusterName.slice(0, 40)}", ours is "${own.clusterName.slice(0, 40)}"`
-  if (clusterId !== own.clusterId && clusterId !== "" && own.clusterId !== "") return `cluster id ${clusterId.slice(0, 36)}, ours is ${own.clusterId}`
+  if (clusterName !== own.clusterName)
+    return `cluster name "${clusterName.slice(0, 40)}", ours is "${own.clusterName.slice(0, 40)}"`
+  if (clusterId !== own.clusterId && clusterId !== "" && own.clusterId !== "")
+    return `cluster id ${clusterId.slice(0, 36)}, ours is ${own.clusterId}`
   if (!isEndpoint(address, port)) return `invalid address ${JSON.stringify(`${address.slice(0, 60)}:${port}`)}`
   return { clusterName, self, hostId, incarnation, clusterId, address, port }
 }

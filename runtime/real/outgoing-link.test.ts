@@ -8,7 +8,17 @@ const ADDRESS = "127.0.0.1"
 
 function networkOf(self: number, clock: Clock): WsNetwork {
   return new WsNetwork({
-    self, hostId: `host-${self}`, clusterName: "test", clusterId: "one", incarnation: 1, listenAddress: ADDRESS, broadcastAddress: ADDRESS, listenPort: 0, maxQueueBytes: 1_000_000, clock, isTesting: true,
+    self,
+    hostId: `host-${self}`,
+    clusterName: "test",
+    clusterId: "one",
+    incarnation: 1,
+    listenAddress: ADDRESS,
+    broadcastAddress: ADDRESS,
+    listenPort: 0,
+    maxQueueBytes: 1_000_000,
+    clock,
+    isTesting: true,
   })
 }
 
@@ -16,19 +26,34 @@ test("what has waited in a link for so long that nobody needs it any more is dro
   const clock = new RealClock()
   let passedMs = 0
   const later: Clock = {
-    nowMicros: () => clock.nowMicros(), monotonicMs: () => clock.monotonicMs() + passedMs, cancel: (timer) => clock.cancel(timer), rest: (isResting) => clock.rest(isResting),
-    atTurnEnd: (fn) => clock.atTurnEnd(fn), sleep: (delayMs) => clock.sleep(delayMs), after: (delayMs, fn) => clock.after(delayMs, fn), every: (periodMs, fn) => clock.every(periodMs, fn),
+    nowMicros: () => clock.nowMicros(),
+    monotonicMs: () => clock.monotonicMs() + passedMs,
+    cancel: (timer) => clock.cancel(timer),
+    rest: (isResting) => clock.rest(isResting),
+    atTurnEnd: (fn) => clock.atTurnEnd(fn),
+    sleep: (delayMs) => clock.sleep(delayMs),
+    after: (delayMs, fn) => clock.after(delayMs, fn),
+    every: (periodMs, fn) => clock.every(periodMs, fn),
   }
   const [receiver, sender] = [networkOf(1, clock), networkOf(2, later)]
   const received: number[] = []
   const { promise: isAllThere, resolve } = Promise.withResolvers<void>()
-  receiver.start({ message: (_from, _lane, bytes) => void (received.push(bytes.length) === 3 && resolve()), link: () => undefined })
+  receiver.start({
+    message: (_from, _lane, bytes) => void (received.push(bytes.length) === 3 && resolve()),
+    link: () => undefined,
+  })
   sender.setPeers([{ node: 1, hostId: "host-1", address: ADDRESS, port: (await receiver.listen()).port }])
   await new Promise<void>((up) => {
     sender.start({ message: () => undefined, link: () => up() })
   })
   // Each in a frame of its own. The last one might be followed by newer messages: it is not judged.
-  const sizes = [[70_001, 1000], [70_002, 5000], [70_003, 1000], [70_004, 0], [70_005, 1000]] as const
+  const sizes = [
+    [70_001, 1000],
+    [70_002, 5000],
+    [70_003, 1000],
+    [70_004, 0],
+    [70_005, 1000],
+  ] as const
   for (const [size, patienceMs] of sizes) expect(sender.send(1, LANE.data, Buffer.alloc(size), patienceMs)).toBe(true)
   passedMs = 2000
   await isAllThere

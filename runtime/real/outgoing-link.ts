@@ -80,7 +80,18 @@ export class OutgoingLink {
   #missedPings = 0
   #delayedBytes = 0
   #lastProblem: string | null = null
-  readonly #counts = { attempts: 0, successes: 0, sentCount: 0, sentBytes: 0, overloadCount: 0, overloadBytes: 0, errorCount: 0, errorBytes: 0, expiredCount: 0, expiredBytes: 0 }
+  readonly #counts = {
+    attempts: 0,
+    successes: 0,
+    sentCount: 0,
+    sentBytes: 0,
+    overloadCount: 0,
+    overloadBytes: 0,
+    errorCount: 0,
+    errorBytes: 0,
+    expiredCount: 0,
+    expiredBytes: 0,
+  }
   readonly #flushAtTurnEnd = (): void => {
     this.#isFlushDue = false
     this.#flush()
@@ -99,8 +110,11 @@ export class OutgoingLink {
   get figures(): OutgoingFigures {
     const waiting = this.#lanes.flatMap(({ frames }) => frames)
     return {
-      ...this.#counts, isUp: this.#isUp, pendingCount: waiting.reduce((sum, { count }) => sum + count, 0),
-      pendingBytes: waiting.reduce((sum, { messageBytes }) => sum + messageBytes, 0) + (this.#socket?.bufferedAmount ?? 0),
+      ...this.#counts,
+      isUp: this.#isUp,
+      pendingCount: waiting.reduce((sum, { count }) => sum + count, 0),
+      pendingBytes:
+        waiting.reduce((sum, { messageBytes }) => sum + messageBytes, 0) + (this.#socket?.bufferedAmount ?? 0),
     }
   }
 
@@ -153,14 +167,20 @@ export class OutgoingLink {
 
   #dial(): void {
     const { address, port } = this.#options
-    const socket = dial(address, port, this.#options.own(), {
-      open: (other) => this.#opened(other),
-      message: () => socket.terminate(),
-      pong: () => {
-        this.#missedPings = 0
+    const socket = dial(
+      address,
+      port,
+      this.#options.own(),
+      {
+        open: (other) => this.#opened(other),
+        message: () => socket.terminate(),
+        pong: () => {
+          this.#missedPings = 0
+        },
+        close: (reason) => this.#closed(reason),
       },
-      close: (reason) => this.#closed(reason),
-    }, this.#options.security)
+      this.#options.security,
+    )
     this.#socket = socket
   }
 
@@ -284,7 +304,11 @@ export class OutgoingLink {
    * comes behind is in time.
    */
   #isExpired({ completeSinceMs, longestPatienceMs }: Frame): boolean {
-    return completeSinceMs !== Infinity && longestPatienceMs !== Infinity && this.#options.clock.monotonicMs() - completeSinceMs > longestPatienceMs
+    return (
+      completeSinceMs !== Infinity &&
+      longestPatienceMs !== Infinity &&
+      this.#options.clock.monotonicMs() - completeSinceMs > longestPatienceMs
+    )
   }
 
   #newFrame(messageSize: number): Frame {

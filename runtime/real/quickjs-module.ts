@@ -70,7 +70,9 @@ export function loadQuickJs(memoryBytes: number, meter: EngineMeter = UNMETERED)
   const require = createRequire(import.meta.url)
   const engine = instantiate(require, Math.max(Math.floor(memoryBytes / PAGE_BYTES), 256), meter)
   const { QuickJSFFI } = require(`${VARIANT}/ffi`) as { QuickJSFFI: new (engine: object) => object }
-  const core = require("quickjs-emscripten-core") as { QuickJSWASMModule: new (engine: object, ffi: object) => QuickJSWASMModule }
+  const core = require("quickjs-emscripten-core") as {
+    QuickJSWASMModule: new (engine: object, ffi: object) => QuickJSWASMModule
+  }
   return new core.QuickJSWASMModule(engine, new QuickJSFFI(engine))
 }
 
@@ -83,12 +85,25 @@ function instantiate(require: NodeJS.Require, maximumPages: number, meter: Engin
   const loaded: { engine: { type?: string } | null; failure: unknown } = { engine: null, failure: null }
   const silent = { log: () => {}, warn: () => {}, error: () => {} }
   const globals = {
-    URL, TextDecoder, TextEncoder, process: { argv: [] }, console: silent,
-    require, exported, loaded, path, compiled, meter, maximumPages,
+    URL,
+    TextDecoder,
+    TextEncoder,
+    process: { argv: [] },
+    console: silent,
+    require,
+    exported,
+    loaded,
+    path,
+    compiled,
+    meter,
+    maximumPages,
   }
   const context = createContext(globals, { microtaskMode: "afterEvaluate" })
   runInContext(STILL_DATE, context)
-  runInContext(`(function (exports, require, module, __filename, __dirname) {${readFileSync(path, "utf8")}\n})(exported.exports, require, exported, path, ".")`, context)
+  runInContext(
+    `(function (exports, require, module, __filename, __dirname) {${readFileSync(path, "utf8")}\n})(exported.exports, require, exported, path, ".")`,
+    context,
+  )
   runInContext(START, context)
   if (loaded.engine === null) throw new Error("QuickJS could not be loaded", { cause: loaded.failure })
   loaded.engine.type = "sync"

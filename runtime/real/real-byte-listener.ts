@@ -30,7 +30,11 @@ export class RealByteListener implements ByteListener {
     this.#tls = tls
   }
 
-  listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }> {
+  listen(
+    address: string,
+    port: number,
+    accept: (connection: ByteConnection) => ByteHandlers,
+  ): Promise<{ port: number }> {
     const take = (socket: Socket): void => {
       const connection = new RealByteConnection(socket)
       this.#connections.add(connection)
@@ -62,14 +66,29 @@ export class RealByteListener implements ByteListener {
   }
 }
 
-function listenerWithTls({ files, isOptional, clientCertificates }: TlsOptions, take: (socket: Socket) => void): Server {
-  const encrypted: TlsServer = createTlsServer({
-    ...files.current, noDelay: true, handshakeTimeout: HANDSHAKE_MS, requestCert: clientCertificates !== "none", rejectUnauthorized: clientCertificates === "required",
-  }, (socket) => {
-    // A certificate is not needed; one that proves nothing is refused all the same.
-    if (clientCertificates === "optional" && !socket.authorized && Object.keys(socket.getPeerCertificate()).length > 0) socket.destroy()
-    else take(socket)
-  })
+function listenerWithTls(
+  { files, isOptional, clientCertificates }: TlsOptions,
+  take: (socket: Socket) => void,
+): Server {
+  const encrypted: TlsServer = createTlsServer(
+    {
+      ...files.current,
+      noDelay: true,
+      handshakeTimeout: HANDSHAKE_MS,
+      requestCert: clientCertificates !== "none",
+      rejectUnauthorized: clientCertificates === "required",
+    },
+    (socket) => {
+      // A certificate is not needed; one that proves nothing is refused all the same.
+      if (
+        clientCertificates === "optional" &&
+        !socket.authorized &&
+        Object.keys(socket.getPeerCertificate()).length > 0
+      )
+        socket.destroy()
+      else take(socket)
+    },
+  )
   files.onChange((options) => encrypted.setSecureContext(options))
   // Who fails to shake hands is gone; `close` has cleaned up.
   encrypted.on("tlsClientError", (_error, socket) => socket.destroy())

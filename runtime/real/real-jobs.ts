@@ -51,7 +51,8 @@ export class RealJobs implements Jobs {
     assert(options.workerCount >= 1, "at least one worker")
     this.#modules = options.modules
     this.#foreground = new JobPool(options.modules, options.workerCount, false)
-    this.#background = options.background === undefined ? null : new JobPool(options.modules, options.background.workerCount, true)
+    this.#background =
+      options.background === undefined ? null : new JobPool(options.modules, options.background.workerCount, true)
     this.#backgroundKinds = new Set(options.background?.kinds)
   }
 
@@ -173,7 +174,8 @@ class JobThread {
   constructor(isBackground: boolean, onDone: () => void, onExit: () => void) {
     this.#onDone = onDone
     const worker = new Worker(moduleUrl("./job-worker.ts", import.meta.url), {
-      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB }, workerData: { isBackground } satisfies JobWorkerData,
+      resourceLimits: { maxYoungGenerationSizeMb: YOUNG_GENERATION_MIB },
+      workerData: { isBackground } satisfies JobWorkerData,
     })
     this.#worker = worker
     let failure: Error | null = null

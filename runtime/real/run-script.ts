@@ -44,14 +44,25 @@ export class Scripts {
     const sourceCrc = crc32(source)
     const file = this.#read(path, sourceCrc)
     const text = `(function (exports, require, module, __filename, __dirname) {${source.toString()}\n})`
-    const script = new vm.Script(text, { filename: path, ...(file === null ? {} : { cachedData: file.subarray(HEADER_BYTES) }) })
+    const script = new vm.Script(text, {
+      filename: path,
+      ...(file === null ? {} : { cachedData: file.subarray(HEADER_BYTES) }),
+    })
     const module = { exports: {} }
-    const cached = file === null || script.cachedDataRejected === true ? "nothing" : file[STARTED_AT] === 1 ? "started" : "ended"
+    const cached =
+      file === null || script.cachedDataRejected === true ? "nothing" : file[STARTED_AT] === 1 ? "started" : "ended"
     this.#loaded.set(path, { module, script, sourceCrc, cached })
     const fromOutside = createRequire(path)
-    const require = (name: string): unknown => (name.startsWith("./") ? this.run(join(dirname(path), name)) : fromOutside(name))
+    const require = (name: string): unknown =>
+      name.startsWith("./") ? this.run(join(dirname(path), name)) : fromOutside(name)
     try {
-      (script.runInThisContext() as (...values: unknown[]) => void)(module.exports, require, module, path, dirname(path))
+      ;(script.runInThisContext() as (...values: unknown[]) => void)(
+        module.exports,
+        require,
+        module,
+        path,
+        dirname(path),
+      )
     } catch (error) {
       this.#loaded.delete(path)
       throw error

@@ -59,19 +59,30 @@ export class TlsFiles {
   }
 
   #newStamp(): string {
-    return [this.#options.keystore, this.#options.truststore].map((path) => {
-      const found = path === undefined || !existsSync(path) ? undefined : statSync(path, { throwIfNoEntry: false })
-      return found === undefined ? "" : `${found.mtimeMs} ${found.size} ${found.ino}`
-    }).join()
+    return [this.#options.keystore, this.#options.truststore]
+      .map((path) => {
+        const found = path === undefined || !existsSync(path) ? undefined : statSync(path, { throwIfNoEntry: false })
+        return found === undefined ? "" : `${found.mtimeMs} ${found.size} ${found.ino}`
+      })
+      .join()
   }
 }
 
-function load({ keystore, keystorePassword, truststore, ciphers, minVersion = "TLSv1.2" }: TlsFilesOptions): SecureContextOptions {
+function load({
+  keystore,
+  keystorePassword,
+  truststore,
+  ciphers,
+  minVersion = "TLSv1.2",
+}: TlsFilesOptions): SecureContextOptions {
   const content = readFileSync(keystore)
   const isPem = content.includes("-----BEGIN")
   const own: SecureContextOptions = isPem ? { cert: content, key: content } : { pfx: content }
   const options = {
-    ...own, minVersion, ...(keystorePassword === undefined ? {} : { passphrase: keystorePassword }), ...(truststore === undefined ? {} : { ca: readFileSync(truststore) }),
+    ...own,
+    minVersion,
+    ...(keystorePassword === undefined ? {} : { passphrase: keystorePassword }),
+    ...(truststore === undefined ? {} : { ca: readFileSync(truststore) }),
     ...(ciphers === undefined ? {} : { ciphers }),
   }
   try {

@@ -21,7 +21,11 @@ export interface GraphAnswer {
 interface Usearch {
   readonly Index: new (options: object) => {
     add(key: bigint, vector: Float32Array, threads: number): void
-    search(vector: Float32Array, count: number, threads: number): { readonly keys: BigUint64Array; readonly distances: Float32Array }
+    search(
+      vector: Float32Array,
+      count: number,
+      threads: number,
+    ): { readonly keys: BigUint64Array; readonly distances: Float32Array }
   }
 }
 
@@ -37,7 +41,8 @@ let added = 0n
 
 port.on("message", (order: GraphOrder) => {
   if (order.kind === "close") process.exit()
-  const answer = (neighbours: readonly Neighbour[]): void => port.postMessage({ id: order.id, neighbours } satisfies GraphAnswer, [])
+  const answer = (neighbours: readonly Neighbour[]): void =>
+    port.postMessage({ id: order.id, neighbours } satisfies GraphAnswer, [])
   if (order.kind === "add") void add(order.floats).then(() => answer([]))
   else answer(search(order.floats, order.count))
 })

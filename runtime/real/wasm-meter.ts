@@ -17,8 +17,20 @@ const PREAMBLE_BYTES = 8
 const SECTION = { custom: 0, type: 1, import: 2, global: 6, export: 7, start: 8, element: 9, code: 10 } as const
 const KIND = { function: 0, memory: 2 } as const
 const OP = {
-  loop: 0x03, if: 0x04, end: 0x0b, brTable: 0x0e, call: 0x10, globalGet: 0x23, globalSet: 0x24, i32Const: 0x41,
-  f32Const: 0x43, f64Const: 0x44, i32LtS: 0x48, i32Sub: 0x6b, i32ShrU: 0x76, prefixed: 0xfc,
+  loop: 0x03,
+  if: 0x04,
+  end: 0x0b,
+  brTable: 0x0e,
+  call: 0x10,
+  globalGet: 0x23,
+  globalSet: 0x24,
+  i32Const: 0x41,
+  f32Const: 0x43,
+  f64Const: 0x44,
+  i32LtS: 0x48,
+  i32Sub: 0x6b,
+  i32ShrU: 0x76,
+  prefixed: 0xfc,
 } as const
 const PREFIXED = { lastTruncation: 7, memoryCopy: 10, memoryFill: 11 } as const
 const TYPE = { i32: 0x7f, function: 0x60, none: 0x40 } as const
@@ -28,9 +40,21 @@ const LOG2_BYTES_PER_UNIT = 5
 /** By opcode: how many LEB128 numbers follow it, or -1 for an instruction that needs a case of its own. */
 const IMMEDIATES = new Int8Array(256).fill(-1)
 for (const [first, last, count] of [
-  [0x00, 0x01, 0], [0x02, 0x02, 1], [0x04, 0x04, 1], [0x05, 0x05, 0], [0x0b, 0x0b, 0], [0x0c, 0x0d, 1], [0x0f, 0x0f, 0],
-  [0x11, 0x11, 2], [0x1a, 0x1b, 0], [0x20, 0x24, 1], [0x28, 0x3e, 2], [0x3f, 0x42, 1], [0x45, 0xc4, 0],
-] as const) IMMEDIATES.fill(count, first, last + 1)
+  [0x00, 0x01, 0],
+  [0x02, 0x02, 1],
+  [0x04, 0x04, 1],
+  [0x05, 0x05, 0],
+  [0x0b, 0x0b, 0],
+  [0x0c, 0x0d, 1],
+  [0x0f, 0x0f, 0],
+  [0x11, 0x11, 2],
+  [0x1a, 0x1b, 0],
+  [0x20, 0x24, 1],
+  [0x28, 0x3e, 2],
+  [0x3f, 0x42, 1],
+  [0x45, 0xc4, 0],
+] as const)
+  IMMEDIATES.fill(count, first, last + 1)
 
 /** The metered binary. It imports `meter.refuel: () => i32`, and starts without fuel. */
 export function meterWasm(binary: Uint8Array): Buffer {
@@ -128,9 +152,24 @@ function meterFunctions(section: Cursor, layout: Layout): void {
   const fuel = leb128(layout.fuel)
   const length = leb128(layout.fuel + 1)
   const charge = (amount: readonly number[]): number[] => [
-    OP.globalGet, ...fuel, ...amount, OP.i32Sub, OP.globalSet, ...fuel,
-    OP.globalGet, ...fuel, OP.i32Const, 0, OP.i32LtS,
-    OP.if, TYPE.none, OP.call, ...leb128(layout.refuel), OP.globalSet, ...fuel, OP.end,
+    OP.globalGet,
+    ...fuel,
+    ...amount,
+    OP.i32Sub,
+    OP.globalSet,
+    ...fuel,
+    OP.globalGet,
+    ...fuel,
+    OP.i32Const,
+    0,
+    OP.i32LtS,
+    OP.if,
+    TYPE.none,
+    OP.call,
+    ...leb128(layout.refuel),
+    OP.globalSet,
+    ...fuel,
+    OP.end,
   ]
   const units = [OP.globalGet, ...length, OP.i32Const, LOG2_BYTES_PER_UNIT, OP.i32ShrU]
   const charges: Charges = {
@@ -205,7 +244,7 @@ class Cursor {
   }
 
   skipNumbers(count: number): void {
-    for (let left = count; left > 0; ) if (this.byte() < 0x80) left--
+    for (let left = count; left > 0;) if (this.byte() < 0x80) left--
   }
 
   take(size: number): Uint8Array {

@@ -1,6 +1,14 @@
 // A WebSocket connection to another node, up to the answered handshake.
 import { WebSocket } from "ws"
-import { type LinkSecurity, NONCE_HEADER, OPEN_LINKS, PROOF_HEADER, isProof, newNonce, proofOf } from "./cluster-secret.ts"
+import {
+  type LinkSecurity,
+  NONCE_HEADER,
+  OPEN_LINKS,
+  PROOF_HEADER,
+  isProof,
+  newNonce,
+  proofOf,
+} from "./cluster-secret.ts"
 import { MAX_FRAME_SIZE } from "./network-frame.ts"
 import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
@@ -18,13 +26,24 @@ export interface DialHandlers {
 }
 
 /** Connects and shakes hands as `own`. Close it with `terminate` or `close`. Throws for a malformed address. */
-export function dial(address: string, port: number, own: Handshake, handlers: DialHandlers, { secret, tls, verifiesEndpoint }: LinkSecurity = OPEN_LINKS): WebSocket {
+export function dial(
+  address: string,
+  port: number,
+  own: Handshake,
+  handlers: DialHandlers,
+  { secret, tls, verifiesEndpoint }: LinkSecurity = OPEN_LINKS,
+): WebSocket {
   const host = address.includes(":") ? `[${address}]` : address
   const nonce = newNonce()
   let accepted = ""
   const socket = new WebSocket(`${tls === null ? "ws" : "wss"}://${host}:${port}`, {
-    headers: { [NONCE_HEADER]: nonce }, ...tls?.current, ...(verifiesEndpoint ? {} : { checkServerIdentity: () => undefined }),
-    perMessageDeflate: false, skipUTF8Validation: true, handshakeTimeout: DIAL_TIMEOUT_MS, maxPayload: MAX_FRAME_SIZE,
+    headers: { [NONCE_HEADER]: nonce },
+    ...tls?.current,
+    ...(verifiesEndpoint ? {} : { checkServerIdentity: () => undefined }),
+    perMessageDeflate: false,
+    skipUTF8Validation: true,
+    handshakeTimeout: DIAL_TIMEOUT_MS,
+    maxPayload: MAX_FRAME_SIZE,
     // A client must mask what it sends; a mask of zeros changes nothing and is skipped on both sides.
     generateMask: (mask) => mask.fill(0),
   })

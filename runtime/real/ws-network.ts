@@ -18,7 +18,15 @@ import type { Lane, Member, NetworkHandlers, NodeId, NodeNetwork, PeerAddress } 
 import { LANE } from "../network.ts"
 import { PeerBook } from "../peer-book.ts"
 import { assert } from "../pure.ts"
-import { type LinkSecurity, NONCE_HEADER, OPEN_LINKS, PROOF_HEADER, isProof, newNonce, proofOf } from "./cluster-secret.ts"
+import {
+  type LinkSecurity,
+  NONCE_HEADER,
+  OPEN_LINKS,
+  PROOF_HEADER,
+  isProof,
+  newNonce,
+  proofOf,
+} from "./cluster-secret.ts"
 import type { TlsFiles } from "./tls-files.ts"
 import { type IncomingFigures, IncomingLink } from "./incoming-link.ts"
 import { type FaultsByAddress, LinkFaults } from "./link-faults.ts"
@@ -107,11 +115,15 @@ export class WsNetwork implements NodeNetwork {
   listen(): Promise<{ port: number }> {
     const { listenAddress, listenPort } = this.#options
     const { secret, tls, needsCertificates } = this.#security
-    const refuse = (_request: IncomingMessage, response: ServerResponse): void => void response.writeHead(426).end("Belvedere's internode port speaks WebSocket\n")
+    const refuse = (_request: IncomingMessage, response: ServerResponse): void =>
+      void response.writeHead(426).end("Belvedere's internode port speaks WebSocket\n")
     const server = tls === null ? createServer(refuse) : serverWithTls(tls, needsCertificates, refuse)
     this.#server = server
     const sockets = new WebSocketServer({
-      server, perMessageDeflate: false, skipUTF8Validation: true, maxPayload: MAX_FRAME_SIZE,
+      server,
+      perMessageDeflate: false,
+      skipUTF8Validation: true,
+      maxPayload: MAX_FRAME_SIZE,
       verifyClient: ({ req }, done) => done(!this.#refusesBrowser(req), 403),
     })
     const nonces = new WeakMap<IncomingMessage, string>()
@@ -119,10 +131,12 @@ export class WsNetwork implements NodeNetwork {
       const nonce = newNonce()
       nonces.set(request, nonce)
       headers.push(`${NONCE_HEADER}: ${nonce}`)
-      if (secret !== null) headers.push(`${PROOF_HEADER}: ${proofOf(secret, "accepts", String(request.headers[NONCE_HEADER]), nonce)}`)
+      if (secret !== null)
+        headers.push(`${PROOF_HEADER}: ${proofOf(secret, "accepts", String(request.headers[NONCE_HEADER]), nonce)}`)
     })
     sockets.on("connection", (socket, request) => {
-      const isRight = (message: string): boolean => isProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
+      const isRight = (message: string): boolean =>
+        isProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
       const raw = request.socket
       const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : isRight)
       // `ws` gathers a message of any allowed size before anybody sees it.
@@ -203,26 +217,32 @@ export class WsNetwork implements NodeNetwork {
         this.#options.clock.after(timeoutMs, () => fail("no answer in time"))
         return
       }
-      const socket = dial(address, port, this.#handshake(0), {
-        open: (other) => {
-          this.#heard(other)
-          socket.send(frameOf(LANE.control, bytes))
+      const socket = dial(
+        address,
+        port,
+        this.#handshake(0),
+        {
+          open: (other) => {
+            this.#heard(other)
+            socket.send(frameOf(LANE.control, bytes))
+          },
+          message: (frame) => {
+            try {
+              readFrame(frame, (_lane, answer) => resolve(Buffer.from(answer)))
+            } catch (error) {
+              if (!(error instanceof FrameError)) throw error
+              fail(error.message)
+            }
+            socket.terminate()
+          },
+          pong: () => {},
+          close: (reason) => {
+            this.#options.clock.cancel(timeout)
+            fail(reason ?? "connection closed")
+          },
         },
-        message: (frame) => {
-          try {
-            readFrame(frame, (_lane, answer) => resolve(Buffer.from(answer)))
-          } catch (error) {
-            if (!(error instanceof FrameError)) throw error
-            fail(error.message)
-          }
-          socket.terminate()
-        },
-        pong: () => {},
-        close: (reason) => {
-          this.#options.clock.cancel(timeout)
-          fail(reason ?? "connection closed")
-        },
-      }, this.#security)
+        this.#security,
+      )
       const timeout = this.#options.clock.after(timeoutMs, () => {
         fail("no answer in time")
         socket.terminate()
@@ -260,13 +280,29 @@ export class WsNetwork implements NodeNetwork {
 
   #handshake(self: NodeId): Handshake {
     const { clusterName, hostId, incarnation, broadcastAddress } = this.#options
-    return { clusterName, self, hostId, incarnation, clusterId: this.#clusterId, address: broadcastAddress, port: this.#port }
+    return {
+      clusterName,
+      self,
+      hostId,
+      incarnation,
+      clusterId: this.#clusterId,
+      address: broadcastAddress,
+      port: this.#port,
+    }
   }
 
   #connect(peer: PeerAddress): void {
     const link = new OutgoingLink({
-      peer: peer.node, hostId: peer.hostId, address: peer.address, port: peer.port, maxQueueBytes: this.#options.maxQueueBytes, clock: this.#options.clock,
-      faults: this.#faults, own: this.#own, log: this.#log, security: this.#security,
+      peer: peer.node,
+      hostId: peer.hostId,
+      address: peer.address,
+      port: peer.port,
+      maxQueueBytes: this.#options.maxQueueBytes,
+      clock: this.#options.clock,
+      faults: this.#faults,
+      own: this.#own,
+      log: this.#log,
+      security: this.#security,
       onLink: (node, up) => this.#handlers?.link(node, up),
     })
     this.#links.set(peer.node, link)
@@ -295,11 +331,16 @@ export class WsNetwork implements NodeNetwork {
   #accept(socket: WebSocket, remote: string, isProof: ((message: string) => boolean) | null): IncomingLink {
     const link = new IncomingLink(socket, remote, {
       isProof,
-      clock: this.#options.clock, faults: this.#faults, own: this.#own, log: this.#log, refused: (reason) => this.#logRefusal(remote, reason),
+      clock: this.#options.clock,
+      faults: this.#faults,
+      own: this.#own,
+      log: this.#log,
+      refused: (reason) => this.#logRefusal(remote, reason),
       admit: (peer, candidate) => this.#admit(peer, candidate),
       message: (from, lane, bytes) => this.#handlers?.message(from, lane, bytes),
       question: (bytes, reply) => this.#anonymous?.(bytes, reply),
-      closed: (closed) => this.#incoming.delete(closed), figures: (node) => this.#figuresOf(node),
+      closed: (closed) => this.#incoming.delete(closed),
+      figures: (node) => this.#figuresOf(node),
     })
     this.#incoming.add(link)
     if (this.#isStopped) link.destroy()
@@ -316,7 +357,8 @@ export class WsNetwork implements NodeNetwork {
     const known = this.#book.get(peer.self)
     // One that has just joined may be ahead of the metadata that tell of it.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
-    if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0)) return `node ${peer.self} has been started anew since`
+    if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0))
+      return `node ${peer.self} has been started anew since`
     this.#heard(peer)
     // A peer that connects again has given up its earlier connection, even if this side has not noticed yet.
     for (const link of this.#incoming) if (link !== candidate && link.peer?.self === peer.self) link.destroy()
@@ -350,7 +392,10 @@ export class WsNetwork implements NodeNetwork {
 }
 
 function serverWithTls(tls: TlsFiles, needsCertificates: boolean, listener: RequestListener): Server {
-  const server = createTlsServer({ ...tls.current, requestCert: needsCertificates, rejectUnauthorized: needsCertificates }, listener)
+  const server = createTlsServer(
+    { ...tls.current, requestCert: needsCertificates, rejectUnauthorized: needsCertificates },
+    listener,
+  )
   tls.onChange((options) => server.setSecureContext(options))
   return server
 }

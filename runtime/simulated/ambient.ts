@@ -40,7 +40,11 @@ export async function withAmbientStubs<T>(simulation: () => Promise<T>): Promise
 }
 
 function stubs(nodeProcess: NodeJS.Process, nodeCrypto: object): Stub[] {
-  const timers = ["setTimeout", "setInterval", "setImmediate"].map((key) => ({ target: globalThis, key, replacement: "Clock.after" }))
+  const timers = ["setTimeout", "setInterval", "setImmediate"].map((key) => ({
+    target: globalThis,
+    key,
+    replacement: "Clock.after",
+  }))
   const modules = ["node:timers", "node:timers/promises"].flatMap((name) => {
     const target = nodeProcess.getBuiltinModule(name) as object
     return ["setTimeout", "setInterval", "setImmediate"].map((key) => ({ target, key, replacement: "Clock.after" }))
@@ -63,16 +67,20 @@ function stubs(nodeProcess: NodeJS.Process, nodeCrypto: object): Stub[] {
 }
 
 function install({ target, key, replacement }: Stub, refuse: Refuse): () => void {
-  return replace(target, key, new Proxy(Reflect.get(target, key) as () => unknown, {
-    apply(real, self, args) {
-      refuse(key, replacement)
-      return Reflect.apply(real, self, args) as unknown
-    },
-    construct(real, args, newTarget) {
-      if (args.length === 0) refuse(`new ${key}()`, replacement)
-      return Reflect.construct(real, args, newTarget) as object
-    },
-  }))
+  return replace(
+    target,
+    key,
+    new Proxy(Reflect.get(target, key) as () => unknown, {
+      apply(real, self, args) {
+        refuse(key, replacement)
+        return Reflect.apply(real, self, args) as unknown
+      },
+      construct(real, args, newTarget) {
+        if (args.length === 0) refuse(`new ${key}()`, replacement)
+        return Reflect.construct(real, args, newTarget) as object
+      },
+    }),
+  )
 }
 
 function replace(target: object, key: string, value: unknown): () => void {

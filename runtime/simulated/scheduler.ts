@@ -99,7 +99,12 @@ export class Scheduler {
 
   schedule(delayMicros: number, fn: () => void, owner: Owner | null = null): ScheduledEvent {
     assert(delayMicros >= 0, "an event in the future")
-    const event: ScheduledEvent = { atMicros: this.#nowMicros + Math.ceil(delayMicros), sequence: this.#sequence++, owner, fn }
+    const event: ScheduledEvent = {
+      atMicros: this.#nowMicros + Math.ceil(delayMicros),
+      sequence: this.#sequence++,
+      owner,
+      fn,
+    }
     this.#push(event)
     return event
   }
@@ -167,7 +172,8 @@ export class Scheduler {
 
   /** Yields wherever promise jobs are to run. */
   *#steps(until: number | (() => boolean), limits: RunLimits): Generator<void, void> {
-    const endMicros = typeof until === "number" ? Math.round(until * 1000) : this.#nowMicros + (limits.maxMs ?? 86_400_000) * 1000
+    const endMicros =
+      typeof until === "number" ? Math.round(until * 1000) : this.#nowMicros + (limits.maxMs ?? 86_400_000) * 1000
     let left = limits.maxEvents ?? 5_000_000
     for (;;) {
       while (left > 0 && this.#turnEnd.length > 0) {
@@ -181,12 +187,15 @@ export class Scheduler {
       this.#nowMicros = Math.max(this.#nowMicros, next.atMicros)
       for (; left > 0 && this.#runDue(); left--) yield
     }
-    if (typeof until === "function") throw this.#stuck(this.#peek() === null ? "nothing is left to do" : "the time is up")
+    if (typeof until === "function")
+      throw this.#stuck(this.#peek() === null ? "nothing is left to do" : "the time is up")
     this.#nowMicros = Math.max(this.#nowMicros, endMicros)
   }
 
   #stuck(why: string): SimulationStuck {
-    return new SimulationStuck(`${why} after ${this.#nowMicros / 1000} ms of simulated time, ${this.#heap.length} events ahead`)
+    return new SimulationStuck(
+      `${why} after ${this.#nowMicros / 1000} ms of simulated time, ${this.#heap.length} events ahead`,
+    )
   }
 
   /** Runs one event; false: none is due. */

@@ -70,7 +70,11 @@ export class SimulatedByteListener implements ByteListener {
     this.owner = owner
   }
 
-  listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }> {
+  listen(
+    address: string,
+    port: number,
+    accept: (connection: ByteConnection) => ByteHandlers,
+  ): Promise<{ port: number }> {
     const bound = port === 0 ? this.#hub.freePort() : port
     try {
       this.#hub.add(address, bound, this)

@@ -21,7 +21,9 @@ function simulated(): Subject {
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("/data")
   return {
-    clock, disk, at: "/data",
+    clock,
+    disk,
+    at: "/data",
     async finish(start) {
       const results: (DiskError | null)[] = []
       start((error) => results.push(error))
@@ -79,7 +81,10 @@ describe("simulated disk: the process is killed", () => {
 })
 
 /** The outcomes of many power losses of the same history. */
-async function outcomes(history: (subject: Subject) => Promise<void>, look: (disk: SimulatedDisk) => string): Promise<Set<string>> {
+async function outcomes(
+  history: (subject: Subject) => Promise<void>,
+  look: (disk: SimulatedDisk) => string,
+): Promise<Set<string>> {
   const seen = new Set<string>()
   for (let seed = 0; seed < 200; seed++) {
     const subject = simulated()
@@ -96,7 +101,10 @@ async function outcomes(history: (subject: Subject) => Promise<void>, look: (dis
 }
 
 function look(disk: SimulatedDisk): string {
-  return disk.list("/data").map((name) => `${name}=${disk.contents(`/data/${name}`).toString("latin1")}`).join(" ")
+  return disk
+    .list("/data")
+    .map((name) => `${name}=${disk.contents(`/data/${name}`).toString("latin1")}`)
+    .join(" ")
 }
 
 describe("simulated disk: the machine loses power", () => {
@@ -128,8 +136,10 @@ describe("simulated disk: the machine loses power", () => {
       file.write(Buffer.from("123"))
       file.write(Buffer.from("456"))
     }, look)
-    for (const outcome of ["log=safe", "log=safe1", "log=safe12345", "log=safe123456", "log=safe\0\0\0"]) expect(seen).toContain(outcome)
-    for (const outcome of seen) expect(outcome.startsWith("log=safe") && outcome.length <= "log=safe123456".length).toBe(true)
+    for (const outcome of ["log=safe", "log=safe1", "log=safe12345", "log=safe123456", "log=safe\0\0\0"])
+      expect(seen).toContain(outcome)
+    for (const outcome of seen)
+      expect(outcome.startsWith("log=safe") && outcome.length <= "log=safe123456".length).toBe(true)
   })
 
   it("makes safe what was written before the sync began, not what came after", async () => {
@@ -185,7 +195,8 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toContain("log=0123456789")
     expect(seen).toContain("log=0123")
     expect(seen).toContain("log=0123new")
-    for (const outcome of seen) expect(outcome === "log=0123456789" || outcome.length <= "log=0123new".length).toBe(true)
+    for (const outcome of seen)
+      expect(outcome === "log=0123456789" || outcome.length <= "log=0123new".length).toBe(true)
   })
 
   it("does a rename as a whole or not at all", async () => {
@@ -220,22 +231,28 @@ describe("simulated disk: the machine loses power", () => {
   })
 
   it("makes safe with a directory what its changes build on elsewhere", async () => {
-    const seen = await outcomes(async ({ disk, finish }) => {
-      disk.makeDirectory("/tmp")
-      await finish((done) => disk.syncDirectory("/", done))
-      disk.appendFile("/tmp/a").close()
-      disk.rename("/tmp/a", "/data/a")
-      await finish((done) => disk.syncDirectory("/data", done))
-    }, (disk) => `${look(disk)} | ${disk.list("/tmp").join(" ")}`)
+    const seen = await outcomes(
+      async ({ disk, finish }) => {
+        disk.makeDirectory("/tmp")
+        await finish((done) => disk.syncDirectory("/", done))
+        disk.appendFile("/tmp/a").close()
+        disk.rename("/tmp/a", "/data/a")
+        await finish((done) => disk.syncDirectory("/data", done))
+      },
+      (disk) => `${look(disk)} | ${disk.list("/tmp").join(" ")}`,
+    )
     expect(seen).toEqual(new Set(["a= | "]))
   })
 
   it("loses a directory that its parent was not synced for, with all that is in it", async () => {
-    const seen = await outcomes(async ({ disk, finish }) => {
-      disk.makeDirectory("/data/sub")
-      disk.appendFile("/data/sub/a").close()
-      await finish((done) => disk.syncDirectory("/data/sub", done))
-    }, (disk) => (disk.exists("/data/sub") ? disk.list("/data/sub").join(" ") : "gone"))
+    const seen = await outcomes(
+      async ({ disk, finish }) => {
+        disk.makeDirectory("/data/sub")
+        disk.appendFile("/data/sub/a").close()
+        await finish((done) => disk.syncDirectory("/data/sub", done))
+      },
+      (disk) => (disk.exists("/data/sub") ? disk.list("/data/sub").join(" ") : "gone"),
+    )
     expect(seen).toEqual(new Set(["gone", "a"]))
   })
 
@@ -245,32 +262,35 @@ describe("simulated disk: the machine loses power", () => {
       fc.record({ kind: fc.constant("sync") }),
       fc.record({ kind: fc.constant("reopen") }),
     )
-    await fc.assert(fc.asyncProperty(fc.array(step, { maxLength: 12 }), fc.integer(), async (steps, seed) => {
-      const { disk, finish } = simulated()
-      let file = disk.appendFile("/data/log")
-      await finish((done) => disk.syncDirectory("/data", done))
-      await finish((done) => disk.syncDirectory("/", done))
-      let written = Buffer.alloc(0)
-      let safe = 0
-      for (const next of steps) {
-        if (next.kind === "sync") {
-          await finish((done) => file.sync(done))
-          safe = written.length
-        } else if (next.kind === "reopen") {
-          file.close()
-          file = disk.appendFile("/data/log")
-        } else {
-          const bytes = Buffer.alloc((next as { size: number }).size, written.length % 251)
-          file.write(bytes)
-          written = Buffer.concat([written, bytes])
+    await fc.assert(
+      fc.asyncProperty(fc.array(step, { maxLength: 12 }), fc.integer(), async (steps, seed) => {
+        const { disk, finish } = simulated()
+        let file = disk.appendFile("/data/log")
+        await finish((done) => disk.syncDirectory("/data", done))
+        await finish((done) => disk.syncDirectory("/", done))
+        let written = Buffer.alloc(0)
+        let safe = 0
+        for (const next of steps) {
+          if (next.kind === "sync") {
+            await finish((done) => file.sync(done))
+            safe = written.length
+          } else if (next.kind === "reopen") {
+            file.close()
+            file = disk.appendFile("/data/log")
+          } else {
+            const bytes = Buffer.alloc((next as { size: number }).size, written.length % 251)
+            file.write(bytes)
+            written = Buffer.concat([written, bytes])
+          }
         }
-      }
-      disk.powerLoss(new SimulatedRandom(seed))
-      const left = disk.contents("/data/log")
-      expect(left.length).toBeGreaterThanOrEqual(safe)
-      expect(left.length).toBeLessThanOrEqual(written.length)
-      expect(left.subarray(0, safe).equals(written.subarray(0, safe))).toBe(true)
-    }), { numRuns: 150 })
+        disk.powerLoss(new SimulatedRandom(seed))
+        const left = disk.contents("/data/log")
+        expect(left.length).toBeGreaterThanOrEqual(safe)
+        expect(left.length).toBeLessThanOrEqual(written.length)
+        expect(left.subarray(0, safe).equals(written.subarray(0, safe))).toBe(true)
+      }),
+      { numRuns: 150 },
+    )
   })
 })
 
@@ -348,7 +368,14 @@ describe("simulated disk: faults", () => {
       await clock.run(100)
       expect(called).toBe(0)
       disk.kill()
-      names.add(disk.exists("/data") ? disk.list("/data").map((name) => `${name}${disk.contents(`/data/${name}`).length < 10 ? " torn" : ""}`).join() : "none")
+      names.add(
+        disk.exists("/data")
+          ? disk
+              .list("/data")
+              .map((name) => `${name}${disk.contents(`/data/${name}`).length < 10 ? " torn" : ""}`)
+              .join()
+          : "none",
+      )
     }
     expect(names).toEqual(new Set(["none", "", "a torn", "a", "b"]))
   })
@@ -366,7 +393,14 @@ describe("simulated disk: faults", () => {
     disk.rename("/d/a", "/d/b")
     expect(codeOf(() => disk.remove("/d/b"))).toBe("EROFS")
     disk.syncDirectory("/d", () => {})
-    expect(disk.operations).toEqual(["makeDirectory /d", "appendFile /d/a", "write /d/a", "rename /d/a -> /d/b", "remove /d/b", "syncDirectory /d"])
+    expect(disk.operations).toEqual([
+      "makeDirectory /d",
+      "appendFile /d/a",
+      "write /d/a",
+      "rename /d/a -> /d/b",
+      "remove /d/b",
+      "syncDirectory /d",
+    ])
     expect(numbers).toEqual([1, 2, 3, 4, 5, 6])
   })
 })
@@ -389,11 +423,20 @@ describe("simulated disk: files that are written over", () => {
   it("a loss of power leaves each block with some state it has had since the last sync, independently", async () => {
     const seen = new Set<string>()
     for (let seed = 0; seed < 200; seed++) {
-      const { disk, at } = await withUnsynced([{ letter: "a", at: 100, size: 1000 }, { letter: "b", at: 500, size: 1000 }])
+      const { disk, at } = await withUnsynced([
+        { letter: "a", at: 100, size: 1000 },
+        { letter: "b", at: 500, size: 1000 },
+      ])
       disk.powerLoss(new SimulatedRandom(seed))
       const found = read(disk, `${at}/segment`)
       expect(found.length).toBe(SIZE)
-      const parts = [found.slice(100, 500), found.slice(500, 512), found.slice(512, 1024), found.slice(1024, 1100), found.slice(1100, 1500)].map((part) => {
+      const parts = [
+        found.slice(100, 500),
+        found.slice(500, 512),
+        found.slice(512, 1024),
+        found.slice(1024, 1100),
+        found.slice(1100, 1500),
+      ].map((part) => {
         expect(new Set(part).size).toBe(1)
         return part[0]
       })

@@ -182,9 +182,12 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     const target = this.#resolve(to, "rename")
     if (source.node === null) throw new DiskError("ENOENT", from, "rename")
     if (source.node === target.node) return
-    if (target.node instanceof DirectoryNode && source.node instanceof FileNode) throw new DiskError("EISDIR", from, "rename")
-    if (target.node instanceof FileNode && source.node instanceof DirectoryNode) throw new DiskError("ENOTDIR", from, "rename")
-    if (target.node instanceof DirectoryNode && target.node.entries.size > 0) throw new DiskError("ENOTEMPTY", from, "rename")
+    if (target.node instanceof DirectoryNode && source.node instanceof FileNode)
+      throw new DiskError("EISDIR", from, "rename")
+    if (target.node instanceof FileNode && source.node instanceof DirectoryNode)
+      throw new DiskError("ENOTDIR", from, "rename")
+    if (target.node instanceof DirectoryNode && target.node.entries.size > 0)
+      throw new DiskError("ENOTEMPTY", from, "rename")
     this.#journal.change([
       { directory: source.directory, name: source.name, node: null },
       { directory: target.directory, name: target.name, node: source.node },

@@ -67,7 +67,9 @@ export class FileNode {
       if (cuts !== this.#cuts) return
       this.#cutTail = null
       // Those since the sync began are still open.
-      this.#overwritten = this.#overwritten.slice(Math.max(this.#overwritten.length - (this.#overwrites - overwrites), 0))
+      this.#overwritten = this.#overwritten.slice(
+        Math.max(this.#overwritten.length - (this.#overwrites - overwrites), 0),
+      )
       this.durableLength = Math.max(this.durableLength, length)
     }
   }
@@ -88,10 +90,12 @@ export class FileNode {
   #loseOverwrites(random: Random): void {
     const overwritten = this.#overwritten.toReversed()
     this.#overwritten = []
-    const blocks = new Set(overwritten.flatMap(({ at, bytes }) => {
-      const first = Math.floor(at / BLOCK_SIZE)
-      return Array.from({ length: Math.ceil((at + bytes.length) / BLOCK_SIZE) - first }, (_, index) => first + index)
-    }))
+    const blocks = new Set(
+      overwritten.flatMap(({ at, bytes }) => {
+        const first = Math.floor(at / BLOCK_SIZE)
+        return Array.from({ length: Math.ceil((at + bytes.length) / BLOCK_SIZE) - first }, (_, index) => first + index)
+      }),
+    )
     for (const block of [...blocks].toSorted((a, b) => a - b)) {
       const start = block * BLOCK_SIZE
       const touching = overwritten.filter(({ at, bytes }) => at < start + BLOCK_SIZE && at + bytes.length > start)

@@ -98,13 +98,18 @@ export class SimulatedHub {
 
   /** Members that take a node without a number for a peer of theirs dial it until it has one. */
   dialUntilJoined(network: SimulatedNetwork): void {
-    this.scheduler.schedule(this.random.float() * MAX_REDIAL_MS * 1000, () => {
-      if (network.self !== 0) return
-      for (const member of this.#nodes.values()) {
-        if (member.isRunning && member.dials(network) && !this.isCut(member.machine, network.machine)) network.dialled(member)
-      }
-      this.dialUntilJoined(network)
-    }, network)
+    this.scheduler.schedule(
+      this.random.float() * MAX_REDIAL_MS * 1000,
+      () => {
+        if (network.self !== 0) return
+        for (const member of this.#nodes.values()) {
+          if (member.isRunning && member.dials(network) && !this.isCut(member.machine, network.machine))
+            network.dialled(member)
+        }
+        this.dialUntilJoined(network)
+      },
+      network,
+    )
   }
 
   /** Conditions of one direction; null: those of the hub again. */
@@ -120,7 +125,9 @@ export class SimulatedHub {
 
   #stallsOf(from: NodeId, to: NodeId): Stalls | null {
     const options = this.#stallOptions
-    return options === null ? null : new Stalls(this.random.child(`stalls ${from}>${to}`), options, this.scheduler.nowMicros / 1000)
+    return options === null
+      ? null
+      : new Stalls(this.random.child(`stalls ${from}>${to}`), options, this.scheduler.nowMicros / 1000)
   }
 
   /** Cuts all links between different groups and mends those within one. Nodes that are not named stay as they are. */
@@ -159,7 +166,18 @@ export class SimulatedHub {
     const key = from * 2 ** 16 + to
     let pair = this.#pairs.get(key)
     if (pair === undefined) {
-      pair = { from, to, conditions: null, isCut: false, queue: { bytes: 0 }, linkedTo: null, linkedFrom: null, linkedAs: 0, generation: 0, stalls: this.#stallsOf(from, to) }
+      pair = {
+        from,
+        to,
+        conditions: null,
+        isCut: false,
+        queue: { bytes: 0 },
+        linkedTo: null,
+        linkedFrom: null,
+        linkedAs: 0,
+        generation: 0,
+        stalls: this.#stallsOf(from, to),
+      }
       this.#pairs.set(key, pair)
     }
     return pair
@@ -190,7 +208,8 @@ export class SimulatedHub {
 
   /** The sender's peers have changed. */
   peersChanged(network: SimulatedNetwork): void {
-    if (network.isRunning) for (const other of this.#nodes.keys()) if (other !== network.machine) this.refresh(network.machine, other)
+    if (network.isRunning)
+      for (const other of this.#nodes.keys()) if (other !== network.machine) this.refresh(network.machine, other)
   }
 
   /** Brings the link from one machine to another up or down, after the time that it takes the sender to notice. */
@@ -241,9 +260,13 @@ export class SimulatedHub {
 
   #later(pair: Pair, owner: SimulatedNetwork, delayMs: number, fn: () => void): void {
     const { generation } = pair
-    this.scheduler.schedule(delayMs * 1000, () => {
-      if (pair.generation === generation) fn()
-    }, owner)
+    this.scheduler.schedule(
+      delayMs * 1000,
+      () => {
+        if (pair.generation === generation) fn()
+      },
+      owner,
+    )
   }
 }
 
@@ -291,7 +314,10 @@ export class SimulatedNetwork implements NodeNetwork {
   }
 
   /** The node on this machine has another number than the machine, or none yet (0), and an address of its own. REQUIRES: called before `start`. */
-  openAs({ self, clusterId }: Member, { hostId, address, port }: { readonly hostId: string; readonly address: string; readonly port: number }): void {
+  openAs(
+    { self, clusterId }: Member,
+    { hostId, address, port }: { readonly hostId: string; readonly address: string; readonly port: number },
+  ): void {
     assert(this.#handlers === null, "a node knows who it is before it starts")
     const before = this.endpoint
     this.#self = self
@@ -347,7 +373,8 @@ export class SimulatedNetwork implements NodeNetwork {
   /** Another node has said who and where it is. */
   heard(other: SimulatedNetwork): void {
     if (other.#clusterId !== this.#clusterId) return
-    if (this.#book.heard({ node: other.self, hostId: other.#hostId, address: other.#address, port: other.#port })) this.#hub.peersChanged(this)
+    if (this.#book.heard({ node: other.self, hostId: other.#hostId, address: other.#address, port: other.#port }))
+      this.#hub.peersChanged(this)
   }
 
   send(to: NodeId, lane: Lane, bytes: Uint8Array): boolean {
@@ -396,12 +423,14 @@ export class SimulatedNetwork implements NodeNetwork {
       this.#clock.after(timeoutMs, () => fail("no answer in time"))
       const other = hub.machineAt(target)
       if (other === null) return
-      const back = (fn: () => void): void => void hub.transport(other.machine, this.machine, (isAnswered) => {
-        if (isAnswered && this.isAlive && !this.isPaused) fn()
-      })
+      const back = (fn: () => void): void =>
+        void hub.transport(other.machine, this.machine, (isAnswered) => {
+          if (isAnswered && this.isAlive && !this.isPaused) fn()
+        })
       hub.transport(this.machine, other.machine, (isAsked) => {
         if (!isAsked || (other.isAlive && other.isPaused)) return
-        if (other.isAlive && other.#clusterId !== "" && this.#clusterId !== "" && other.#clusterId !== this.#clusterId) return back(() => fail("another cluster"))
+        if (other.isAlive && other.#clusterId !== "" && this.#clusterId !== "" && other.#clusterId !== this.#clusterId)
+          return back(() => fail("another cluster"))
         if (other.isAlive) back(() => this.heard(other))
         const isTaken = other.answer(copy, (answer) => {
           const answerCopy = Buffer.from(answer)

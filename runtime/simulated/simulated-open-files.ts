@@ -5,8 +5,20 @@ import { assert } from "../pure.ts"
 import type { FileNode } from "./simulated-files.ts"
 
 export type DiskOperationKind =
-  | "appendFile" | "writeFile" | "write" | "sync" | "readFile" | "read" | "list" | "makeDirectory" | "rename" | "link" | "remove" | "removeTree"
-  | "syncDirectory" | "lock"
+  | "appendFile"
+  | "writeFile"
+  | "write"
+  | "sync"
+  | "readFile"
+  | "read"
+  | "list"
+  | "makeDirectory"
+  | "rename"
+  | "link"
+  | "remove"
+  | "removeTree"
+  | "syncDirectory"
+  | "lock"
 
 /** Thrown for a write: the disk takes this share of its bytes and refuses the rest. */
 export class ShortWrite extends DiskError {

@@ -73,8 +73,11 @@ export class Simulation {
     this.random = this.#root.child("test")
     const { conditions, maxQueueBytes } = options
     this.hub = new SimulatedHub({
-      scheduler: this.scheduler, random: this.#root.child("network"), trace: this.trace,
-      ...(conditions === undefined ? {} : { conditions }), ...(maxQueueBytes === undefined ? {} : { maxQueueBytes }),
+      scheduler: this.scheduler,
+      random: this.#root.child("network"),
+      trace: this.trace,
+      ...(conditions === undefined ? {} : { conditions }),
+      ...(maxQueueBytes === undefined ? {} : { maxQueueBytes }),
     })
     this.clients = new SimulatedByteHub({ scheduler: this.scheduler, random: this.#root.child("clients") })
   }
@@ -104,7 +107,16 @@ export class Simulation {
     disk.user = clock
     const jobs = new SimulatedJobs({ bodies: this.#options.bodies ?? {}, clock, disk, random: random.child("jobs") })
     const listener = this.clients.listener(clock)
-    const process = { node, incarnation, clock, disk, network: this.hub.network(node, { clock }), random, jobs, listener }
+    const process = {
+      node,
+      incarnation,
+      clock,
+      disk,
+      network: this.hub.network(node, { clock }),
+      random,
+      jobs,
+      listener,
+    }
     this.#processes.set(node, process)
     return process
   }

@@ -28,7 +28,10 @@ test("a message waits for the end of its direction's stall, a sync for its disk'
   const one = simulation.start(1)
   const two = simulation.start(2)
   one.network.start({ message: () => undefined, link: () => undefined })
-  two.network.start({ message: (_from, _lane, bytes) => received.push(simulation.clock.monotonicMs() - bytes.readDoubleBE(0)), link: () => undefined })
+  two.network.start({
+    message: (_from, _lane, bytes) => received.push(simulation.clock.monotonicMs() - bytes.readDoubleBE(0)),
+    link: () => undefined,
+  })
   await simulation.run(1000)
   for (let count = 0; count < 1000; count++) {
     const sentMs = Buffer.alloc(8)

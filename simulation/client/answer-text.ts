@@ -44,7 +44,10 @@ const NAME_OF_CONSISTENCY = new Map<number, string>(Object.entries(CONSISTENCY).
 
 export function answerText(answer: Answer): AnswerText {
   const reader = new ByteReader(answer.body)
-  const warnings = (answer.flags & FRAME_FLAG.warning) === 0 ? [] : Array.from({ length: reader.uint16("count") }, () => `warning: ${readString(reader)}`)
+  const warnings =
+    (answer.flags & FRAME_FLAG.warning) === 0
+      ? []
+      : Array.from({ length: reader.uint16("count") }, () => `warning: ${readString(reader)}`)
   const text = answer.opcode === OPCODE.error ? errorText(reader) : resultText(reader)
   return { ...text, lines: [...warnings, ...text.lines] }
 }
@@ -73,7 +76,12 @@ function resultText(reader: ByteReader): AnswerText {
 function rowsText(reader: ByteReader): AnswerText {
   const { columns, pagingState } = readMetadata(reader)
   const rows = Array.from({ length: reader.int32("count") }, () => columns.map(() => readBytes(reader)))
-  const lines = rows.map((row) => columns.map(({ type }, index) => wireValueText(type, row[index] ?? null)).join(" | ").replaceAll("\n", "\n    "))
+  const lines = rows.map((row) =>
+    columns
+      .map(({ type }, index) => wireValueText(type, row[index] ?? null))
+      .join(" | ")
+      .replaceAll("\n", "\n    "),
+  )
   return { kind: "rows", lines: [columnsText(columns), ...lines], pagingState, rows, columns, prepared: null }
 }
 
@@ -111,16 +119,28 @@ function preparedText(reader: ByteReader): AnswerText {
   const keys = Array.from({ length: reader.int32("count") }, () => reader.uint16("index"))
   const variables = count === 0 ? [] : readColumns(reader, flags, count)
   const { columns } = readMetadata(reader)
-  const lines = [`binds ${variables.length === 0 ? "nothing" : columnsText(variables)}${keys.length === 0 ? "" : `, key ${keys.join(" ")}`}`]
+  const lines = [
+    `binds ${variables.length === 0 ? "nothing" : columnsText(variables)}${keys.length === 0 ? "" : `, key ${keys.join(" ")}`}`,
+  ]
   if (columns.length > 0) lines.push(`gives ${columnsText(columns)}`)
-  return { kind: "prepared", lines, pagingState: null, rows: [], columns: variables, prepared: { id, resultMetadataId } }
+  return {
+    kind: "prepared",
+    lines,
+    pagingState: null,
+    rows: [],
+    columns: variables,
+    prepared: { id, resultMetadataId },
+  }
 }
 
 function schemaText(reader: ByteReader): AnswerText {
   const change = readString(reader).toLowerCase()
   const target = readString(reader)
   const keyspace = readString(reader)
-  return plain("schema", `${change} ${target.toLowerCase()} ${target === "KEYSPACE" ? keyspace : `${keyspace}.${readString(reader)}`}`)
+  return plain(
+    "schema",
+    `${change} ${target.toLowerCase()} ${target === "KEYSPACE" ? keyspace : `${keyspace}.${readString(reader)}`}`,
+  )
 }
 
 function errorText(reader: ByteReader): AnswerText {
@@ -133,7 +153,11 @@ function errorText(reader: ByteReader): AnswerText {
 
 function errorFields(code: number, reader: ByteReader): string[] {
   const consistency = (): string => NAME_OF_CONSISTENCY.get(reader.uint16("consistency")) ?? "?"
-  const counts = (): string[] => [consistency(), `received ${reader.int32("received")}`, `required ${reader.int32("required")}`]
+  const counts = (): string[] => [
+    consistency(),
+    `received ${reader.int32("received")}`,
+    `required ${reader.int32("required")}`,
+  ]
   switch (code) {
     case ERROR_CODE.unavailable:
       return [consistency(), `required ${reader.int32("required")}`, `alive ${reader.int32("alive")}`]

@@ -3,7 +3,18 @@
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { SegmentDecoder } from "../../cql/protocol/segment.ts"
 import {
-  type Answer, type BatchStatement, type QueryParameters, authResponseFrame, batchFrame, errorOf, executeFrame, parseFrames, prepareFrame, queryFrame, segmentBytes, startupFrame,
+  type Answer,
+  type BatchStatement,
+  type QueryParameters,
+  authResponseFrame,
+  batchFrame,
+  errorOf,
+  executeFrame,
+  parseFrames,
+  prepareFrame,
+  queryFrame,
+  segmentBytes,
+  startupFrame,
 } from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
@@ -43,9 +54,13 @@ export class CqlClient {
   async start({ name, password }: Login = SUPERUSER): Promise<void> {
     const hello = await this.#ask(startupFrame(undefined, FRAME))
     this.#isSegmented = hello.opcode !== OPCODE.error
-    const answer = hello.opcode === OPCODE.authenticate ? await this.#ask(authResponseFrame(Buffer.from(`\0${name}\0${password}`), FRAME)) : hello
+    const answer =
+      hello.opcode === OPCODE.authenticate
+        ? await this.#ask(authResponseFrame(Buffer.from(`\0${name}\0${password}`), FRAME))
+        : hello
     if (answer.opcode === OPCODE.error) throw new RefusedError(answer)
-    if (answer.opcode !== OPCODE.ready && answer.opcode !== OPCODE.authSuccess) throw new Error(`opcode ${answer.opcode}`)
+    if (answer.opcode !== OPCODE.ready && answer.opcode !== OPCODE.authSuccess)
+      throw new Error(`opcode ${answer.opcode}`)
   }
 
   query(text: string, parameters: QueryParameters): Promise<Answer> {
@@ -93,7 +108,10 @@ export class CqlClient {
       const size = this.#decoder.size(this.#received, 0, this.#received.length)
       if (size === 0 || size > this.#received.length) return
       this.#decoder.open(this.#received, 0, size)
-      this.#payload = Buffer.concat([this.#payload, this.#decoder.payload.subarray(this.#decoder.from, this.#decoder.to)])
+      this.#payload = Buffer.concat([
+        this.#payload,
+        this.#decoder.payload.subarray(this.#decoder.from, this.#decoder.to),
+      ])
       this.#received = this.#received.subarray(size)
     }
   }
@@ -111,6 +129,7 @@ export class CqlClient {
 function segmentsOf(frame: Buffer): Buffer {
   if (frame.length <= MAX_SEGMENT) return segmentBytes(frame)
   const parts: Buffer[] = []
-  for (let at = 0; at < frame.length; at += MAX_SEGMENT) parts.push(segmentBytes(frame.subarray(at, at + MAX_SEGMENT), { selfContained: false }))
+  for (let at = 0; at < frame.length; at += MAX_SEGMENT)
+    parts.push(segmentBytes(frame.subarray(at, at + MAX_SEGMENT), { selfContained: false }))
   return Buffer.concat(parts)
 }

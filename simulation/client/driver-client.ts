@@ -49,17 +49,29 @@ export function driverClient({ exchange, outcomeOf }: Exchanger): Client {
         return exchange(text, consistency, (client) => executeBound(client, statement, parameters, consistency))
       })
       last = answered.catch(() => undefined)
-      const { kind, lines: [first = ""], columns = [], rows: values } = await answered
+      const {
+        kind,
+        lines: [first = ""],
+        columns = [],
+        rows: values,
+      } = await answered
       if (kind === "error") throw new StatementError(first, outcomeOf(first))
-      const rows = values.map((row) => Object.fromEntries(
-        columns.map(({ name, type }, index) => [name, ENCODER.decode(row[index] ?? null, driverType(type))]),
-      ))
+      const rows = values.map((row) =>
+        Object.fromEntries(
+          columns.map(({ name, type }, index) => [name, ENCODER.decode(row[index] ?? null, driverType(type))]),
+        ),
+      )
       return { rows, wasApplied: () => rows[0]?.["[applied]"] !== false }
     },
   }
 }
 
-async function executeBound(client: CqlClient, statement: string, parameters: readonly unknown[], consistency: Consistency): Promise<Answer> {
+async function executeBound(
+  client: CqlClient,
+  statement: string,
+  parameters: readonly unknown[],
+  consistency: Consistency,
+): Promise<Answer> {
   const answer = await client.prepare(statement)
   const { prepared, columns = [] } = answerText(answer)
   if (prepared === null) return answer
@@ -85,6 +97,12 @@ function driverType(type: WireType): DriverType {
     case "tuple":
       return { code, info: type.elements.map(driverType) }
     case "udt":
-      return { code, info: { name: type.name, fields: type.fields.map(({ name, type: field }) => ({ name, type: driverType(field) })) } }
+      return {
+        code,
+        info: {
+          name: type.name,
+          fields: type.fields.map(({ name, type: field }) => ({ name, type: driverType(field) })),
+        },
+      }
   }
 }

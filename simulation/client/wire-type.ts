@@ -15,12 +15,33 @@ export type WireType =
   | { readonly kind: "list" | "set"; readonly element: WireType }
   | { readonly kind: "map"; readonly key: WireType; readonly value: WireType }
   | { readonly kind: "tuple"; readonly elements: readonly WireType[] }
-  | { readonly kind: "udt"; readonly name: string; readonly fields: readonly { readonly name: string; readonly type: WireType }[] }
+  | {
+      readonly kind: "udt"
+      readonly name: string
+      readonly fields: readonly { readonly name: string; readonly type: WireType }[]
+    }
 
 const NATIVE: Readonly<Record<number, NativeTypeName>> = {
-  0x01: "ascii", 0x02: "bigint", 0x03: "blob", 0x04: "boolean", 0x05: "counter", 0x06: "decimal", 0x07: "double", 0x08: "float", 0x09: "int",
-  0x0b: "timestamp", 0x0c: "uuid", 0x0d: "text", 0x0e: "varint", 0x0f: "timeuuid", 0x10: "inet", 0x11: "date", 0x12: "time", 0x13: "smallint",
-  0x14: "tinyint", 0x15: "duration",
+  0x01: "ascii",
+  0x02: "bigint",
+  0x03: "blob",
+  0x04: "boolean",
+  0x05: "counter",
+  0x06: "decimal",
+  0x07: "double",
+  0x08: "float",
+  0x09: "int",
+  0x0b: "timestamp",
+  0x0c: "uuid",
+  0x0d: "text",
+  0x0e: "varint",
+  0x0f: "timeuuid",
+  0x10: "inet",
+  0x11: "date",
+  0x12: "time",
+  0x13: "smallint",
+  0x14: "tinyint",
+  0x15: "duration",
 }
 const QUOTED: readonly NativeTypeName[] = ["ascii", "text", "date", "inet", "time", "timestamp"]
 
@@ -39,7 +60,14 @@ export function readWireType(reader: ByteReader): WireType {
       return { kind: "set", element: readWireType(reader) }
     case 0x30: {
       const typeName = `${readString(reader)}.${readString(reader)}`
-      return { kind: "udt", name: typeName, fields: Array.from({ length: reader.uint16("count") }, () => ({ name: readString(reader), type: readWireType(reader) })) }
+      return {
+        kind: "udt",
+        name: typeName,
+        fields: Array.from({ length: reader.uint16("count") }, () => ({
+          name: readString(reader),
+          type: readWireType(reader),
+        })),
+      }
     }
     case 0x31:
       return { kind: "tuple", elements: Array.from({ length: reader.uint16("count") }, () => readWireType(reader)) }
@@ -83,19 +111,33 @@ function valueText(type: WireType, bytes: Buffer): string {
   if (bytes.length === 0) return "empty"
   switch (type.kind) {
     case "list":
-      return `[${unpackCollection(bytes).map((element) => wireValueText(type.element, element)).join(", ")}]`
+      return `[${unpackCollection(bytes)
+        .map((element) => wireValueText(type.element, element))
+        .join(", ")}]`
     case "set":
-      return `{${unpackCollection(bytes).map((element) => wireValueText(type.element, element)).join(", ")}}`
+      return `{${unpackCollection(bytes)
+        .map((element) => wireValueText(type.element, element))
+        .join(", ")}}`
     case "map": {
       const parts = unpackCollection(bytes)
       const entries: string[] = []
-      for (let at = 0; at < parts.length; at += 2) entries.push(`${wireValueText(type.key, parts[at] as Buffer)}: ${wireValueText(type.value, parts[at + 1] as Buffer)}`)
+      for (let at = 0; at < parts.length; at += 2)
+        entries.push(
+          `${wireValueText(type.key, parts[at] as Buffer)}: ${wireValueText(type.value, parts[at + 1] as Buffer)}`,
+        )
       return `{${entries.join(", ")}}`
     }
     case "tuple":
-      return `(${unpackTuple(bytes).map((element, index) => wireValueText(type.elements[index] as WireType, element)).join(", ")})`
+      return `(${unpackTuple(bytes)
+        .map((element, index) => wireValueText(type.elements[index] as WireType, element))
+        .join(", ")})`
     case "udt":
-      return `{${unpackTuple(bytes).map((element, index) => `${type.fields[index]?.name}: ${wireValueText(type.fields[index]?.type as WireType, element)}`).join(", ")}}`
+      return `{${unpackTuple(bytes)
+        .map(
+          (element, index) =>
+            `${type.fields[index]?.name}: ${wireValueText(type.fields[index]?.type as WireType, element)}`,
+        )
+        .join(", ")}}`
   }
 }
 

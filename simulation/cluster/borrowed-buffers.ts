@@ -49,15 +49,17 @@ type Method = (...parameters: unknown[]) => unknown
 
 /** Replaces the method on this instance, if it has one, with one that passes it what `lend` makes of the arguments. */
 function lendTo<Target extends object, Name extends keyof Target>(
-  target: Target, name: Name,
+  target: Target,
+  name: Name,
   lend: (loan: Loan, parameters: Parameters<Extract<Target[Name], (...parameters: never[]) => unknown>>) => void,
 ): void {
   const method = (target[name] as Method | undefined)?.bind(target)
   if (method === undefined) return
-  target[name] = ((...parameters: unknown[]) => lending((loan) => {
-    lend(loan, parameters as never)
-    return method(...parameters)
-  })) as Target[Name]
+  target[name] = ((...parameters: unknown[]) =>
+    lending((loan) => {
+      lend(loan, parameters as never)
+      return method(...parameters)
+    })) as Target[Name]
 }
 
 /** A RowSink or DirectSink that borrows the rows, keys and tombstones that it gets. Other members pass through. */
@@ -89,10 +91,11 @@ function borrowingSink<Sink extends object>(sink: Sink): Sink {
 }
 
 function borrowingDerive(derive: Derive): Derive {
-  const borrowing: Derive = (...parameters) => lending((loan) => {
-    for (const index of [1, 2, 3] as const) (parameters as unknown[])[index] = loan.deep(parameters[index])
-    derive(...parameters)
-  })
+  const borrowing: Derive = (...parameters) =>
+    lending((loan) => {
+      for (const index of [1, 2, 3] as const) (parameters as unknown[])[index] = loan.deep(parameters[index])
+      derive(...parameters)
+    })
   return Object.assign(borrowing, derive)
 }
 

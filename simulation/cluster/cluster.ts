@@ -118,14 +118,17 @@ export class SimulatedCluster {
   /** Makes this the schema, as soon as the node that orders changes is up, and without letting time pass. */
   async startSchema(schema: SchemaDescriptor): Promise<void> {
     const { clock } = this.simulation
-    for (let isMade = false; !isMade; ) {
+    for (let isMade = false; !isMade;) {
       while (!this.isRunning(LEADER)) await clock.sleep(10)
       const { metadata } = this.node(LEADER)
       // It may die meanwhile, be slow, or hear of no majority. Made twice it changes nothing; the second time it may be refused until the first is known.
-      const made = metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema }).then(() => true, (error: unknown) => {
-        if (error instanceof StaleSchemaError || error instanceof MetadataUnavailableError) return false
-        throw error
-      })
+      const made = metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema }).then(
+        () => true,
+        (error: unknown) => {
+          if (error instanceof StaleSchemaError || error instanceof MetadataUnavailableError) return false
+          throw error
+        },
+      )
       isMade = await Promise.race([made, clock.sleep(5000).then(() => false)])
     }
   }
@@ -133,7 +136,11 @@ export class SimulatedCluster {
   /** Everybody who runs is up for all others and knows the newest metadata. */
   get isWhole(): boolean {
     const { epoch } = this.state
-    return this.running.every((one) => one.metadata.current().epoch === epoch && this.running.every((other) => one === other || one.liveness.isAlive(other.parts.self)))
+    return this.running.every(
+      (one) =>
+        one.metadata.current().epoch === epoch &&
+        this.running.every((other) => one === other || one.liveness.isAlive(other.parts.self)),
+    )
   }
 
   table(keyspace: string, name: string): TableSchema {
@@ -212,10 +219,18 @@ export class SimulatedCluster {
   async startNode(node: number): Promise<void> {
     const { configure, storeOptions = {}, warned = null, onError, metadataLagMs, ports, sizes } = this.#options
     const config = { ...(sizes === undefined ? {} : { sizes }), ...configure?.(node) }
-    this.#nodes.set(node, await SimulatedNode.start(this.simulation.start(node), {
-      memory: this.#memoryOf(node), storeOptions, warned, config, ...(ports === undefined ? {} : { ports }),
-      ...(onError === undefined ? {} : { onError }), ...(metadataLagMs === undefined ? {} : { metadataLagMs }),
-    }))
+    this.#nodes.set(
+      node,
+      await SimulatedNode.start(this.simulation.start(node), {
+        memory: this.#memoryOf(node),
+        storeOptions,
+        warned,
+        config,
+        ...(ports === undefined ? {} : { ports }),
+        ...(onError === undefined ? {} : { onError }),
+        ...(metadataLagMs === undefined ? {} : { metadataLagMs }),
+      }),
+    )
   }
 
   /** All there is of a table on one node, as bytes. */
@@ -232,7 +247,10 @@ export class SimulatedCluster {
     for (let passedMs = 0; ; passedMs += 500) {
       const differing = await this.#differing(table)
       if (differing === null) return
-      if (passedMs >= maxMs) throw new Error(`replicas of ${keyspace}.${name} still differ after ${maxMs} ms: ${differing} (${this.simulation.replayHint})`)
+      if (passedMs >= maxMs)
+        throw new Error(
+          `replicas of ${keyspace}.${name} still differ after ${maxMs} ms: ${differing} (${this.simulation.replayHint})`,
+        )
       await this.sleep(500)
     }
   }
@@ -267,7 +285,8 @@ export class SimulatedCluster {
   }
 
   #noteNewest(): void {
-    for (const { metadata } of this.running) if (metadata.state().epoch > (this.#newest?.epoch ?? -1)) this.#newest = metadata.state()
+    for (const { metadata } of this.running)
+      if (metadata.state().epoch > (this.#newest?.epoch ?? -1)) this.#newest = metadata.state()
   }
 
   #forget(node: number): void {
@@ -295,6 +314,13 @@ class Partitions extends ResponseWriter {
 
 export function wholeTable(table: TableSchema, nowSeconds = 0): ReadCommand {
   return {
-    table, nowSeconds, target: { kind: "range", range: FULL_RANGE }, slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table,
+    nowSeconds,
+    target: { kind: "range", range: FULL_RANGE },
+    slices: null,
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
 }

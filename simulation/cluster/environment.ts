@@ -55,13 +55,33 @@ export interface Knobs {
 }
 
 /** For tests that ask for answers, not for what faults do: every request is answered in time. */
-export const PATIENT: Partial<Knobs> = { lostPerMille: 0, linkDelayMs: 0.5, diskStallMs: 50, linkStallMs: 50, unansweredBytes: 32 << 20 }
+export const PATIENT: Partial<Knobs> = {
+  lostPerMille: 0,
+  linkDelayMs: 0.5,
+  diskStallMs: 50,
+  linkStallMs: 50,
+  unansweredBytes: 32 << 20,
+}
 
 /** Three nodes to which nothing happens by itself. */
 export const CALM_KNOBS: Knobs = {
-  nodes: 3, dataCenters: 1, racks: 1, copies: 3, sync: "periodic", segmentBytes: 256 << 10, skewMs: 0, linkDelayMs: 0.5,
-  lostPerMille: 0, twicePerMille: 0, diskStallMs: 0, linkStallMs: 0, stallEveryMs: 10_000, unansweredBytes: 32 << 20,
-  repairEverySeconds: 0, sizes: "production", diskReads: "fast",
+  nodes: 3,
+  dataCenters: 1,
+  racks: 1,
+  copies: 3,
+  sync: "periodic",
+  segmentBytes: 256 << 10,
+  skewMs: 0,
+  linkDelayMs: 0.5,
+  lostPerMille: 0,
+  twicePerMille: 0,
+  diskStallMs: 0,
+  linkStallMs: 0,
+  stallEveryMs: 10_000,
+  unansweredBytes: 32 << 20,
+  repairEverySeconds: 0,
+  sizes: "production",
+  diskReads: "fast",
 }
 
 /** Store options that send reads of SSTables down the path for a slow disk. */
@@ -69,7 +89,12 @@ export const SLOW_DISK: Partial<StoreOptions> = { alwaysWaitForDisk: true, block
 
 /** Knobs that are whole numbers: the least and the greatest. */
 const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
-  nodes: [1, 50], dataCenters: [1, 2], racks: [1, 50], copies: [1, 50], segmentBytes: [4096, 1 << 30], stallEveryMs: [1, 1 << 30],
+  nodes: [1, 50],
+  dataCenters: [1, 2],
+  racks: [1, 50],
+  copies: [1, 50],
+  segmentBytes: [4096, 1 << 30],
+  stallEveryMs: [1, 1 << 30],
 }
 
 /** Repeated: that much likelier. */
@@ -113,18 +138,26 @@ export class Environment {
   /** Of a keyspace: as in a schema. */
   get replication(): Readonly<Record<string, string>> {
     const { dataCenters, copies } = this.knobs
-    if (dataCenters === 1) return { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(copies) }
+    if (dataCenters === 1)
+      return { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(copies) }
     return { class: "org.apache.cassandra.locator.NetworkTopologyStrategy", dc1: String(copies), dc2: String(copies) }
   }
   /** Of a keyspace: as in CREATE KEYSPACE. */
   get replicationText(): string {
-    return `{${Object.entries(this.replication).map(([name, value]) => `'${name}': '${value}'`).join(", ")}}`
+    return `{${Object.entries(this.replication)
+      .map(([name, value]) => `'${name}': '${value}'`)
+      .join(", ")}}`
   }
 
   /** Messages when nothing is wrong. */
   get usual(): LinkConditions {
     const { linkDelayMs, lostPerMille, twicePerMille } = this.knobs
-    return { delayMinMs: 0.1, delayMaxMs: linkDelayMs, dropRate: lostPerMille / 1000, duplicateRate: twicePerMille / 1000 }
+    return {
+      delayMinMs: 0.1,
+      delayMaxMs: linkDelayMs,
+      dropRate: lostPerMille / 1000,
+      duplicateRate: twicePerMille / 1000,
+    }
   }
 
   /** In calm, so that a schema can be made. */
@@ -136,15 +169,26 @@ export class Environment {
   clusterOptions(options: Omit<ClusterOptions, "seed" | "nodes">): ClusterOptions {
     const { knobs } = this
     return {
-      sizes: drawSizes(this.seed, knobs.sizes), ...options, seed: this.seed, nodes: knobs.nodes,
+      sizes: drawSizes(this.seed, knobs.sizes),
+      ...options,
+      seed: this.seed,
+      nodes: knobs.nodes,
       simulation: { maxSkewMs: knobs.skewMs, ...options.simulation },
       storeOptions: {
-        commitlogSync: knobs.sync, commitlogSegmentBytes: knobs.segmentBytes,
-        ...(knobs.diskReads === "slow" ? SLOW_DISK : {}), ...options.storeOptions,
+        commitlogSync: knobs.sync,
+        commitlogSegmentBytes: knobs.segmentBytes,
+        ...(knobs.diskReads === "slow" ? SLOW_DISK : {}),
+        ...options.storeOptions,
       },
       configure: (node) => {
         const place = Math.floor((node - 1) / knobs.dataCenters)
-        return { ...options.configure?.(node), ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }), maxUnansweredBytes: knobs.unansweredBytes, dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`, rack: `rack${(place % knobs.racks) + 1}` }
+        return {
+          ...options.configure?.(node),
+          ...(knobs.repairEverySeconds === 0 ? {} : { repairEverySeconds: knobs.repairEverySeconds }),
+          maxUnansweredBytes: knobs.unansweredBytes,
+          dataCenter: `dc${((node - 1) % knobs.dataCenters) + 1}`,
+          rack: `rack${(place % knobs.racks) + 1}`,
+        }
       },
     }
   }
@@ -156,7 +200,10 @@ export class Environment {
     hub.setStalls(linkStallMs === 0 ? null : { everyMs: stallEveryMs, longestMs: linkStallMs })
     for (const node of this.nodes) {
       const options = { everyMs: stallEveryMs, longestMs: diskStallMs }
-      simulation.disk(node).stalls = diskStallMs === 0 ? null : new Stalls(new SimulatedRandom(`stalls ${this.seed} ${node}`), options, clock.monotonicMs())
+      simulation.disk(node).stalls =
+        diskStallMs === 0
+          ? null
+          : new Stalls(new SimulatedRandom(`stalls ${this.seed} ${node}`), options, clock.monotonicMs())
     }
   }
 
@@ -178,26 +225,38 @@ export class Environment {
 
   /** In the form that SIMULATION_KNOBS takes. */
   toString(): string {
-    return Object.entries(this.knobs).map(([name, value]) => `${name}=${value}`).join(" ")
+    return Object.entries(this.knobs)
+      .map(([name, value]) => `${name}=${value}`)
+      .join(" ")
   }
 }
 
 function draw(random: Random): Knobs {
   const choices = Object.entries(CHOICES) as [keyof Knobs, readonly unknown[]][]
-  return Object.fromEntries(choices.map(([name, values]) => [name, values[random.child(name).below(values.length)]])) as unknown as Knobs
+  return Object.fromEntries(
+    choices.map(([name, values]) => [name, values[random.child(name).below(values.length)]]),
+  ) as unknown as Knobs
 }
 
 /** "nodes=3 sync=batch". Throws on a name or a value that is none. */
 export function knobsOf(text: string): Partial<Knobs> {
   const words = text.split(" ").filter((word) => word !== "")
-  return Object.fromEntries(words.map((word) => {
-    const [name = "", value = ""] = word.split("=")
-    const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
-    if (!Object.hasOwn(CHOICES, name)) throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
-    const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
-    const isNumber = (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) && Number(value) >= least && Number(value) <= most
-    if (typeof choices[0] !== "string" && !isNumber) throw new Error(`${word}: expected a number from ${least} to ${most}`)
-    if (typeof choices[0] === "string" && !choices.includes(value)) throw new Error(`${word}: expected ${[...new Set(choices)].join(", ")}`)
-    return [name, typeof choices[0] === "string" ? value : Number(value)]
-  }))
+  return Object.fromEntries(
+    words.map((word) => {
+      const [name = "", value = ""] = word.split("=")
+      const choices = CHOICES[name as keyof Knobs] as readonly unknown[]
+      if (!Object.hasOwn(CHOICES, name))
+        throw new Error(`no knob is called ${name}; there are ${Object.keys(CHOICES).join(", ")}`)
+      const [least, most] = WHOLE_RANGES[name as keyof Knobs] ?? [0, 2 ** 31]
+      const isNumber =
+        (name in WHOLE_RANGES ? /^\d+$/ : /^\d+(\.\d+)?$/).test(value) &&
+        Number(value) >= least &&
+        Number(value) <= most
+      if (typeof choices[0] !== "string" && !isNumber)
+        throw new Error(`${word}: expected a number from ${least} to ${most}`)
+      if (typeof choices[0] === "string" && !choices.includes(value))
+        throw new Error(`${word}: expected ${[...new Set(choices)].join(", ")}`)
+      return [name, typeof choices[0] === "string" ? value : Number(value)]
+    }),
+  )
 }

@@ -1,5 +1,11 @@
 // One partition of the memory store: plain objects, merged when they are written.
-import { compareDeletions, coveringDeletion, disjointRangeTombstones, strongerDeletion, tombstoneTouches } from "../../data/range-tombstones.ts"
+import {
+  compareDeletions,
+  coveringDeletion,
+  disjointRangeTombstones,
+  strongerDeletion,
+  tombstoneTouches,
+} from "../../data/range-tombstones.ts"
 import { mergeRows } from "../../data/reconcile.ts"
 import type { RowSink, RowView } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -11,7 +17,9 @@ import { mergeEntries } from "../../data/view-entry.ts"
 import { isRowLive } from "../../coordinator/reads/row-liveness.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
-const EVERYTHING: readonly ClusteringSlice[] = [{ start: new Uint8Array(0), startInclusive: true, end: new Uint8Array(0), endInclusive: true }]
+const EVERYTHING: readonly ClusteringSlice[] = [
+  { start: new Uint8Array(0), startInclusive: true, end: new Uint8Array(0), endInclusive: true },
+]
 
 export class MemoryPartition {
   readonly token: Token
@@ -59,7 +67,10 @@ export class MemoryPartition {
   view(clustering: Uint8Array, table: TableSchema): RowView | null {
     const row = this.#rows.find((other) => compare(table, other.clustering, clustering) === 0) ?? null
     const covering = this.#covering(clustering, table)
-    const deleted: Row | null = covering === null ? null : { isStatic: false, clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
+    const deleted: Row | null =
+      covering === null
+        ? null
+        : { isStatic: false, clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
     const versions = [row, deleted].filter((version) => version !== null)
     const merged = versions.length === 0 ? null : mergeRows(versions, null)
     return merged === null ? null : { row: merged, key: this.key, token: this.token }
@@ -67,14 +78,18 @@ export class MemoryPartition {
 
   /** Clusterings of the rows that exist and that the bounds hold. */
   clusterings(slices: readonly ClusteringSlice[], table: TableSchema): Uint8Array[] {
-    return this.#rows.filter((row) => slices.some((slice) => holds(slice, row.clustering, table))).map(({ clustering }) => clustering)
+    return this.#rows
+      .filter((row) => slices.some((slice) => holds(slice, row.clustering, table)))
+      .map(({ clustering }) => clustering)
   }
 
   /** Reads on behind `after`; returns the live rows, -1 when the sink had enough. */
   read(command: ReadCommand, after: Uint8Array | null, limit: number, sink: RowSink): number {
     const { table, reversed } = command
     const slices = command.slices ?? EVERYTHING
-    const tombstones = this.tombstones.filter((tombstone) => slices.some((slice) => tombstoneTouches(tombstone, slice, table.compareClustering)))
+    const tombstones = this.tombstones.filter((tombstone) =>
+      slices.some((slice) => tombstoneTouches(tombstone, slice, table.compareClustering)),
+    )
     const inOrder = reversed ? this.#rows.toReversed() : this.#rows
     const rows = inOrder.filter(({ clustering }) => {
       if (!slices.some((slice) => holds(slice, clustering, table))) return false
@@ -100,14 +115,18 @@ export class MemoryPartition {
   }
 
   #covering(clustering: Uint8Array, table: TableSchema): Deletion | null {
-    return strongerDeletion(this.deletion, coveringDeletion(this.tombstones, clustering, 0, clustering.length, table.compareClustering))
+    return strongerDeletion(
+      this.deletion,
+      coveringDeletion(this.tombstones, clustering, 0, clustering.length, table.compareClustering),
+    )
   }
 
   #merged(versions: Row[], table: TableSchema): Row | null {
     const first = versions[0] as Row
     const covering = first.isStatic ? this.deletion : this.#covering(first.clustering, table)
     if (table.kind !== "view") return mergeRows(versions, covering)
-    if (covering !== null) versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
+    if (covering !== null)
+      versions.push({ ...first, marker: null, deletion: covering, complexDeletions: [], cells: [] })
     return mergeEntries(table, versions)
   }
 

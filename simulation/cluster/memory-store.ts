@@ -6,7 +6,17 @@
 import { ByteReader } from "../../data/bytes.ts"
 import { indexEntries } from "../../data/index-terms.ts"
 import type {
-  ApplySource, CursorPosition, Derive, LocalStore, LogPosition, MutationBytes, RowCursor, RowSink, SegmentHold, StoreEvents, TableStats,
+  ApplySource,
+  CursorPosition,
+  Derive,
+  LocalStore,
+  LogPosition,
+  MutationBytes,
+  RowCursor,
+  RowSink,
+  SegmentHold,
+  StoreEvents,
+  TableStats,
 } from "../../data/local-store.ts"
 import { mutationKey, mutationTokenHigh, mutationTokenLow, visitMutation } from "../../data/mutation.ts"
 import { disjointRangeTombstones, strongerDeletion, coveringDeletion } from "../../data/range-tombstones.ts"
@@ -61,7 +71,10 @@ export class MemoryStore implements LocalStore {
     const position = { segment: 1, offset: ++this.#offset }
     const obligations: Buffer[] = []
     const entries: Buffer[] = []
-    const out = { obligation: (given: Uint8Array) => void obligations.push(Buffer.from(given)), entry: (given: Uint8Array) => void entries.push(Buffer.from(given)) }
+    const out = {
+      obligation: (given: Uint8Array) => void obligations.push(Buffer.from(given)),
+      entry: (given: Uint8Array) => void entries.push(Buffer.from(given)),
+    }
     for (const update of updates) this.#applyUpdate(this.#table(update.table), update, token, key, derive, out)
     for (const entry of entries) void this.apply(entry, "view", null)
     for (const obligation of obligations) {
@@ -72,7 +85,12 @@ export class MemoryStore implements LocalStore {
   }
 
   #applyUpdate(
-    table: Table, update: Update, token: Token, key: Buffer, derive: Derive | null, out: { obligation(bytes: Uint8Array): void; entry(bytes: Uint8Array): void },
+    table: Table,
+    update: Update,
+    token: Token,
+    key: Buffer,
+    derive: Derive | null,
+    out: { obligation(bytes: Uint8Array): void; entry(bytes: Uint8Array): void },
   ): void {
     const { schema } = table
     const partition = partitionOf(table, token, key)
@@ -82,9 +100,19 @@ export class MemoryStore implements LocalStore {
     for (const tombstone of update.tombstones) partition.deleteRange(tombstone, schema)
     for (const row of update.rows) {
       partition.write(row, schema)
-      indexEntries(schema, token, key, row, (entry) => {
-        partitionOf(this.#table(entry.index.table.id), entry.shardToken, entry.shardKey).write(entry.row, entry.index.table)
-      }, { position: { segment: 1, offset: this.#offset } })
+      indexEntries(
+        schema,
+        token,
+        key,
+        row,
+        (entry) => {
+          partitionOf(this.#table(entry.index.table.id), entry.shardToken, entry.shardKey).write(
+            entry.row,
+            entry.index.table,
+          )
+        },
+        { position: { segment: 1, offset: this.#offset } },
+      )
     }
     touched.forEach((clustering, index) => {
       const incoming = incomingRow(update, clustering, schema)
@@ -98,14 +126,17 @@ export class MemoryStore implements LocalStore {
     const { target, after } = command
     if (target.kind === "partition") {
       if (after?.clustering === null) return undefined
-      partitions.get(Buffer.from(target.key).toString("hex"))?.read(command, after?.clustering ?? null, command.limit, sink)
+      partitions
+        .get(Buffer.from(target.key).toString("hex"))
+        ?.read(command, after?.clustering ?? null, command.limit, sink)
       return undefined
     }
     let left = command.limit
     for (const partition of sorted(partitions.values())) {
       if (left <= 0) break
       if (!rangeContains(target.range, partition.token.high, partition.token.low)) continue
-      const order = after === null ? 1 : compareTokens(partition.token, after.token) || Buffer.compare(partition.key, after.key)
+      const order =
+        after === null ? 1 : compareTokens(partition.token, after.token) || Buffer.compare(partition.key, after.key)
       if (order < 0 || (order === 0 && after?.clustering === null)) continue
       const live = partition.read(command, order === 0 ? (after?.clustering ?? null) : null, left, sink)
       if (live < 0) break
@@ -118,15 +149,24 @@ export class MemoryStore implements LocalStore {
     const { schema, partitions } = this.#table(table)
     const waiting = sorted(partitions.values()).filter(({ token, key }) => {
       if (!rangeContains(range, token.high, token.low)) return false
-      const order = from === null ? 1 : compareTokens(token, from.token) || (from.key === null ? 0 : Buffer.compare(key, from.key))
+      const order =
+        from === null ? 1 : compareTokens(token, from.token) || (from.key === null ? 0 : Buffer.compare(key, from.key))
       return order > 0 || (order === 0 && from?.key === null)
     })
     const command: ReadCommand = {
-      table: schema, nowSeconds: 0, target: { kind: "range", range }, slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+      table: schema,
+      nowSeconds: 0,
+      target: { kind: "range", range },
+      slices: null,
+      reversed: false,
+      limit: NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
     }
     return {
       next: (rows, sink) => {
-        for (let left = rows; left > 0 && waiting.length > 0; left--) waiting.shift()?.read(command, null, NO_LIMIT, sink)
+        for (let left = rows; left > 0 && waiting.length > 0; left--)
+          waiting.shift()?.read(command, null, NO_LIMIT, sink)
         return Promise.resolve(waiting.length > 0)
       },
       close: () => undefined,
@@ -170,7 +210,15 @@ export class MemoryStore implements LocalStore {
     return Promise.resolve()
   }
   stats(): TableStats {
-    return { memtableRows: 0, memtableBytes: 0, memtablePartitions: 0, flushing: 0, sstables: 0, sstablesBehind: 0, diskBytes: 0 }
+    return {
+      memtableRows: 0,
+      memtableBytes: 0,
+      memtablePartitions: 0,
+      flushing: 0,
+      sstables: 0,
+      sstablesBehind: 0,
+      diskBytes: 0,
+    }
   }
 
   #table(id: TableId): Table {
@@ -213,15 +261,26 @@ function touchedRows(partition: MemoryPartition, update: Update, schema: TableSc
   const touched = update.rows.filter(({ isStatic }) => !isStatic).map(({ clustering }) => clustering)
   const slices = update.deletion !== null ? EVERY_ROW : update.tombstones
   for (const clustering of partition.clusterings(slices, schema)) {
-    if (!touched.some((other) => schema.compareClustering(other, 0, other.length, clustering, 0, clustering.length) === 0)) touched.push(clustering)
+    if (
+      !touched.some((other) => schema.compareClustering(other, 0, other.length, clustering, 0, clustering.length) === 0)
+    )
+      touched.push(clustering)
   }
   return touched
 }
 
 function incomingRow(update: Update, clustering: Uint8Array, schema: TableSchema): Row {
   const tombstones = disjointRangeTombstones(update.tombstones, update.deletion, schema.compareClustering)
-  const covering = strongerDeletion(update.deletion, coveringDeletion(tombstones, clustering, 0, clustering.length, schema.compareClustering))
-  const written = update.rows.find((row) => !row.isStatic && schema.compareClustering(row.clustering, 0, row.clustering.length, clustering, 0, clustering.length) === 0)
-  if (written === undefined) return { isStatic: false, clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
+  const covering = strongerDeletion(
+    update.deletion,
+    coveringDeletion(tombstones, clustering, 0, clustering.length, schema.compareClustering),
+  )
+  const written = update.rows.find(
+    (row) =>
+      !row.isStatic &&
+      schema.compareClustering(row.clustering, 0, row.clustering.length, clustering, 0, clustering.length) === 0,
+  )
+  if (written === undefined)
+    return { isStatic: false, clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
   return { ...written, deletion: strongerDeletion(written.deletion, covering) }
 }

@@ -1,7 +1,16 @@
 // A client of one simulated node, without bytes on a wire: statements in, results as plain objects out.
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { PreparedDescription, ResultMetadata } from "../../cql/metadata.ts"
-import type { BatchEntry, BatchType, BoundValues, ClientState, QueryOptions, Reply, RequestHandler, SchemaEvent } from "../../cql/request.ts"
+import type {
+  BatchEntry,
+  BatchType,
+  BoundValues,
+  ClientState,
+  QueryOptions,
+  Reply,
+  RequestHandler,
+  SchemaEvent,
+} from "../../cql/request.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type Loan, lending } from "./borrowed-buffers.ts"
@@ -41,11 +50,25 @@ export function boundValues(values: readonly (Buffer | null)[]): BoundValues {
     lengths[index] = value === null ? -1 : value.length
     at += value?.length ?? 0
   })
-  return { buffer: Buffer.concat(values.filter((value) => value !== null)), count: values.length, offsets, lengths, names: null }
+  return {
+    buffer: Buffer.concat(values.filter((value) => value !== null)),
+    count: values.length,
+    offsets,
+    lengths,
+    names: null,
+  }
 }
 
 export class SimulatedClient {
-  readonly state: ClientState & { takesAnswers: boolean } = { remote: "10.0.0.99:40000", version: 4, keyspace: null, role: null, driverName: "test", driverVersion: "1", takesAnswers: true }
+  readonly state: ClientState & { takesAnswers: boolean } = {
+    remote: "10.0.0.99:40000",
+    version: 4,
+    keyspace: null,
+    role: null,
+    driverName: "test",
+    driverVersion: "1",
+    takesAnswers: true,
+  }
   readonly #handler: RequestHandler
 
   constructor(handler: RequestHandler) {
@@ -59,14 +82,17 @@ export class SimulatedClient {
     return this.#request({}, (_, reply) => this.#handler.prepare(text, null, reply))
   }
   execute(id: Buffer, options: ClientOptions = {}): Promise<ClientResult> {
-    return this.#request(options, (given, reply) => this.#handler.execute(id.toString("latin1"), options.resultMetadataId ?? null, given, reply))
+    return this.#request(options, (given, reply) =>
+      this.#handler.execute(id.toString("latin1"), options.resultMetadataId ?? null, given, reply),
+    )
   }
   batch(type: BatchType, entries: readonly BatchEntry[], options: ClientOptions = {}): Promise<ClientResult> {
     return this.#request(options, (given, reply, loan) => this.#handler.batch(type, loan.deep(entries), given, reply))
   }
 
   #request(
-    options: ClientOptions, start: (options: QueryOptions, reply: Reply, loan: Loan) => void,
+    options: ClientOptions,
+    start: (options: QueryOptions, reply: Reply, loan: Loan) => void,
   ): Promise<ClientResult> {
     return new Promise((resolve, reject) => {
       const reply = new ClientReply(this.state, options.traced === true, resolve, reject)
@@ -85,9 +111,17 @@ export class SimulatedClient {
 
 function queryOptions(options: ClientOptions): QueryOptions {
   return {
-    consistency: options.consistency ?? CONSISTENCY.quorum, serialConsistency: options.serialConsistency ?? CONSISTENCY.serial, values: boundValues(options.values ?? []), skipMetadata: options.skipMetadata ?? false,
-    pageSize: options.pageSize ?? 0, pagingState: options.pagingState ?? null, hasTimestamp: options.timestamp !== undefined,
-    timestampHigh: Math.floor((options.timestamp ?? 0) / 2 ** 32), timestampLow: (options.timestamp ?? 0) >>> 0, keyspace: null, nowSeconds: options.nowSeconds ?? -1,
+    consistency: options.consistency ?? CONSISTENCY.quorum,
+    serialConsistency: options.serialConsistency ?? CONSISTENCY.serial,
+    values: boundValues(options.values ?? []),
+    skipMetadata: options.skipMetadata ?? false,
+    pageSize: options.pageSize ?? 0,
+    pagingState: options.pagingState ?? null,
+    hasTimestamp: options.timestamp !== undefined,
+    timestampHigh: Math.floor((options.timestamp ?? 0) / 2 ** 32),
+    timestampLow: (options.timestamp ?? 0) >>> 0,
+    keyspace: null,
+    nowSeconds: options.nowSeconds ?? -1,
   }
 }
 
@@ -104,7 +138,12 @@ class ClientReply implements Reply {
   #metadata: ResultMetadata | null = null
   #metadataChanged = false
 
-  constructor(client: ClientState, traced: boolean, resolve: (result: ClientResult) => void, reject: (error: Error) => void) {
+  constructor(
+    client: ClientState,
+    traced: boolean,
+    resolve: (result: ClientResult) => void,
+    reject: (error: Error) => void,
+  ) {
     this.client = client
     this.traced = traced
     this.#resolve = resolve
@@ -114,7 +153,14 @@ class ClientReply implements Reply {
   void(): void {
     this.#answer({ kind: "void" })
   }
-  rows(metadata: ResultMetadata, _skipMetadata: boolean, metadataChanged: boolean, pagingState: Buffer | null, count: number, bytes: Buffer): void {
+  rows(
+    metadata: ResultMetadata,
+    _skipMetadata: boolean,
+    metadataChanged: boolean,
+    pagingState: Buffer | null,
+    count: number,
+    bytes: Buffer,
+  ): void {
     const rows: (Buffer | null)[][] = []
     let at = 0
     for (let row = 0; row < count; row++) {
@@ -128,7 +174,13 @@ class ClientReply implements Reply {
       rows.push(values)
     }
     if (at !== bytes.length) throw new Error(`${bytes.length - at} bytes behind the last row`)
-    this.#answer({ kind: "rows", metadata, metadataChanged, rows, pagingState: pagingState === null ? null : Buffer.from(pagingState) })
+    this.#answer({
+      kind: "rows",
+      metadata,
+      metadataChanged,
+      rows,
+      pagingState: pagingState === null ? null : Buffer.from(pagingState),
+    })
   }
   beginRows(metadata: ResultMetadata, _skipMetadata: boolean, metadataChanged: boolean): ByteWriter {
     this.#metadata = metadata
@@ -163,7 +215,15 @@ class ClientReply implements Reply {
   #answer(part: Partial<ClientResult> & Pick<ClientResult, "kind">): void {
     this.#once()
     this.#resolve({
-      metadata: null, metadataChanged: false, rows: [], pagingState: null, prepared: null, event: null, warnings: this.warnings ?? [], tracingId: this.tracingId, ...part,
+      metadata: null,
+      metadataChanged: false,
+      rows: [],
+      pagingState: null,
+      prepared: null,
+      event: null,
+      warnings: this.warnings ?? [],
+      tracingId: this.tracingId,
+      ...part,
     })
   }
 }

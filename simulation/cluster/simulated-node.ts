@@ -40,10 +40,28 @@ export interface SimulatedNodeOptions {
 export function configOf(node: number): NodeConfig {
   const address = `10.0.0.${node}`
   return {
-    clusterName: "simulated", dataDirectory: `node${node}`, address, broadcastAddress: address, nativePort: 9042, listenPort: 7000, adminAddress: address, adminPort: 7199,
-    seeds: ["10.0.0.1:7000"], begin: node === 1, wishedNumber: node, dataCenter: "datacenter1", rack: `rack${node}`, tokensPerNode: 16, testing: false, logLevel: "INFO",
-    memtableSpaceBytes: DEFAULT_STORE_OPTIONS.memtableSpaceBytes, storage: DEFAULT_STORAGE_SETTINGS, autoSnapshot: false,
-    hasColumnMasks: true, hasViewExtensions: false, userDefinedFunctions: { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: 20 },
+    clusterName: "simulated",
+    dataDirectory: `node${node}`,
+    address,
+    broadcastAddress: address,
+    nativePort: 9042,
+    listenPort: 7000,
+    adminAddress: address,
+    adminPort: 7199,
+    seeds: ["10.0.0.1:7000"],
+    begin: node === 1,
+    wishedNumber: node,
+    dataCenter: "datacenter1",
+    rack: `rack${node}`,
+    tokensPerNode: 16,
+    testing: false,
+    logLevel: "INFO",
+    memtableSpaceBytes: DEFAULT_STORE_OPTIONS.memtableSpaceBytes,
+    storage: DEFAULT_STORAGE_SETTINGS,
+    autoSnapshot: false,
+    hasColumnMasks: true,
+    hasViewExtensions: false,
+    userDefinedFunctions: { ...DEFAULT_SCRIPT_LIMITS, failTimeoutMs: 20 },
   }
 }
 
@@ -86,7 +104,8 @@ export class SimulatedNode {
   static async start(process: SimulatedProcess, options: SimulatedNodeOptions): Promise<SimulatedNode> {
     const { storeOptions } = options
     const config = configOf(process.node)
-    const { commitlogSync = "periodic", commitlogSegmentBytes = config.storage.commitlogSegmentSizeBytes } = storeOptions
+    const { commitlogSync = "periodic", commitlogSegmentBytes = config.storage.commitlogSegmentSizeBytes } =
+      storeOptions
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
@@ -100,10 +119,20 @@ export class SimulatedNode {
   }
 }
 
-function portsOf(process: SimulatedProcess, config: NodeConfig, { memory, storeOptions, metadataLagMs = USUAL_LAG_MS }: SimulatedNodeOptions, lag: MetadataLag): NodePorts {
+function portsOf(
+  process: SimulatedProcess,
+  config: NodeConfig,
+  { memory, storeOptions, metadataLagMs = USUAL_LAG_MS }: SimulatedNodeOptions,
+  lag: MetadataLag,
+): NodePorts {
   const { clock, random, jobs, listener, network, node } = process
   return {
-    clock, disk: lateMetadataDisk(process, lag, metadataLagMs), random, jobs, passwordJobs: jobs, listener,
+    clock,
+    disk: lateMetadataDisk(process, lag, metadataLagMs),
+    random,
+    jobs,
+    passwordJobs: jobs,
+    listener,
     openNetwork: ({ hostId }, member) => {
       network.openAs(member, { hostId, address: config.broadcastAddress, port: config.listenPort })
       return Promise.resolve(network)
@@ -127,14 +156,26 @@ function portsOf(process: SimulatedProcess, config: NodeConfig, { memory, storeO
 function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: MetadataLag, maxLagMs: number): Disk {
   const delays = random.child("metadata")
   const late = (file: AppendFile): AppendFile => ({
-    size: file.size, write: (bytes) => file.write(bytes), close: () => file.close(),
+    size: file.size,
+    write: (bytes) => file.write(bytes),
+    close: () => file.close(),
     sync: (done) => file.sync((error) => void clock.after(lag.ms ?? delays.float() * maxLagMs, () => done(error))),
   })
   return {
-    appendFile: (path, options) => (/\/(metadata|identity)\.tmp$/.test(path) ? late(disk.appendFile(path, options)) : disk.appendFile(path, options)),
-    writeFile: disk.writeFile.bind(disk), readFile: disk.readFile.bind(disk), exists: disk.exists.bind(disk), list: disk.list.bind(disk),
-    makeDirectory: disk.makeDirectory.bind(disk), rename: disk.rename.bind(disk), link: disk.link.bind(disk), remove: disk.remove.bind(disk),
-    removeTree: disk.removeTree.bind(disk), syncDirectory: disk.syncDirectory.bind(disk), lock: disk.lock.bind(disk), freeBytes: disk.freeBytes.bind(disk),
+    appendFile: (path, options) =>
+      /\/(metadata|identity)\.tmp$/.test(path) ? late(disk.appendFile(path, options)) : disk.appendFile(path, options),
+    writeFile: disk.writeFile.bind(disk),
+    readFile: disk.readFile.bind(disk),
+    exists: disk.exists.bind(disk),
+    list: disk.list.bind(disk),
+    makeDirectory: disk.makeDirectory.bind(disk),
+    rename: disk.rename.bind(disk),
+    link: disk.link.bind(disk),
+    remove: disk.remove.bind(disk),
+    removeTree: disk.removeTree.bind(disk),
+    syncDirectory: disk.syncDirectory.bind(disk),
+    lock: disk.lock.bind(disk),
+    freeBytes: disk.freeBytes.bind(disk),
   }
 }
 
@@ -148,7 +189,8 @@ function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOpti
       return
     }
     // A loss of power tears a file that nobody waited for: hints are a second chance, not a proof.
-    if (process.incarnation === 1 || !/hint file .* damaged/.test(line)) throw new Error(`node ${process.node} says: ${line}`)
+    if (process.incarnation === 1 || !/hint file .* damaged/.test(line))
+      throw new Error(`node ${process.node} says: ${line}`)
   }
   return { debug: () => undefined, info: () => undefined, warn: fail, error: onError ?? fail }
 }

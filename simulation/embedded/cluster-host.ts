@@ -17,12 +17,20 @@ export function startHost(workerData: object): ClusterHost {
   if (isNodeTooOld()) return startProcess(workerData)
   // The options of the test's process, such as its loaders, are not meant for the cluster.
   const worker = new Worker(modulePath("cluster-thread"), { workerData, execArgv: [] })
-  return { events: worker, send: (message) => worker.postMessage(message), stop: async () => void (await worker.terminate()) }
+  return {
+    events: worker,
+    send: (message) => worker.postMessage(message),
+    stop: async () => void (await worker.terminate()),
+  }
 }
 
 function startProcess(workerData: object): ClusterHost {
   const args = [modulePath("cluster-thread"), JSON.stringify(workerData)]
-  const child = fork(modulePath("cluster-process"), args, { execPath: privateNode(), execArgv: [], serialization: "advanced" })
+  const child = fork(modulePath("cluster-process"), args, {
+    execPath: privateNode(),
+    execArgv: [],
+    serialization: "advanced",
+  })
   const closed = new Promise<void>((resolve) => child.once("close", () => resolve()))
   return {
     events: child,

@@ -8,16 +8,26 @@ import type * as Nodes from "./embedded-nodes.ts"
 enableCompileCache()
 // Once built, the same modules are in a bundle, which loads faster.
 const scripts = new Scripts()
-const loaded = import.meta.url.endsWith(".ts") ? await import("./embedded-nodes.ts") : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
+const loaded = import.meta.url.endsWith(".ts")
+  ? await import("./embedded-nodes.ts")
+  : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
 const { EmbeddedNodes, freePlaces } = loaded as typeof Nodes
 // A thread that is terminated does not write it by itself.
 flushCompileCache()
 const options = workerData as { nodes: number; activity: boolean }
 const nodes = new EmbeddedNodes(await freePlaces(options.nodes), options.activity)
 const port = parentPort as MessagePort
-port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "pacer">, ...unknown[]]) => nodes.pacer.inject(() => {
-  const answer = Reflect.apply(nodes[method], nodes, values) as Promise<unknown>
-  void answer.then(() => scripts.keep("started"), () => undefined)
-  answer.then((value) => port.postMessage({ value }), (error: unknown) => port.postMessage({ error: (error as Error).message }))
-}))
+port.on("message", ([method, ...values]: [Exclude<keyof typeof nodes, "pacer">, ...unknown[]]) =>
+  nodes.pacer.inject(() => {
+    const answer = Reflect.apply(nodes[method], nodes, values) as Promise<unknown>
+    void answer.then(
+      () => scripts.keep("started"),
+      () => undefined,
+    )
+    answer.then(
+      (value) => port.postMessage({ value }),
+      (error: unknown) => port.postMessage({ error: (error as Error).message }),
+    )
+  }),
+)
 await nodes.pacer.run()

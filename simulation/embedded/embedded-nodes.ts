@@ -30,7 +30,8 @@ export async function freePlaces(nodes: number): Promise<Place[]> {
     // Below the ports of outgoing connections, one of which could take that of a node that is down.
     const port = randomInt(10_000, 32_000)
     const places = Array.from({ length: nodes }, (_, index) =>
-      (hasOwnAddresses ? { address: `127.0.0.${index + 1}`, port } : { address: "127.0.0.1", port: port + index }))
+      hasOwnAddresses ? { address: `127.0.0.${index + 1}`, port } : { address: "127.0.0.1", port: port + index },
+    )
     if ((await Promise.all(places.map((place) => canBind(place.address, place.port)))).every(Boolean)) return places
   }
   throw new Error("no free port was found")
@@ -46,14 +47,23 @@ export class EmbeddedNodes {
     this.#places = places
     const skewMicros = Date.now() * 1000 - SIMULATION_START_MICROS
     this.#bed = new SimulatedTestbed({
-      seed: randomInt(2 ** 47), nodes: places.length, metadataLagMs: 0,
-      warned: () => undefined, onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
+      seed: randomInt(2 ** 47),
+      nodes: places.length,
+      metadataLagMs: 0,
+      warned: () => undefined,
+      onError: (line) => process.stderr.write(`belvedere: ${line}\n`),
       simulation: { conditions: { delayMinMs: LATENCY_MS, delayMaxMs: LATENCY_MS, dropRate: 0, duplicateRate: 0 } },
       configure: (node) => {
         const { address, port } = places[node - 1] as Place
         return {
-          clusterName: "Test Cluster", rack: "rack1", address, broadcastAddress: address, nativePort: port, listenPort: port + 100,
-          userDefinedFunctions: DEFAULT_SCRIPT_LIMITS, activityLogSize: hasActivity ? MAX_ACTIVITY : 0,
+          clusterName: "Test Cluster",
+          rack: "rack1",
+          address,
+          broadcastAddress: address,
+          nativePort: port,
+          listenPort: port + 100,
+          userDefinedFunctions: DEFAULT_SCRIPT_LIMITS,
+          activityLogSize: hasActivity ? MAX_ACTIVITY : 0,
         }
       },
       ports: (ports, { clock, disk }) => {
@@ -92,7 +102,9 @@ export class EmbeddedNodes {
     if (verb !== "kill") return
     const { node } = named(this.#bed.machines, name)
     await eventually(this.#bed.time, async () => {
-      const isMissed = this.#bed.cluster.running.every((other) => other.process.clock.isPaused || !other.liveness.isAlive(node))
+      const isMissed = this.#bed.cluster.running.every(
+        (other) => other.process.clock.isPaused || !other.liveness.isAlive(node),
+      )
       if (!isMissed) throw new Error(`${name} is still taken for up`)
     })
   }
@@ -109,10 +121,14 @@ export class EmbeddedNodes {
     const system = new Set(systemKeyspaces().map(({ name }) => name))
     for (const { name, tables } of bed.partsOf("node1").metadata.current().schema.keyspaces.values()) {
       if (system.has(name)) continue
-      const truncations = [...tables.values()].filter(({ kind }) => kind === "table").map((table) => `TRUNCATE "${name}"."${table.name}"`)
+      const truncations = [...tables.values()]
+        .filter(({ kind }) => kind === "table")
+        .map((table) => `TRUNCATE "${name}"."${table.name}"`)
       await this.execute(dropsSchema ? `DROP KEYSPACE "${name}"` : truncations.join(";"))
     }
-    for (const { executor: { activity } } of bed.cluster.running) {
+    for (const {
+      executor: { activity },
+    } of bed.cluster.running) {
       const { capacity } = activity
       activity.resize(0)
       activity.resize(capacity)
@@ -125,13 +141,16 @@ export class EmbeddedNodes {
       const [only, other] = machines.filter((machine) => machine.address === address)
       return only === undefined || other !== undefined ? address : only.name
     }
-    return cluster.running.flatMap(({ executor }) => executor.activity.entries((node) => `node${node}`))
-      .map((entry) => ({ ...entry, hinted: entry.hinted.map(nameAt) })).toSorted((a, b) => a.startedAtMicros - b.startedAtMicros)
+    return cluster.running
+      .flatMap(({ executor }) => executor.activity.entries((node) => `node${node}`))
+      .map((entry) => ({ ...entry, hinted: entry.hinted.map(nameAt) }))
+      .toSorted((a, b) => a.startedAtMicros - b.startedAtMicros)
   }
 
   async #untilWholeIfUnbroken(): Promise<void> {
     const { faults, machines } = this.#bed
-    const isBroken = faults.list.some(({ fault }) => fault.kind !== "advance") || machines.some(({ isPaused }) => isPaused)
+    const isBroken =
+      faults.list.some(({ fault }) => fault.kind !== "advance") || machines.some(({ isPaused }) => isPaused)
     if (!isBroken) await this.#bed.untilWhole()
   }
 }

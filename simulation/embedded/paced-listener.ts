@@ -11,18 +11,24 @@ export class PacedListener implements ByteListener {
     this.#inject = inject
   }
 
-  listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }> {
-    return this.#paced(this.#real.listen(address, port, (connection) => {
-      const handlers = accept(connection)
-      return {
-        data: (bytes) => {
-          const own = Buffer.from(bytes)
-          this.#inject(() => handlers.data(own))
-        },
-        drain: () => this.#inject(() => handlers.drain()),
-        close: () => this.#inject(() => handlers.close()),
-      }
-    }))
+  listen(
+    address: string,
+    port: number,
+    accept: (connection: ByteConnection) => ByteHandlers,
+  ): Promise<{ port: number }> {
+    return this.#paced(
+      this.#real.listen(address, port, (connection) => {
+        const handlers = accept(connection)
+        return {
+          data: (bytes) => {
+            const own = Buffer.from(bytes)
+            this.#inject(() => handlers.data(own))
+          },
+          drain: () => this.#inject(() => handlers.drain()),
+          close: () => this.#inject(() => handlers.close()),
+        }
+      }),
+    )
   }
 
   stop(): Promise<void> {

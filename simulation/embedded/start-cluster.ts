@@ -5,7 +5,14 @@ import type { Activity, NodeName } from "../public-types.ts"
 import { startHost } from "./cluster-host.ts"
 
 export type {
-  Activity, Client, ConsistencyName, NodeName, ResultSet, StatementFailure, UserWorkload, WorkloadStep,
+  Activity,
+  Client,
+  ConsistencyName,
+  NodeName,
+  ResultSet,
+  StatementFailure,
+  UserWorkload,
+  WorkloadStep,
 } from "../public-types.ts"
 
 export interface ClusterOptions {
@@ -22,7 +29,12 @@ export interface EmbeddedCluster extends AsyncDisposable {
   /** "address:port" of each node, node1 first. */
   readonly contactPoints: string[]
   /** For `new Client(...)` of cassandra-driver. They leave timestamps to the nodes, so that these follow `advance`. */
-  readonly clientOptions: { contactPoints: string[]; localDataCenter: string; protocolOptions: { port: number }; policies: object }
+  readonly clientOptions: {
+    contactPoints: string[]
+    localDataCenter: string
+    protocolOptions: { port: number }
+    policies: object
+  }
   /** Statements with semicolons between them, at QUORUM. The first error ends them. */
   execute(script: string): Promise<void>
   /** Cuts the links between the groups; one group alone is cut off from all others. Clients reach every node still. */
@@ -48,9 +60,15 @@ export interface EmbeddedCluster extends AsyncDisposable {
 }
 
 /** Resolves when all nodes serve clients, on free ports of loopback. When it rejects, nothing is left running. */
-export async function startCluster({ nodes = 1, schema = "", activity = false, ...others }: ClusterOptions = {}): Promise<EmbeddedCluster> {
+export async function startCluster({
+  nodes = 1,
+  schema = "",
+  activity = false,
+  ...others
+}: ClusterOptions = {}): Promise<EmbeddedCluster> {
   if (Object.keys(others).length > 0) throw new TypeError(`unknown option: ${Object.keys(others).join(", ")}`)
-  if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50) throw new RangeError("nodes: expected a whole number from 1 to 50")
+  if (!Number.isInteger(nodes) || nodes < 1 || nodes > 50)
+    throw new RangeError("nodes: expected a whole number from 1 to 50")
   const { call, stop } = startThread({ nodes, activity })
   try {
     const places = await call<[{ address: string; port: number }]>("begin")
@@ -60,17 +78,27 @@ export async function startCluster({ nodes = 1, schema = "", activity = false, .
     return {
       contactPoints,
       clientOptions: {
-        contactPoints, localDataCenter: "datacenter1", protocolOptions: { port: places[0].port }, policies: { timestampGeneration: null },
+        contactPoints,
+        localDataCenter: "datacenter1",
+        protocolOptions: { port: places[0].port },
+        policies: { timestampGeneration: null },
       },
       execute: (script) => call("execute", script),
       partition: (...groups) => call("fault", `partition ${groups.map((group) => [group].flat().join(",")).join(" ")}`),
       fault: (words) => call("fault", words),
       heal: () => call("heal"),
-      kill: command("kill"), start: command("start"), pause: command("pause"), resume: command("resume"),
+      kill: command("kill"),
+      start: command("start"),
+      pause: command("pause"),
+      resume: command("resume"),
       advance: (time) => call("fault", `clock advance ${typeof time === "number" ? `${time}ms` : time}`),
       reset: (options) => call("reset", options?.dropSchema === true),
-      activity: () => (activity ? call<Activity[]>("activity") : Promise.reject(new Error("start the cluster with { activity: true }"))),
-      stop, [Symbol.asyncDispose]: stop,
+      activity: () =>
+        activity
+          ? call<Activity[]>("activity")
+          : Promise.reject(new Error("start the cluster with { activity: true }")),
+      stop,
+      [Symbol.asyncDispose]: stop,
     }
   } catch (error) {
     await stop()
@@ -89,7 +117,8 @@ function startThread(workerData: object): { call<T = void>(...message: unknown[]
   }
   host.events.on("error", end).on("exit", () => end(new Error("the cluster is stopped")))
   host.events.on("message", ({ value, error }: { value?: unknown; error?: string }) =>
-    (error === undefined ? waiting?.resolve(value) : waiting?.reject(new Error(error))))
+    error === undefined ? waiting?.resolve(value) : waiting?.reject(new Error(error)),
+  )
   return {
     call<T>(...message: unknown[]) {
       const answer = last.then(() => {

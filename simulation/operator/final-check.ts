@@ -33,13 +33,15 @@ export function checkTables(world: World): void {
 
 /** A serial read completes or repeats old Paxos rounds, which must not change any row. */
 export async function readSerially(world: World, traffic: Traffic, random: Random): Promise<void> {
-  await Promise.all(world.model.rowsOf("locks").map(async (row) => {
-    for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
-      if (await traffic.read(pick(random, world.fleet.serving), row, CONSISTENCY.serial)) return
-      await world.sleep(500)
-    }
-    world.fail(`the cluster is stuck: serial reads of ks.locks k=${row.k} fail`)
-  }))
+  await Promise.all(
+    world.model.rowsOf("locks").map(async (row) => {
+      for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
+        if (await traffic.read(pick(random, world.fleet.serving), row, CONSISTENCY.serial)) return
+        await world.sleep(500)
+      }
+      world.fail(`the cluster is stuck: serial reads of ks.locks k=${row.k} fail`)
+    }),
+  )
 }
 
 /** Views come to equal their base table, and logged batches come to be applied wholly or not at all. */

@@ -74,11 +74,16 @@ export class Fleet {
     this.#plan = plan
     this.#events = events
     this.cluster = new SimulatedCluster({
-      seed: plan.seed, nodes: plan.nodes, simulation: { bodies: { flush, ingest, compact, digest } },
+      seed: plan.seed,
+      nodes: plan.nodes,
+      simulation: { bodies: { flush, ingest, compact, digest } },
       sizes: drawSizes(plan.seed, plan.seed % 2 === 0 ? "mixed" : "production"),
-      metadataLagMs: 20, owedPerEvent: 1, storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
+      metadataLagMs: 20,
+      owedPerEvent: 1,
+      storeOptions: { commitlogSegmentBytes: SEGMENT_BYTES },
       warned: (id, line) => events.logged(`node${id}`, line),
-      configure: (id) => this.#configOf(this.#machine(id)), ports: (ports, process) => this.#portsOf(ports, process),
+      configure: (id) => this.#configOf(this.#machine(id)),
+      ports: (ports, process) => this.#portsOf(ports, process),
     })
   }
 
@@ -133,16 +138,19 @@ export class Fleet {
     if (machine.clock !== null) return
     const started = this.cluster.startNode(machine.id)
     const { clock } = machine
-    started.then(() => {
-      if (machine.clock === clock) machine.options = {}
-      else if (machine.clock === null) this.cluster.kill(machine.id)
-    }, (error: unknown) => {
-      if (machine.clock !== clock) return
-      if (kindOfError(error) !== "expected") return this.#events.failed(error)
-      this.#events.logged(machine.name, `does not start: ${String(error)}`)
-      this.kill(machine)
-      machine.startError = error as Error
-    })
+    started.then(
+      () => {
+        if (machine.clock === clock) machine.options = {}
+        else if (machine.clock === null) this.cluster.kill(machine.id)
+      },
+      (error: unknown) => {
+        if (machine.clock !== clock) return
+        if (kindOfError(error) !== "expected") return this.#events.failed(error)
+        this.#events.logged(machine.name, `does not start: ${String(error)}`)
+        this.kill(machine)
+        machine.startError = error as Error
+      },
+    )
   }
 
   kill(machine: Machine): void {
@@ -224,7 +232,8 @@ export class Fleet {
     const { tokensPerNode, keepsHints } = this.#plan
     const { dataCenter, rack, options } = machine
     const storage = {
-      ...DEFAULT_STORAGE_SETTINGS, commitlogSegmentSizeBytes: SEGMENT_BYTES,
+      ...DEFAULT_STORAGE_SETTINGS,
+      commitlogSegmentSizeBytes: SEGMENT_BYTES,
       ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
     }
     // A node that is listed first may begin a cluster of its own, so its own address is left out.
@@ -243,7 +252,9 @@ export class Fleet {
       end()
     }
     return {
-      ...ports, restart, exit: end,
+      ...ports,
+      restart,
+      exit: end,
       openNetwork: (identity, member) => {
         machine.hostId = identity.hostId
         return ports.openNetwork(identity, member)

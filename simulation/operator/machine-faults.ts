@@ -10,7 +10,11 @@ const CLOCK_ERRORS_MS = [-DAY_MS, -60_000, 60_000, HOUR_MS, DAY_MS]
 
 /** A node is down or cut off. */
 export async function outage(operator: Operator): Promise<boolean> {
-  const { world, world: { fleet }, random } = operator
+  const {
+    world,
+    world: { fleet },
+    random,
+  } = operator
   const machine = chooseMachine(operator)
   if (machine === null) return false
   if (oneIn(random, 2)) {
@@ -49,7 +53,12 @@ export async function fillDisk(operator: Operator): Promise<boolean> {
 }
 
 export async function setWrongClock(operator: Operator): Promise<boolean> {
-  const { world, world: { fleet, model }, random, traffic } = operator
+  const {
+    world,
+    world: { fleet, model },
+    random,
+    traffic,
+  } = operator
   const machine = chooseMachine(operator)
   if (machine === null) return false
   const errorMs = pick(random, CLOCK_ERRORS_MS)
@@ -72,7 +81,12 @@ export async function setWrongClock(operator: Operator): Promise<boolean> {
 
 /** What one node sends to some others is delayed, during this and so many further operations. */
 export async function slowLink(operator: Operator, operations = 1): Promise<boolean> {
-  const { world, world: { fleet }, random, traffic } = operator
+  const {
+    world,
+    world: { fleet },
+    random,
+    traffic,
+  } = operator
   const machine = chooseMachine(operator)
   if (machine === null || traffic.favorite !== null) return false
   await traffic.incrementAll(machine)
@@ -87,12 +101,17 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   const conditions = { delayMinMs: delayMs, delayMaxMs: delayMs, dropRate: 0, duplicateRate: 0 }
   for (const { id } of targets) hub.setConditions(machine.id, id, conditions)
   traffic.favorite = machine
-  operator.addFault(machine, operations, async () => {
-    world.note(`  end the delay of ${machine.name}`)
-    for (const { id } of targets) hub.setConditions(machine.id, id, null)
-    traffic.favorite = null
-    await operator.wait(delayMs)
-  }, true)
+  operator.addFault(
+    machine,
+    operations,
+    async () => {
+      world.note(`  end the delay of ${machine.name}`)
+      for (const { id } of targets) hub.setConditions(machine.id, id, null)
+      traffic.favorite = null
+      await operator.wait(delayMs)
+    },
+    true,
+  )
   await traffic.burst()
   return true
 }

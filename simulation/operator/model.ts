@@ -50,7 +50,10 @@ export class RowModel {
   }
 
   get lastWrittenMs(): number {
-    return maxOf(this.#versions.map(({ endedMs }) => endedMs), -Infinity)
+    return maxOf(
+      this.#versions.map(({ endedMs }) => endedMs),
+      -Infinity,
+    )
   }
   /** The value of the last acknowledged write. */
   get acknowledged(): Value {
@@ -77,19 +80,24 @@ export class RowModel {
     const candidates = this.#candidates()
     if (value === null && !candidates.some(({ outcome }) => outcome === "done")) return true
     const marginMs = clockErrorMs + TTL_ROUNDING_MS
-    return candidates.some(({ value: written, begunMs, endedMs, ttlMs = Infinity }) =>
-      (written === value && nowMs <= endedMs + ttlMs + marginMs)
-      || (value === null && nowMs >= begunMs + ttlMs - marginMs))
+    return candidates.some(
+      ({ value: written, begunMs, endedMs, ttlMs = Infinity }) =>
+        (written === value && nowMs <= endedMs + ttlMs + marginMs) ||
+        (value === null && nowMs >= begunMs + ttlMs - marginMs),
+    )
   }
 
   /** Its last writes, for a failure message. */
   describe(timeText: (ms: number) => string): string {
-    const writes = this.#versions.filter(({ outcome }) => outcome !== "refused").slice(-6).map((version) => {
-      const { value, isConditional, ttlMs, outcome, begunMs } = version
-      const how = isConditional === true ? " conditionally" : ttlMs === undefined ? "" : ` with TTL ${ttlMs / 1000}`
-      const what = value === null ? "deleted" : `${this.#isCounter ? "added" : "wrote"} ${value}`
-      return `\n  ${timeText(begunMs)} ${what}${how}: ${outcome === "done" ? "acknowledged" : "outcome unknown"}`
-    })
+    const writes = this.#versions
+      .filter(({ outcome }) => outcome !== "refused")
+      .slice(-6)
+      .map((version) => {
+        const { value, isConditional, ttlMs, outcome, begunMs } = version
+        const how = isConditional === true ? " conditionally" : ttlMs === undefined ? "" : ` with TTL ${ttlMs / 1000}`
+        const what = value === null ? "deleted" : `${this.#isCounter ? "added" : "wrote"} ${value}`
+        return `\n  ${timeText(begunMs)} ${what}${how}: ${outcome === "done" ? "acknowledged" : "outcome unknown"}`
+      })
     const bounds = this.#isCounter ? ` (${this.#sum(["done"])} acknowledged in all)` : ""
     return `its last writes${bounds}:${writes.join("")}`
   }
@@ -101,8 +109,10 @@ export class RowModel {
   #candidates(): Version[] {
     const last = this.#versions.findLastIndex(({ outcome }) => outcome === "done")
     const lastRound = this.#versions.findLastIndex(({ outcome, isConditional }) => outcome === "done" && isConditional)
-    return this.#versions.filter(({ outcome, isConditional }, index) =>
-      index === last || (outcome === "unknown" && index > (isConditional === true ? lastRound : last)))
+    return this.#versions.filter(
+      ({ outcome, isConditional }, index) =>
+        index === last || (outcome === "unknown" && index > (isConditional === true ? lastRound : last)),
+    )
   }
 
   #sum(outcomes: readonly Outcome[]): number {

@@ -42,8 +42,9 @@ export class Operator {
 
   /** The serving machines that no fault or decommission is working on. */
   get healthy(): Machine[] {
-    return this.world.fleet.serving.filter((machine) =>
-      !this.supervisor.leaving.has(machine) && !this.#faults.some((fault) => fault.machine === machine))
+    return this.world.fleet.serving.filter(
+      (machine) => !this.supervisor.leaving.has(machine) && !this.#faults.some((fault) => fault.machine === machine),
+    )
   }
 
   get hasBriefFault(): boolean {
@@ -88,7 +89,11 @@ export class Operator {
 
   /** After a range movement was requested: aborts it, leaves it running, or waits for it. */
   async follow(): Promise<void> {
-    const { random, supervisor, world: { plan, fleet } } = this
+    const {
+      random,
+      supervisor,
+      world: { plan, fleet },
+    } = this
     const isAborted = plan.aborts && oneIn(random, 2)
     if (!isAborted && !(plan.overlaps && oneIn(random, 2))) return this.finish()
     this.traffic.start()
@@ -146,8 +151,10 @@ export class Operator {
     let running = 0
     for (const machine of fleet.serving) {
       running++
-      void fleet.operate(machine, "flush", { keyspace: "ks" })
-        .then((refusal) => refusal ?? fleet.operate(machine, "compact", { keyspace: "ks" })).then(() => running--)
+      void fleet
+        .operate(machine, "flush", { keyspace: "ks" })
+        .then((refusal) => refusal ?? fleet.operate(machine, "compact", { keyspace: "ks" }))
+        .then(() => running--)
     }
     await this.supervisor.until(() => running === 0, 2000)
   }

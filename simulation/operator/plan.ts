@@ -5,8 +5,21 @@ import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
 
 export const OPERATION_KINDS = [
-  "add", "remove", "decommission", "replace", "move", "rebuild", "alter-keyspace", "data-center", "schema",
-  "restore-one", "restore-all", "full-disk", "wrong-clock", "outage", "slow-link",
+  "add",
+  "remove",
+  "decommission",
+  "replace",
+  "move",
+  "rebuild",
+  "alter-keyspace",
+  "data-center",
+  "schema",
+  "restore-one",
+  "restore-all",
+  "full-disk",
+  "wrong-clock",
+  "outage",
+  "slow-link",
 ] as const
 export type OperationKind = (typeof OPERATION_KINDS)[number]
 
@@ -43,7 +56,10 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
   const nodes = least + random.below(most - least + 1)
   const count = 4 + random.below(4)
   return {
-    seed, nodes, kinds, operations: operations ?? count,
+    seed,
+    nodes,
+    kinds,
+    operations: operations ?? count,
     racks: pick(random, [1, 3]),
     tokensPerNode: kinds.includes("move") ? 1 : pick(random, [1, 2]),
     strategy: pick(random, ["SimpleStrategy", "NetworkTopologyStrategy"] as const),
@@ -55,5 +71,7 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
 }
 
 export function planText(plan: Plan): string {
-  return Object.entries(plan).map(([name, value]) => `${name}=${String(value)}\n`).join("")
+  return Object.entries(plan)
+    .map(([name, value]) => `${name}=${String(value)}\n`)
+    .join("")
 }

@@ -52,7 +52,9 @@ export async function checkQuorums(world: World): Promise<void> {
 
 /** Of these partitions and of all that some replica holds. Empty if the metadata changes meanwhile. */
 export async function readQuorums(
-  world: World, table: TableSchema, partitions: readonly number[],
+  world: World,
+  table: TableSchema,
+  partitions: readonly number[],
 ): Promise<QuorumAnswer[]> {
   const { snapshot } = world.fleet
   const command = wholeTable(table, Math.floor((SIMULATION_START_MICROS / 1000 + world.nowMs) / 1000))
@@ -61,8 +63,12 @@ export async function readQuorums(
   if (world.fleet.snapshot !== snapshot || answers.includes(null)) return []
   const replication = snapshot.replication("ks")
   const size = quorum((replication.readers ?? replication).factor)
-  const byNode = new Map((answers as ReplicaAnswer[]).map(({ node, partitions: held }) =>
-    [node, new Map(held.map((partition) => [partition.key.readInt32BE(), partition]))]))
+  const byNode = new Map(
+    (answers as ReplicaAnswer[]).map(({ node, partitions: held }) => [
+      node,
+      new Map(held.map((partition) => [partition.key.readInt32BE(), partition])),
+    ]),
+  )
   const keys = new Set([...partitions, ...[...byNode.values()].flatMap((held) => [...held.keys()])])
   return [...keys].flatMap((partition) => {
     const replicas = placementOf(snapshot, partition).read.filter((node) => byNode.has(node))
@@ -76,7 +82,9 @@ export async function readQuorums(
 
 /** The nodes that the best-connected coordinator can read from. */
 function readableNodes({ fleet }: World, { epoch }: Snapshot): NodeParts[] {
-  const current = fleet.serving.filter(({ isCutOff }) => !isCutOff).map((machine) => fleet.partsOf(machine))
+  const current = fleet.serving
+    .filter(({ isCutOff }) => !isCutOff)
+    .map((machine) => fleet.partsOf(machine))
     .filter(({ metadata }) => metadata.current().epoch === epoch)
   const views = current.map((one) => current.filter((other) => one === other || one.heartbeats.isAlive(other.self)))
   return views.toSorted((a, b) => b.length - a.length)[0] ?? []
@@ -94,10 +102,12 @@ async function readReplica({ fleet }: World, parts: NodeParts, command: ReadComm
 
 function mergedRows(command: ReadCommand, partition: number, versions: readonly ReplicaAnswer[]): FoundRow[] {
   const rows = mergeAnswers(command, versions).partitions[0]?.rows ?? []
-  return rows.filter(({ live }) => live).map(({ row: { clustering, cells } }) => ({
-    key: [partition, ...decodeClustering(clustering).map((bytes) => bytes.readInt32BE())],
-    value: numberOf(command.table.name === "counters" ? sumOfShards(cells) : (cells[0]?.value ?? null)),
-  }))
+  return rows
+    .filter(({ live }) => live)
+    .map(({ row: { clustering, cells } }) => ({
+      key: [partition, ...decodeClustering(clustering).map((bytes) => bytes.readInt32BE())],
+      value: numberOf(command.table.name === "counters" ? sumOfShards(cells) : (cells[0]?.value ?? null)),
+    }))
 }
 
 function subsets<T>(items: readonly T[], size: number): T[][] {

@@ -10,7 +10,11 @@ import { DAY_MS, HOUR_MS } from "./world.ts"
 
 /** Takes a copy of one disk, and restores it after the next operations. */
 export async function restoreOne(operator: Operator): Promise<boolean> {
-  const { world, world: { fleet }, random } = operator
+  const {
+    world,
+    world: { fleet },
+    random,
+  } = operator
   const machine = chooseVictim(operator)
   if (machine === null) return false
   const copy = copyDisk(operator, machine)
@@ -35,7 +39,12 @@ export async function restoreOne(operator: Operator): Promise<boolean> {
 
 /** Copies all disks one after the other, works on, and then restores them all and starts the nodes in some order. */
 export async function restoreAll(operator: Operator): Promise<boolean> {
-  const { world, world: { fleet, model }, random, supervisor } = operator
+  const {
+    world,
+    world: { fleet, model },
+    random,
+    supervisor,
+  } = operator
   await operator.checkSettled()
   const [oldestMs, tablesBefore] = [world.nowMs, new Map(model.extraTables)]
   const copies = new Map<Machine, DiskCopy>()
@@ -75,7 +84,10 @@ async function workOn(operator: Operator): Promise<void> {
 }
 
 async function restartPeers(operator: Operator, machine: Machine): Promise<void> {
-  const { world, world: { fleet } } = operator
+  const {
+    world,
+    world: { fleet },
+  } = operator
   world.note(`restart all nodes but ${machine.name}, which stays down`)
   for (const each of fleet.machines) fleet.kill(each)
   machine.isOn = false

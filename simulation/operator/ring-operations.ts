@@ -37,7 +37,11 @@ export async function removeNode(operator: Operator): Promise<boolean> {
 }
 
 export async function replaceNode(operator: Operator): Promise<boolean> {
-  const { world, world: { fleet }, random } = operator
+  const {
+    world,
+    world: { fleet },
+    random,
+  } = operator
   const dead = await destroyMachine(operator)
   if (dead === null) return false
   const { hostId } = dead
@@ -78,11 +82,19 @@ export function rebuild(operator: Operator): Promise<boolean> {
 }
 
 export async function alterKeyspace(operator: Operator): Promise<boolean> {
-  const { world: { fleet }, random, supervisor } = operator
+  const {
+    world: { fleet },
+    random,
+    supervisor,
+  } = operator
   const sizes = [...Map.groupBy(fleet.machines, ({ dataCenter }) => dataCenter)]
   const draw = (most: number): number => Math.min(most, pick(random, [1, 2, 2, 3, 3, 3, 4]))
-  const factors = sizes.length === 1 && oneIn(random, 2) ? { replication_factor: draw(fleet.machines.length) }
-    : Object.fromEntries(sizes.map(([name, { length }]) => [name, draw(Math.min(length, sizes.length === 1 ? 4 : 3))]))
+  const factors =
+    sizes.length === 1 && oneIn(random, 2)
+      ? { replication_factor: draw(fleet.machines.length) }
+      : Object.fromEntries(
+          sizes.map(([name, { length }]) => [name, draw(Math.min(length, sizes.length === 1 ? 4 : 3))]),
+        )
   if (oneIn(random, 4)) {
     // A mistake that would leave no replica. If it is accepted, the operator notices and corrects it.
     alter(operator, pick<Factors>(random, [{ replication_factor: 0 }, { dc1: 0 }, { nowhere: 3 }]))
@@ -98,7 +110,11 @@ export async function alterKeyspace(operator: Operator): Promise<boolean> {
 export async function changeDataCenters(operator: Operator): Promise<boolean> {
   const names = new Set(operator.world.fleet.machines.map(({ dataCenter }) => dataCenter))
   if (names.size > 1) return loseDataCenter(operator, pick(operator.random, [...names]))
-  const { world, world: { fleet }, random } = operator
+  const {
+    world,
+    world: { fleet },
+    random,
+  } = operator
   const [old = ""] = names
   if (fleet.machines.length > 4) return false
   const factor = Math.min(3, fleet.snapshot.replication("ks").factor)
@@ -119,7 +135,11 @@ export async function changeDataCenters(operator: Operator): Promise<boolean> {
 }
 
 async function loseDataCenter(operator: Operator, name: string): Promise<boolean> {
-  const { world, world: { fleet }, supervisor } = operator
+  const {
+    world,
+    world: { fleet },
+    supervisor,
+  } = operator
   await operator.checkSettled()
   const { [name]: _, ...left } = operator.factors
   const lost = fleet.machines.filter(({ dataCenter }) => dataCenter === name)

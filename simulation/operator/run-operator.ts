@@ -16,20 +16,20 @@ import { SCHEMA } from "./traffic.ts"
 import { DAY_MS, HOUR_MS, World, timeText } from "./world.ts"
 
 const OPERATIONS: Readonly<Record<OperationKind, (operator: Operator) => Promise<boolean>>> = {
-  "add": ring.addNode,
-  "remove": ring.removeNode,
-  "decommission": ring.decommission,
-  "replace": ring.replaceNode,
-  "move": ring.moveToken,
-  "rebuild": ring.rebuild,
+  add: ring.addNode,
+  remove: ring.removeNode,
+  decommission: ring.decommission,
+  replace: ring.replaceNode,
+  move: ring.moveToken,
+  rebuild: ring.rebuild,
   "alter-keyspace": ring.alterKeyspace,
   "data-center": ring.changeDataCenters,
-  "schema": changeSchema,
+  schema: changeSchema,
   "restore-one": restoreOne,
   "restore-all": restoreAll,
   "full-disk": fillDisk,
   "wrong-clock": setWrongClock,
-  "outage": outage,
+  outage: outage,
   "slow-link": slowLink,
 }
 const MOVEMENTS: ReadonlySet<OperationKind> = new Set(["add", "decommission", "move", "alter-keyspace"])
@@ -51,15 +51,23 @@ export async function runOperator(plan: Plan): Promise<SimulationResult> {
   } catch (error) {
     world.fail(error instanceof Error ? String(error.stack) : String(error))
   }
-  const failure = world.failure === null ? null : {
-    message: `${world.failure}\noperations:\n${world.operations.join("\n")}`,
-    step: null, place: `on ${timeText(world.nowMs)}`,
-  }
+  const failure =
+    world.failure === null
+      ? null
+      : {
+          message: `${world.failure}\noperations:\n${world.operations.join("\n")}`,
+          step: null,
+          place: `on ${timeText(world.nowMs)}`,
+        }
   return { failure, history: world.history.entries, events: scheduler.eventCount, trace: trace.hash() }
 }
 
 async function run(operator: Operator): Promise<void> {
-  const { world: { plan }, random, traffic } = operator
+  const {
+    world: { plan },
+    random,
+    traffic,
+  } = operator
   await begin(operator)
   for (let left = plan.operations; left > 0; left--) {
     await traffic.burst()
@@ -77,7 +85,10 @@ async function run(operator: Operator): Promise<void> {
 
 /** Draws again if the operation is not possible now. A slow link matters most while ranges move. */
 async function performOne(operator: Operator): Promise<void> {
-  const { world: { plan }, random } = operator
+  const {
+    world: { plan },
+    random,
+  } = operator
   for (let draws = DRAWS_PER_OPERATION; draws > 0; draws--) {
     const kind = pick(random, plan.kinds)
     if (plan.kinds.includes("slow-link") && MOVEMENTS.has(kind)) await slowLink(operator, 0)

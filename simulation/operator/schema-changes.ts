@@ -7,7 +7,13 @@ const ROWS = 3
 
 /** Creates a table and writes to it, or drops one. Resolves with whether the change was acknowledged. */
 export async function changeSchema(operator: Operator, mayDrop = true): Promise<boolean> {
-  const { world, world: { model }, random, healthy, traffic } = operator
+  const {
+    world,
+    world: { model },
+    random,
+    healthy,
+    traffic,
+  } = operator
   if (healthy.length === 0) return false
   const machine = pick(random, healthy)
   const present = [...model.extraTables].filter(([, state]) => state === "present").map(([name]) => name)

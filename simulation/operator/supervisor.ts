@@ -68,8 +68,9 @@ export class Supervisor {
       const own = metadata.current().epoch
       if (own !== epoch) return `${machine.name} stays at epoch ${own} of ${epoch}`
       if (nodes.get(self)?.hostId !== machine.hostId) return `${machine.name} serves though it is not a member`
-      const down = reachable.find((other) =>
-        other !== machine && serving.includes(other) && !heartbeats.isAlive(fleet.partsOf(other).self))
+      const down = reachable.find(
+        (other) => other !== machine && serving.includes(other) && !heartbeats.isAlive(fleet.partsOf(other).self),
+      )
       if (down !== undefined) return `${machine.name} sees ${down.name} as down`
     }
     return null
@@ -131,7 +132,10 @@ export class Supervisor {
 
   /** Call when the cluster is settled. Losses so far stop counting if every range has all its replicas. */
   noteSettled(): void {
-    const { fleet: { snapshot }, model } = this.#world
+    const {
+      fleet: { snapshot },
+      model,
+    } = this.#world
     const { factor } = snapshot.replication("ks")
     const isShort = snapshot.ranges("ks").some(({ placement }) => placement.read.length < factor)
     if (isShort || this.lostMembers.length > 0) return
@@ -140,7 +144,10 @@ export class Supervisor {
   }
 
   #countLoss(hostId: string, tolerated: number): void {
-    const { fleet: { snapshot }, model } = this.#world
+    const {
+      fleet: { snapshot },
+      model,
+    } = this.#world
     const member = [...snapshot.nodes.values()].find((node) => node.hostId === hostId)
     if (member === undefined) return
     this.#lostHosts.add(hostId)
@@ -162,8 +169,10 @@ export class Supervisor {
 
   #orphans(): NodeDescriptor[] {
     const { machines, snapshot } = this.#world.fleet
-    return [...snapshot.nodes.values()].filter(({ hostId, listenAddress }) =>
-      !machines.some(({ address, options }) => address === listenAddress || options.replace === hostId))
+    return [...snapshot.nodes.values()].filter(
+      ({ hostId, listenAddress }) =>
+        !machines.some(({ address, options }) => address === listenAddress || options.replace === hostId),
+    )
   }
 
   #keepRunning(machine: Machine): void {
@@ -175,8 +184,8 @@ export class Supervisor {
       this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#leastQuorum : Infinity)
     }
     const refusal = fleet.refusalOf(machine)
-    const reason = error instanceof JoinRefusedError ? error.message
-      : refusal?.remedy === "replace" ? null : refusal?.reason
+    const reason =
+      error instanceof JoinRefusedError ? error.message : refusal?.remedy === "replace" ? null : refusal?.reason
     const isWaiting = reason?.includes("other nodes are down") === true && !this.isLastResort
     if (typeof reason === "string" && !isWaiting) this.#answerRefusal(machine)
     if (machine.isOn && machine.clock === null && this.#isDue(machine.name)) fleet.start(machine)
@@ -212,17 +221,22 @@ export class Supervisor {
     // A change of voters that was never committed is known to some nodes only.
     const survivors = coordinators.filter((machine) => {
       const { voters } = fleet.partsOf(machine).metadata
-      return !this.#lostHosts.has(machine.hostId) && lost.filter(({ node }) => voters.includes(node)).length * 2 >= voters.length
+      return (
+        !this.#lostHosts.has(machine.hostId) &&
+        lost.filter(({ node }) => voters.includes(node)).length * 2 >= voters.length
+      )
     })
     if (survivors.length === 0 || this.#isRecovering || !this.#isDue("recover")) return
     const survivor = pick(this.#random, survivors)
     const request = { lost: lost.map(({ hostId }) => hostId), isDryRun: false }
     this.#isRecovering = true
-    void fleet.attempt(survivor, (parts) => forceRecovery(parts, request)).then((refusal) => {
-      this.#isRecovering = false
-      const names = lost.map(({ listenAddress }) => listenAddress).join(", ")
-      world.note(`  forcerecovery on ${survivor.name} without ${names}${refusal === null ? "" : `: ${refusal}`}`)
-    })
+    void fleet
+      .attempt(survivor, (parts) => forceRecovery(parts, request))
+      .then((refusal) => {
+        this.#isRecovering = false
+        const names = lost.map(({ listenAddress }) => listenAddress).join(", ")
+        world.note(`  forcerecovery on ${survivor.name} without ${names}${refusal === null ? "" : `: ${refusal}`}`)
+      })
   }
 
   #decommission(machine: Machine, parameters: Record<string, string> | null): void {
@@ -256,5 +270,7 @@ export class Supervisor {
 
 export function replicationText(factors: Factors): string {
   const strategy = "replication_factor" in factors ? "SimpleStrategy" : "NetworkTopologyStrategy"
-  return `{'class': '${strategy}', ${Object.entries(factors).map(([name, count]) => `'${name}': ${count}`).join(", ")}}`
+  return `{'class': '${strategy}', ${Object.entries(factors)
+    .map(([name, count]) => `'${name}': ${count}`)
+    .join(", ")}}`
 }

@@ -15,8 +15,8 @@ export const SCHEMA: readonly string[] = [
   `CREATE TABLE ks.series ${COLUMNS} WITH compaction = {'class': 'TimeWindowCompactionStrategy'}`,
   "CREATE TABLE ks.counters (k int, c int, v counter, PRIMARY KEY (k, c))",
   "CREATE TABLE ks.bulk (k int, c text, PRIMARY KEY (k, c)) WITH gc_grace_seconds = 0",
-  "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.registers "
-    + "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
+  "CREATE MATERIALIZED VIEW ks.by_v AS SELECT * FROM ks.registers " +
+    "WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)",
 ]
 /** A batch writes the partitions k and k + BATCH_OFFSET. */
 export const BATCH_OFFSET = 100_000
@@ -92,8 +92,11 @@ export class Traffic {
   /** A serial read repeats the row's last conditional update for replicas that lack it, however old that is. */
   async readDeletedSerially(): Promise<void> {
     const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)
-    await Promise.all(rows.map((row) =>
-      this.#launch((machine) => this.#on(machine, [row], () => this.read(machine, row, CONSISTENCY.serial)))))
+    await Promise.all(
+      rows.map((row) =>
+        this.#launch((machine) => this.#on(machine, [row], () => this.read(machine, row, CONSISTENCY.serial))),
+      ),
+    )
   }
 
   /** Reads the row through the machine and checks the answer. Resolves with whether there was one. */
@@ -187,11 +190,18 @@ export class Traffic {
     if (kind === "read") return void (await this.read(machine, row, CONSISTENCY.serial))
     if (kind === "delete") return void (await this.#write(machine, [row], { value: null }, this.#deletion(row)))
     const value = kind === "free" ? null : world.model.nextValue()
-    const text = value === null ? `DELETE FROM ks.locks ${where(row)} IF v = ${held}`
-      : kind === "swap" ? `UPDATE ks.locks SET v = ${value} ${where(row)} IF v = ${held}`
-      : `${insertion(row, value)} IF NOT EXISTS`
+    const text =
+      value === null
+        ? `DELETE FROM ks.locks ${where(row)} IF v = ${held}`
+        : kind === "swap"
+          ? `UPDATE ks.locks SET v = ${value} ${where(row)} IF v = ${held}`
+          : `${insertion(row, value)} IF NOT EXISTS`
     const ended = row.begin({ value, isConditional: true }, world.nowMs)
-    const { outcome, rows: [answer = []], error } = await world.ask(machine, text)
+    const {
+      outcome,
+      rows: [answer = []],
+      error,
+    } = await world.ask(machine, text)
     if (outcome === "invalid") return world.fail(`${error} for ${text}`)
     if (outcome !== "done") return ended(outcome, world.nowMs)
     // The answer tells the value before: the one in the condition if it was applied, else the last column.

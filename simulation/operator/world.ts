@@ -1,6 +1,12 @@
 // What all parts of one run share: the machines, the model, the clock, and the record of what happened.
 import {
-  CONSISTENCY, type Consistency, InvalidRequestError, OverloadedError, RequestError, SyntaxError, UnavailableError,
+  CONSISTENCY,
+  type Consistency,
+  InvalidRequestError,
+  OverloadedError,
+  RequestError,
+  SyntaxError,
+  UnavailableError,
   consistencyName,
 } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -58,15 +64,23 @@ export class World {
 
   /** Each node's view of the cluster, for a failure message. */
   describeNodes(): string {
-    return this.fleet.machines.map((machine) => {
-      const { id, name, clock } = machine
-      if (!this.fleet.cluster.isRunning(id)) return `\n  ${name}: ${clock === null ? "down" : "starting"}`
-      const { self, metadata, heartbeats } = this.fleet.partsOf(machine)
-      const members = metadata.state().nodes.map(({ node, state, lost }) =>
-        `${node} ${lost === undefined ? state : "lost"}${heartbeats.isAlive(node) ? "" : " (down)"}`)
-      return `\n  ${name}: number ${self}, epoch ${metadata.current().epoch}, leader ${metadata.leader}, `
-        + `voters ${metadata.voters.join(" ")}, members ${members.join(", ")}`
-    }).join("")
+    return this.fleet.machines
+      .map((machine) => {
+        const { id, name, clock } = machine
+        if (!this.fleet.cluster.isRunning(id)) return `\n  ${name}: ${clock === null ? "down" : "starting"}`
+        const { self, metadata, heartbeats } = this.fleet.partsOf(machine)
+        const members = metadata
+          .state()
+          .nodes.map(
+            ({ node, state, lost }) =>
+              `${node} ${lost === undefined ? state : "lost"}${heartbeats.isAlive(node) ? "" : " (down)"}`,
+          )
+        return (
+          `\n  ${name}: number ${self}, epoch ${metadata.current().epoch}, leader ${metadata.leader}, ` +
+          `voters ${metadata.voters.join(" ")}, members ${members.join(", ")}`
+        )
+      })
+      .join("")
   }
 
   note(text: string): void {
@@ -90,7 +104,8 @@ export class World {
     const gaveUp = Promise.withResolvers<Answer>()
     const timer = clock.after(ANSWER_TIMEOUT_MS, () => {
       // A schema change that is in the leader's log has no answer until a majority can decide it (decision 29).
-      if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine)) this.fail(`${machine.name} does not answer ${text}`)
+      if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
+        this.fail(`${machine.name} does not answer ${text}`)
       gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })
     })
     const answer = await Promise.race([this.#query(machine, text, consistency), gaveUp.promise])

@@ -11,7 +11,11 @@ import { rowDifferences } from "../workloads/same-rows.ts"
 const TOLD = 10
 
 /** `sessions`: one for each node, by its name. Throws an Error that lists what is wrong. */
-export async function checkConvergence(time: Time, workload: Workload, sessions: ReadonlyMap<string, Session>): Promise<void> {
+export async function checkConvergence(
+  time: Time,
+  workload: Workload,
+  sessions: ReadonlyMap<string, Session>,
+): Promise<void> {
   const [firstName, first] = [...sessions][0] as [string, Session]
   const read = (session: Session, consistency: Consistency): Promise<Rows[]> => readAll(workload, session, consistency)
   const atQuorum = await eventually(time, () => read(first, CONSISTENCY.quorum))
@@ -42,7 +46,8 @@ async function readAll(workload: Workload, session: Session, consistency: Consis
   const answers: Rows[] = []
   for (const text of workload.reads()) {
     const { kind, rows } = await session.ask(text, consistency)
-    if (kind !== "done") throw new Error(`without any fault, this cannot be read at ${consistencyName(consistency)}: ${text}`)
+    if (kind !== "done")
+      throw new Error(`without any fault, this cannot be read at ${consistencyName(consistency)}: ${text}`)
     answers.push(rows)
   }
   return answers

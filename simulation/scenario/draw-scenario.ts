@@ -34,13 +34,21 @@ const FAULT_KINDS: readonly FaultKind[] = [
   { fits: hasPeers, lines: (node) => [`partition ${node} --one-way`, "heal"] },
   { lines: (_, __, random) => [`delay ${50 + random.below(200)}ms±50ms`, "heal"] },
   { lines: (_, __, random) => [`drop ${1 + random.below(30)}%`, "heal"] },
-  { lines: (node, _, random) => [`clock ${node} ${random.below(2) === 0 ? "+" : "-"}${1 + random.below(3000)}ms`, "heal"] },
+  {
+    lines: (node, _, random) => [
+      `clock ${node} ${random.below(2) === 0 ? "+" : "-"}${1 + random.below(3000)}ms`,
+      "heal",
+    ],
+  },
   { lines: (node, _, random) => [`disk-slow ${node} ${10 + random.below(300)}ms`, "heal"] },
   { lines: (node) => [`flush ${node}`, `compact ${node}`] },
 ]
 
 /** The text of a scenario file. */
-export function drawScenario(seed: number, { nodes: [least, most] = [3, 7], workloads, faults = 4, knobs: fixed }: DrawOptions = {}): string {
+export function drawScenario(
+  seed: number,
+  { nodes: [least, most] = [3, 7], workloads, faults = 4, knobs: fixed }: DrawOptions = {},
+): string {
   const random = new SimulatedRandom(`faults ${seed}`)
   const { knobs } = new Environment(seed, { nodes: least + random.below(most - least + 1), ...fixed })
   const pick = <T>(choices: readonly T[]): T => choices[random.below(choices.length)] as T

@@ -26,7 +26,14 @@ export class History {
 
   /** Returns what to call when it has ended. */
   begin(actor: string, text: string): (outcome: HistoryEntry["outcome"], answer: string) => void {
-    const entry: HistoryEntry = { actor, text, begunMs: this.#nowMs(), endedMs: null, outcome: "unknown", answer: "no answer" }
+    const entry: HistoryEntry = {
+      actor,
+      text,
+      begunMs: this.#nowMs(),
+      endedMs: null,
+      outcome: "unknown",
+      answer: "no answer",
+    }
     this.entries.push(entry)
     return (outcome, answer) => {
       entry.endedMs = this.#nowMs()

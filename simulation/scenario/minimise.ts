@@ -42,7 +42,8 @@ export async function minimise(failing: FailingRun): Promise<FailingRun> {
 function signature({ failure }: SimulationResult): string | null {
   if (failure === null) return null
   const { message, step } = failure
-  if (step !== null && ["statement", "eventually", "repeat"].includes(step.action.kind)) return `${step.text}\n${message}`
+  if (step !== null && ["statement", "eventually", "repeat"].includes(step.action.kind))
+    return `${step.text}\n${message}`
   return message.split("\n", 1).join().replaceAll(/-?\d+/g, "N")
 }
 
@@ -53,20 +54,29 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
   const rough = (Object.keys(calm) as (keyof Knobs)[]).filter((name) => knobs[name] !== calm[name])
   // What a loss of power may take depends on the mode: another one would make a failure of its own.
   const turnable = rough.filter((name) => name !== "sync" || !lines.some((line) => line.startsWith("power-loss")))
-  const turned = (names: readonly (keyof Knobs)[]): Knobs => ({ ...knobs, ...Object.fromEntries(names.map((name) => [name, calm[name]])) })
+  const turned = (names: readonly (keyof Knobs)[]): Knobs => ({
+    ...knobs,
+    ...Object.fromEntries(names.map((name) => [name, calm[name]])),
+  })
   const allButNodes = turnable.filter((name) => name !== "nodes")
   if (allButNodes.length > 1) yield scenarioText(turned(allButNodes), lines)
   // Statements and loads say what is expected: without a write, a read fails for another reason.
-  const removable = steps.filter(({ action }) => !["statement", "eventually", "repeat", "load", "check"].includes(action.kind))
+  const removable = steps.filter(
+    ({ action }) => !["statement", "eventually", "repeat", "load", "check"].includes(action.kind),
+  )
   for (let size = removable.length; size > 0; size >>= 1) {
     for (let at = 0; at < removable.length; at += size) {
       const gone = removable.slice(at, at + size)
-      yield scenarioText(knobs, steps.filter((step) => !gone.includes(step)).map(({ text }) => text))
+      yield scenarioText(
+        knobs,
+        steps.filter((step) => !gone.includes(step)).map(({ text }) => text),
+      )
     }
   }
   for (const name of turnable) yield scenarioText(turned([name]), lines)
   for (const [at, { action }] of steps.entries()) {
-    if (action.kind === "wait" && action.ms > LEAST_WAIT_MS) yield scenarioText(knobs, lines.with(at, `wait ${Math.floor(action.ms / 2)}ms`))
+    if (action.kind === "wait" && action.ms > LEAST_WAIT_MS)
+      yield scenarioText(knobs, lines.with(at, `wait ${Math.floor(action.ms / 2)}ms`))
   }
 }
 

@@ -62,7 +62,14 @@ export function parseScenario(source: string): Scenario {
         knobs = { ...knobs, ...knobsOf(text.slice("cluster".length)) }
         nodes = knobs.nodes
       } else {
-        steps.push({ line, text, action: parseAction(text, Array.from({ length: nodes }, (_, node) => `node${node + 1}`)) })
+        steps.push({
+          line,
+          text,
+          action: parseAction(
+            text,
+            Array.from({ length: nodes }, (_, node) => `node${node + 1}`),
+          ),
+        })
         if (text === "add") nodes++
       }
     } catch (error) {
@@ -77,7 +84,9 @@ export function parseScenario(source: string): Scenario {
 
 /** The file of these knobs and lines. */
 export function scenarioText(knobs: Knobs, lines: readonly string[]): string {
-  const unusual = Object.entries(knobs).filter(([name, value]) => name === "nodes" || value !== CALM_KNOBS[name as keyof Knobs])
+  const unusual = Object.entries(knobs).filter(
+    ([name, value]) => name === "nodes" || value !== CALM_KNOBS[name as keyof Knobs],
+  )
   return [`cluster ${unusual.map(([name, value]) => `${name}=${value}`).join(" ")}`, ...lines, ""].join("\n")
 }
 
@@ -108,7 +117,10 @@ function parseAction(text: string, names: readonly string[]): Action {
       const [, count, line = ""] = /^(\d+)\s+(.+)$/.exec(rest) ?? []
       if (!(Number(count) <= MAX_REPEATS)) throw new Error(`expected a count up to ${MAX_REPEATS}, and a statement`)
       const lines = Array.from({ length: Number(count) }, (_, index) => line.replaceAll("$i", String(index + 1)))
-      return { kind: verb, actions: lines.map((each) => (/^eventually\b/.test(each) ? parseAction : parseExpectation)(each, names)) }
+      return {
+        kind: verb,
+        actions: lines.map((each) => (/^eventually\b/.test(each) ? parseAction : parseExpectation)(each, names)),
+      }
     }
     case "wait":
       return { kind: verb, ms: duration(rest) }
@@ -125,7 +137,8 @@ function parseAction(text: string, names: readonly string[]): Action {
   }
   if (TABLE_OPERATIONS.includes(verb)) return { kind: "nodetool", verb, nodes: nodesOf(rest) }
   const nodeVerb = NODE_VERBS.find((each) => each === verb)
-  if (nodeVerb === undefined) throw new Error(`unknown step "${verb}" (statements begin in upper case, and \`cluster\` stands first)`)
+  if (nodeVerb === undefined)
+    throw new Error(`unknown step "${verb}" (statements begin in upper case, and \`cluster\` stands first)`)
   return { kind: "nodes", verbs: [nodeVerb], nodes: nodesOf(rest) }
 }
 
@@ -136,7 +149,11 @@ function parseExpectation(text: string, names: readonly string[]): Action {
   if (arrow === undefined) return { kind: "statement", statement, expected: null }
   const expected = text.slice(arrow + 2).trim()
   if (expected === "") throw new Error("expected an answer behind =>; no rows are `nothing`")
-  return { kind: "statement", statement, expected: /^(\w+\s+){0,2}SELECT\b/.test(expected) ? parseStatement(expected, names) : expected }
+  return {
+    kind: "statement",
+    statement,
+    expected: /^(\w+\s+){0,2}SELECT\b/.test(expected) ? parseStatement(expected, names) : expected,
+  }
 }
 
 function parseStatement(line: string, names: readonly string[]): Statement {
@@ -144,7 +161,8 @@ function parseStatement(line: string, names: readonly string[]): Statement {
   if (first === undefined) throw new Error("expected a statement that begins in upper case")
   const level = consistencyOf(first)
   return {
-    node: node === undefined ? null : knownNode(node, names), consistency: level ?? CONSISTENCY.quorum,
+    node: node === undefined ? null : knownNode(node, names),
+    consistency: level ?? CONSISTENCY.quorum,
     text: level === null ? `${first} ${rest}` : rest,
   }
 }

@@ -13,7 +13,11 @@ export interface RealOptions {
 }
 
 /** Of the knobs only nodes, copies and sync count. Nothing is left behind. Rejects when the scenario cannot be run here. */
-export async function runForReal(scenario: Scenario, seed: number, { image, interrupted }: RealOptions = {}): Promise<RunResult> {
+export async function runForReal(
+  scenario: Scenario,
+  seed: number,
+  { image, interrupted }: RealOptions = {},
+): Promise<RunResult> {
   const makers = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
   const { knobs } = environment
@@ -23,7 +27,8 @@ export async function runForReal(scenario: Scenario, seed: number, { image, inte
     if (/^(WARN|ERROR)/.test(line)) run.history.note(name, line)
     if (line.startsWith("ERROR") && !hasDiskFaults) run.fail(`${name} logs ${line}`)
   }
-  const bed = image === undefined ? await ProcessTestbed.create(knobs, logged) : new ContainerTestbed(knobs, image, logged)
+  const bed =
+    image === undefined ? await ProcessTestbed.create(knobs, logged) : new ContainerTestbed(knobs, image, logged)
   const run: ScenarioRun = new ScenarioRun(bed, environment, makers)
   const running = run.run(scenario.steps)
   await Promise.race([running, interrupted?.then(() => run.fail("interrupted")) ?? running])

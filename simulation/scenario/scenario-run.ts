@@ -77,7 +77,8 @@ export class ScenarioRun {
       for (const step of steps) {
         if (this.#failure !== null) break
         this.#step = step
-        if (!["statement", "eventually", "repeat", "wait"].includes(step.action.kind)) this.history.note("scenario", step.text)
+        if (!["statement", "eventually", "repeat", "wait"].includes(step.action.kind))
+          this.history.note("scenario", step.text)
         await this.#do(step.action)
       }
     } catch (error) {
@@ -117,7 +118,8 @@ export class ScenarioRun {
 
   async #seesAll(node: string): Promise<void> {
     const { members } = (await this.#bed.operate(node, "status", [])) as { members: { isUp: boolean }[] }
-    if (members.filter(({ isUp }) => isUp).length < this.#bed.names.length) throw new Error(`${node} takes another node for down`)
+    if (members.filter(({ isUp }) => isUp).length < this.#bed.names.length)
+      throw new Error(`${node} takes another node for down`)
   }
 
   #make(text: string): Promise<void> {
@@ -143,7 +145,8 @@ export class ScenarioRun {
   /** On a connection of its own: an older one may have ended with its node. */
   async #ask({ node, consistency, text }: Statement): Promise<AnswerText> {
     const name = node ?? this.#bed.names.find((each) => this.#bed.isRunning(each))
-    if (name === undefined || !this.#bed.isRunning(name)) throw new Error(name === undefined ? "no node runs" : `${name} does not run`)
+    if (name === undefined || !this.#bed.isRunning(name))
+      throw new Error(name === undefined ? "no node runs" : `${name} does not run`)
     const session = this.#session("scenario", this.#random, name)
     try {
       return await session.exchange(text, consistency)
@@ -154,7 +157,11 @@ export class ScenarioRun {
   }
 
   #session(actor: string, random: Random, node?: string): RoamingSession {
-    const session = new RoamingSession(this.#bed, random, { history: this.history, actor, ...(node === undefined ? {} : { node }) })
+    const session = new RoamingSession(this.#bed, random, {
+      history: this.history,
+      actor,
+      ...(node === undefined ? {} : { node }),
+    })
     this.#sessions.add(session)
     return session
   }
@@ -203,13 +210,15 @@ export class ScenarioRun {
     await Promise.all(this.#clients)
     this.#clients = []
     const sessions = new Map(bed.names.map((node) => [node, this.#session("check", this.#random, node)]))
-    for (const workload of this.#workloads.values()) if (this.#failure === null) await checkConvergence(bed.time, workload, sessions)
+    for (const workload of this.#workloads.values())
+      if (this.#failure === null) await checkConvergence(bed.time, workload, sessions)
   }
 
   #goesOn(workload: Workload): Promise<void> {
     const wanted = workload.steps - workload.unknown + STEPS_AFTERWARDS
     return eventually(this.#bed.time, async () => {
-      if (this.#failure === null && workload.steps - workload.unknown < wanted) throw new Error(`${workload.name}: does not go on after the last fault`)
+      if (this.#failure === null && workload.steps - workload.unknown < wanted)
+        throw new Error(`${workload.name}: does not go on after the last fault`)
     })
   }
 }

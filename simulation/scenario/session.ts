@@ -18,7 +18,13 @@ import type { SocketClient } from "../client/socket-client.ts"
  */
 const EXPECTED = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
 const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
-const CLOSED: AnswerText = { kind: "error", lines: ["error closed: the connection was lost"], pagingState: null, rows: [], prepared: null }
+const CLOSED: AnswerText = {
+  kind: "error",
+  lines: ["error closed: the connection was lost"],
+  pagingState: null,
+  rows: [],
+  prepared: null,
+}
 
 export interface SessionOptions {
   /** The only node that it asks; absent: any. */
@@ -43,7 +49,10 @@ export class RoamingSession implements Session {
   }
 
   async ask(text: string, consistency: Consistency = CONSISTENCY.quorum, expected?: RegExp): Promise<Outcome> {
-    const { kind, lines: [first = "", ...rows] } = await this.exchange(text, consistency)
+    const {
+      kind,
+      lines: [first = "", ...rows],
+    } = await this.exchange(text, consistency)
     if (kind !== "error") return { kind: "done", rows: rows.map((line) => line.split(" | ")) }
     const outcome = expected?.test(first) === true ? "unknown" : outcomeOf(first)
     if (outcome === "invalid") throw new Error(`${first}\nfor ${text}`)
@@ -52,18 +61,23 @@ export class RoamingSession implements Session {
 
   /** One statement and its answer without warnings, noted in the history. A lost connection is the answer "error closed". */
   async exchange(
-    text: string, consistency: Consistency, send = (client: CqlClient): Promise<Answer> => client.query(text, { consistency }),
+    text: string,
+    consistency: Consistency,
+    send = (client: CqlClient): Promise<Answer> => client.query(text, { consistency }),
   ): Promise<AnswerText> {
     this.#connection ??= await eventually(this.#bed.time, () => this.#connect())
     if (this.#connection === null) return CLOSED
     const { client, node } = this.#connection
     const { history, actor = "client" } = this.#options
     const ended = history?.begin(actor, `${node} ${consistencyName(consistency)} ${text}`)
-    const answer = await this.#withinPatience(send(client).then(answerText, (error: unknown) => {
-      if (!client.isClosed) throw error
-      this.disconnect()
-      return CLOSED
-    }), text)
+    const answer = await this.#withinPatience(
+      send(client).then(answerText, (error: unknown) => {
+        if (!client.isClosed) throw error
+        this.disconnect()
+        return CLOSED
+      }),
+      text,
+    )
     const lines = answer.lines.filter((line) => !line.startsWith("warning: "))
     ended?.(answer.kind === "error" ? outcomeOf(lines[0] ?? "") : "done", answerLine({ ...answer, lines }))
     return { ...answer, lines }
@@ -84,13 +98,16 @@ export class RoamingSession implements Session {
     if (this.#isOver) return null
     const nodes = this.#bed.names.filter((name) => this.#bed.isRunning(name) && (this.#options.node ?? name) === name)
     const node = nodes[this.#random.below(Math.max(nodes.length, 1))]
-    if (node === undefined) throw new Error(this.#options.node === undefined ? "no node runs" : `${this.#options.node} does not run`)
+    if (node === undefined)
+      throw new Error(this.#options.node === undefined ? "no node runs" : `${this.#options.node} does not run`)
     return { ...(await this.#withinPatience(this.#bed.connect(node), "STARTUP")), node }
   }
 
   #withinPatience<T>(answer: Promise<T>, text: string): Promise<T> {
     const late = Promise.withResolvers<never>()
-    const cancel = this.#bed.time.after(PATIENCE_MS, () => late.reject(new Error(`no answer in ${PATIENCE_MS / 1000} s to ${text}`)))
+    const cancel = this.#bed.time.after(PATIENCE_MS, () =>
+      late.reject(new Error(`no answer in ${PATIENCE_MS / 1000} s to ${text}`)),
+    )
     return Promise.race([answer, late.promise]).finally(cancel)
   }
 }

@@ -20,13 +20,15 @@ test("a seed gives the same run again, with a node that joins, one that leaves a
 })
 
 test("a counter update that loses its quorum while the leader syncs is not told as unavailable", async () => {
-  const text = "cluster nodes=2 copies=2 sync=batch\nload counters\ndisk-slow node1 500ms\nwait 300ms\nkill node2\nwait 2s\ncheck"
+  const text =
+    "cluster nodes=2 copies=2 sync=batch\nload counters\ndisk-slow node1 500ms\nwait 300ms\nkill node2\nwait 2s\ncheck"
   expect((await run(text)).failure).toBeNull()
 })
 
 test("a TRUNCATE that is refused for want of a majority of the voters removes nothing, and fails no seed", async () => {
   // Four of seven replicas are a quorum, but two of five voters are no majority.
-  const text = "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
+  const text =
+    "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
   const { failure, history } = await run(text, 2)
   expect(failure).toBeNull()
   expect(textTimeLine(history)).toMatch(/TRUNCATE .* => error server: Schema and topology changes need a majority/)
@@ -38,7 +40,10 @@ test.each([
   ["eventually SELECT k FROM ks.u", "error invalid"],
   ["SELECT k FROM ks.t => ONE SELECT k FROM ks.t WHERE k = 'a'", "ghost row"],
 ])("what does not hold fails at its line: %s", async (line, message) => {
-  expect((await run(ONE_ROW + line)).failure).toMatchObject({ message: expect.stringContaining(message), step: { line: 5 } })
+  expect((await run(ONE_ROW + line)).failure).toMatchObject({
+    message: expect.stringContaining(message),
+    step: { line: 5 },
+  })
 })
 
 test("a write to the only replica times out while its disk hangs, and heal ends what the disk holds", async () => {
@@ -48,7 +53,9 @@ test("a write to the only replica times out while its disk hangs, and heal ends 
 })
 
 test.each([
-  ["--table ks.t", "TRUNCATE ks.t"], ["--table KS.T", "SELECT k FROM ks.t"], ["--statement alter", "ALTER TABLE ks.t ADD v int"],
+  ["--table ks.t", "TRUNCATE ks.t"],
+  ["--table KS.T", "SELECT k FROM ks.t"],
+  ["--statement alter", "ALTER TABLE ks.t ADD v int"],
 ])("a rule for replies with %s meets %s", async (rule, statement) => {
   expect((await run(`${ONE_ROW}reply ${rule} --error Overloaded\n${statement} => error overloaded`)).failure).toBeNull()
 })
@@ -60,14 +67,23 @@ test("a user's check that answers false has failed", async () => {
 
 test("time lines show statements and faults, and values are no markup", async () => {
   const result = await run(`${ONE_ROW}reply --error Overloaded\nSELECT k FROM ks.t => error overloaded`)
-  expect(textTimeLine(result.history)).toMatch(/== reply --error Overloaded\n.* node1 QUORUM SELECT k FROM ks.t => error overloaded/)
+  expect(textTimeLine(result.history)).toMatch(
+    /== reply --error Overloaded\n.* node1 QUORUM SELECT k FROM ks.t => error overloaded/,
+  )
   expect(htmlTimeLine("<b>", ONE_ROW, result)).not.toContain("<b>")
 })
 
 test.each([
-  ["", "there is no step"], ["cluster nodes=0", "from 1 to 50"], ["heal\nkill node4", "line 2: expected one of"],
-  ["load sets", "no `check` follows"], ["wait soon", "expected a time"], ["select 1", "unknown step"], ["drop all", "expected a share"],
-  ["repeat many SELECT 1", "expected a count"], ["SELECT 1 =>", "expected an answer"], ["heal\ncluster nodes=2", "stands first"],
+  ["", "there is no step"],
+  ["cluster nodes=0", "from 1 to 50"],
+  ["heal\nkill node4", "line 2: expected one of"],
+  ["load sets", "no `check` follows"],
+  ["wait soon", "expected a time"],
+  ["select 1", "unknown step"],
+  ["drop all", "expected a share"],
+  ["repeat many SELECT 1", "expected a count"],
+  ["SELECT 1 =>", "expected an answer"],
+  ["heal\ncluster nodes=2", "stands first"],
   ["cluster constructor=1", "no knob is called"],
 ])("a mistake is told before anything runs: %j", (text, message) => {
   expect(() => parseScenario(text)).toThrow(message)

@@ -20,10 +20,14 @@ const LIMITS = { maxMs: Infinity, maxEvents: 100_000_000 }
 export async function simulate(scenario: Scenario, seed: number): Promise<SimulationResult> {
   const makers = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
-  const bed: SimulatedTestbed & Testbed = new SimulatedTestbed(environment.clusterOptions({
-    sizes: withProductionIsolation(drawSizes(seed, environment.knobs.sizes)),
-    metadataLagMs: 20, owedPerEvent: 1, warned: (node, line) => run.history.note(`node${node}`, line),
-  }))
+  const bed: SimulatedTestbed & Testbed = new SimulatedTestbed(
+    environment.clusterOptions({
+      sizes: withProductionIsolation(drawSizes(seed, environment.knobs.sizes)),
+      metadataLagMs: 20,
+      owedPerEvent: 1,
+      warned: (node, line) => run.history.note(`node${node}`, line),
+    }),
+  )
   const { cluster } = bed
   bed.setRough = (isRough) => (isRough ? environment.begin(cluster) : environment.calm(cluster))
   const run: ScenarioRun = new ScenarioRun(bed, environment, makers)

@@ -5,10 +5,12 @@ import type { RunResult } from "./scenario-run.ts"
 /** A line an entry: when it began in seconds, who, what, the answer and how long that took. */
 export function textTimeLine(history: readonly HistoryEntry[]): string {
   const width = history.reduce((most, { actor }) => Math.max(most, actor.length), 0)
-  return history.map((entry) => {
-    const what = entry.outcome === "step" ? `== ${entry.text}` : `${entry.text} => ${entry.answer}  ${took(entry)}`
-    return `${`${seconds(entry.begunMs).padStart(8)}  ${entry.actor.padEnd(width)}  ${what}`.trimEnd()}\n`
-  }).join("")
+  return history
+    .map((entry) => {
+      const what = entry.outcome === "step" ? `== ${entry.text}` : `${entry.text} => ${entry.answer}  ${took(entry)}`
+      return `${`${seconds(entry.begunMs).padStart(8)}  ${entry.actor.padEnd(width)}  ${what}`.trimEnd()}\n`
+    })
+    .join("")
 }
 
 const STYLE = `
@@ -27,7 +29,13 @@ tr.step { background: #6f6fe022; font-weight: bold } tr:target { background: #e0
 /** A lane for each client with a bar for each statement, the scenario's steps across them, and the list of all. */
 export function htmlTimeLine(title: string, scenario: string, { history, failure }: RunResult): string {
   const rows = history.map((entry, index) => {
-    const cells = [seconds(entry.begunMs), entry.actor, entry.text, entry.answer, entry.outcome === "step" ? "" : took(entry)]
+    const cells = [
+      seconds(entry.begunMs),
+      entry.actor,
+      entry.text,
+      entry.answer,
+      entry.outcome === "step" ? "" : took(entry),
+    ]
     return `<tr id="e${index}" class="${entry.outcome}">${cells.map((cell) => `<td>${escaped(cell)}`).join("")}`
   })
   return `<!doctype html>
@@ -56,7 +64,9 @@ function lanes(history: readonly HistoryEntry[]): string {
   const bottom = y(actors.length)
   const parts = actors.map((actor, lane) => `<text y="${y(lane) + 12}">${escaped(actor)}</text>`)
   for (let tick = 0; tick <= 10; tick++) {
-    parts.push(`<text x="${x((endMs * tick) / 10)}" y="${bottom + 14}" text-anchor="middle">${(endMs * tick / 10_000).toFixed(2)} s</text>`)
+    parts.push(
+      `<text x="${x((endMs * tick) / 10)}" y="${bottom + 14}" text-anchor="middle">${((endMs * tick) / 10_000).toFixed(2)} s</text>`,
+    )
   }
   let labels = 0
   for (const [index, { actor, text, answer, outcome, begunMs, endedMs }] of shown) {

@@ -120,7 +120,9 @@ export class ContainerTestbed implements Testbed {
         await engine("network", "disconnect", this.#network, node.id)
         return node.dropClients()
       case "blackhole":
-        await Promise.all(this.#nodes.filter((peer) => peer !== node).flatMap((peer) => [drop(node, peer), drop(peer, node)]))
+        await Promise.all(
+          this.#nodes.filter((peer) => peer !== node).flatMap((peer) => [drop(node, peer), drop(peer, node)]),
+        )
     }
   }
 
@@ -132,13 +134,15 @@ export class ContainerTestbed implements Testbed {
   }
 
   async heal(): Promise<void> {
-    await Promise.all(this.#nodes.map(async (node) => {
-      await node.resume()
-      if (node.isDisconnected) await engine("network", "connect", "--ip", node.address, this.#network, node.id)
-      node.isDisconnected = false
-      for (const address of node.dropped) await route(node, "del", address)
-      node.dropped.clear()
-    }))
+    await Promise.all(
+      this.#nodes.map(async (node) => {
+        await node.resume()
+        if (node.isDisconnected) await engine("network", "connect", "--ip", node.address, this.#network, node.id)
+        node.isDisconnected = false
+        for (const address of node.dropped) await route(node, "del", address)
+        node.dropped.clear()
+      }),
+    )
     await endFaults(this.faults)
   }
 
@@ -157,17 +161,41 @@ export class ContainerTestbed implements Testbed {
   async #start(node: Container, words: readonly string[]): Promise<void> {
     const faults = this.faults.of(node)
     const environment = [
-      "BELVEDERE_TESTING=1", "CASSANDRA_DC=dc1", `CASSANDRA_LISTEN_ADDRESS=${node.address}`,
+      "BELVEDERE_TESTING=1",
+      "CASSANDRA_DC=dc1",
+      `CASSANDRA_LISTEN_ADDRESS=${node.address}`,
       `CASSANDRA_SEEDS=${this.#nodes.map(({ address }) => address).join(",")}`,
     ]
     await engineWith([
-      "run", "--detach", "--name", node.id, "--network", this.#network, "--ip", node.address, "--cap-add", "NET_ADMIN",
-      "--no-healthcheck", "--volume", `${node.id}:/var/lib/cassandra`, ...environment.flatMap((variable) => ["--env", variable]),
-      this.#image, "--commitlog-sync", this.#knobs.sync, ...words, ...(faults === null ? [] : ["--faults", JSON.stringify(faults)]),
+      "run",
+      "--detach",
+      "--name",
+      node.id,
+      "--network",
+      this.#network,
+      "--ip",
+      node.address,
+      "--cap-add",
+      "NET_ADMIN",
+      "--no-healthcheck",
+      "--volume",
+      `${node.id}:/var/lib/cassandra`,
+      ...environment.flatMap((variable) => ["--env", variable]),
+      this.#image,
+      "--commitlog-sync",
+      this.#knobs.sync,
+      ...words,
+      ...(faults === null ? [] : ["--faults", JSON.stringify(faults)]),
     ])
     await eventually(this.time, async () => {
       const asked = fetch(`http://${node.address}:${node.adminPort}/ready`, { signal: AbortSignal.timeout(1000) })
-      if (!(await asked.then(({ ok }) => ok, () => false))) throw new Error(`${node.name} does not become ready`)
+      if (
+        !(await asked.then(
+          ({ ok }) => ok,
+          () => false,
+        ))
+      )
+        throw new Error(`${node.name} does not become ready`)
     })
     node.isRunning = true
   }

@@ -26,11 +26,19 @@ export class ProcessTestbed implements Testbed {
     const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
     const own = `127.${randomInt(1, 255)}.${randomInt(256)}.1`
     const port = randomInt(10_000, 30_000)
-    return new ProcessTestbed(await LocalCluster.create({
-      nodes, directory, firstAddress: (await canBind(own)) ? own : "127.0.0.1",
-      nativePort: port, listenPort: port + 100, adminPort: port + 200,
-      nodeArguments: ["--commitlog-sync", sync, "--data-center", "dc1"], output: (node, line) => logged(`node${node}`, line),
-    }), directory)
+    return new ProcessTestbed(
+      await LocalCluster.create({
+        nodes,
+        directory,
+        firstAddress: (await canBind(own)) ? own : "127.0.0.1",
+        nativePort: port,
+        listenPort: port + 100,
+        adminPort: port + 200,
+        nodeArguments: ["--commitlog-sync", sync, "--data-center", "dc1"],
+        output: (node, line) => logged(`node${node}`, line),
+      }),
+      directory,
+    )
   }
 
   get names(): readonly string[] {

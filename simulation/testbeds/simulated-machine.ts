@@ -63,7 +63,8 @@ export class SimulatedMachine implements FaultyNode {
     this.#disk = new FaultyDisk(ports.disk, (delayMs, fn) => clock.after(delayMs, fn))
     this.#disk.set(this.#faults.disk)
     return {
-      ...ports, disk: this.#disk,
+      ...ports,
+      disk: this.#disk,
       faultyHandler: (parts) => {
         this.#replies = new ReplyFaults({ ...parts, claim: (id) => Promise.resolve(this.#world.claim(id)) })
         this.#replies.set(this.#faults.replies)
@@ -73,7 +74,8 @@ export class SimulatedMachine implements FaultyNode {
   }
 
   take(faults: NodeFaults): void {
-    if (this.#clock !== null) this.#clock.skewMicros += Math.round((faults.clock.wallMs - this.#faults.clock.wallMs) * 1000)
+    if (this.#clock !== null)
+      this.#clock.skewMicros += Math.round((faults.clock.wallMs - this.#faults.clock.wallMs) * 1000)
     this.#faults = faults
     this.hadDiskFault ||= faults.disk.some(({ code }) => code !== null)
     this.#disk?.set(faults.disk)
@@ -89,9 +91,17 @@ export class SimulatedMachine implements FaultyNode {
     const { losesSent, delayMs, jitterMs, dropShare } = fault ?? NO_LINK_FAULT
     if (hub.pair(this.node, node).isCut !== losesSent) hub.cutOneWay(this.node, node, losesSent)
     const { delayMinMs, delayMaxMs, dropRate, duplicateRate } = hub.conditions
-    hub.setConditions(this.node, node, fault === undefined ? null : {
-      delayMinMs: delayMinMs + Math.max(0, delayMs - jitterMs), delayMaxMs: delayMaxMs + delayMs + jitterMs,
-      dropRate: 1 - (1 - dropRate) * (1 - dropShare), duplicateRate,
-    })
+    hub.setConditions(
+      this.node,
+      node,
+      fault === undefined
+        ? null
+        : {
+            delayMinMs: delayMinMs + Math.max(0, delayMs - jitterMs),
+            delayMaxMs: delayMaxMs + delayMs + jitterMs,
+            dropRate: 1 - (1 - dropRate) * (1 - dropShare),
+            duplicateRate,
+          },
+    )
   }
 }

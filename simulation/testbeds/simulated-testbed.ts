@@ -39,13 +39,20 @@ export class SimulatedTestbed implements Testbed {
       onError: (line) => {
         if (!this.machines.some(({ hadDiskFault }) => hadDiskFault)) throw new Error(`a node logs an error: ${line}`)
       },
-      ...options, simulation: { ...options.simulation, bodies: { flush, ingest, compact, digest, verify } },
-      configure: (node) => this.#configOf(node), ports: (ports, process) => this.#portsOf(ports, process),
+      ...options,
+      simulation: { ...options.simulation, bodies: { flush, ingest, compact, digest, verify } },
+      configure: (node) => this.#configOf(node),
+      ports: (ports, process) => this.#portsOf(ports, process),
     })
     const { clock, hub, scheduler } = this.cluster.simulation
-    this.time = { nowMs: () => clock.monotonicMs() - this.#advancedMs, after: (delayMs, fn) => this.#after(delayMs, fn) }
+    this.time = {
+      nowMs: () => clock.monotonicMs() - this.#advancedMs,
+      after: (delayMs, fn) => this.#after(delayMs, fn),
+    }
     this.#world = {
-      hub, machines: this.machines, claim: (id) => this.faults.claim(id),
+      hub,
+      machines: this.machines,
+      claim: (id) => this.faults.claim(id),
       advanced: (ms) => {
         scheduler.jump((ms - this.#advancedMs) * 1000)
         this.#advancedMs = ms
@@ -88,7 +95,9 @@ export class SimulatedTestbed implements Testbed {
     const { address, nativePort } = named(this.machines, name)
     const client: CqlClient = new CqlClient((bytes) => connection.write(bytes))
     const connection = this.cluster.simulation.clients.connect(address, nativePort, {
-      data: (bytes) => client.received(bytes), drain: () => undefined, close: () => client.closed(),
+      data: (bytes) => client.received(bytes),
+      drain: () => undefined,
+      close: () => client.closed(),
     })
     await client.start()
     return { client, end: () => connection.destroy() }
@@ -186,7 +195,10 @@ export class SimulatedTestbed implements Testbed {
 
   #portsOf(ports: NodePorts, process: SimulatedProcess): NodePorts {
     const { node, clock } = process
-    const faulty = named(this.machines, `node${node}`).faultyPorts(this.#options.ports?.(ports, process) ?? ports, clock)
+    const faulty = named(this.machines, `node${node}`).faultyPorts(
+      this.#options.ports?.(ports, process) ?? ports,
+      clock,
+    )
     return { ...faulty, exit: () => this.cluster.kill(node) }
   }
 }

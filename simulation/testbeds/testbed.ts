@@ -4,7 +4,16 @@ import type { Parameters } from "../../node/admin/admin-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 
 export const NODE_VERBS = [
-  "start", "stop", "kill", "power-loss", "pause", "resume", "replace", "remove", "disconnect", "blackhole",
+  "start",
+  "stop",
+  "kill",
+  "power-loss",
+  "pause",
+  "resume",
+  "replace",
+  "remove",
+  "disconnect",
+  "blackhole",
 ] as const
 export type NodeVerb = (typeof NODE_VERBS)[number]
 
@@ -84,13 +93,15 @@ export async function leaveRing(bed: Testbed, name: string, place: string): Prom
   else await eventually(bed.time, () => bed.operate(other, "removenode", [["host", place]]))
   await eventually(bed.time, async () => {
     const { members } = (await bed.operate(other, "status", [])) as { members: { address: string; port: number }[] }
-    if (members.some(({ address, port }) => `${address}:${port}` === place)) throw new Error(`${name} is still a member`)
+    if (members.some(({ address, port }) => `${address}:${port}` === place))
+      throw new Error(`${name} is still a member`)
   })
 }
 
 /** Throws when there is none of that name. */
 export function named<T extends { readonly name: string }>(nodes: readonly T[], name: string): T {
   const found = nodes.find((node) => node.name === name)
-  if (found === undefined) throw new Error(`there is no ${name}; the nodes are ${nodes.map((node) => node.name).join(", ")}`)
+  if (found === undefined)
+    throw new Error(`there is no ${name}; the nodes are ${nodes.map((node) => node.name).join(", ")}`)
   return found
 }

@@ -15,8 +15,11 @@ export class Bank implements Workload {
   readonly clients = 3
   readonly schema = [
     "CREATE TABLE ks.bank (bank int, account int, balance int, PRIMARY KEY (bank, account))",
-    ...Array.from({ length: ACCOUNTS }, (_, account) =>
-      `INSERT INTO ks.bank (bank, account, balance) VALUES (0, ${account}, ${FIRST_BALANCE}) IF NOT EXISTS`),
+    ...Array.from(
+      { length: ACCOUNTS },
+      (_, account) =>
+        `INSERT INTO ks.bank (bank, account, balance) VALUES (0, ${account}, ${FIRST_BALANCE}) IF NOT EXISTS`,
+    ),
   ]
   steps = 0
   unknown = 0

@@ -7,7 +7,10 @@ import { type Rows, type Session, type Verdict, type Workload, differing } from 
 export class Batches implements Workload {
   readonly name = "batches"
   readonly clients = 3
-  readonly schema = ["CREATE TABLE ks.batches_left (id int PRIMARY KEY, v int)", "CREATE TABLE ks.batches_right (id int PRIMARY KEY, v int)"]
+  readonly schema = [
+    "CREATE TABLE ks.batches_left (id int PRIMARY KEY, v int)",
+    "CREATE TABLE ks.batches_right (id int PRIMARY KEY, v int)",
+  ]
   steps = 0
   unknown = 0
   #last = 0
@@ -15,7 +18,9 @@ export class Batches implements Workload {
 
   async step(_client: number, session: Session): Promise<void> {
     const id = ++this.#last
-    const { kind } = await session.ask(`BEGIN BATCH INSERT INTO ks.batches_left (id, v) VALUES (${id}, 1); INSERT INTO ks.batches_right (id, v) VALUES (${-id}, 1); APPLY BATCH`)
+    const { kind } = await session.ask(
+      `BEGIN BATCH INSERT INTO ks.batches_left (id, v) VALUES (${id}, 1); INSERT INTO ks.batches_right (id, v) VALUES (${-id}, 1); APPLY BATCH`,
+    )
     this.steps++
     if (kind === "done") this.#acknowledged.add(id)
     else if (kind === "unknown") this.unknown++
@@ -30,8 +35,13 @@ export class Batches implements Workload {
     const right = new Set(rightRows.map(([id]) => -Number(id)))
     const wrong: string[] = []
     const unfinished: string[] = []
-    for (const id of this.#acknowledged) if (!left.has(id) || !right.has(id)) wrong.push(`batch ${id} was acknowledged and is there ${left.has(id) || right.has(id) ? "in half" : "not at all"}`)
-    for (const id of differing(left, right)) if (!this.#acknowledged.has(id)) unfinished.push(`batch ${id} is there in half`)
+    for (const id of this.#acknowledged)
+      if (!left.has(id) || !right.has(id))
+        wrong.push(
+          `batch ${id} was acknowledged and is there ${left.has(id) || right.has(id) ? "in half" : "not at all"}`,
+        )
+    for (const id of differing(left, right))
+      if (!this.#acknowledged.has(id)) unfinished.push(`batch ${id} is there in half`)
     return { wrong, unfinished }
   }
 }

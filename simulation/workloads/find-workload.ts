@@ -28,19 +28,31 @@ export const WORKLOADS: ReadonlyMap<string, () => Workload> = new Map<string, ()
 export async function findWorkload(name: string): Promise<() => Workload> {
   const known = WORKLOADS.get(name)
   if (known !== undefined) return known
-  if (!/\.[cm]?[jt]s$/.test(name)) throw new Error(`there is no workload ${name}; there are ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
+  if (!/\.[cm]?[jt]s$/.test(name))
+    throw new Error(`there is no workload ${name}; there are ${[...WORKLOADS.keys()].join(", ")}, or name a module`)
   const { workload } = (await import(pathToFileURL(resolve(name)).href)) as { workload?: () => UserWorkload }
   if (typeof workload !== "function") throw new Error(`${name} does not export a function \`workload\``)
   const { schema, step, check, clients = 1 }: Partial<UserWorkload> = workload() ?? {}
-  if (!Array.isArray(schema) || typeof step !== "function" || typeof check !== "function" || !(Number.isInteger(clients) && clients > 0)) {
-    throw new Error(`workload() of ${name} must return { schema: [statements], step(), check() }, and at least one client`)
+  if (
+    !Array.isArray(schema) ||
+    typeof step !== "function" ||
+    typeof check !== "function" ||
+    !(Number.isInteger(clients) && clients > 0)
+  ) {
+    throw new Error(
+      `workload() of ${name} must return { schema: [statements], step(), check() }, and at least one client`,
+    )
   }
   return () => adapted(basename(name).replace(/\.\w+$/, ""), workload())
 }
 
 function adapted(name: string, user: UserWorkload): Workload {
   const workload: Workload & { steps: number; unknown: number } = {
-    name, clients: user.clients ?? 3, schema: user.schema, steps: 0, unknown: 0,
+    name,
+    clients: user.clients ?? 3,
+    schema: user.schema,
+    steps: 0,
+    unknown: 0,
     async step(index, { client }, random) {
       try {
         await user.step({ client: client as Client, index, random })

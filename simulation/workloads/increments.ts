@@ -39,7 +39,9 @@ export class Increments implements Workload {
     if (value === null) return
     const mark = ++this.#lastMark
     const next = value === "null" ? 1 : Number(value) + 1
-    const { kind, rows } = await session.ask(`UPDATE ks.increments SET v = ${next}, marks = marks + [${mark}] WHERE id = ${row.id} IF v = ${value}`)
+    const { kind, rows } = await session.ask(
+      `UPDATE ks.increments SET v = ${next}, marks = marks + [${mark}] WHERE id = ${row.id} IF v = ${value}`,
+    )
     this.steps++
     if (kind === "unknown") {
       this.unknown++
@@ -65,7 +67,8 @@ export class Increments implements Workload {
     const { kind, rows } = await session.ask(`SELECT v FROM ks.increments WHERE id = ${row.id}`, CONSISTENCY.serial)
     if (kind !== "done") return null
     const value = rows[0]?.[0] ?? "null"
-    if (Number(value === "null" ? 0 : value) < atLeast) throw new Error(`a serial read of row ${row.id} gave ${value} after ${atLeast} updates had been applied`)
+    if (Number(value === "null" ? 0 : value) < atLeast)
+      throw new Error(`a serial read of row ${row.id} gave ${value} after ${atLeast} updates had been applied`)
     return value
   }
 
@@ -74,16 +77,23 @@ export class Increments implements Workload {
   }
 
   judge([answer = []]: readonly Rows[]): Verdict {
-    const found = new Map(answer.map(([id, v, marks = "null"]) => [Number(id), { v: Number(v), marks: [...marks.matchAll(/\d+/g)].map(([mark]) => Number(mark)) }]))
+    const found = new Map(
+      answer.map(([id, v, marks = "null"]) => [
+        Number(id),
+        { v: Number(v), marks: [...marks.matchAll(/\d+/g)].map(([mark]) => Number(mark)) },
+      ]),
+    )
     const wrong: string[] = []
     for (const { id, applied, uncertain } of this.#rows) {
       const { v, marks } = found.get(id) ?? { v: 0, marks: [] }
       const counts = new Map<number, number>()
       for (const mark of marks) counts.set(mark, (counts.get(mark) ?? 0) + 1)
-      for (const mark of applied) if (!counts.has(mark)) wrong.push(`update ${mark} of row ${id} was applied and is not there`)
+      for (const mark of applied)
+        if (!counts.has(mark)) wrong.push(`update ${mark} of row ${id} was applied and is not there`)
       for (const [mark, count] of counts) {
         if (count > 1) wrong.push(`update ${mark} of row ${id} is there ${count} times`)
-        if (!applied.includes(mark) && !uncertain.includes(mark)) wrong.push(`update ${mark} of row ${id} is there and was told as not applied`)
+        if (!applied.includes(mark) && !uncertain.includes(mark))
+          wrong.push(`update ${mark} of row ${id} is there and was told as not applied`)
       }
       if (v !== marks.length) wrong.push(`row ${id} counts ${v} with ${marks.length} updates`)
     }

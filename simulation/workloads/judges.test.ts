@@ -34,7 +34,10 @@ test("rows: lost, old, torn, back, and a view that differs", async () => {
   await steps(workload, session, 300)
   const rows = new Map<string, string[]>()
   for (const text of session.asked) {
-    const id = /id = (\d+)|VALUES \((\d+)/.exec(text)!.slice(1).find((found) => found !== undefined)!
+    const id = /id = (\d+)|VALUES \((\d+)/
+      .exec(text)!
+      .slice(1)
+      .find((found) => found !== undefined)!
     const [value] = /'b\d+'/.exec(text) ?? []
     if (value === undefined) rows.delete(id)
     else rows.set(id, [id, value.slice(2, -1), value])
@@ -67,8 +70,16 @@ test("conditional updates: lost, twice, and one that was told as not applied", a
   await workload.step(1, server(UNKNOWN), { below: () => 1 } as never)
   const judge = (v: number, marks: string): number => verdict(workload, [["1", String(v), marks]])[0]
   expect([judge(2, "[1, 2]"), judge(3, "[1, 2, 4]")]).toEqual([0, 0])
-  expect([judge(1, "[2]"), judge(3, "[1, 2, 2]"), judge(4, "[1, 2, 4, 4]"), judge(3, "[1, 2, 3]"), judge(3, "[1, 2]")]).toEqual([1, 1, 1, 1, 1])
-  await expect(workload.step(1, server({ kind: "done", rows: [["1"]] }), { below: () => 0 } as never)).rejects.toThrow("a serial read of row 1 gave 1 after 2 updates had been applied")
+  expect([
+    judge(1, "[2]"),
+    judge(3, "[1, 2, 2]"),
+    judge(4, "[1, 2, 4, 4]"),
+    judge(3, "[1, 2, 3]"),
+    judge(3, "[1, 2]"),
+  ]).toEqual([1, 1, 1, 1, 1])
+  await expect(workload.step(1, server({ kind: "done", rows: [["1"]] }), { below: () => 0 } as never)).rejects.toThrow(
+    "a serial read of row 1 gave 1 after 2 updates had been applied",
+  )
 })
 
 test("counters: less than acknowledged, more than asked for", async () => {
@@ -95,21 +106,45 @@ test("truncated rows: back, lost, and a view that differs", async () => {
   const workload = new Truncations()
   const random = new SimulatedRandom(1)
   await workload.renew(server(DONE))
-  const step = (client: number, ...outcomes: readonly Outcome[]): Promise<void> => workload.step(client, server(...outcomes), random)
+  const step = (client: number, ...outcomes: readonly Outcome[]): Promise<void> =>
+    workload.step(client, server(...outcomes), random)
   for (let id = 1; id <= 10; id++) await step(0, id === 2 ? UNKNOWN : DONE)
   // Begun before TRUNCATE is asked for, and ended after: it may be there or not.
   let answer = (_: Outcome): void => undefined
-  const during = workload.step(1, { ask: () => new Promise((resolve) => { answer = resolve }) }, random)
+  const during = workload.step(
+    1,
+    {
+      ask: () =>
+        new Promise((resolve) => {
+          answer = resolve
+        }),
+    },
+    random,
+  )
   await step(0, DONE, { kind: "done", rows: [["11"]] })
   answer(DONE)
   await during
   await step(1, DONE)
-  const judge = (...ids: readonly number[]): readonly [number, number] => verdict(workload, ids.map((id) => [String(id), "0"]), ids.map((id) => [String(id), "0"]))
-  expect([judge(12), judge(11, 12)]).toEqual([[0, 0], [0, 0]])
-  expect([judge(1, 12), judge(2, 12), judge(11)]).toEqual([[1, 0], [1, 0], [1, 0]])
+  const judge = (...ids: readonly number[]): readonly [number, number] =>
+    verdict(
+      workload,
+      ids.map((id) => [String(id), "0"]),
+      ids.map((id) => [String(id), "0"]),
+    )
+  expect([judge(12), judge(11, 12)]).toEqual([
+    [0, 0],
+    [0, 0],
+  ])
+  expect([judge(1, 12), judge(2, 12), judge(11)]).toEqual([
+    [1, 0],
+    [1, 0],
+    [1, 0],
+  ])
   expect(verdict(workload, [["12", "0"]], [])).toEqual([0, 1])
   // Truncated again, and whoever reads at once still sees a row.
-  await expect((async () => {
-    for (let count = 0; count < 100; count++) await step(0, DONE, { kind: "done", rows: [["12", "0"]] })
-  })()).rejects.toThrow("right after TRUNCATE: row 12, acknowledged before TRUNCATE was asked for, is back")
+  await expect(
+    (async () => {
+      for (let count = 0; count < 100; count++) await step(0, DONE, { kind: "done", rows: [["12", "0"]] })
+    })(),
+  ).rejects.toThrow("right after TRUNCATE: row 12, acknowledged before TRUNCATE was asked for, is back")
 })

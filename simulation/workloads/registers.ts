@@ -34,9 +34,11 @@ export class Registers implements Workload {
     const how = random.below(8)
     const using = this.#isStamped ? ` USING TIMESTAMP ${FIRST_TIMESTAMP + value}` : ""
     const text =
-      how === 0 ? `DELETE FROM ks.registers${using} WHERE id = ${id}`
-      : how < 4 ? `UPDATE ks.registers${using} SET a = ${value}, b = 'b${value}' WHERE id = ${id}`
-      : `INSERT INTO ks.registers (id, a, b) VALUES (${id}, ${value}, 'b${value}')${using}`
+      how === 0
+        ? `DELETE FROM ks.registers${using} WHERE id = ${id}`
+        : how < 4
+          ? `UPDATE ks.registers${using} SET a = ${value}, b = 'b${value}' WHERE id = ${id}`
+          : `INSERT INTO ks.registers (id, a, b) VALUES (${id}, ${value}, 'b${value}')${using}`
     const content = how === 0 ? DELETED : `${value} | 'b${value}'`
     const { kind } = await session.ask(text)
     this.steps++
@@ -56,7 +58,8 @@ export class Registers implements Workload {
     const wrong = found.size === base.length ? [] : ["a row came twice"]
     for (const [id, possible] of this.#possible) {
       const content = found.get(id) ?? DELETED
-      if (!possible.includes(content)) wrong.push(`row ${id} is ${content}; acknowledged last: ${possible.join(", then perhaps ")}`)
+      if (!possible.includes(content))
+        wrong.push(`row ${id} is ${content}; acknowledged last: ${possible.join(", then perhaps ")}`)
     }
     const rows = new Set(base.map((row) => row.join(" | ")))
     const viewRows = new Set(view.map((row) => row.join(" | ")))

@@ -21,13 +21,18 @@ export class Sets implements Workload {
   async step(_client: number, session: Session, random: Random): Promise<void> {
     if (random.below(2) === 0) return this.#read(session, setOf(this.#last))
     const element = ++this.#last
-    const { kind } = counted(this, await session.ask(`UPDATE ks.sets SET elements = elements + {${element}} WHERE id = ${setOf(element)}`))
+    const { kind } = counted(
+      this,
+      await session.ask(`UPDATE ks.sets SET elements = elements + {${element}} WHERE id = ${setOf(element)}`),
+    )
     if (kind === "done") this.#certain.add(element)
     if (kind === "refused") this.#refused.add(element)
   }
 
   async #read(session: Session, id: number): Promise<void> {
-    const before = Array.from({ length: ELEMENTS_PER_SET }, (_, index) => id * ELEMENTS_PER_SET + index).filter((each) => this.#certain.has(each))
+    const before = Array.from({ length: ELEMENTS_PER_SET }, (_, index) => id * ELEMENTS_PER_SET + index).filter(
+      (each) => this.#certain.has(each),
+    )
     const { kind, rows } = counted(this, await session.ask(`SELECT elements FROM ks.sets WHERE id = ${id}`))
     if (kind !== "done") return
     const found = elementsOf(rows)
@@ -46,7 +51,9 @@ export class Sets implements Workload {
   #wrong(certain: readonly number[], found: ReadonlySet<number>): string[] {
     return [
       ...certain.filter((element) => !found.has(element)).map((element) => `element ${element} is lost`),
-      ...[...found].filter((element) => element > this.#last || this.#refused.has(element)).map((element) => `element ${element} was never added`),
+      ...[...found]
+        .filter((element) => element > this.#last || this.#refused.has(element))
+        .map((element) => `element ${element} was never added`),
     ]
   }
 }

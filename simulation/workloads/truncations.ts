@@ -11,7 +11,8 @@ import { pushAll } from "../../data/arrays.ts"
 import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
 /** Nobody heard from the node that orders changes: the TRUNCATE may have happened, or still happen. */
-const UNANSWERED = /^error server: (The node that orders schema and topology changes did not answer in time|Metadata epoch \d+ did not arrive in time)$/
+const UNANSWERED =
+  /^error server: (The node that orders schema and topology changes did not answer in time|Metadata epoch \d+ did not arrive in time)$/
 
 /** Steps of client 0 between two truncations, at most. */
 const MAX_PAUSE = 60
@@ -46,7 +47,9 @@ export class Truncations implements Workload {
     }
     const insert: Insert = { id: ++this.#lastId, begun: ++this.#now, ended: Infinity, isAcknowledged: false }
     this.#inserts.push(insert)
-    const { kind } = await session.ask(`INSERT INTO ks.truncated_${this.#table} (id, a) VALUES (${insert.id}, ${insert.id % 10})`)
+    const { kind } = await session.ask(
+      `INSERT INTO ks.truncated_${this.#table} (id, a) VALUES (${insert.id}, ${insert.id % 10})`,
+    )
     insert.ended = ++this.#now
     insert.isAcknowledged = kind === "done"
     this.steps++
@@ -69,7 +72,12 @@ export class Truncations implements Workload {
 
   #back(found: ReadonlySet<number>): string[] {
     const { asked } = this.#truncated
-    return this.#inserts.filter(({ id, ended }) => ended < asked && found.has(id)).map(({ id, isAcknowledged }) => `row ${id}, ${isAcknowledged ? "acknowledged" : "without an answer"} before TRUNCATE was asked for, is back`)
+    return this.#inserts
+      .filter(({ id, ended }) => ended < asked && found.has(id))
+      .map(
+        ({ id, isAcknowledged }) =>
+          `row ${id}, ${isAcknowledged ? "acknowledged" : "without an answer"} before TRUNCATE was asked for, is back`,
+      )
   }
 
   reads(): readonly string[] {
@@ -79,11 +87,20 @@ export class Truncations implements Workload {
   judge([base = [], view = []]: readonly Rows[]): Verdict {
     const found = new Set(base.map(([id]) => Number(id)))
     const wrong = this.#back(found)
-    const lost = this.#inserts.filter(({ id, begun, isAcknowledged }) => begun > this.#truncated.answered && isAcknowledged && !found.has(id))
-    if (!this.#isSpoiled) pushAll(wrong, lost.map(({ id }) => `row ${id}, begun after TRUNCATE had been answered, is missing`))
+    const lost = this.#inserts.filter(
+      ({ id, begun, isAcknowledged }) => begun > this.#truncated.answered && isAcknowledged && !found.has(id),
+    )
+    if (!this.#isSpoiled)
+      pushAll(
+        wrong,
+        lost.map(({ id }) => `row ${id}, begun after TRUNCATE had been answered, is missing`),
+      )
     const rows = new Set(base.map((row) => row.join(" | ")))
     const viewRows = new Set(view.map((row) => row.join(" | ")))
-    return { wrong, unfinished: differing(rows, viewRows).map((row) => `only in the ${rows.has(row) ? "base" : "view"}: ${row}`) }
+    return {
+      wrong,
+      unfinished: differing(rows, viewRows).map((row) => `only in the ${rows.has(row) ? "base" : "view"}: ${row}`),
+    }
   }
 
   async renew(session: Session): Promise<void> {

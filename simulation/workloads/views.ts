@@ -11,7 +11,12 @@ const COLUMNS = "p, c, a, b"
 const VIEWS: readonly { name: string; where: string; key: string; has: (a: string, b: string) => boolean }[] = [
   { name: "by_a", where: "AND a IS NOT NULL", key: "a, p, c", has: (a) => a !== "null" },
   { name: "by_c", where: "", key: "c, p", has: () => true },
-  { name: "by_a_and_b", where: "AND a IS NOT NULL AND b IS NOT NULL", key: "a, b, p, c", has: (a, b) => a !== "null" && b !== "null" },
+  {
+    name: "by_a_and_b",
+    where: "AND a IS NOT NULL AND b IS NOT NULL",
+    key: "a, b, p, c",
+    has: (a, b) => a !== "null" && b !== "null",
+  },
   { name: "with_b", where: "AND a IS NOT NULL AND b = 1", key: "a, p, c", has: (a, b) => a !== "null" && b === "1" },
 ]
 
@@ -20,8 +25,11 @@ export class Views implements Workload {
   readonly clients = 4
   readonly schema = [
     "CREATE TABLE ks.base (p int, c int, a int, b int, unselected int, PRIMARY KEY (p, c))",
-    ...VIEWS.map(({ name, where, key }) => `CREATE MATERIALIZED VIEW ks.base_${name} AS SELECT ${COLUMNS} FROM ks.base `
-      + `WHERE p IS NOT NULL AND c IS NOT NULL ${where} PRIMARY KEY (${key})`),
+    ...VIEWS.map(
+      ({ name, where, key }) =>
+        `CREATE MATERIALIZED VIEW ks.base_${name} AS SELECT ${COLUMNS} FROM ks.base ` +
+        `WHERE p IS NOT NULL AND c IS NOT NULL ${where} PRIMARY KEY (${key})`,
+    ),
   ]
   steps = 0
   unknown = 0
@@ -33,9 +41,11 @@ export class Views implements Workload {
     const using = random.below(8) === 0 ? `${at} AND TTL ${1 + random.below(5)}` : at
     const how = random.below(20)
     const text =
-      how < 3 ? `DELETE FROM ks.base ${at} WHERE p = ${p}${["", ` AND c = ${c}`, ` AND c >= ${c}`][how]}`
-      : how < 8 ? `INSERT INTO ks.base (${COLUMNS}) VALUES (${p}, ${c}, ${value()}, ${value()}) ${using}`
-      : `UPDATE ks.base ${using} SET ${["a", "b", "unselected"][how % 3]} = ${value()} WHERE p = ${p} AND c = ${c}`
+      how < 3
+        ? `DELETE FROM ks.base ${at} WHERE p = ${p}${["", ` AND c = ${c}`, ` AND c >= ${c}`][how]}`
+        : how < 8
+          ? `INSERT INTO ks.base (${COLUMNS}) VALUES (${p}, ${c}, ${value()}, ${value()}) ${using}`
+          : `UPDATE ks.base ${using} SET ${["a", "b", "unselected"][how % 3]} = ${value()} WHERE p = ${p} AND c = ${c}`
     counted(this, await session.ask(text, random.below(2) === 0 ? CONSISTENCY.one : CONSISTENCY.quorum))
   }
 

@@ -27,10 +27,26 @@ export class FlatDerivation {
   readonly #merged = new FlatRow()
 
   /** Whether the update can be derived here, rows that `row` says no to excepted. */
-  takes(bytes: Buffer, update: number, table: TableStore, tables: ReadonlyMap<TableId, TableStore>, derive: FlatDerive): boolean {
+  takes(
+    bytes: Buffer,
+    update: number,
+    table: TableStore,
+    tables: ReadonlyMap<TableId, TableStore>,
+    derive: FlatDerive,
+  ): boolean {
     if (hasPartitionDeletion(bytes, update) || !derive.takes(table.schema)) return false
     const over = table.withheld.memtable
-    if (over !== null && over.find(readInt32(bytes, MUTATION_TOKEN_AT), readUint32(bytes, MUTATION_TOKEN_AT + 4), bytes, MUTATION_KEY_AT, keyEnd(bytes, 0)) !== 0) return false
+    if (
+      over !== null &&
+      over.find(
+        readInt32(bytes, MUTATION_TOKEN_AT),
+        readUint32(bytes, MUTATION_TOKEN_AT + 4),
+        bytes,
+        MUTATION_KEY_AT,
+        keyEnd(bytes, 0),
+      ) !== 0
+    )
+      return false
     const { views } = table.schema
     for (let index = 0; index < views.length; index++) if (!tables.has((views[index] as TableSchema).id)) return false
     const items = itemsAt(bytes, update)
@@ -43,7 +59,14 @@ export class FlatDerivation {
   }
 
   /** Derives from the row `bytes[item, …)` of the mutation at 0; false, and nothing done, when it must be done the general way. `merge` is closed before and after. */
-  row(bytes: Buffer, item: number, table: TableStore, derive: FlatDerive, merge: PartitionMerge, out: DerivedWriter): boolean {
+  row(
+    bytes: Buffer,
+    item: number,
+    table: TableStore,
+    derive: FlatDerive,
+    merge: PartitionMerge,
+    out: DerivedWriter,
+  ): boolean {
     const incoming = this.#incoming
     if (!readFlatRow(incoming, bytes, item)) return false
     // It ends like one without its last clustering columns (compact tables): no key of a view. An int of -1 ends like it, and pays for it.
@@ -55,12 +78,23 @@ export class FlatDerivation {
     if (found === FOUND.nothing) return this.#derive(null, bytes, table, derive, out)
     const clustering = bytes.subarray(incoming.clusteringStart, incoming.clusteringEnd)
     merge.open(table.schema)
-    table.addStored(merge, readInt32(bytes, MUTATION_TOKEN_AT), readUint32(bytes, MUTATION_TOKEN_AT + 4), bytes.subarray(MUTATION_KEY_AT, keyEnd(bytes, 0)))
-    merge.begin([{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }], false, table.tombstones)
+    table.addStored(
+      merge,
+      readInt32(bytes, MUTATION_TOKEN_AT),
+      readUint32(bytes, MUTATION_TOKEN_AT + 4),
+      bytes.subarray(MUTATION_KEY_AT, keyEnd(bytes, 0)),
+    )
+    merge.begin(
+      [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }],
+      false,
+      table.tombstones,
+    )
     try {
       if (merge.deletion !== null || merge.tombstones.length > 0) return false
       if (!merge.next()) return this.#derive(null, bytes, table, derive, out)
-      return readFlatRow(this.#existing, merge.bytes, merge.at) && this.#derive(this.#existing, bytes, table, derive, out)
+      return (
+        readFlatRow(this.#existing, merge.bytes, merge.at) && this.#derive(this.#existing, bytes, table, derive, out)
+      )
     } finally {
       merge.close()
     }
@@ -72,7 +106,8 @@ export class FlatDerivation {
     const tokenHigh = readInt32(bytes, MUTATION_TOKEN_AT)
     const tokenLow = readUint32(bytes, MUTATION_TOKEN_AT + 4)
     if (flushing.length > 0) return FOUND.elsewhere
-    for (let index = 0; index < sstables.length; index++) if ((sstables[index] as SSTable).filter.mayContain(tokenHigh, tokenLow)) return FOUND.elsewhere
+    for (let index = 0; index < sstables.length; index++)
+      if ((sstables[index] as SSTable).filter.mayContain(tokenHigh, tokenLow)) return FOUND.elsewhere
     const partition = active.find(tokenHigh, tokenLow, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0))
     if (partition === 0) return FOUND.nothing
     const { arena, rows } = active
@@ -83,8 +118,11 @@ export class FlatDerivation {
     const slab = slabOf(row)
     if ((arena.ints[slab] as Int32Array)[intOf(row) + ROW.next] !== 0) return FOUND.elsewhere
     const { dropped } = table.schema
-    if (dropped !== null && dropped.hidden.touches(arena.buffers[slab] as Buffer, byteOf(row) + ROW.byte)) return FOUND.elsewhere
-    return readFlatRow(this.#existing, arena.buffers[slab] as Buffer, byteOf(row) + ROW.byte) ? FOUND.usual : FOUND.elsewhere
+    if (dropped !== null && dropped.hidden.touches(arena.buffers[slab] as Buffer, byteOf(row) + ROW.byte))
+      return FOUND.elsewhere
+    return readFlatRow(this.#existing, arena.buffers[slab] as Buffer, byteOf(row) + ROW.byte)
+      ? FOUND.usual
+      : FOUND.elsewhere
   }
 
   #derive(existing: FlatRow | null, bytes: Buffer, table: TableStore, derive: FlatDerive, out: DerivedWriter): true {
@@ -96,7 +134,8 @@ export class FlatDerivation {
       else merged.merge(existing, incoming, table.schema.keyForms.clustering !== null)
     }
     // A row of the mutation with nothing in it touches nothing.
-    if (!merged.isEmpty) derive.row(table.schema, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0), existing, incoming, merged, out)
+    if (!merged.isEmpty)
+      derive.row(table.schema, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0), existing, incoming, merged, out)
     return true
   }
 }

@@ -13,13 +13,28 @@ import { coveringDeletion, disjointRangeTombstones, strongerDeletion } from "../
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
-import { FLAG, clusteringEnd, clusteringStart, decodeRangeTombstone, decodeRow, itemFlags } from "../../data/row-format.ts"
+import {
+  FLAG,
+  clusteringEnd,
+  clusteringStart,
+  decodeRangeTombstone,
+  decodeRow,
+  itemFlags,
+} from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 import type { RecordExtras } from "../log/commit-log.ts"
 import { FlatDerivation } from "./derive-flat.ts"
 import type { RowContexts } from "./row-contexts.ts"
-import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
+import {
+  MUTATION_KEY_AT,
+  MUTATION_TOKEN_AT,
+  MUTATION_UPDATES_AT,
+  hasPartitionDeletion,
+  itemsAt,
+  keyEnd,
+  updateEnd,
+} from "../merge/mutation-layout.ts"
 import { EVERY_ROW, PartitionMerge, STEP } from "../merge/partition-merge.ts"
 import { slicesAfter } from "../read/read-run.ts"
 import type { MissingBlock } from "../sstable/sstable.ts"
@@ -111,12 +126,25 @@ const SHARE_BYTES = 1 << 20
  * REQUIRES: checkMutation, and that everything that is read is in memory or may be read now. `covered`: how many rows deletions may cover;
  * null: those are left out. False when there are more: what `out` got is of no use then.
  */
-export function deriveMutation(bytes: Buffer, tables: ReadonlyMap<TableId, TableStore>, derive: Derive, out: DerivedRecord, covered: ShareLimits | null): boolean {
+export function deriveMutation(
+  bytes: Buffer,
+  tables: ReadonlyMap<TableId, TableStore>,
+  derive: Derive,
+  out: DerivedRecord,
+  covered: ShareLimits | null,
+): boolean {
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
     if (table.schema.immediateViews.length > 0 && !deriveFlat(bytes, update, table, tables, derive, out)) {
-      const derivation = new UpdateDerivation(table, keyOf(bytes), tokenOf(bytes), decodeUpdate(bytes, update, table), derive, out)
+      const derivation = new UpdateDerivation(
+        table,
+        keyOf(bytes),
+        tokenOf(bytes),
+        decodeUpdate(bytes, update, table),
+        derive,
+        out,
+      )
       derivation.writtenRows(bytes)
       if (covered !== null && derivation.coveredRows(null, covered) !== null) return false
     }
@@ -126,7 +154,14 @@ export function deriveMutation(bytes: Buffer, tables: ReadonlyMap<TableId, Table
 }
 
 /** Derives from an update whose rows are usual, and the general way from those of its rows that are not; false when the update is not usual itself. */
-function deriveFlat(bytes: Buffer, update: number, table: TableStore, tables: ReadonlyMap<TableId, TableStore>, derive: Derive, out: DerivedRecord): boolean {
+function deriveFlat(
+  bytes: Buffer,
+  update: number,
+  table: TableStore,
+  tables: ReadonlyMap<TableId, TableStore>,
+  derive: Derive,
+  out: DerivedRecord,
+): boolean {
   const { flat } = derive
   if (flat === undefined || !out.flat.takes(bytes, update, table, tables, flat)) return false
   const items = itemsAt(bytes, update)
@@ -146,8 +181,22 @@ function deriveFlat(bytes: Buffer, update: number, table: TableStore, tables: Re
  * Derives from the next rows that a withheld deletion covers, behind the clustering `after` (null: from the first). Returns the last one
  * that was looked at, null when that was all.
  */
-export function deriveShare(table: TableStore, deletion: WithheldDeletion, after: Buffer | null, derive: Derive, out: DerivedRecord, most: ShareLimits): Buffer | null {
-  return new UpdateDerivation(table, deletion.key, deletion.token, decodeUpdate(deletion.mutation, deletion.update, table), derive, out).coveredRows(after, most)
+export function deriveShare(
+  table: TableStore,
+  deletion: WithheldDeletion,
+  after: Buffer | null,
+  derive: Derive,
+  out: DerivedRecord,
+  most: ShareLimits,
+): Buffer | null {
+  return new UpdateDerivation(
+    table,
+    deletion.key,
+    deletion.token,
+    decodeUpdate(deletion.mutation, deletion.update, table),
+    derive,
+    out,
+  ).coveredRows(after, most)
 }
 
 function keyOf(bytes: Buffer): Buffer {
@@ -158,29 +207,54 @@ function tokenOf(bytes: Buffer): Token {
 }
 
 /** Adds the blocks that deriveMutation will begin to read and that are not in memory. */
-export function addMissingForDerive(bytes: Buffer, tables: ReadonlyMap<TableId, TableStore>, into: MissingBlock[]): void {
+export function addMissingForDerive(
+  bytes: Buffer,
+  tables: ReadonlyMap<TableId, TableStore>,
+  into: MissingBlock[],
+): void {
   const key = bytes.subarray(MUTATION_KEY_AT, keyEnd(bytes, 0))
   let update = keyEnd(bytes, 0)
   for (let left = bytes.readUInt16BE(MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(bytes.readUInt32BE(update)) as TableStore
     if (table.schema.immediateViews.length > 0 && table.sstables.length > 0) {
       const { deletion, rows, tombstones } = decodeUpdate(bytes, update, table)
-      const written = rows.map(({ clustering }) => ({ start: clustering, startInclusive: true, end: clustering, endInclusive: true }))
+      const written = rows.map(({ clustering }) => ({
+        start: clustering,
+        startInclusive: true,
+        end: clustering,
+        endInclusive: true,
+      }))
       const slices = deletion !== null ? EVERY_ROW : [...tombstones, ...written]
-      table.addMissing(bytes.readInt32BE(MUTATION_TOKEN_AT), bytes.readUInt32BE(MUTATION_TOKEN_AT + 4), key, slices, false, into)
+      table.addMissing(
+        bytes.readInt32BE(MUTATION_TOKEN_AT),
+        bytes.readUInt32BE(MUTATION_TOKEN_AT + 4),
+        key,
+        slices,
+        false,
+        into,
+      )
     }
     update = updateEnd(bytes, update)
   }
 }
 
 /** The same for deriveShare. */
-export function addMissingForShare(table: TableStore, { key, token, mutation, update }: WithheldDeletion, after: Buffer | null, into: MissingBlock[]): void {
+export function addMissingForShare(
+  table: TableStore,
+  { key, token, mutation, update }: WithheldDeletion,
+  after: Buffer | null,
+  into: MissingBlock[],
+): void {
   const slices = deletedSlices(decodeUpdate(mutation, update, table), after, table)
   table.addMissing(token.high, token.low, key, slices, false, into)
 }
 
 /** What the update's deletions cover, behind a clustering. */
-function deletedSlices({ deletion, tombstones }: DecodedUpdate, after: Buffer | null, table: TableStore): readonly ClusteringSlice[] {
+function deletedSlices(
+  { deletion, tombstones }: DecodedUpdate,
+  after: Buffer | null,
+  table: TableStore,
+): readonly ClusteringSlice[] {
   const slices = deletion === null ? tombstones : EVERY_ROW
   return after === null ? slices : slicesAfter(slices, after, false, table.schema)
 }
@@ -204,7 +278,11 @@ function decodeUpdate(bytes: Buffer, update: number, table: TableStore): Decoded
     }
   }
   const deletion = hasPartitionDeletion(bytes, update)
-    ? { timestampHigh: bytes.readInt32BE(update + 10), timestampLow: bytes.readUInt32BE(update + 14), localDeletionTime: bytes.readUInt32BE(update + 18) }
+    ? {
+        timestampHigh: bytes.readInt32BE(update + 10),
+        timestampLow: bytes.readUInt32BE(update + 14),
+        localDeletionTime: bytes.readUInt32BE(update + 18),
+      }
     : null
   return { deletion, rows, tombstones: disjointRangeTombstones(tombstones, deletion, table.schema.compareClustering) }
 }
@@ -262,7 +340,7 @@ class UpdateDerivation {
     this.#open(slices)
     merge.work = 0
     try {
-      for (let rows = 0; ; ) {
+      for (let rows = 0; ;) {
         const step = merge.step()
         if (step === STEP.end) return null
         if (step === STEP.row) {
@@ -273,7 +351,10 @@ class UpdateDerivation {
         }
         const isEnough = rows >= most.rows || merge.work >= most.work || this.#out.size >= SHARE_BYTES
         // Without clustering columns there is no place behind the one row.
-        if (isEnough && schema.clustering.length > 0) return Buffer.from(merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt)))
+        if (isEnough && schema.clustering.length > 0)
+          return Buffer.from(
+            merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt)),
+          )
       }
     } finally {
       merge.close()
@@ -320,17 +401,29 @@ class UpdateDerivation {
     const schema = this.#table.schema
     const cover = strongerDeletion(this.#incomingCover(clustering), this.#withheldCover(clustering))
     // The mutation's part is not normalised: views must hear of what loses, too.
-    const incoming = written === null ? withDeletion(null, cover, clustering) : { ...written, deletion: strongerDeletion(written.deletion, cover) }
+    const incoming =
+      written === null
+        ? withDeletion(null, cover, clustering)
+        : { ...written, deletion: strongerDeletion(written.deletion, cover) }
     if (incoming === null) return
     // A row of the mutation with nothing in it touches nothing.
     const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null)
     if (merged === null) return
-    this.#derive(schema, existing === null ? null : this.#view(existing), this.#view(incoming), this.#view(merged), this.#out)
+    this.#derive(
+      schema,
+      existing === null ? null : this.#view(existing),
+      this.#view(incoming),
+      this.#view(merged),
+      this.#out,
+    )
   }
 
   #incomingCover(clustering: Uint8Array): Deletion | null {
     const { deletion, tombstones } = this.#update
-    return strongerDeletion(deletion, coveringDeletion(tombstones, clustering, 0, clustering.length, this.#table.schema.compareClustering))
+    return strongerDeletion(
+      deletion,
+      coveringDeletion(tombstones, clustering, 0, clustering.length, this.#table.schema.compareClustering),
+    )
   }
 
   #withheldCover(clustering: Uint8Array): Deletion | null {
@@ -351,8 +444,10 @@ class UpdateDerivation {
 /** The row with everything dropped that its own deletion or the covering one deletes, and with the stronger of the two; null for nothing at all. */
 function withDeletion(row: Row | null, covering: Deletion | null, clustering: Uint8Array): Row | null {
   const deletion = strongerDeletion(row === null ? null : row.deletion, covering)
-  const deleted: Row | null = deletion === null ? null : { isStatic: false, clustering, marker: null, deletion, complexDeletions: [], cells: [] }
+  const deleted: Row | null =
+    deletion === null ? null : { isStatic: false, clustering, marker: null, deletion, complexDeletions: [], cells: [] }
   if (row === null) return deleted
-  if (row.marker === null && row.cells.length === 0 && row.complexDeletions.length === 0 && deletion === null) return null
+  if (row.marker === null && row.cells.length === 0 && row.complexDeletions.length === 0 && deletion === null)
+    return null
   return deleted === null ? row : (mergeRows([row, deleted], null) ?? deleted)
 }

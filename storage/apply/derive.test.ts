@@ -8,7 +8,17 @@ import { run as compact } from "../jobs/compact.ts"
 import { run as flush } from "../jobs/flush.ts"
 import { openStore } from "../open-store.ts"
 import type { Store } from "../store.ts"
-import { COLUMN, TextSink, clusteringOf, commandOf, deletionAt, mutationOf, rowText, simplePut, testTable } from "../testing.ts"
+import {
+  COLUMN,
+  TextSink,
+  clusteringOf,
+  commandOf,
+  deletionAt,
+  mutationOf,
+  rowText,
+  simplePut,
+  testTable,
+} from "../testing.ts"
 
 const SIDE = testTable({ id: 1001 })
 // Storage asks only whether there are views; what they are is the Derive's business.
@@ -35,9 +45,14 @@ class Machine {
   }
   open(blockCacheBytes = 1 << 20): Promise<Store> {
     const { disk, clock, jobs } = this.simulation.start(1)
-    const events: StoreEvents = { obligation: (bytes, position, replayed) => this.obligations.push({ text: Buffer.from(bytes).toString(), position, replayed }) }
+    const events: StoreEvents = {
+      obligation: (bytes, position, replayed) =>
+        this.obligations.push({ text: Buffer.from(bytes).toString(), position, replayed }),
+    }
     const options = { tables: [BASE, SIDE], alwaysWaitForDisk: true, blockCacheBytes }
-    return this.settle(openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options, events }))
+    return this.settle(
+      openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options, events }),
+    )
   }
 }
 
@@ -82,12 +97,17 @@ test("a Derive sees what was there, what comes, and what both make, in memory an
 test("partition and range deletions call it for each row that is there and covered, with the deletion", async () => {
   const machine = new Machine()
   const store = await machine.open()
-  for (let clustering = 1; clustering <= 4; clustering++) store.apply(simplePut("k", clustering, clustering, "v"), "client", null)
+  for (let clustering = 1; clustering <= 4; clustering++)
+    store.apply(simplePut("k", clustering, clustering, "v"), "client", null)
   await machine.settle(store.flush())
   store.apply(simplePut("k", 5, 5, "v"), "client", null)
   const lines: string[] = []
   const range = (start: number, end: number, at: number): RangeTombstone => ({
-    start: clusteringOf(start), startInclusive: true, end: clusteringOf(end), endInclusive: false, deletion: deletionAt(at),
+    start: clusteringOf(start),
+    startInclusive: true,
+    end: clusteringOf(end),
+    endInclusive: false,
+    deletion: deletionAt(at),
   })
   await machine.settle(store.apply(mutationOf({ key: "k", tombstones: [range(2, 4, 2)] }), "client", recorder(lines)))
   expect(lines.splice(0)).toEqual([
@@ -95,7 +115,11 @@ test("partition and range deletions call it for each row that is there and cover
     "3 marker@3 3=v@3 + 3 deleted@2 = 3 deleted@2 marker@3 3=v@3".replace("deleted@2 marker@3", "marker@3 deleted@2"),
   ])
   // Row 2 is gone: there is nothing left of it that a view could show. One row of the mutation survives its deletion.
-  const mutation = mutationOf({ key: "k", deletion: 4, rows: [{ clustering: 3, timestamp: 9, cells: [{ column: COLUMN.b, value: "new" }] }] })
+  const mutation = mutationOf({
+    key: "k",
+    deletion: 4,
+    rows: [{ clustering: 3, timestamp: 9, cells: [{ column: COLUMN.b, value: "new" }] }],
+  })
   await machine.settle(store.apply(mutation, "client", recorder(lines)))
   expect(lines.splice(0)).toEqual([
     "3 marker@3 deleted@2 3=v@3 + 3 deleted@4 4=new@9 = 3 deleted@4 4=new@9",
@@ -113,8 +137,16 @@ test("static rows, and tables without a Derive, call nothing", async () => {
   const machine = new Machine()
   const store = await machine.open()
   const lines: string[] = []
-  store.apply(mutationOf({ key: "k", rows: [{ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value: "s" }] }] }), "client", recorder(lines))
-  store.apply(mutationOf({ key: "k", table: SIDE, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", recorder(lines))
+  store.apply(
+    mutationOf({ key: "k", rows: [{ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value: "s" }] }] }),
+    "client",
+    recorder(lines),
+  )
+  store.apply(
+    mutationOf({ key: "k", table: SIDE, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+    "client",
+    recorder(lines),
+  )
   expect(lines).toEqual([])
   await machine.settle(store.close())
 })
@@ -126,9 +158,15 @@ test("obligations and entries are one record with the mutation, and come back fr
     const clustering = Buffer.from(incoming.row.clustering).readInt32BE(4)
     out.obligation(Buffer.from(`key of ${clustering}`))
     out.obligation(Buffer.from(`other key of ${clustering}`))
-    out.entry(mutationOf({ key: `entry ${clustering}`, table: SIDE, rows: [{ clustering, timestamp: 1, marker: true }] }))
+    out.entry(
+      mutationOf({ key: `entry ${clustering}`, table: SIDE, rows: [{ clustering, timestamp: 1, marker: true }] }),
+    )
   }
-  const position = await store.apply(mutationOf({ key: "k", rows: [1, 2].map((clustering) => ({ clustering, timestamp: 1, marker: true })) }), "client", derive)
+  const position = await store.apply(
+    mutationOf({ key: "k", rows: [1, 2].map((clustering) => ({ clustering, timestamp: 1, marker: true })) }),
+    "client",
+    derive,
+  )
   store.writeOut()
   const texts = ["key of 1", "other key of 1", "key of 2", "other key of 2"]
   expect(machine.obligations.splice(0)).toEqual(texts.map((text) => ({ text, position, replayed: false })))
@@ -169,7 +207,9 @@ test("a Derive that throws changes nothing, and an entry of an unknown table is 
   ).toThrow(bug)
   expect(() =>
     store.apply(simplePut("k", 1, 1, "v"), "client", (_table, _existing, _incoming, _merged, out) => {
-      out.entry(mutationOf({ key: "k", table: testTable({ id: 5 }), rows: [{ clustering: 1, timestamp: 1, marker: true }] }))
+      out.entry(
+        mutationOf({ key: "k", table: testTable({ id: 5 }), rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+      )
     }),
   ).toThrow("unknown table 5")
   const sink = new TextSink()

@@ -28,7 +28,9 @@ export class DerivedWrites {
     this.contexts = new RowContexts(state.options.largeRowBytes)
     this.#derived = new DerivedRecord(this.contexts)
     this.#share = { rows: state.options.deletedRowsPerShare, work: state.options.rowsPerShare }
-    this.largeDeletions = new LargeDeletions(state, files, failures, this.#share, this.#derived, (mutation) => this.#record(mutation, RECORD_KIND.mutation))
+    this.largeDeletions = new LargeDeletions(state, files, failures, this.#share, this.#derived, (mutation) =>
+      this.#record(mutation, RECORD_KIND.mutation),
+    )
   }
 
   /** REQUIRES: checkMutation, and room in the memtables. A promise as LocalStore.apply says. */
@@ -57,14 +59,16 @@ export class DerivedWrites {
     const { log, tables, events } = this.#state
     const derived = this.#derived
     const entries = derived.entries.view()
-    if (derived.mustCheckEntries) for (let at = 0; at < entries.length; at += readUint32(entries, at)) checkMutation(entries, at, tables)
+    if (derived.mustCheckEntries)
+      for (let at = 0; at < entries.length; at += readUint32(entries, at)) checkMutation(entries, at, tables)
     // Until here a mutation that breaks something has changed nothing. From here on the log and the memtables may be half changed.
     try {
       const position = log.append(bytes, 0, readUint32(bytes, 0), derived, kind)
       applyMutation(bytes, 0, tables, position, false, kind === RECORD_KIND.largeDeletion)
-      for (let at = 0; at < entries.length; at += readUint32(entries, at)) applyMutation(entries, at, tables, position, false, false)
+      for (let at = 0; at < entries.length; at += readUint32(entries, at))
+        applyMutation(entries, at, tables, position, false, false)
       const { obligations } = derived
-      for (let at = 0; at < obligations.length; ) {
+      for (let at = 0; at < obligations.length;) {
         const end = at + 4 + readUint32(obligations.buffer, at)
         events.obligation(copyOf(obligations.buffer, at + 4, end), position, false)
         at = end

@@ -14,9 +14,18 @@ const scratch = new ByteWriter(256)
 
 /** REQUIRES: checkMutation. `replayed`: an index that has the record's entries in its SSTables already is passed over. */
 export function applyIndexEntries(
-  bytes: Buffer, mutation: number, update: number, { schema, vectors }: TableStore, tables: ReadonlyMap<TableId, TableStore>, position: LogPosition, replayed: boolean,
+  bytes: Buffer,
+  mutation: number,
+  update: number,
+  { schema, vectors }: TableStore,
+  tables: ReadonlyMap<TableId, TableStore>,
+  position: LogPosition,
+  replayed: boolean,
 ): void {
-  const token = { high: readInt32(bytes, mutation + MUTATION_TOKEN_AT), low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4) }
+  const token = {
+    high: readInt32(bytes, mutation + MUTATION_TOKEN_AT),
+    low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4),
+  }
   const key = bytes.subarray(mutation + MUTATION_KEY_AT, keyEnd(bytes, mutation))
   const add = (entry: IndexEntry): void => {
     const store = tables.get(entry.index.table.id)

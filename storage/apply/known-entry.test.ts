@@ -20,7 +20,18 @@ async function open(): Promise<{ store: Store; settle<T>(promise: T | Promise<T>
     return settled
   }
   const { disk, clock, jobs } = simulation.start(1)
-  const store = await settle(openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { tables: [TABLE] }, events: { obligation: () => undefined } }))
+  const store = await settle(
+    openStore({
+      disk,
+      clock,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options: { tables: [TABLE] },
+      events: { obligation: () => undefined },
+    }),
+  )
   return { store, settle }
 }
 
@@ -37,7 +48,12 @@ test("an entry that is there already is not written again, and is as durable as 
   expect(store.apply(simplePut("k", 1, 5, "x"), "view", null)).toEqual(last)
   expect([first.segment, store.stats(TABLE.id).memtableBytes]).toEqual([last.segment, bytes])
   // What differs in anything is written.
-  for (const mutation of [simplePut("k", 1, 5, "y"), simplePut("k", 1, 7, "x"), simplePut("k", 3, 5, "x"), simplePut("l", 1, 5, "x")]) {
+  for (const mutation of [
+    simplePut("k", 1, 5, "y"),
+    simplePut("k", 1, 7, "x"),
+    simplePut("k", 3, 5, "x"),
+    simplePut("l", 1, 5, "x"),
+  ]) {
     store.writeOut()
     const before = store.lastPosition()
     await store.apply(mutation, "view", null)

@@ -6,7 +6,14 @@ import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"
 import type { TableId } from "../../data/schema.ts"
 import { ROW } from "../memtable/memtable-layout.ts"
-import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
+import {
+  MUTATION_KEY_AT,
+  MUTATION_TOKEN_AT,
+  MUTATION_UPDATES_AT,
+  hasPartitionDeletion,
+  itemsAt,
+  keyEnd,
+} from "../merge/mutation-layout.ts"
 import { byteOf, intOf, slabOf } from "../memtable/slab.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
@@ -17,14 +24,20 @@ export function isKnownEntry(bytes: Buffer, tables: ReadonlyMap<TableId, TableSt
   const items = itemsAt(bytes, update)
   if (readUint32(bytes, items) !== 1) return false
   const { active } = tables.get(readUint32(bytes, update)) as TableStore
-  const partition = active.find(readInt32(bytes, MUTATION_TOKEN_AT), readUint32(bytes, MUTATION_TOKEN_AT + 4), bytes, MUTATION_KEY_AT, update)
+  const partition = active.find(
+    readInt32(bytes, MUTATION_TOKEN_AT),
+    readUint32(bytes, MUTATION_TOKEN_AT + 4),
+    bytes,
+    MUTATION_KEY_AT,
+    update,
+  )
   if (partition === 0) return false
   const item = items + 4
   const place = active.rows.search(partition, bytes, clusteringStart(item), clusteringEnd(bytes, item))
   if (!active.rows.found) return false
   const { arena } = active
   const size = itemSize(bytes, item)
-  for (let fragment = active.rows.row(partition, place); fragment !== 0; ) {
+  for (let fragment = active.rows.row(partition, place); fragment !== 0;) {
     const slab = slabOf(fragment)
     const known = arena.buffers[slab] as Buffer
     const at = byteOf(fragment) + ROW.byte

@@ -38,7 +38,14 @@ class Told {
 
 function fill(store: Store, rows = ROWS, timestamp = 1): void {
   for (let clustering = 0; clustering < rows; clustering++) {
-    void store.apply(mutationOf({ key: "k", rows: [{ clustering, timestamp, marker: true, cells: [{ column: COLUMN.a, value: `v${clustering}` }] }] }), "client", null)
+    void store.apply(
+      mutationOf({
+        key: "k",
+        rows: [{ clustering, timestamp, marker: true, cells: [{ column: COLUMN.a, value: `v${clustering}` }] }],
+      }),
+      "client",
+      null,
+    )
   }
 }
 
@@ -75,18 +82,27 @@ test("no turn tells more than a share, others are served in between, and the wri
   const answer = store.apply(DELETION, "client", told.derive)
   expect(isPromise(answer)).toBe(true)
   store.writeOut()
-  expect(machine.disk.contents(`${LOG}/${logs(machine).at(-1) as string}`).length - before, "the record has the deletion alone").toBeLessThan(150)
+  expect(
+    machine.disk.contents(`${LOG}/${logs(machine).at(-1) as string}`).length - before,
+    "the record has the deletion alone",
+  ).toBeLessThan(150)
   let isAnswered = false
   void (answer as Promise<unknown>).then(() => (isAnswered = true))
   let turns = 0
   while (!isAnswered) {
-    void store.apply(mutationOf({ key: `other ${turns}`, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+    void store.apply(
+      mutationOf({ key: `other ${turns}`, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+      "client",
+      null,
+    )
     await machine.pass(1)
     turns++
   }
   expect(turns).toBeGreaterThanOrEqual(Math.floor(ROWS / SHARE))
   expect(Math.max(...told.perTurn.values())).toBe(SHARE)
-  expect(Array.from(told.rows.keys()).toSorted((a, b) => a - b)).toEqual(Array.from({ length: ROWS }, (_, index) => index))
+  expect(Array.from(told.rows.keys()).toSorted((a, b) => a - b)).toEqual(
+    Array.from({ length: ROWS }, (_, index) => index),
+  )
   expect(told.rows.get(33)).toBe("33 marker@1 3=v33@1 + 33 deleted@5")
   await machine.settle(store.close())
 })
@@ -96,7 +112,15 @@ test("several large deletions at once share the turns", async () => {
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)
   const keys = ["k1", "k2", "k3"]
-  for (const key of keys) void store.apply(mutationOf({ key, rows: Array.from({ length: ROWS }, (_, clustering) => ({ clustering, timestamp: 1, marker: true })) }), "client", null)
+  for (const key of keys)
+    void store.apply(
+      mutationOf({
+        key,
+        rows: Array.from({ length: ROWS }, (_, clustering) => ({ clustering, timestamp: 1, marker: true })),
+      }),
+      "client",
+      null,
+    )
   for (const key of [...keys, ...keys]) {
     void store.apply(mutationOf({ key, deletion: 5 }), "client", told.derive)
     await machine.pass(0.1)
@@ -116,7 +140,17 @@ test("everybody reads the deletion at once, by every way", async () => {
   const key = Buffer.from("k")
   const { high, low } = tokenOf(key)
   const slice = { start: clusteringOf(40), startInclusive: true, end: clusteringOf(40), endInclusive: true }
-  const read: DirectRead = { table: BASE, tokenHigh: high, tokenLow: low, key, slices: [slice], isOneRow: true, reversed: false, after: null, nowSeconds: 0 }
+  const read: DirectRead = {
+    table: BASE,
+    tokenHigh: high,
+    tokenLow: low,
+    key,
+    slices: [slice],
+    isOneRow: true,
+    reversed: false,
+    after: null,
+    nowSeconds: 0,
+  }
   let rows = 0
   const isAnswered = store.readDirect(read, { directRow: () => ++rows < 0, answersAlone: () => true })
   expect(isAnswered && rows > 0).toBe(false)
@@ -127,33 +161,44 @@ test("everybody reads the deletion at once, by every way", async () => {
 test("a write to a covered row says what the row was before the deletion, and brings the deletion with it", async () => {
   const machine = new Machine()
   const { store, told } = await halfTold(machine)
-  for (const clustering of [0, 40]) void store.apply(mutationOf({ key: "k", rows: [{ clustering, timestamp: 9, cells: [{ column: COLUMN.a, value: "new" }] }] }), "client", told.derive)
-  expect([told.rows.get(0), told.rows.get(40)]).toEqual(["0 marker@1 3=v0@1 + 0 deleted@5 3=new@9", "40 marker@1 3=v40@1 + 40 deleted@5 3=new@9"])
+  for (const clustering of [0, 40])
+    void store.apply(
+      mutationOf({ key: "k", rows: [{ clustering, timestamp: 9, cells: [{ column: COLUMN.a, value: "new" }] }] }),
+      "client",
+      told.derive,
+    )
+  expect([told.rows.get(0), told.rows.get(40)]).toEqual([
+    "0 marker@1 3=v0@1 + 0 deleted@5 3=new@9",
+    "40 marker@1 3=v40@1 + 40 deleted@5 3=new@9",
+  ])
   await untilTold(machine, store)
   expect(rowsOf(store, "k")).toBe(2)
 })
 
-test.each(["kill", "losePower"] as const)("whatever is flushed and compacted meanwhile, a start after a %s tells all of it", async (end) => {
-  const machine = new Machine()
-  const { store, answer } = await halfTold(machine)
-  answer.catch(() => undefined)
-  await machine.settle(Promise.race([store.flush().then(() => store.compact(BASE.id)), answer]))
-  const isHalfTold = store.untoldDeletions() === 1
-  await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
-  machine[end]()
-  const again = await machine.open(OPTIONS)
-  expect(rowsOf(again, "k")).toBe(0)
-  const told = new Told(machine)
-  again.obligationsTaken(told.derive)
-  await untilTold(machine, again)
-  if (isHalfTold) expect(told.rows.size).toBe(ROWS)
-  expect(rowsOf(again, "k")).toBe(0)
-  // Then it is like any other: flushed, and its log not needed.
-  await machine.settle(again.flush())
-  machine.kill()
-  const last = await machine.open(OPTIONS)
-  expect([rowsOf(last, "k"), last.untoldDeletions()]).toEqual([0, 0])
-})
+test.each(["kill", "losePower"] as const)(
+  "whatever is flushed and compacted meanwhile, a start after a %s tells all of it",
+  async (end) => {
+    const machine = new Machine()
+    const { store, answer } = await halfTold(machine)
+    answer.catch(() => undefined)
+    await machine.settle(Promise.race([store.flush().then(() => store.compact(BASE.id)), answer]))
+    const isHalfTold = store.untoldDeletions() === 1
+    await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
+    machine[end]()
+    const again = await machine.open(OPTIONS)
+    expect(rowsOf(again, "k")).toBe(0)
+    const told = new Told(machine)
+    again.obligationsTaken(told.derive)
+    await untilTold(machine, again)
+    if (isHalfTold) expect(told.rows.size).toBe(ROWS)
+    expect(rowsOf(again, "k")).toBe(0)
+    // Then it is like any other: flushed, and its log not needed.
+    await machine.settle(again.flush())
+    machine.kill()
+    const last = await machine.open(OPTIONS)
+    expect([rowsOf(last, "k"), last.untoldDeletions()]).toEqual([0, 0])
+  },
+)
 
 test("a start finds it in the log though everything else is flushed, and later segments are full", async () => {
   const machine = new Machine()
@@ -162,7 +207,12 @@ test("a start finds it in the log though everything else is flushed, and later s
   void store.apply(DELETION, "client", new Told(machine).derive)
   const segments = (): number => Number(logs(machine).at(-1)?.slice(0, 10))
   const before = segments()
-  for (let key = 0; key < 300; key++) void store.apply(mutationOf({ key: `other ${key}`, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+  for (let key = 0; key < 300; key++)
+    void store.apply(
+      mutationOf({ key: `other ${key}`, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+      "client",
+      null,
+    )
   await machine.settle(store.flush())
   await machine.settle(store.compact(BASE.id))
   expect([store.untoldDeletions(), segments() > before + 1]).toEqual([1, true])
@@ -214,10 +264,19 @@ test("a start finds it when its log file did not take it, and it went to the nex
 test("a start with less memory flushes between two of them, and the next one finds both", async () => {
   const machine = new Machine()
   const other = testTable({ id: 1002 })
-  const store = await machine.open({ ...OPTIONS, tables: [BASE, SIDE, other], deletedRowsPerShare: 1, commitlogSegmentBytes: 1 << 20 })
+  const store = await machine.open({
+    ...OPTIONS,
+    tables: [BASE, SIDE, other],
+    deletedRowsPerShare: 1,
+    commitlogSegmentBytes: 1 << 20,
+  })
   const { derive } = new Told(machine)
   const put = (key: string, table: TableSchema, clustering: number, value: string): void => {
-    void store.apply(mutationOf({ key, table, rows: [{ clustering, timestamp: 1, cells: [{ column: COLUMN.a, value }] }] }), "client", null)
+    void store.apply(
+      mutationOf({ key, table, rows: [{ clustering, timestamp: 1, cells: [{ column: COLUMN.a, value }] }] }),
+      "client",
+      null,
+    )
   }
   for (let row = 0; row < 600; row++) put(row < 300 ? "k1" : "k2", BASE, row, "v")
   void store.apply(mutationOf({ key: "k1", deletion: 5 }), "client", derive)
@@ -236,7 +295,10 @@ test("a start with less memory flushes between two of them, and the next one fin
 
 test("a start brings nothing else back that was flushed since, and purged", async () => {
   const machine = new Machine()
-  const table = tableWith({ gcGraceSeconds: 10, compaction: strategyOf("SizeTiered", { enabled: "false" }) }, { views: [SIDE] })
+  const table = tableWith(
+    { gcGraceSeconds: 10, compaction: strategyOf("SizeTiered", { enabled: "false" }) },
+    { views: [SIDE] },
+  )
   const options = { ...OPTIONS, tables: [table, SIDE], deletedRowsPerShare: 1 }
   const store = await machine.open(options, { owed: () => [] })
   fill(store)
@@ -304,7 +366,9 @@ test("a snapshot has no rows that were deleted before it", async () => {
   const { store } = await halfTold(machine)
   await machine.settle(store.operations.snapshot("s", [{ id: BASE.id, createStatement: null }], { isFlushed: true }))
   await machine.settle(store.truncate(BASE.id))
-  await machine.settle(store.operations.importSnapshot("s", BASE.id, BASE.id, (mutation) => store.apply(mutation, "stream", null)))
+  await machine.settle(
+    store.operations.importSnapshot("s", BASE.id, BASE.id, (mutation) => store.apply(mutation, "stream", null)),
+  )
   expect(rowsOf(store, "k")).toBe(0)
   // One that would have them is refused.
   fill(store, ROWS, 6)
@@ -313,7 +377,9 @@ test("a snapshot has no rows that were deleted before it", async () => {
     if (++calls > SHARE) throw new DiskError("EIO", "some file", "read")
   }
   await machine.settle(store.apply(mutationOf({ key: "k", deletion: 7 }), "client", stuck) as Promise<unknown>)
-  await expect(machine.settle(store.operations.snapshot("t", [{ id: BASE.id, createStatement: null }], { isFlushed: true }))).rejects.toThrow("take the snapshot later")
+  await expect(
+    machine.settle(store.operations.snapshot("t", [{ id: BASE.id, createStatement: null }], { isFlushed: true })),
+  ).rejects.toThrow("take the snapshot later")
 })
 
 test("nor has it what came behind a deletion without the deletion, when that came while it waited for another one", async () => {
@@ -321,26 +387,55 @@ test("nor has it what came behind a deletion without the deletion, when that cam
   const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
   const { derive } = new Told(machine)
   const put = (key: string, clustering: number, timestamp: number): void => {
-    void store.apply(mutationOf({ key, rows: [{ clustering, timestamp, cells: [{ column: COLUMN.a, value: "v" }] }] }), "client", derive)
+    void store.apply(
+      mutationOf({ key, rows: [{ clustering, timestamp, cells: [{ column: COLUMN.a, value: "v" }] }] }),
+      "client",
+      derive,
+    )
   }
   for (let row = 0; row < 400; row++) put(row < 100 ? "first" : "second", row, 1)
   void store.apply(mutationOf({ key: "first", deletion: 5 }), "client", derive)
-  const taken = store.operations.snapshot("s", [{ id: SIDE.id, createStatement: null }, { id: BASE.id, createStatement: null }], { isFlushed: true })
+  const taken = store.operations.snapshot(
+    "s",
+    [
+      { id: SIDE.id, createStatement: null },
+      { id: BASE.id, createStatement: null },
+    ],
+    { isFlushed: true },
+  )
   await machine.pass(50)
   void store.apply(mutationOf({ key: "second", deletion: 5 }), "client", derive)
   put("second", 1000, 9)
   await machine.settle(taken)
   await machine.settle(store.truncate(BASE.id))
-  await machine.settle(store.operations.importSnapshot("s", BASE.id, BASE.id, (mutation) => store.apply(mutation, "stream", null)))
+  await machine.settle(
+    store.operations.importSnapshot("s", BASE.id, BASE.id, (mutation) => store.apply(mutation, "stream", null)),
+  )
   expect([rowsOf(store, "first"), rowsOf(store, "second")]).toEqual([0, 1])
 })
 
 test("a share that cannot read the disk is tried again", async () => {
   const machine = new Machine()
-  const store = await machine.open({ ...OPTIONS, blockCacheBytes: 1, diskFailurePolicy: "ignore", commitlogSegmentBytes: 1 << 20 })
+  const store = await machine.open({
+    ...OPTIONS,
+    blockCacheBytes: 1,
+    diskFailurePolicy: "ignore",
+    commitlogSegmentBytes: 1 << 20,
+  })
   const told = new Told(machine)
   for (let from = 0; from < 3000; from += 500) {
-    void store.apply(mutationOf({ key: "k", rows: Array.from({ length: 500 }, (_, index) => ({ clustering: from + index, timestamp: 1, cells: [{ column: COLUMN.a, value: `some value ${from + index}` }] })) }), "client", null)
+    void store.apply(
+      mutationOf({
+        key: "k",
+        rows: Array.from({ length: 500 }, (_, index) => ({
+          clustering: from + index,
+          timestamp: 1,
+          cells: [{ column: COLUMN.a, value: `some value ${from + index}` }],
+        })),
+      }),
+      "client",
+      null,
+    )
   }
   await machine.settle(store.flush())
   void store.apply(mutationOf({ key: "k", deletion: 5 }), "client", told.derive)
@@ -358,11 +453,30 @@ test("ranges: only what they cover is told, and rows of the same mutation with i
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)
   fill(store)
-  const ranges = [[5, 15], [20, 30]].map(([start = 0, end = 0]) => ({ start: clusteringOf(start), startInclusive: true, end: clusteringOf(end), endInclusive: false, deletion: deletionAt(5) }))
-  void store.apply(mutationOf({ key: "k", tombstones: ranges, rows: [7, 40].map((clustering) => ({ clustering, timestamp: 8, cells: [{ column: COLUMN.b, value: "b" }] })) }), "client", told.derive)
+  const ranges = [
+    [5, 15],
+    [20, 30],
+  ].map(([start = 0, end = 0]) => ({
+    start: clusteringOf(start),
+    startInclusive: true,
+    end: clusteringOf(end),
+    endInclusive: false,
+    deletion: deletionAt(5),
+  }))
+  void store.apply(
+    mutationOf({
+      key: "k",
+      tombstones: ranges,
+      rows: [7, 40].map((clustering) => ({ clustering, timestamp: 8, cells: [{ column: COLUMN.b, value: "b" }] })),
+    }),
+    "client",
+    told.derive,
+  )
   expect(rowsOf(store, "k")).toBe(ROWS - 20 + 1)
   await untilTold(machine, store)
-  const covered = Array.from({ length: ROWS }, (_, index) => index).filter((row) => (row >= 5 && row < 15) || (row >= 20 && row < 30) || row === 40)
+  const covered = Array.from({ length: ROWS }, (_, index) => index).filter(
+    (row) => (row >= 5 && row < 15) || (row >= 20 && row < 30) || row === 40,
+  )
   expect(Array.from(told.rows.keys()).toSorted((a, b) => a - b)).toEqual(covered)
   expect(told.rows.get(7)).toBe("7 marker@1 3=v7@1 + 7 deleted@5 4=b@8")
   expect(rowsOf(store, "k")).toBe(ROWS - 20 + 1)

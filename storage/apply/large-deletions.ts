@@ -56,7 +56,14 @@ export class LargeDeletions {
   #isClosed = false
 
   /** `record`: appends and applies a mutation with what is in `derived`. */
-  constructor(state: StoreState, files: TableFiles, failures: ReadFailures, share: ShareLimits, derived: DerivedRecord, record: (mutation: Buffer) => LogPosition) {
+  constructor(
+    state: StoreState,
+    files: TableFiles,
+    failures: ReadFailures,
+    share: ShareLimits,
+    derived: DerivedRecord,
+    record: (mutation: Buffer) => LogPosition,
+  ) {
     this.#state = state
     this.#files = files
     this.#failures = failures
@@ -168,5 +175,7 @@ export class LargeDeletions {
 
 /** The disk does not let itself be read or written, or the store has not heard of a new view yet. */
 function mayPass(error: unknown): boolean {
-  return [DiskError, CorruptFileError, CommitLogError, WriteRefusedError, UnknownTableError].some((kind) => error instanceof kind)
+  return [DiskError, CorruptFileError, CommitLogError, WriteRefusedError, UnknownTableError].some(
+    (kind) => error instanceof kind,
+  )
 }

@@ -9,7 +9,17 @@ import type { TableId } from "../../data/schema.ts"
 import { isBefore } from "../log/commit-log-sync.ts"
 import { UnknownTableError } from "../directory/errors.ts"
 import { applyIndexEntries } from "./index-entries.ts"
-import { ITEM_HEADER_BYTES, MUTATION_KEY_AT, MUTATION_TOKEN_AT, MUTATION_UPDATES_AT, UPDATE_HEADER_BYTES, hasPartitionDeletion, itemsAt, keyEnd, updateEnd } from "../merge/mutation-layout.ts"
+import {
+  ITEM_HEADER_BYTES,
+  MUTATION_KEY_AT,
+  MUTATION_TOKEN_AT,
+  MUTATION_UPDATES_AT,
+  UPDATE_HEADER_BYTES,
+  hasPartitionDeletion,
+  itemsAt,
+  keyEnd,
+  updateEnd,
+} from "../merge/mutation-layout.ts"
 import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
@@ -21,11 +31,13 @@ export function checkMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
   const limit = bytes.length
   if (at + MUTATION_KEY_AT > limit || keyEnd(bytes, at) > limit) new ByteReader(bytes, at).fail("a mutation header")
   const end = at + readUint32(bytes, at)
-  if (bytes[at + 4] !== MUTATION_VERSION || end > limit) new ByteReader(bytes, at).fail(`a whole mutation of version ${MUTATION_VERSION}`)
+  if (bytes[at + 4] !== MUTATION_VERSION || end > limit)
+    new ByteReader(bytes, at).fail(`a whole mutation of version ${MUTATION_VERSION}`)
   let hasViews = false
   let update = keyEnd(bytes, at)
   for (let left = readUint16(bytes, at + MUTATION_UPDATES_AT); left > 0; left--) {
-    if (update + UPDATE_HEADER_BYTES + 4 > end || updateEnd(bytes, update) > end) new ByteReader(bytes, update).fail("an update within its mutation")
+    if (update + UPDATE_HEADER_BYTES + 4 > end || updateEnd(bytes, update) > end)
+      new ByteReader(bytes, update).fail("an update within its mutation")
     const table = tables.get(readUint32(bytes, update))
     if (table === undefined) throw new UnknownTableError(readUint32(bytes, update), "a mutation")
     if (table.schema.immediateViews.length > 0) hasViews = true
@@ -65,14 +77,23 @@ function checkItems(bytes: Buffer, at: number, end: number): void {
  * its SSTables already are passed over, and so are tables that are not there. `withholds`: what it deletes in tables with views is
  * kept apart (withheld-deletions.ts).
  */
-export function applyMutation(bytes: Buffer, at: number, tables: ReadonlyMap<TableId, TableStore>, position: LogPosition, replayed: boolean, withholds: boolean): void {
+export function applyMutation(
+  bytes: Buffer,
+  at: number,
+  tables: ReadonlyMap<TableId, TableStore>,
+  position: LogPosition,
+  replayed: boolean,
+  withholds: boolean,
+): void {
   let update = keyEnd(bytes, at)
   for (let left = readUint16(bytes, at + MUTATION_UPDATES_AT); left > 0; left--) {
     const table = tables.get(readUint32(bytes, update))
     if (table !== undefined) {
-      if (!(replayed && isBefore(position, table.replayFrom))) applyUpdate(bytes, at, update, table, position, withholds, PART.all)
+      if (!(replayed && isBefore(position, table.replayFrom)))
+        applyUpdate(bytes, at, update, table, position, withholds, PART.all)
       // Its rows were flushed; the deletion was withheld then. Only this record is looked for: what others have said may be purged by now.
-      else if (withholds && table.withheld.isUnflushed(position)) applyUpdate(bytes, at, update, table, position, withholds, PART.deletions)
+      else if (withholds && table.withheld.isUnflushed(position))
+        applyUpdate(bytes, at, update, table, position, withholds, PART.deletions)
       // Indexes are flushed on their own: one may lack what its table has in SSTables.
       if (table.schema.indexes.length > 0) applyIndexEntries(bytes, at, update, table, tables, position, replayed)
     }
@@ -80,7 +101,15 @@ export function applyMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
   }
 }
 
-function applyUpdate(bytes: Buffer, mutation: number, update: number, table: TableStore, position: LogPosition, withholds: boolean, part: Part): void {
+function applyUpdate(
+  bytes: Buffer,
+  mutation: number,
+  update: number,
+  table: TableStore,
+  position: LogPosition,
+  withholds: boolean,
+  part: Part,
+): void {
   if (table.marks !== null) table.marks.written(bytes.readInt32BE(mutation + MUTATION_TOKEN_AT))
   const isWithheld = withholds && table.schema.views.length > 0 && hasDeletions(bytes, update)
   if (isWithheld) table.withheld.add(table.schema, bytes, mutation, update, position)
@@ -89,7 +118,14 @@ function applyUpdate(bytes: Buffer, mutation: number, update: number, table: Tab
 }
 
 /** Part of an update into the table's memtable, which needs the record at `position` from then on. */
-export function putInMemtable(table: TableStore, bytes: Buffer, mutation: number, update: number, position: LogPosition, part: Part): void {
+export function putInMemtable(
+  table: TableStore,
+  bytes: Buffer,
+  mutation: number,
+  update: number,
+  position: LogPosition,
+  part: Part,
+): void {
   const memtable = table.active
   if (position.segment < memtable.firstSegment) memtable.firstSegment = position.segment
   if (table.observed === null) putUpdate(memtable, bytes, mutation, update, part)

@@ -20,17 +20,37 @@ const DEFINITIONS: readonly ViewDefinition[] = [
   { keys: [], select: ["b"] },
 ]
 
-const write = fc.record({ timestamp: fc.integer({ min: 1, max: 3 }), marker: fc.boolean(), deletion: fc.constantFrom(null, null, null, null, null, 1, 2, 3), values: fc.tuple(...["a", "b", "c", "f"].map(() => fc.option(fc.constantFrom("x", "y"), { freq: 5 }))) }).map(
-  ({ timestamp, marker, deletion, values }): Row => ({
-    isStatic: false, clustering: encodeClustering([Q]), complexDeletions: [],
+const write = fc
+  .record({
+    timestamp: fc.integer({ min: 1, max: 3 }),
+    marker: fc.boolean(),
+    deletion: fc.constantFrom(null, null, null, null, null, 1, 2, 3),
+    values: fc.tuple(...["a", "b", "c", "f"].map(() => fc.option(fc.constantFrom("x", "y"), { freq: 5 }))),
+  })
+  .map(({ timestamp, marker, deletion, values }): Row => ({
+    isStatic: false,
+    clustering: encodeClustering([Q]),
+    complexDeletions: [],
     marker: marker ? { timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0 } : null,
     deletion: deletion === null ? null : { timestampHigh: 0, timestampLow: deletion, localDeletionTime: 1 },
     cells: values.flatMap((value, index) => {
       const column = [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.f][index]!
-      return value === null ? [] : [{ column, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(value) }]
+      return value === null
+        ? []
+        : [
+            {
+              column,
+              path: null,
+              kind: CELL_KIND.plain,
+              timestampHigh: 0,
+              timestampLow: timestamp,
+              ttlSeconds: 0,
+              expiresAt: 0,
+              value: Buffer.from(value),
+            },
+          ]
     }),
-  }),
-)
+  }))
 
 test.each(DEFINITIONS)("an entry that replaces another is what the two merge to: %o", (definition) => {
   const view = makeView(definition)
@@ -41,17 +61,21 @@ test.each(DEFINITIONS)("an entry that replaces another is what the two merge to:
     return row === null ? null : projectEntry(BASE, view, { row, key: P, token: tokenOf(P) }, viewKey)
   }
   fc.assert(
-    fc.property(fc.array(write, { minLength: 1, maxLength: 2 }), fc.array(write, { minLength: 1, maxLength: 2 }), (first, second) => {
-      const older = entry(first)
-      const newer = entry(second)
-      if (older === null || newer === null) return
-      const olderBytes = rowBytes(older)
-      const newerBytes = rowBytes(newer)
-      if (!replacesEntry(view, newerBytes, 0, olderBytes, 0)) return
-      replaced++
-      const rows = [newerBytes, olderBytes].map((bytes) => decodeRow(new ByteReader(bytes)))
-      expect(rowBytes(mergeEntries(view, rows))).toEqual(newerBytes)
-    }),
+    fc.property(
+      fc.array(write, { minLength: 1, maxLength: 2 }),
+      fc.array(write, { minLength: 1, maxLength: 2 }),
+      (first, second) => {
+        const older = entry(first)
+        const newer = entry(second)
+        if (older === null || newer === null) return
+        const olderBytes = rowBytes(older)
+        const newerBytes = rowBytes(newer)
+        if (!replacesEntry(view, newerBytes, 0, olderBytes, 0)) return
+        replaced++
+        const rows = [newerBytes, olderBytes].map((bytes) => decodeRow(new ByteReader(bytes)))
+        expect(rowBytes(mergeEntries(view, rows))).toEqual(newerBytes)
+      },
+    ),
     { numRuns: 3000 },
   )
   expect(replaced).toBeGreaterThan(10)

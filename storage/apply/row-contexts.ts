@@ -105,8 +105,13 @@ export class RowContexts {
     const watchAgain = (): RowWatch => table.watches.open(token, key, Buffer.from(context.clustering))
     const bytes = ROW_OVERHEAD_BYTES + 2 * (name.length + own.length)
     const cached: Cached = {
-      schema: table.schema, filesAside: table.filesAside, context, bytes,
-      newestPurgeable: newestPurgeable(existing, null), watch: watchAgain(), watchAgain,
+      schema: table.schema,
+      filesAside: table.filesAside,
+      context,
+      bytes,
+      newestPurgeable: newestPurgeable(existing, null),
+      watch: watchAgain(),
+      watchAgain,
     }
     this.#rows.set(name, cached)
     this.#added.push({ cached, written })

@@ -8,7 +8,12 @@ const KEY = Buffer.from("k")
 const value = (clustering: number, text: string): Item => ({ kind: "value", clustering, column: 3, value: text })
 
 function replacement(rig: StoreRig, clustering: number, mutation: Buffer | null): RowReplacement {
-  return { watch: rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(clustering)), key: KEY, clustering: clusteringOf(clustering), mutation }
+  return {
+    watch: rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(clustering)),
+    key: KEY,
+    clustering: clusteringOf(clustering),
+    mutation,
+  }
 }
 
 test("a watch sees what reaches its row, and nothing else", async () => {
@@ -20,8 +25,13 @@ test("a watch sees what reaches its row, and nothing else", async () => {
     watch.close()
     return !isUntouched
   }
-  expect([isSeen(value(1, "x")), isSeen(value(1, "x")), isSeen(value(2, "x")), isSeen(value(1, "x"), "other")]).toEqual([true, true, false, false])
-  expect([isSeen({ kind: "partition", second: 1 }), isSeen({ kind: "range", from: 0, to: 3, second: 1 })]).toEqual([true, true])
+  expect([isSeen(value(1, "x")), isSeen(value(1, "x")), isSeen(value(2, "x")), isSeen(value(1, "x"), "other")]).toEqual(
+    [true, true, false, false],
+  )
+  expect([isSeen({ kind: "partition", second: 1 }), isSeen({ kind: "range", from: 0, to: 3, second: 1 })]).toEqual([
+    true,
+    true,
+  ])
   // Known to the byte, so that neither the log nor a memtable gets it.
   rig.write(itemMutation("k", 9, value(1, "y")))
   const watch = rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(1))
@@ -37,7 +47,10 @@ test("a watch sees a purge and a truncation of its row", async () => {
   // Otherwise the whole SSTable would go, and every watch with it.
   rig.write(itemMutation("living", 5, value(1, "x")))
   await rig.flush()
-  const [one, other] = [rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(1)), rig.store.scrub.watch(TABLE.id, Buffer.from("other"), clusteringOf(1))]
+  const [one, other] = [
+    rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(1)),
+    rig.store.scrub.watch(TABLE.id, Buffer.from("other"), clusteringOf(1)),
+  ]
   await rig.settle(rig.store.compact(TABLE.id))
   expect([rig.visible(0).length, one.isUntouched, other.isUntouched]).toEqual([1, false, true])
   await rig.settle(rig.store.truncate(TABLE.id))
@@ -50,7 +63,11 @@ test("rows are replaced by older ones wherever they lie; those that something re
   rig.write(itemMutation("k", 50, value(2, "wrong")))
   await rig.flush()
   for (const clustering of [1, 3, 4]) rig.write(itemMutation("k", 60 + clustering, value(clustering, "wrong")))
-  const rows = [replacement(rig, 1, itemMutation("k", 7, value(1, "right"))), replacement(rig, 2, null), replacement(rig, 3, null)]
+  const rows = [
+    replacement(rig, 1, itemMutation("k", 7, value(1, "right"))),
+    replacement(rig, 2, null),
+    replacement(rig, 3, null),
+  ]
   rig.write(itemMutation("k", 6, value(3, "older")))
   expect(await rig.settle(rig.store.scrub.replace(TABLE.id, rows))).toBe(2)
   const left = rig.visible(0)
@@ -70,20 +87,27 @@ test("a crash at any moment of it leaves what was there, or what is to be there"
     rig.write(itemMutation("k", 50, value(2, "other")))
     await rig.flush()
     const replacing = rig.store.scrub.replace(TABLE.id, [replacement(rig, 1, itemMutation("k", 7, value(1, "right")))])
-    replacing.then(() => (replaced.isDone = true), () => undefined)
+    replacing.then(
+      () => (replaced.isDone = true),
+      () => undefined,
+    )
     await rig.simulation.run(rig.simulation.scheduler.nowMicros / 1000 + step / 2)
     rig.simulation.powerLoss(1)
     rig.process = rig.simulation.start(1)
     await rig.open()
     seen.add(rig.visible(0).join(" | "))
   }
-  expect([...seen].every((text) => /wrong|right/.test(text) && text.includes("other")), [...seen].join("\n")).toBe(true)
+  expect(
+    [...seen].every((text) => /wrong|right/.test(text) && text.includes("other")),
+    [...seen].join("\n"),
+  ).toBe(true)
   expect(seen.size).toBe(2)
 })
 
 test("rows are taken out of a file of many small partitions", async () => {
   const rig = await new StoreRig([TABLE]).open()
-  for (const key of ["k", ...Array.from({ length: 30 }, (_, index) => `other ${index}`)]) rig.write(itemMutation(key, 50, value(1, "x")))
+  for (const key of ["k", ...Array.from({ length: 30 }, (_, index) => `other ${index}`)])
+    rig.write(itemMutation(key, 50, value(1, "x")))
   await rig.flush()
   const others = rig.visible(0).filter((line) => line.startsWith("other"))
   expect(await rig.settle(rig.store.scrub.replace(TABLE.id, [replacement(rig, 1, null)]))).toBe(1)

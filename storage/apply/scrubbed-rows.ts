@@ -33,7 +33,10 @@ export class ScrubbedRows implements ScrubStore {
 
   /** `apply`: of the store, for entries of views. */
   constructor(
-    state: StoreState, files: TableFiles, apply: (mutation: MutationBytes) => Maybe<LogPosition>, contexts: RowContexts,
+    state: StoreState,
+    files: TableFiles,
+    apply: (mutation: MutationBytes) => Maybe<LogPosition>,
+    contexts: RowContexts,
   ) {
     this.#contexts = contexts
     this.#state = state
@@ -63,9 +66,12 @@ export class ScrubbedRows implements ScrubStore {
     let replaced: readonly RowReplacement[] = []
     await this.#files.forget(table, () => {
       // A message that came in time and still waits to be applied is as good as on its way.
-      const isFenced = this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && table.filesAside === 0
+      const isFenced =
+        this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && table.filesAside === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
-      const applied = replaced.map(({ mutation }) => (mutation === null ? null : this.#apply(mutation))).filter((each) => isPromise(each))
+      const applied = replaced
+        .map(({ mutation }) => (mutation === null ? null : this.#apply(mutation)))
+        .filter((each) => isPromise(each))
       const position = this.#state.log.last
       return {
         rows: replaced.map(({ key, clustering }) => ({ token: tokenOf(key), key, clustering })),
@@ -95,12 +101,16 @@ export class ScrubbedRows implements ScrubStore {
   }
 
   lateRanges(table: TableId): readonly TokenRange[] {
-    return this.#table(table).late.ranges.map(([first, last]) => ({ start: tokenFromBigInt(first - 1n), end: tokenFromBigInt(last) }))
+    return this.#table(table).late.ranges.map(([first, last]) => ({
+      start: tokenFromBigInt(first - 1n),
+      end: tokenFromBigInt(last),
+    }))
   }
   /** Durable with the next change of the table's files. */
   forgetLate(table: TableId, range: TokenRange): void {
     const { late } = this.#table(table)
-    for (const { start, end } of unwrap(range)) late.forget(toBigInt(start.high, start.low) + 1n, toBigInt(end.high, end.low))
+    for (const { start, end } of unwrap(range))
+      late.forget(toBigInt(start.high, start.low) + 1n, toBigInt(end.high, end.low))
   }
 
   #table(id: TableId): TableStore {

@@ -7,13 +7,20 @@ import { windowsOf } from "./time-window.ts"
 import { densityOf, levelOfDensity, overlapSets, scalingOfLevel, threshold } from "./unified.ts"
 
 /** 0 when the strategy has nothing to merge, or is switched off. Inputs of running compactions count: they are still read. */
-export function sstablesBehind(tables: readonly CompactionTable[], options: CompactionOptions, flushBytes: number): number {
+export function sstablesBehind(
+  tables: readonly CompactionTable[],
+  options: CompactionOptions,
+  flushBytes: number,
+): number {
   if (!options.enabled) return 0
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
       return ofTiers(tables, options.tiers)
     case "LeveledCompactionStrategy":
-      return excess(tables.filter(({ level }) => level === 0), options.tiers.minThreshold)
+      return excess(
+        tables.filter(({ level }) => level === 0),
+        options.tiers.minThreshold,
+      )
     case "TimeWindowCompactionStrategy":
       return sum(windowsOf(tables, options.windows).map((window) => ofTiers(window, options.tiers)))
     case "UnifiedCompactionStrategy": {

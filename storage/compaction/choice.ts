@@ -63,8 +63,20 @@ export interface Choice {
   readonly forgotten?: readonly ForgottenRow[]
 }
 
-export function merge(reason: string, tables: readonly CompactionTable[], more: Partial<Omit<Choice, "kind" | "reason" | "inputs">> = {}): Choice {
-  return { kind: "merge", reason, inputs: tables.map(({ number }) => number), level: 0, maxOutputBytes: Number.POSITIVE_INFINITY, boundaries: [], ...more }
+export function merge(
+  reason: string,
+  tables: readonly CompactionTable[],
+  more: Partial<Omit<Choice, "kind" | "reason" | "inputs">> = {},
+): Choice {
+  return {
+    kind: "merge",
+    reason,
+    inputs: tables.map(({ number }) => number),
+    level: 0,
+    maxOutputBytes: Number.POSITIVE_INFINITY,
+    boundaries: [],
+    ...more,
+  }
 }
 
 export function totalBytes(tables: readonly CompactionTable[]): number {

@@ -6,11 +6,25 @@ import { COLUMN } from "../testing.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
 
 /** What each compaction does besides merging: cut its output, purge, drop whole tables, move one to another level. */
-const SCENES: Readonly<Record<string, { readonly compaction: Readonly<Record<string, string>>; readonly isMajor: boolean }>> = {
-  "several outputs": { compaction: strategyOf("Unified", { base_shard_count: "4", target_sstable_size: "1B", min_sstable_size: "0B", sstable_growth: "0", scaling_parameters: "T9" }), isMajor: true },
+const SCENES: Readonly<
+  Record<string, { readonly compaction: Readonly<Record<string, string>>; readonly isMajor: boolean }>
+> = {
+  "several outputs": {
+    compaction: strategyOf("Unified", {
+      base_shard_count: "4",
+      target_sstable_size: "1B",
+      min_sstable_size: "0B",
+      sstable_growth: "0",
+      scaling_parameters: "T9",
+    }),
+    isMajor: true,
+  },
   "purging all but a little": { compaction: strategyOf("SizeTiered", { min_threshold: "9" }), isMajor: true },
   "by itself": { compaction: strategyOf("SizeTiered", { min_threshold: "2" }), isMajor: false },
-  "expired tables": { compaction: strategyOf("TimeWindow", { compaction_window_unit: "MINUTES", timestamp_resolution: "SECONDS" }), isMajor: false },
+  "expired tables": {
+    compaction: strategyOf("TimeWindow", { compaction_window_unit: "MINUTES", timestamp_resolution: "SECONDS" }),
+    isMajor: false,
+  },
 }
 
 const GRACE = 10
@@ -24,14 +38,31 @@ async function prepared(scene: string, seed: number): Promise<StoreRig> {
   for (let flush = 0; flush < 3; flush++) {
     for (let key = 0; key < 6; key++) {
       const timestamp = flush * 100 + key + 1
-      if (scene === "expired tables" && flush < 2) rig.write(itemMutation(`k${key}`, timestamp, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second }))
-      else rig.write(itemMutation(`k${key}`, timestamp, key === 5 || (scene === "purging all but a little" && key > 0) ? { kind: "row", clustering: 1, column: COLUMN.a, second } : { kind: "value", clustering: 1, column: COLUMN.a, value: `${flush}` }))
+      if (scene === "expired tables" && flush < 2)
+        rig.write(
+          itemMutation(`k${key}`, timestamp, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second }),
+        )
+      else
+        rig.write(
+          itemMutation(
+            `k${key}`,
+            timestamp,
+            key === 5 || (scene === "purging all but a little" && key > 0)
+              ? { kind: "row", clustering: 1, column: COLUMN.a, second }
+              : { kind: "value", clustering: 1, column: COLUMN.a, value: `${flush}` },
+          ),
+        )
     }
     await rig.flush()
   }
   await rig.pass(2 * GRACE)
   await rig.settle(rig.store.close())
-  rig.tables = [tableWith({ gcGraceSeconds: GRACE, compaction: (SCENES[scene] as { compaction: Record<string, string> }).compaction })]
+  rig.tables = [
+    tableWith({
+      gcGraceSeconds: GRACE,
+      compaction: (SCENES[scene] as { compaction: Record<string, string> }).compaction,
+    }),
+  ]
   return rig
 }
 
@@ -64,7 +95,9 @@ describe.each(Object.keys(SCENES))("%s", (scene) => {
     expect(after).not.toEqual(before)
     expect(operations).toBeGreaterThan(10)
     const found = { old: 0, new: 0 }
-    const strided = Array.from({ length: operations }, (_, index) => index + 1).filter((operation) => operation % STRIDE === (1 + scene.length) % STRIDE)
+    const strided = Array.from({ length: operations }, (_, index) => index + 1).filter(
+      (operation) => operation % STRIDE === (1 + scene.length) % STRIDE,
+    )
     // What is new is safe only with the last ones.
     for (const operation of new Set([...strided, operations])) {
       const rig = await prepared(scene, 1)

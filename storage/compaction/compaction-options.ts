@@ -61,8 +61,16 @@ export interface UnifiedOptions {
 export type CompactionOptions = CommonOptions &
   (
     | { readonly strategy: "SizeTieredCompactionStrategy"; readonly tiers: SizeTieredOptions }
-    | { readonly strategy: "LeveledCompactionStrategy"; readonly tiers: SizeTieredOptions; readonly levels: LeveledOptions }
-    | { readonly strategy: "TimeWindowCompactionStrategy"; readonly tiers: SizeTieredOptions; readonly windows: TimeWindowOptions }
+    | {
+        readonly strategy: "LeveledCompactionStrategy"
+        readonly tiers: SizeTieredOptions
+        readonly levels: LeveledOptions
+      }
+    | {
+        readonly strategy: "TimeWindowCompactionStrategy"
+        readonly tiers: SizeTieredOptions
+        readonly windows: TimeWindowOptions
+      }
     | { readonly strategy: "UnifiedCompactionStrategy"; readonly unified: UnifiedOptions }
   )
 

@@ -8,10 +8,26 @@ import { StoreRig, strategyOf, tableWith } from "../testing-store.ts"
 const BY_HAND = strategyOf("SizeTiered", { enabled: "false" })
 const INPUTS = 3
 
-const rowOfSize = (clustering: number | null, timestamp: number, size: number) => ({ clustering, timestamp, marker: clustering !== null, cells: [{ column: clustering === null ? COLUMN.fixed : COLUMN.a, value: "x".repeat(size) }] })
-const plainRows = fc.array(fc.tuple(fc.nat(1000), fc.integer({ min: 10, max: 1000 }), fc.nat(300)), { minLength: 1, maxLength: 4 }).map((rows) =>
-  [...new Map(rows.map((row) => [row[0], row])).values()].toSorted(([a], [b]) => a - b).map((row) => rowOfSize(...row)))
-const range = { start: clusteringOf(1), startInclusive: true, end: clusteringOf(3), endInclusive: true, deletion: deletionAt(5) }
+const rowOfSize = (clustering: number | null, timestamp: number, size: number) => ({
+  clustering,
+  timestamp,
+  marker: clustering !== null,
+  cells: [{ column: clustering === null ? COLUMN.fixed : COLUMN.a, value: "x".repeat(size) }],
+})
+const plainRows = fc
+  .array(fc.tuple(fc.nat(1000), fc.integer({ min: 10, max: 1000 }), fc.nat(300)), { minLength: 1, maxLength: 4 })
+  .map((rows) =>
+    [...new Map(rows.map((row) => [row[0], row])).values()]
+      .toSorted(([a], [b]) => a - b)
+      .map((row) => rowOfSize(...row)),
+  )
+const range = {
+  start: clusteringOf(1),
+  startInclusive: true,
+  end: clusteringOf(3),
+  endInclusive: true,
+  deletion: deletionAt(5),
+}
 const content = fc.oneof(
   { weight: 8, arbitrary: fc.record({ rows: plainRows }) },
   fc.record({ rows: plainRows, deletion: fc.constant(5) }),
@@ -38,13 +54,28 @@ async function compacted(inputs: readonly (readonly Buffer[])[], options: Partia
   })
 }
 
-test.each([["kept", 2 ** 31 - 1], ["purged", 0]])("the same bytes as when each partition is in two inputs, with tombstones %s", async (_, gcGraceSeconds) => {
-  await fc.assert(fc.asyncProperty(fc.array(content, { minLength: 100, maxLength: 200 }), fc.constantFrom("4", "16"), async (contents, chunk) => {
-    const options = { gcGraceSeconds, compression: { class: "LZ4Compressor", chunk_length_in_kb: chunk } }
-    const all = [simplePut("k".repeat(2000), 1, 1, "a key larger than a block"), ...contents.map((one, index) => mutationOf({ key: `key ${index}`, ...one }))]
-    const parts = Array.from({ length: INPUTS }, (_none, part) => all.filter((_mutation, index) => index % INPUTS === part))
-    const [copied, merged] = [await compacted(parts, options), await compacted([all, all], options)]
-    expect(copied).toHaveLength(1)
-    expect(copied[0]?.equals(merged[0] as Buffer)).toBe(true)
-  }), { numRuns: 5, endOnFailure: true })
+test.each([
+  ["kept", 2 ** 31 - 1],
+  ["purged", 0],
+])("the same bytes as when each partition is in two inputs, with tombstones %s", async (_, gcGraceSeconds) => {
+  await fc.assert(
+    fc.asyncProperty(
+      fc.array(content, { minLength: 100, maxLength: 200 }),
+      fc.constantFrom("4", "16"),
+      async (contents, chunk) => {
+        const options = { gcGraceSeconds, compression: { class: "LZ4Compressor", chunk_length_in_kb: chunk } }
+        const all = [
+          simplePut("k".repeat(2000), 1, 1, "a key larger than a block"),
+          ...contents.map((one, index) => mutationOf({ key: `key ${index}`, ...one })),
+        ]
+        const parts = Array.from({ length: INPUTS }, (_none, part) =>
+          all.filter((_mutation, index) => index % INPUTS === part),
+        )
+        const [copied, merged] = [await compacted(parts, options), await compacted([all, all], options)]
+        expect(copied).toHaveLength(1)
+        expect(copied[0]?.equals(merged[0] as Buffer)).toBe(true)
+      },
+    ),
+    { numRuns: 5, endOnFailure: true },
+  )
 })

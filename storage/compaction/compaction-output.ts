@@ -59,7 +59,14 @@ export class CompactionOutput {
   #deletion: Deletion | null = null
   #isBegun = false
 
-  constructor(disk: Disk, spec: OutputSpec, options: SSTableWriterOptions, purger: Purger | null, gone: CellFilter | null, forgotten: ForgottenRows | null = null) {
+  constructor(
+    disk: Disk,
+    spec: OutputSpec,
+    options: SSTableWriterOptions,
+    purger: Purger | null,
+    gone: CellFilter | null,
+    forgotten: ForgottenRows | null = null,
+  ) {
     this.#disk = disk
     this.#spec = spec
     this.#boundaries = spec.boundaries.map((token) => ({ high: highOfBigInt(token), low: lowOfBigInt(token) }))
@@ -79,7 +86,10 @@ export class CompactionOutput {
     }
     if (this.#writer === null || this.#begun >= this.#spec.count) return false
     if (isPast) return true
-    return this.#writer.bytesWritten >= this.#spec.maxOutputBytes && (tokenHigh !== this.#tokenHigh || tokenLow !== this.#tokenLow)
+    return (
+      this.#writer.bytesWritten >= this.#spec.maxOutputBytes &&
+      (tokenHigh !== this.#tokenHigh || tokenLow !== this.#tokenLow)
+    )
   }
 
   /** Finishes the current output. */
@@ -95,9 +105,11 @@ export class CompactionOutput {
 
   /** Writes the cursor's partition as it lies in its block, if it has rows only and all stay as they are. False: nothing was done. */
   copy({ tokenHigh, tokenLow, block: { bytes }, from, to }: SSTableCursor): boolean {
-    if (to < 0 || this.#gone !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG) return false
+    if (to < 0 || this.#gone !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG)
+      return false
     for (let at = from + itemSize(bytes, from); at < to; at += itemSize(bytes, at)) {
-      if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0 || this.#purger?.mayChange(bytes, at) === true) return false
+      if ((itemFlags(bytes, at) & (FLAG.static | FLAG.range)) !== 0 || this.#purger?.mayChange(bytes, at) === true)
+        return false
     }
     this.#tokenHigh = tokenHigh
     this.#tokenLow = tokenLow
@@ -211,7 +223,11 @@ export class CompactionOutput {
 
   #output(): SSTableWriter {
     if (this.#writer === null) {
-      this.#writer = new SSTableWriter(this.#disk, sstablePath(this.#spec.directory, this.#spec.firstNumber + this.#begun), this.#options)
+      this.#writer = new SSTableWriter(
+        this.#disk,
+        sstablePath(this.#spec.directory, this.#spec.firstNumber + this.#begun),
+        this.#options,
+      )
       this.#begun++
     }
     return this.#writer

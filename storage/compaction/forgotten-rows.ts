@@ -29,6 +29,16 @@ export class ForgottenRows {
 
   /** Of the current partition. */
   has(bytes: Buffer, at: number): boolean {
-    return this.#here.some(({ clustering }) => this.#table.compareClustering(bytes, clusteringStart(at), clusteringEnd(bytes, at), clustering, 0, clustering.length) === 0)
+    return this.#here.some(
+      ({ clustering }) =>
+        this.#table.compareClustering(
+          bytes,
+          clusteringStart(at),
+          clusteringEnd(bytes, at),
+          clustering,
+          0,
+          clustering.length,
+        ) === 0,
+    )
   }
 }

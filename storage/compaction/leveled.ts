@@ -36,14 +36,21 @@ export function levelsOf(tables: readonly CompactionTable[]): CompactionTable[][
   return levels
 }
 
-export function chooseLeveled(tables: readonly CompactionTable[], options: LeveledOptions, tiers: SizeTieredOptions): Choice | null {
+export function chooseLeveled(
+  tables: readonly CompactionTable[],
+  options: LeveledOptions,
+  tiers: SizeTieredOptions,
+): Choice | null {
   const levels = levelsOf(tables)
   const zero = (levels[0] as CompactionTable[]).filter(({ busy }) => !busy)
   if (zero.length > LEVEL_0_LIMIT) {
     const behind = chooseSizeTiered(zero, tiers)
     if (behind !== null) return { ...behind, reason: "level 0 is behind" }
   }
-  const scores = levels.map((level, index) => ({ index, score: totalBytes(level.filter(({ busy }) => !busy)) / maxLevelBytes(index, options) }))
+  const scores = levels.map((level, index) => ({
+    index,
+    score: totalBytes(level.filter(({ busy }) => !busy)) / maxLevelBytes(index, options),
+  }))
   for (const { index, score } of scores.slice(1, TOP_LEVEL).toSorted((a, b) => b.score - a.score)) {
     if (score <= LARGER) break
     const choice = promote(levels, index, options)
@@ -70,11 +77,19 @@ function promote(levels: readonly CompactionTable[][], from: number, options: Le
     if (best === null || cost < best.cost) best = { table, below, cost }
   }
   if (best === null) return null
-  const choice = merge(`level ${from} to ${from + 1}`, [best.table, ...best.below], { level: from + 1, maxOutputBytes: options.sstableBytes })
+  const choice = merge(`level ${from} to ${from + 1}`, [best.table, ...best.below], {
+    level: from + 1,
+    maxOutputBytes: options.sstableBytes,
+  })
   return best.below.length === 0 && options.singleUplevel ? { ...choice, kind: "move" } : choice
 }
 
-function compactZero(levels: readonly CompactionTable[][], zero: readonly CompactionTable[], options: LeveledOptions, tiers: SizeTieredOptions): Choice | null {
+function compactZero(
+  levels: readonly CompactionTable[][],
+  zero: readonly CompactionTable[],
+  options: LeveledOptions,
+  tiers: SizeTieredOptions,
+): Choice | null {
   if (zero.length < tiers.minThreshold) return null
   const inputs = zero.toSorted((a, b) => a.number - b.number).slice(0, LEVEL_0_LIMIT)
   if (totalBytes(inputs) < options.sstableBytes) return merge("level 0", inputs)
@@ -102,7 +117,8 @@ function isCrossed(inputs: readonly CompactionTable[], levels: readonly Compacti
   if (inputs.some(({ busy }) => busy)) return true
   const { firstToken, lastToken } = spanOf(inputs)
   for (let index = 0; index <= level; index++) {
-    for (const other of levels[index] as CompactionTable[]) if (other.busy && other.firstToken <= lastToken && other.lastToken >= firstToken) return true
+    for (const other of levels[index] as CompactionTable[])
+      if (other.busy && other.firstToken <= lastToken && other.lastToken >= firstToken) return true
   }
   return false
 }

@@ -6,7 +6,12 @@ import { CompactionControl, Pace } from "./pace.ts"
 
 const MIB = 1 << 20
 
-async function rig(): Promise<{ clock: SimulatedClock; control: CompactionControl; pace: Pace; read: (from: number, to: number, step: number) => Promise<number> }> {
+async function rig(): Promise<{
+  clock: SimulatedClock
+  control: CompactionControl
+  pace: Pace
+  read: (from: number, to: number, step: number) => Promise<number>
+}> {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   const content = Buffer.alloc(4 * MIB)

@@ -23,7 +23,10 @@ const VALUE = { kind: "value", clustering: 1, column: COLUMN.a, value: "x" } as 
 const side = testTable({ id: 1001 })
 
 /** A base table with a view, and a store that is told what is owed. */
-async function rigOf(owed: (() => readonly Token[] | "all") | null, compaction = strategyOf("SizeTiered", { enabled: "false" })): Promise<StoreRig> {
+async function rigOf(
+  owed: (() => readonly Token[] | "all") | null,
+  compaction = strategyOf("SizeTiered", { enabled: "false" }),
+): Promise<StoreRig> {
   const base = tableWith({ gcGraceSeconds: GRACE, compaction }, { views: [side] })
   return new StoreRig([base, side], { events: owed === null ? {} : { owed } }).open()
 }
@@ -51,22 +54,33 @@ describe("writes that come while a compaction runs", () => {
   const value = { ...VALUE, clustering: 2 }
 
   // Timestamps of the application's own are all old.
-  test.each([false, true])("of other partitions, however old, and newer ones of the same keep nothing from being purged (flushed: %s)", async (isFlushed) => {
-    const writes = (rig: StoreRig): void => {
-      for (let number = 0; number < 20; number++) rig.write(itemMutation(`live ${number}`, 1, value))
-      for (let number = 0; number < 20; number++) rig.write(itemMutation(`dead ${number}`, 11, value))
-    }
-    expect(await compactedMeanwhile(writes, isFlushed)).toBe(0)
-  })
+  test.each([false, true])(
+    "of other partitions, however old, and newer ones of the same keep nothing from being purged (flushed: %s)",
+    async (isFlushed) => {
+      const writes = (rig: StoreRig): void => {
+        for (let number = 0; number < 20; number++) rig.write(itemMutation(`live ${number}`, 1, value))
+        for (let number = 0; number < 20; number++) rig.write(itemMutation(`dead ${number}`, 11, value))
+      }
+      expect(await compactedMeanwhile(writes, isFlushed)).toBe(0)
+    },
+  )
 
-  test.each(["value", "range", "partition", "static"] as const)("one as old as what was purged from its partition does: %s", async (kind) => {
-    const old = {
-      value: itemMutation("dead 7", 10, value), range: itemMutation("dead 7", 9, { kind: "range", from: 5, to: 6, second: 2 ** 31 }),
-      partition: itemMutation("dead 7", 9, { kind: "partition", second: 2 ** 31 }),
-      static: mutationOf({ key: "dead 7", rows: [{ clustering: null, timestamp: 10, cells: [{ column: COLUMN.fixed, value: "x" }] }] }),
-    }
-    for (const isFlushed of [false, true]) expect(await compactedMeanwhile((rig) => rig.write(old[kind]), isFlushed)).toBe(DEAD)
-  })
+  test.each(["value", "range", "partition", "static"] as const)(
+    "one as old as what was purged from its partition does: %s",
+    async (kind) => {
+      const old = {
+        value: itemMutation("dead 7", 10, value),
+        range: itemMutation("dead 7", 9, { kind: "range", from: 5, to: 6, second: 2 ** 31 }),
+        partition: itemMutation("dead 7", 9, { kind: "partition", second: 2 ** 31 }),
+        static: mutationOf({
+          key: "dead 7",
+          rows: [{ clustering: null, timestamp: 10, cells: [{ column: COLUMN.fixed, value: "x" }] }],
+        }),
+      }
+      for (const isFlushed of [false, true])
+        expect(await compactedMeanwhile((rig) => rig.write(old[kind]), isFlushed)).toBe(DEAD)
+    },
+  )
 })
 
 describe("F2", () => {
@@ -77,7 +91,10 @@ describe("F2", () => {
     expect(await compacted(rig)).toEqual(["owed", "  1 deleted@5 (dead)", "  ."])
   })
 
-  test.each([["everything is owed", (): "all" => "all"], ["nobody knows what is owed", null]] as const)("when %s, nothing goes", async (_, owed) => {
+  test.each([
+    ["everything is owed", (): "all" => "all"],
+    ["nobody knows what is owed", null],
+  ] as const)("when %s, nothing goes", async (_, owed) => {
     const rig = await rigOf(owed)
     rig.write(itemMutation("k", 5, TOMBSTONE))
     await rig.flush()
@@ -120,7 +137,9 @@ describe("F2", () => {
   test("expired tables are not dropped while something about one of their partitions is owed", async () => {
     let owed = [tokenOf(Buffer.from("k"))]
     const rig = await rigOf(() => owed, strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: "60" }))
-    rig.write(itemMutation("k", 5, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second: rig.nowSeconds }))
+    rig.write(
+      itemMutation("k", 5, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second: rig.nowSeconds }),
+    )
     await rig.flush()
     await rig.pass(300)
     expect(rig.store.stats(1000).sstables).toBe(1)
@@ -132,11 +151,25 @@ describe("F2", () => {
 
 describe("F3", () => {
   const plain = makeView({ keys: ["a"], select: ["b"] })
-  const view = resolveTable({ ...plain.descriptor, options: { ...plain.descriptor.options, gcGraceSeconds: 0, compaction: strategyOf("SizeTiered", { enabled: "false" }) } })
+  const view = resolveTable({
+    ...plain.descriptor,
+    options: {
+      ...plain.descriptor.options,
+      gcGraceSeconds: 0,
+      compaction: strategyOf("SizeTiered", { enabled: "false" }),
+    },
+  })
   const deletion = { timestampHigh: 0, timestampLow: 5, localDeletionTime: 1 }
 
   function mask(): Buffer {
-    const row: Row = { isStatic: false, clustering: encodeClustering([Buffer.from("p"), Buffer.from("q")]), marker: null, deletion, complexDeletions: [], cells: [] }
+    const row: Row = {
+      isStatic: false,
+      clustering: encodeClustering([Buffer.from("p"), Buffer.from("q")]),
+      marker: null,
+      deletion,
+      complexDeletions: [],
+      cells: [],
+    }
     const writer = new MutationWriter()
     writer.begin(Buffer.from("key"), 0, 3)
     writer.beginUpdate(view.id)
@@ -180,7 +213,14 @@ describe("F3", () => {
     await rig.pass(1000)
     const table = new TableStore(view, new MemorySpace(1 << 20), new TombstoneSpace(0))
     const fence = (longestWaitMs: number): unknown =>
-      takeFence({ table, inputs: [], options: optionsOf("SizeTiered"), nowSeconds: rig.nowSeconds, longestWaitMs, events: { obligation: () => undefined } })
+      takeFence({
+        table,
+        inputs: [],
+        options: optionsOf("SizeTiered"),
+        nowSeconds: rig.nowSeconds,
+        longestWaitMs,
+        events: { obligation: () => undefined },
+      })
     expect(fence(VIEW_MESSAGE_MAX_AGE_MS - 1)).not.toBeNull()
     expect(fence(VIEW_MESSAGE_MAX_AGE_MS)).toBeNull()
   })
@@ -216,7 +256,9 @@ describe("F6", () => {
   })
 
   test("a table without views is not watched", async () => {
-    const rig = await new StoreRig([tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { enabled: "false" }) })]).open()
+    const rig = await new StoreRig([
+      tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { enabled: "false" }) }),
+    ]).open()
     rig.write(itemMutation("k", 50, TOMBSTONE))
     await rig.flush()
     expect(await compacted(rig)).toEqual([])

@@ -58,7 +58,10 @@ class History {
   readonly #definition: ViewDefinition
   readonly #random: (below: number) => number
   readonly #missing: Fence
-  readonly #bases: { row: Row | null; owed: Map<string, Obligation> }[] = [{ row: null, owed: new Map() }, { row: null, owed: new Map() }]
+  readonly #bases: { row: Row | null; owed: Map<string, Obligation> }[] = [
+    { row: null, owed: new Map() },
+    { row: null, owed: new Map() },
+  ]
   readonly #views: Map<string, { key: readonly Buffer[]; entry: Row }>[] = [new Map(), new Map()]
   #messages: Message[] = []
   /** Writes that a base replica has not had. */
@@ -104,13 +107,13 @@ class History {
     if (kind < 2) this.#write()
     else if (kind < 6 && this.#undelivered.length > 0) this.#deliverWrite(this.#random(this.#undelivered.length))
     else if (kind < 10) this.#sendOne()
-    else if (kind < 13 && this.#messages.length > 0) this.#deliver(this.#messages[this.#random(this.#messages.length)] as Message)
+    else if (kind < 13 && this.#messages.length > 0)
+      this.#deliver(this.#messages[this.#random(this.#messages.length)] as Message)
     else if (kind === 13) {
       if (this.#random(3) === 0) this.#calm()
       // What was delivered is too old to come again (F1).
       if (this.#random(3) === 0) this.#messages = this.#messages.filter(({ delivered }) => !delivered)
-    }
-    else if (kind === 14) for (const index of [0, 1]) this.#purgeBase(index)
+    } else if (kind === 14) for (const index of [0, 1]) this.#purgeBase(index)
     else if (kind < 17) this.#purgeView(this.#random(2))
     else this.now += this.#random(4)
   }
@@ -120,17 +123,25 @@ class History {
     // F4 and F6: nothing is written at or below what may have been purged.
     const stamp = { timestampHigh: 0, timestampLow: 10 * this.#epoch + 1 + this.#random(9) }
     const names: BaseColumn[] = ["a", "b", "c", "f", "u"]
-    const cells = names.filter(() => this.#random(2) === 0).map((name): Cell => {
-      const place = { column: BASE_ID[name], path: null, ...stamp }
-      const what = this.#random(6)
-      if (what === 0) return { ...place, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: this.now, value: null }
-      const value = Buffer.from(String(1 + this.#random(2)))
-      return what === 1 ? { ...place, kind: CELL_KIND.expiring, ttlSeconds: 5, expiresAt: this.now + this.#random(5), value } : { ...place, kind: CELL_KIND.plain, ttlSeconds: 0, expiresAt: 0, value }
-    })
+    const cells = names
+      .filter(() => this.#random(2) === 0)
+      .map((name): Cell => {
+        const place = { column: BASE_ID[name], path: null, ...stamp }
+        const what = this.#random(6)
+        if (what === 0) return { ...place, kind: CELL_KIND.tombstone, ttlSeconds: 0, expiresAt: this.now, value: null }
+        const value = Buffer.from(String(1 + this.#random(2)))
+        return what === 1
+          ? { ...place, kind: CELL_KIND.expiring, ttlSeconds: 5, expiresAt: this.now + this.#random(5), value }
+          : { ...place, kind: CELL_KIND.plain, ttlSeconds: 0, expiresAt: 0, value }
+      })
     const isDeletion = this.#random(3) === 0
     const row: Row = {
-      isStatic: false, clustering: CLUSTERING, marker: !isDeletion && this.#random(3) === 0 ? { ...stamp, ttlSeconds: 0, expiresAt: 0 } : null,
-      deletion: isDeletion ? { ...stamp, localDeletionTime: this.now } : null, complexDeletions: [], cells: isDeletion ? [] : cells.toSorted((a, b) => a.column - b.column),
+      isStatic: false,
+      clustering: CLUSTERING,
+      marker: !isDeletion && this.#random(3) === 0 ? { ...stamp, ttlSeconds: 0, expiresAt: 0 } : null,
+      deletion: isDeletion ? { ...stamp, localDeletionTime: this.now } : null,
+      complexDeletions: [],
+      cells: isDeletion ? [] : cells.toSorted((a, b) => a.column - b.column),
     }
     if (row.marker === null && row.deletion === null && row.cells.length === 0) return
     this.#undelivered.push({ base: 0, row }, { base: 1, row })
@@ -140,8 +151,18 @@ class History {
     const [{ base, row: incoming }] = this.#undelivered.splice(at, 1) as [{ base: number; row: Row }]
     const replica = this.#base(base)
     const merged = mergeRows(replica.row === null ? [incoming] : [replica.row, incoming], null) as Row
-    const view = (row: Row): { row: Row; key: Buffer; token: ReturnType<typeof tokenOf> } => ({ row, key: P, token: tokenOf(P) })
-    for (const key of keysToNotify(BASE, this.#view, replica.row === null ? null : view(replica.row), view(incoming), view(merged))) {
+    const view = (row: Row): { row: Row; key: Buffer; token: ReturnType<typeof tokenOf> } => ({
+      row,
+      key: P,
+      token: tokenOf(P),
+    })
+    for (const key of keysToNotify(
+      BASE,
+      this.#view,
+      replica.row === null ? null : view(replica.row),
+      view(incoming),
+      view(merged),
+    )) {
       replica.owed.set(nameOf(key), { key, version: ++this.#version, targets: new Set([0, 1]) })
     }
     replica.row = merged
@@ -156,7 +177,14 @@ class History {
   #send(base: number, name: string): void {
     const { row, owed } = this.#base(base)
     const { key, version, targets } = owed.get(name) as Obligation
-    const source = row ?? { isStatic: false, clustering: CLUSTERING, marker: null, deletion: null, complexDeletions: [], cells: [] }
+    const source = row ?? {
+      isStatic: false,
+      clustering: CLUSTERING,
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: [],
+    }
     const entry = projectEntry(BASE, this.#view, { row: source, key: P, token: tokenOf(P) }, key)
     for (const target of targets) this.#messages.push({ base, target, name, key, entry, version, delivered: false })
   }
@@ -166,7 +194,10 @@ class History {
     message.delivered = true
     const entries = this.#views[target] as Map<string, { key: readonly Buffer[]; entry: Row }>
     const known = entries.get(name)
-    entries.set(name, { key, entry: known === undefined ? mergeEntries(this.#view, [entry]) : mergeEntries(this.#view, [known.entry, entry]) })
+    entries.set(name, {
+      key,
+      entry: known === undefined ? mergeEntries(this.#view, [entry]) : mergeEntries(this.#view, [known.entry, entry]),
+    })
     const obligation = this.#base(base).owed.get(name)
     if (obligation === undefined || obligation.version !== version) return
     obligation.targets.delete(target)
@@ -193,7 +224,8 @@ class History {
     const entries = this.#views[index] as Map<string, { key: readonly Buffer[]; entry: Row }>
     for (const [name, { key, entry }] of entries) {
       // F3: every message that left before is gone. And F4 for what the base replicas may still send.
-      if (this.#missing !== "F3" && this.#messages.some((message) => message.target === index && message.name === name)) continue
+      if (this.#missing !== "F3" && this.#messages.some((message) => message.target === index && message.name === name))
+        continue
       if (this.#undelivered.length > 0) continue
       const left = purgeEntry(this.#view, entry, this.#rules())
       if (left === entry) continue
@@ -208,7 +240,10 @@ class History {
     for (const { key, entry } of entries) {
       const row = visibleRow(this.#view, entry, key, now)
       const b = this.#view.regulars.find(({ name }) => name === "b")?.id
-      if (row !== null) rows.push(`${key.slice(0, this.#definition.keys.length).join(",")}:${row.cells.find(({ column }) => column === b)?.value?.toString() ?? "null"}`)
+      if (row !== null)
+        rows.push(
+          `${key.slice(0, this.#definition.keys.length).join(",")}:${row.cells.find(({ column }) => column === b)?.value?.toString() ?? "null"}`,
+        )
     }
     return rows.toSorted().join(" ")
   }
@@ -222,7 +257,8 @@ class History {
       return cell !== undefined && isLiveCell(cell, now) ? (cell.value as Buffer).toString() : null
     }
     const key = this.#definition.keys.map(value)
-    if (key.includes(null) || (this.#definition.filters ?? []).some((filter) => value(filter.column) !== filter.value)) return ""
+    if (key.includes(null) || (this.#definition.filters ?? []).some((filter) => value(filter.column) !== filter.value))
+      return ""
     if (key.length === 0 && !isLive(base, now)) return ""
     return `${key.join(",")}:${value("b") ?? "null"}`
   }
@@ -233,7 +269,11 @@ function nameOf(key: readonly Buffer[]): string {
 }
 
 /** The first history that goes wrong, and how many purges there were. */
-function search(definition: ViewDefinition, missing: Fence, histories: number): { wrong: string | null; purges: number } {
+function search(
+  definition: ViewDefinition,
+  missing: Fence,
+  histories: number,
+): { wrong: string | null; purges: number } {
   let purges = 0
   for (let seed = 1; seed <= histories; seed++) {
     const history = new History(definition, seed, missing)
@@ -244,11 +284,15 @@ function search(definition: ViewDefinition, missing: Fence, histories: number): 
   return { wrong: null, purges }
 }
 
-test.each(Object.entries(VIEWS))("with %s, fenced purges change nothing that readers see", (_, definition) => {
-  const { wrong, purges } = search(definition, "none", HISTORIES)
-  expect(wrong).toBeNull()
-  expect(purges).toBeGreaterThan(300)
-}, 600_000)
+test.each(Object.entries(VIEWS))(
+  "with %s, fenced purges change nothing that readers see",
+  (_, definition) => {
+    const { wrong, purges } = search(definition, "none", HISTORIES)
+    expect(wrong).toBeNull()
+    expect(purges).toBeGreaterThan(300)
+  },
+  600_000,
+)
 
 test.each(["F2", "F3"] as const)("without %s some history goes wrong", (missing) => {
   expect(Object.values(VIEWS).some((definition) => search(definition, missing, 6000).wrong !== null)).toBe(true)
@@ -256,15 +300,34 @@ test.each(["F2", "F3"] as const)("without %s some history goes wrong", (missing)
 
 test("an entry that something outside may need goes whole or not at all", () => {
   const view = makeView({ keys: ["a"], select: ["b"] })
-  const stamp = (timestampLow: number): { timestampHigh: number; timestampLow: number } => ({ timestampHigh: 0, timestampLow })
+  const stamp = (timestampLow: number): { timestampHigh: number; timestampLow: number } => ({
+    timestampHigh: 0,
+    timestampLow,
+  })
   const value = (column: number, timestamp: number, expiresAt: number): Cell => ({
-    column, path: null, kind: expiresAt === 0 ? CELL_KIND.plain : CELL_KIND.expiring, ...stamp(timestamp), ttlSeconds: expiresAt === 0 ? 0 : 5, expiresAt, value: Buffer.from("1"),
+    column,
+    path: null,
+    kind: expiresAt === 0 ? CELL_KIND.plain : CELL_KIND.expiring,
+    ...stamp(timestamp),
+    ttlSeconds: expiresAt === 0 ? 0 : 5,
+    expiresAt,
+    value: Buffer.from("1"),
   })
-  const rules = (unneeded: number, masks = true): PurgeRules => ({ masks, mayGo: (_high, low, second) => second < 10 && low < unneeded, isUnneeded: (_high, low) => low < unneeded })
+  const rules = (unneeded: number, masks = true): PurgeRules => ({
+    masks,
+    mayGo: (_high, low, second) => second < 10 && low < unneeded,
+    isUnneeded: (_high, low) => low < unneeded,
+  })
   const base = (a: Cell, b: Cell, deletion = 0): Row => ({
-    isStatic: false, clustering: CLUSTERING, marker: null, deletion: deletion === 0 ? null : { ...stamp(deletion), localDeletionTime: 5 }, complexDeletions: [], cells: [a, b],
+    isStatic: false,
+    clustering: CLUSTERING,
+    marker: null,
+    deletion: deletion === 0 ? null : { ...stamp(deletion), localDeletionTime: 5 },
+    complexDeletions: [],
+    cells: [a, b],
   })
-  const entryOf = (row: Row, key: string): Row => projectEntry(BASE, view, { row, key: P, token: tokenOf(P) }, [Buffer.from(key), P, Buffer.from("q")])
+  const entryOf = (row: Row, key: string): Row =>
+    projectEntry(BASE, view, { row, key: P, token: tokenOf(P) }, [Buffer.from(key), P, Buffer.from("q")])
   const expired = entryOf(base(value(BASE_ID.a, 3, 5), value(BASE_ID.b, 8, 0)), "1")
   expect(purgeEntry(view, expired, rules(8))).toBe(expired)
   expect(purgeEntry(view, expired, rules(9))).toBeNull()

@@ -45,7 +45,10 @@ export interface PurgeResult {
 }
 
 /** The highest timestamp of what was purged from the partition at this index. */
-export function highestPurged({ highest }: PurgeResult, index: number): { readonly high: number; readonly low: number } {
+export function highestPurged(
+  { highest }: PurgeResult,
+  index: number,
+): { readonly high: number; readonly low: number } {
   return { high: highest[2 * index] as number, low: (highest[2 * index + 1] as number) >>> 0 }
 }
 
@@ -97,7 +100,9 @@ export class Purger implements PurgeRules {
 
   /** The partition deletion, or null when it may go. */
   deletion(deletion: Deletion | null): Deletion | null {
-    return deletion === null || this.mayGo(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime) ? null : deletion
+    return deletion === null || this.mayGo(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
+      ? null
+      : deletion
   }
 
   /** Whether a range tombstone stays. */
@@ -139,7 +144,14 @@ export class Purger implements PurgeRules {
   }
 
   result(): PurgeResult | null {
-    return this.#purged.size === 0 ? null : { tokens: this.#purged.pairs(), highest: Int32Array.from(this.#highest), maxHigh: this.#maxHigh, maxLow: this.#maxLow }
+    return this.#purged.size === 0
+      ? null
+      : {
+          tokens: this.#purged.pairs(),
+          highest: Int32Array.from(this.#highest),
+          maxHigh: this.#maxHigh,
+          maxLow: this.#maxLow,
+        }
   }
 
   /** Everything below the bound is older than whatever else there may be of the partition. */
@@ -154,7 +166,11 @@ export class Purger implements PurgeRules {
       return
     }
     for (const outside of this.#outside) {
-      if (compareInt64(outside.high, outside.low, this.#boundHigh, this.#boundLow) >= 0 || !outside.mayHave(this.#tokenHigh, this.#tokenLow)) continue
+      if (
+        compareInt64(outside.high, outside.low, this.#boundHigh, this.#boundLow) >= 0 ||
+        !outside.mayHave(this.#tokenHigh, this.#tokenLow)
+      )
+        continue
       this.#boundHigh = outside.high
       this.#boundLow = outside.low
     }
@@ -166,7 +182,8 @@ export class Purger implements PurgeRules {
     if (!this.masks) return false
     const columns = simpleColumnsAt(bytes, at)
     const witness = this.#table.descriptor.view?.witness
-    for (let left = readUint16(bytes, columns); left > 0; left--) if (readUint16(bytes, columns + 2 * left) === witness) return false
+    for (let left = readUint16(bytes, columns); left > 0; left--)
+      if (readUint16(bytes, columns + 2 * left) === witness) return false
     return true
   }
 
@@ -180,7 +197,9 @@ export class Purger implements PurgeRules {
       this.#hasPurged = true
       this.#purged.add(this.#tokenHigh, this.#tokenLow)
       this.#highest.push(timestampHigh, timestampLow)
-    } else if (compareInt64(timestampHigh, timestampLow, this.#highest[last] as number, this.#highest[last + 1] as number) > 0) {
+    } else if (
+      compareInt64(timestampHigh, timestampLow, this.#highest[last] as number, this.#highest[last + 1] as number) > 0
+    ) {
       this.#highest[last] = timestampHigh
       this.#highest[last + 1] = timestampLow
     }
@@ -190,12 +209,19 @@ export class Purger implements PurgeRules {
 function outsideOfSSTable(sstable: SSTable): Outside {
   const { minTimestamp, firstToken, lastToken } = sstable.statistics
   const [lowest, first, last] = [BigInt(minTimestamp), BigInt(firstToken), BigInt(lastToken)]
-  const [firstHigh, firstLow, lastHigh, lastLow] = [highOfBigInt(first), lowOfBigInt(first), highOfBigInt(last), lowOfBigInt(last)]
+  const [firstHigh, firstLow, lastHigh, lastLow] = [
+    highOfBigInt(first),
+    lowOfBigInt(first),
+    highOfBigInt(last),
+    lowOfBigInt(last),
+  ]
   return {
     high: highOfBigInt(lowest),
     low: lowOfBigInt(lowest),
     mayHave: (high, low) =>
-      compareInt64(high, low, firstHigh, firstLow) >= 0 && compareInt64(high, low, lastHigh, lastLow) <= 0 && sstable.filter.mayContain(high, low),
+      compareInt64(high, low, firstHigh, firstLow) >= 0 &&
+      compareInt64(high, low, lastHigh, lastLow) <= 0 &&
+      sstable.filter.mayContain(high, low),
   }
 }
 

@@ -8,8 +8,18 @@ import { type Item, StoreRig, itemMutation, strategyOf, tableWith } from "../tes
 const START = 1_735_689_600
 const GRACE = 100
 /** Windows of a minute, timestamps in seconds: tables of different windows are never merged, so that each is outside for the others. */
-const WINDOWS = { compaction_window_unit: "MINUTES", compaction_window_size: "1", timestamp_resolution: "SECONDS", min_threshold: "2" }
-const STRATEGIES = [strategyOf("TimeWindow", WINDOWS), strategyOf("SizeTiered", { min_threshold: "2" }), strategyOf("Leveled"), strategyOf("Unified", { scaling_parameters: "N", min_sstable_size: "0B", base_shard_count: "2" })]
+const WINDOWS = {
+  compaction_window_unit: "MINUTES",
+  compaction_window_size: "1",
+  timestamp_resolution: "SECONDS",
+  min_threshold: "2",
+}
+const STRATEGIES = [
+  strategyOf("TimeWindow", WINDOWS),
+  strategyOf("SizeTiered", { min_threshold: "2" }),
+  strategyOf("Leveled"),
+  strategyOf("Unified", { scaling_parameters: "N", min_sstable_size: "0B", base_shard_count: "2" }),
+]
 
 const second = fc.integer({ min: START - 2 * GRACE, max: START + 20 })
 const clustering = fc.nat(3)
@@ -17,55 +27,87 @@ const column = fc.constantFrom(COLUMN.a, COLUMN.b, COLUMN.c)
 const value = fc.constantFrom("", "x", "y")
 const item: fc.Arbitrary<Item> = fc.oneof(
   fc.record({ kind: fc.constantFrom("value" as const, "marker" as const), clustering, column, value }),
-  fc.record({ kind: fc.constantFrom("expiring" as const, "expiring marker" as const), clustering, column, value, second }),
+  fc.record({
+    kind: fc.constantFrom("expiring" as const, "expiring marker" as const),
+    clustering,
+    column,
+    value,
+    second,
+  }),
   fc.record({ kind: fc.constantFrom("cell" as const, "row" as const, "set" as const), clustering, column, second }),
   fc.record({ kind: fc.constant("range" as const), from: clustering, to: fc.integer({ min: 3, max: 5 }), second }),
   fc.record({ kind: fc.constant("partition" as const), second }),
 )
-const timestamp = fc.oneof(fc.integer({ min: 1, max: 6 }), fc.integer({ min: 61, max: 66 }), fc.integer({ min: 121, max: 124 }))
+const timestamp = fc.oneof(
+  fc.integer({ min: 1, max: 6 }),
+  fc.integer({ min: 61, max: 66 }),
+  fc.integer({ min: 121, max: 124 }),
+)
 const step = fc.oneof(
-  { weight: 6, arbitrary: fc.record({ kind: fc.constant("write" as const), key: fc.constantFrom("a", "b"), timestamp, item }) },
+  {
+    weight: 6,
+    arbitrary: fc.record({ kind: fc.constant("write" as const), key: fc.constantFrom("a", "b"), timestamp, item }),
+  },
   { weight: 2, arbitrary: fc.constant({ kind: "flush" as const }) },
 )
 
-test.each(STRATEGIES)("readers see the same whatever was purged: $class", async (compaction) => {
-  let purged = 0
-  await fc.assert(
-    fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 24 }), fc.integer({ min: 0, max: 40 }), fc.nat(1000), async (steps, wait, seed) => {
-      const rigs = await Promise.all([GRACE, 2 ** 31 - 1].map((gcGraceSeconds) => new StoreRig([tableWith({ gcGraceSeconds, compaction: { ...compaction, enabled: "false" } })], { seed }).open()))
-      const [rig, other] = rigs as [StoreRig, StoreRig]
-      // Everything is written before the first purge: what comes later than gc_grace_seconds is another matter.
-      for (const { write, flush } of steps.map((one) => (one.kind === "write" ? { write: one, flush: false } : { write: null, flush: true }))) {
-        for (const each of rigs) {
-          if (write !== null) each.write(itemMutation(write.key, write.timestamp, write.item))
-          if (flush) await each.flush()
-        }
-      }
-      const seconds = (): number[] => [0, 1, 30, GRACE, 10 * GRACE].map((more) => Math.max(rig.nowSeconds, other.nowSeconds) + more)
-      const check = (): void => {
-        for (const at of seconds()) expect(rig.visible(at)).toEqual(other.visible(at))
-      }
-      check()
-      for (const each of rigs) each.store.setTables([tableWith({ gcGraceSeconds: each === rig ? GRACE : 2 ** 31 - 1, compaction })])
-      for (const each of rigs) await each.quiet()
-      check()
-      for (const each of rigs) {
-        await each.pass(wait)
-        await each.flush()
-        await each.quiet()
-      }
-      check()
-      for (const each of rigs) await each.settle(each.store.compact(1000))
-      check()
-      for (const each of rigs) await each.restart()
-      check()
-      purged += other.raw().length - rig.raw().length
-      expect([...rig.failures, ...other.failures]).toEqual([])
-    }),
-    { numRuns: Number(process.env["PURGE_RUNS"] ?? 6) },
-  )
-  expect(purged).toBeGreaterThan(0)
-}, 600_000)
+test.each(STRATEGIES)(
+  "readers see the same whatever was purged: $class",
+  async (compaction) => {
+    let purged = 0
+    await fc.assert(
+      fc.asyncProperty(
+        fc.array(step, { minLength: 4, maxLength: 24 }),
+        fc.integer({ min: 0, max: 40 }),
+        fc.nat(1000),
+        async (steps, wait, seed) => {
+          const rigs = await Promise.all(
+            [GRACE, 2 ** 31 - 1].map((gcGraceSeconds) =>
+              new StoreRig([tableWith({ gcGraceSeconds, compaction: { ...compaction, enabled: "false" } })], {
+                seed,
+              }).open(),
+            ),
+          )
+          const [rig, other] = rigs as [StoreRig, StoreRig]
+          // Everything is written before the first purge: what comes later than gc_grace_seconds is another matter.
+          for (const { write, flush } of steps.map((one) =>
+            one.kind === "write" ? { write: one, flush: false } : { write: null, flush: true },
+          )) {
+            for (const each of rigs) {
+              if (write !== null) each.write(itemMutation(write.key, write.timestamp, write.item))
+              if (flush) await each.flush()
+            }
+          }
+          const seconds = (): number[] =>
+            [0, 1, 30, GRACE, 10 * GRACE].map((more) => Math.max(rig.nowSeconds, other.nowSeconds) + more)
+          const check = (): void => {
+            for (const at of seconds()) expect(rig.visible(at)).toEqual(other.visible(at))
+          }
+          check()
+          for (const each of rigs)
+            each.store.setTables([tableWith({ gcGraceSeconds: each === rig ? GRACE : 2 ** 31 - 1, compaction })])
+          for (const each of rigs) await each.quiet()
+          check()
+          for (const each of rigs) {
+            await each.pass(wait)
+            await each.flush()
+            await each.quiet()
+          }
+          check()
+          for (const each of rigs) await each.settle(each.store.compact(1000))
+          check()
+          for (const each of rigs) await each.restart()
+          check()
+          purged += other.raw().length - rig.raw().length
+          expect([...rig.failures, ...other.failures]).toEqual([])
+        },
+      ),
+      { numRuns: Number(process.env["PURGE_RUNS"] ?? 6) },
+    )
+    expect(purged).toBeGreaterThan(0)
+  },
+  600_000,
+)
 
 const DEAD: readonly (readonly [string, Item])[] = [
   ["a cell's tombstone", { kind: "cell", clustering: 1, column: COLUMN.a, second: START }],
@@ -77,7 +119,10 @@ const DEAD: readonly (readonly [string, Item])[] = [
   ["an expired marker", { kind: "expiring marker", clustering: 1, column: COLUMN.a, value: "", second: START }],
 ]
 
-async function rigWith(events: ConstructorParameters<typeof StoreRig>[1] = {}, views: Parameters<typeof tableWith>[1] = {}): Promise<StoreRig> {
+async function rigWith(
+  events: ConstructorParameters<typeof StoreRig>[1] = {},
+  views: Parameters<typeof tableWith>[1] = {},
+): Promise<StoreRig> {
   const table = tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { enabled: "false" }) }, views)
   return new StoreRig([table, ...(views.views ?? [])], events).open()
 }
@@ -100,7 +145,10 @@ describe.each(DEAD)("%s", (_, dead) => {
   })
 
   test("stays while something that it shadows may be in another table, or in memory", async () => {
-    const shadowed = dead.kind === "set" || dead.kind === "expiring marker" ? { ...dead, second: START - 1 } : ({ kind: "value", clustering: 1, column: COLUMN.a, value: "old" } as const)
+    const shadowed =
+      dead.kind === "set" || dead.kind === "expiring marker"
+        ? { ...dead, second: START - 1 }
+        : ({ kind: "value", clustering: 1, column: COLUMN.a, value: "old" } as const)
     const rig = await rigWith()
     await rig.pass(2 * GRACE)
     rig.write(itemMutation("k", 5, dead))
@@ -114,7 +162,10 @@ describe.each(DEAD)("%s", (_, dead) => {
     expect(await compacted(rig)).toEqual([])
   })
 
-  test.each([["the partition has something newer in memory", "k", 6], ["another partition has something older in memory", "other", 1]])("goes although %s", async (_name, key, timestamp) => {
+  test.each([
+    ["the partition has something newer in memory", "k", 6],
+    ["another partition has something older in memory", "other", 1],
+  ])("goes although %s", async (_name, key, timestamp) => {
     const rig = await rigWith()
     await rig.pass(2 * GRACE)
     rig.write(itemMutation("k", 5, dead))
@@ -126,10 +177,14 @@ describe.each(DEAD)("%s", (_, dead) => {
 })
 
 test("only_purge_repaired_tombstones: what died before the last repair is purged, and nothing else", async () => {
-  const table = tableWith({ gcGraceSeconds: 0, compaction: strategyOf("SizeTiered", { only_purge_repaired_tombstones: "true" }) })
+  const table = tableWith({
+    gcGraceSeconds: 0,
+    compaction: strategyOf("SizeTiered", { only_purge_repaired_tombstones: "true" }),
+  })
   let repairedBefore = 0
   const rig = await new StoreRig([table], { events: { repairedBefore: () => repairedBefore } }).open()
-  for (const second of [100, 200]) rig.write(itemMutation(`k${second}`, 5, { kind: "cell", clustering: 1, column: COLUMN.a, second }))
+  for (const second of [100, 200])
+    rig.write(itemMutation(`k${second}`, 5, { kind: "cell", clustering: 1, column: COLUMN.a, second }))
   await rig.flush()
   const left: number[] = []
   for (repairedBefore of [0, 100, 101, 201]) left.push((await compacted(rig)).length)
@@ -137,11 +192,22 @@ test("only_purge_repaired_tombstones: what died before the last repair is purged
 })
 
 test("tables of nothing but expired data are dropped without being read, in time windows", async () => {
-  const table = tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("TimeWindow", { ...WINDOWS, expired_sstable_check_frequency_seconds: "60" }) })
+  const table = tableWith({
+    gcGraceSeconds: GRACE,
+    compaction: strategyOf("TimeWindow", { ...WINDOWS, expired_sstable_check_frequency_seconds: "60" }),
+  })
   const reasons: string[] = []
   const rig = await new StoreRig([table], { events: { compacted: ({ reason }) => reasons.push(reason) } }).open()
   for (const timestamp of [10, 70]) {
-    rig.write(itemMutation("k", timestamp, { kind: "expiring", clustering: 1, column: COLUMN.a, value: "x", second: START + timestamp }))
+    rig.write(
+      itemMutation("k", timestamp, {
+        kind: "expiring",
+        clustering: 1,
+        column: COLUMN.a,
+        value: "x",
+        second: START + timestamp,
+      }),
+    )
     await rig.flush()
   }
   rig.write(itemMutation("k", 130, { kind: "value", clustering: 2, column: COLUMN.a, value: "lasting" }))

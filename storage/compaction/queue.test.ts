@@ -16,7 +16,14 @@ const ROWS = 60
 const MOVES = 50
 const GRACE = 300
 const plain = makeView({ keys: ["a"], select: ["b"] })
-const view = resolveTable({ ...plain.descriptor, options: { ...plain.descriptor.options, gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { min_threshold: "4", tombstone_compaction_interval: "1" }) } })
+const view = resolveTable({
+  ...plain.descriptor,
+  options: {
+    ...plain.descriptor.options,
+    gcGraceSeconds: GRACE,
+    compaction: strategyOf("SizeTiered", { min_threshold: "4", tombstone_compaction_interval: "1" }),
+  },
+})
 
 class Counter implements RowSink {
   rows = 0
@@ -34,7 +41,17 @@ class Counter implements RowSink {
 function scan(rig: StoreRig, limit: number): Counter {
   const counter = new Counter()
   void rig.store.read(
-    { table: view, nowSeconds: rig.nowSeconds, slices: null, reversed: false, limit, perPartitionLimit: NO_LIMIT, after: null, target: { kind: "range", range: FULL_RANGE } }, counter,
+    {
+      table: view,
+      nowSeconds: rig.nowSeconds,
+      slices: null,
+      reversed: false,
+      limit,
+      perPartitionLimit: NO_LIMIT,
+      after: null,
+      target: { kind: "range", range: FULL_RANGE },
+    },
+    counter,
   )
   return counter
 }
@@ -44,9 +61,20 @@ function entry(number: number, move: number, keyMove: number): Buffer {
   const p = Buffer.from(`row ${number}`)
   const q = Buffer.from("q")
   const stamp = { timestampHigh: 0, timestampLow: move + 1, ttlSeconds: 0, expiresAt: 0 }
-  const cell = (column: number, value: string): Row["cells"][number] => ({ column, path: null, kind: CELL_KIND.plain, ...stamp, value: Buffer.from(value) })
+  const cell = (column: number, value: string): Row["cells"][number] => ({
+    column,
+    path: null,
+    kind: CELL_KIND.plain,
+    ...stamp,
+    value: Buffer.from(value),
+  })
   const row: Row = {
-    isStatic: false, clustering: encodeClustering([q]), marker: stamp, deletion: null, complexDeletions: [], cells: [cell(BASE_ID.a, `place ${number} ${move}`), cell(BASE_ID.b, "text")],
+    isStatic: false,
+    clustering: encodeClustering([q]),
+    marker: stamp,
+    deletion: null,
+    complexDeletions: [],
+    cells: [cell(BASE_ID.a, `place ${number} ${move}`), cell(BASE_ID.b, "text")],
   }
   const key = Buffer.from(`place ${number} ${keyMove}`)
   const writer = new MutationWriter()

@@ -27,7 +27,10 @@ export function sizeTiers(tables: readonly CompactionTable[], options: SizeTiere
 
 /** The tier of the smallest tables that has enough of them: it costs least and removes as many tables as any. */
 export function chooseSizeTiered(tables: readonly CompactionTable[], options: SizeTieredOptions): Choice | null {
-  for (const tier of sizeTiers(tables.filter(({ busy }) => !busy), options)) {
+  for (const tier of sizeTiers(
+    tables.filter(({ busy }) => !busy),
+    options,
+  )) {
     if (tier.length >= options.minThreshold) return merge("size tier", tier.slice(0, options.maxThreshold))
   }
   return null

@@ -13,12 +13,24 @@ import { chooseSizeTiered } from "./size-tiered.ts"
 import { chooseTimeWindow, windowsOf } from "./time-window.ts"
 import { chooseUnified, densityOf, shardBoundaries, shardsOf } from "./unified.ts"
 
-export function chooseCompaction(tables: readonly CompactionTable[], options: CompactionOptions, context: ChoiceContext): Choice | null {
+export function chooseCompaction(
+  tables: readonly CompactionTable[],
+  options: CompactionOptions,
+  context: ChoiceContext,
+): Choice | null {
   if (!options.enabled) return null
-  return (context.checkExpired ? chooseExpired(tables, options, context) : null) ?? chooseByStrategy(tables, options, context) ?? chooseTombstones(tables, options, context)
+  return (
+    (context.checkExpired ? chooseExpired(tables, options, context) : null) ??
+    chooseByStrategy(tables, options, context) ??
+    chooseTombstones(tables, options, context)
+  )
 }
 
-function chooseByStrategy(tables: readonly CompactionTable[], options: CompactionOptions, context: ChoiceContext): Choice | null {
+function chooseByStrategy(
+  tables: readonly CompactionTable[],
+  options: CompactionOptions,
+  context: ChoiceContext,
+): Choice | null {
   switch (options.strategy) {
     case "SizeTieredCompactionStrategy":
       return chooseSizeTiered(tables, options.tiers)
@@ -50,23 +62,40 @@ export function chooseMajor(tables: readonly CompactionTable[], options: Compact
   }
 }
 
-function chooseExpired(tables: readonly CompactionTable[], options: CompactionOptions, context: ChoiceContext): Choice | null {
+function chooseExpired(
+  tables: readonly CompactionTable[],
+  options: CompactionOptions,
+  context: ChoiceContext,
+): Choice | null {
   // Entries of a view have cells that never expire.
   if (context.masksBefore !== null || options.onlyPurgeRepairedTombstones) return null
-  const isExpired = ({ lasting, maxLocalDeletionTime }: CompactionTable): boolean => lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore
-  const isUnsafe = (options.strategy === "TimeWindowCompactionStrategy" && options.windows.unsafeExpiration) || (options.strategy === "UnifiedCompactionStrategy" && options.unified.unsafeExpiration)
+  const isExpired = ({ lasting, maxLocalDeletionTime }: CompactionTable): boolean =>
+    lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore
+  const isUnsafe =
+    (options.strategy === "TimeWindowCompactionStrategy" && options.windows.unsafeExpiration) ||
+    (options.strategy === "UnifiedCompactionStrategy" && options.unified.unsafeExpiration)
   const others = tables.filter((table) => !isExpired(table))
-  const expired = tables.filter((table) => !table.busy && isExpired(table) && (isUnsafe || shadowsNothing(table, others, context)))
+  const expired = tables.filter(
+    (table) => !table.busy && isExpired(table) && (isUnsafe || shadowsNothing(table, others, context)),
+  )
   return expired.length === 0 ? null : { ...merge("expired", expired), kind: "drop" }
 }
 
 /** Nothing outside is as old as the newest thing in the table, so that nothing comes back when it goes. */
-function shadowsNothing(table: CompactionTable, others: readonly CompactionTable[], { memtableMinTimestamp }: ChoiceContext): boolean {
+function shadowsNothing(
+  table: CompactionTable,
+  others: readonly CompactionTable[],
+  { memtableMinTimestamp }: ChoiceContext,
+): boolean {
   if (memtableMinTimestamp !== null && memtableMinTimestamp <= table.maxTimestamp) return false
   return others.every((other) => other === table || other.minTimestamp > table.maxTimestamp || !overlap(table, other))
 }
 
-function chooseTombstones(tables: readonly CompactionTable[], options: CompactionOptions, context: ChoiceContext): Choice | null {
+function chooseTombstones(
+  tables: readonly CompactionTable[],
+  options: CompactionOptions,
+  context: ChoiceContext,
+): Choice | null {
   if (options.onlyPurgeRepairedTombstones) return null
   let best: { readonly table: CompactionTable; readonly ratio: number } | null = null
   for (const table of tables) {

@@ -10,10 +10,31 @@ export function optionsOf(strategy: string, texts: Readonly<Record<string, strin
 
 export function tableOf(number: number, more: Partial<CompactionTable> = {}): CompactionTable {
   return {
-    number, bytes: MIB, level: 0, busy: false, partitions: 1000, minTimestamp: BigInt(number) * 1000n, maxTimestamp: BigInt(number) * 1000n + 999n,
-    firstToken: -(2n ** 63n) + 1n, lastToken: 2n ** 63n - 1n, tombstones: 0, expiringCells: 0, lasting: 1000, minLocalDeletionTime: null, maxLocalDeletionTime: null,
-    arrivedBy: 0, createdAt: 0, ...more,
+    number,
+    bytes: MIB,
+    level: 0,
+    busy: false,
+    partitions: 1000,
+    minTimestamp: BigInt(number) * 1000n,
+    maxTimestamp: BigInt(number) * 1000n + 999n,
+    firstToken: -(2n ** 63n) + 1n,
+    lastToken: 2n ** 63n - 1n,
+    tombstones: 0,
+    expiringCells: 0,
+    lasting: 1000,
+    minLocalDeletionTime: null,
+    maxLocalDeletionTime: null,
+    arrivedBy: 0,
+    createdAt: 0,
+    ...more,
   }
 }
 
-export const CONTEXT: ChoiceContext = { nowSeconds: 1_000_000, gcBefore: 900_000, masksBefore: null, memtableMinTimestamp: null, flushBytes: MIB, checkExpired: true }
+export const CONTEXT: ChoiceContext = {
+  nowSeconds: 1_000_000,
+  gcBefore: 900_000,
+  masksBefore: null,
+  memtableMinTimestamp: null,
+  flushBytes: MIB,
+  checkExpired: true,
+}

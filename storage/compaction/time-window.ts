@@ -25,7 +25,11 @@ export function windowsOf(tables: readonly CompactionTable[], options: TimeWindo
   return [...windows].toSorted(([a], [b]) => compareBigInt(b, a)).map(([, members]) => members)
 }
 
-export function chooseTimeWindow(tables: readonly CompactionTable[], options: TimeWindowOptions, tiers: SizeTieredOptions): Choice | null {
+export function chooseTimeWindow(
+  tables: readonly CompactionTable[],
+  options: TimeWindowOptions,
+  tiers: SizeTieredOptions,
+): Choice | null {
   for (const [index, window] of windowsOf(tables, options).entries()) {
     const free = window.filter(({ busy }) => !busy)
     const choice = index === 0 ? chooseSizeTiered(free, tiers) : wholeWindow(free, tiers)
@@ -36,5 +40,8 @@ export function chooseTimeWindow(tables: readonly CompactionTable[], options: Ti
 
 function wholeWindow(window: readonly CompactionTable[], tiers: SizeTieredOptions): Choice | null {
   if (window.length < 2) return null
-  return merge("old window", window.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number).slice(0, tiers.maxThreshold))
+  return merge(
+    "old window",
+    window.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number).slice(0, tiers.maxThreshold),
+  )
 }

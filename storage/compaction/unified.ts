@@ -21,7 +21,10 @@ const MAX_SHARDS = 1 << 16
 
 /** Bytes per full ring of tokens. */
 export function densityOf(tables: readonly CompactionTable[]): number {
-  const first = tables.reduce((least, { firstToken }) => (firstToken < least ? firstToken : least), (tables[0] as CompactionTable).firstToken)
+  const first = tables.reduce(
+    (least, { firstToken }) => (firstToken < least ? firstToken : least),
+    (tables[0] as CompactionTable).firstToken,
+  )
   const last = tables.reduce((most, { lastToken }) => (lastToken > most ? lastToken : most), first)
   const covered = Number(last - first) / RING
   return totalBytes(tables) / (covered < LEAST_COVERED ? 1 : covered)
@@ -93,7 +96,11 @@ interface Group {
   readonly level: number
 }
 
-export function chooseUnified(tables: readonly CompactionTable[], options: UnifiedOptions, flushBytes: number): Choice | null {
+export function chooseUnified(
+  tables: readonly CompactionTable[],
+  options: UnifiedOptions,
+  flushBytes: number,
+): Choice | null {
   const levels = new Map<number, CompactionTable[]>()
   for (const table of tables) {
     if (table.busy) continue
@@ -106,23 +113,32 @@ export function chooseUnified(tables: readonly CompactionTable[], options: Unifi
   }
   if (best === null) return null
   const chosen = limited(best, options)
-  return merge(`unified level ${best.level}`, chosen, { boundaries: shardBoundaries(shardsOf(densityOf(chosen), options)) })
+  return merge(`unified level ${best.level}`, chosen, {
+    boundaries: shardBoundaries(shardsOf(densityOf(chosen), options)),
+  })
 }
 
 function groupsOf(members: readonly CompactionTable[], level: number, options: UnifiedOptions): Group[] {
   const least = threshold(scalingOfLevel(level, options))
   const sets = overlapSets(members)
-  return sets.filter((set) => set.length >= least).map((set) => ({ depth: set.length, level, tables: included(set, sets, options) }))
+  return sets
+    .filter((set) => set.length >= least)
+    .map((set) => ({ depth: set.length, level, tables: included(set, sets, options) }))
 }
 
 /** The set with those that share tables with it: NONE, SINGLE (directly), TRANSITIVE (and so on). */
-function included(set: readonly CompactionTable[], sets: readonly CompactionTable[][], options: UnifiedOptions): CompactionTable[] {
+function included(
+  set: readonly CompactionTable[],
+  sets: readonly CompactionTable[][],
+  options: UnifiedOptions,
+): CompactionTable[] {
   const taken = new Set(set)
   if (options.overlapInclusion === "NONE") return [...taken]
   for (;;) {
     const before = taken.size
     const base = [...taken]
-    for (const other of sets) if (other.some((table) => base.includes(table))) for (const table of other) taken.add(table)
+    for (const other of sets)
+      if (other.some((table) => base.includes(table))) for (const table of other) taken.add(table)
     if (taken.size === before || options.overlapInclusion === "SINGLE") return [...taken]
   }
 }

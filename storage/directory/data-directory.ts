@@ -44,7 +44,12 @@ export class DataDirectory {
     const directory = new DataDirectory(disk, path, takeLock(disk, path))
     try {
       if (disk.exists(directory.identityPath)) checkIdentity(directory, hostId, clusterName)
-      else await writeWhole(disk, directory.identityPath, Buffer.from(identityText({ format: DIRECTORY_FORMAT, hostId, clusterName })))
+      else
+        await writeWhole(
+          disk,
+          directory.identityPath,
+          Buffer.from(identityText({ format: DIRECTORY_FORMAT, hostId, clusterName })),
+        )
       disk.makeDirectory(directory.commitLogPath)
       disk.makeDirectory(directory.tablesPath)
       await syncDirectory(disk, path)
@@ -80,7 +85,8 @@ function takeLock(disk: Disk, path: string): DiskLock {
   try {
     return disk.lock(`${path}/lock`)
   } catch (error) {
-    if (error instanceof DiskError && error.code === "EBUSY") throw new DataDirectoryError("in_use", `the data directory ${path} is in use: ${error.message}`)
+    if (error instanceof DiskError && error.code === "EBUSY")
+      throw new DataDirectoryError("in_use", `the data directory ${path} is in use: ${error.message}`)
     throw error
   }
 }
@@ -92,13 +98,22 @@ function identityText(identity: Identity): string {
 function checkIdentity({ disk, identityPath, path }: DataDirectory, hostId: string, clusterName: string): void {
   const identity = readIdentity(disk, identityPath)
   if (identity.format > DIRECTORY_FORMAT) {
-    throw new DataDirectoryError("newer_format", `the data directory ${path} has format ${identity.format}; this version reads up to ${DIRECTORY_FORMAT}`)
+    throw new DataDirectoryError(
+      "newer_format",
+      `the data directory ${path} has format ${identity.format}; this version reads up to ${DIRECTORY_FORMAT}`,
+    )
   }
   if (identity.clusterName !== clusterName) {
-    throw new DataDirectoryError("other_cluster", `the data directory ${path} belongs to the cluster "${identity.clusterName}", not "${clusterName}"`)
+    throw new DataDirectoryError(
+      "other_cluster",
+      `the data directory ${path} belongs to the cluster "${identity.clusterName}", not "${clusterName}"`,
+    )
   }
   if (identity.hostId !== hostId) {
-    throw new DataDirectoryError("other_host", `the data directory ${path} belongs to the node ${identity.hostId}, not ${hostId}`)
+    throw new DataDirectoryError(
+      "other_host",
+      `the data directory ${path} belongs to the node ${identity.hostId}, not ${hostId}`,
+    )
   }
 }
 
@@ -106,9 +121,16 @@ function checkIdentity({ disk, identityPath, path }: DataDirectory, hostId: stri
 export function readIdentity(disk: Disk, path: string): Identity {
   try {
     const value: unknown = JSON.parse(readWhole(disk, path).toString())
-    if (typeof value === "object" && value !== null && "format" in value && "hostId" in value && "clusterName" in value) {
+    if (
+      typeof value === "object" &&
+      value !== null &&
+      "format" in value &&
+      "hostId" in value &&
+      "clusterName" in value
+    ) {
       const { format, hostId, clusterName } = value
-      if (typeof format === "number" && typeof hostId === "string" && typeof clusterName === "string") return { format, hostId, clusterName }
+      if (typeof format === "number" && typeof hostId === "string" && typeof clusterName === "string")
+        return { format, hostId, clusterName }
     }
   } catch (error) {
     if (!(error instanceof SyntaxError)) throw error
@@ -130,7 +152,8 @@ export function readWhole(disk: Disk, path: string): Buffer {
 export async function makeDirectoryDurably(disk: Disk, path: string): Promise<void> {
   // The last one always: whoever made it may have died before its name was safe.
   const parents = [parentOf(path)]
-  for (let parent = parentOf(path); !disk.exists(parent) && parent !== parentOf(parent); parent = parentOf(parent)) parents.push(parentOf(parent))
+  for (let parent = parentOf(path); !disk.exists(parent) && parent !== parentOf(parent); parent = parentOf(parent))
+    parents.push(parentOf(parent))
   disk.makeDirectory(path)
   for (const parent of parents.toReversed()) await syncDirectory(disk, parent)
 }

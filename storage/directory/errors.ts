@@ -64,7 +64,10 @@ export class DiskFullError extends WriteRefusedError {
   override readonly name = "DiskFullError"
   readonly path: string
   constructor(cause: DiskError) {
-    super(`${cause.code === "EMFILE" || cause.code === "ENFILE" ? "too many open files" : "no space left on the disk"}: ${cause.message}`, { cause })
+    super(
+      `${cause.code === "EMFILE" || cause.code === "ENFILE" ? "too many open files" : "no space left on the disk"}: ${cause.message}`,
+      { cause },
+    )
     this.path = cause.path
   }
 }

@@ -28,7 +28,17 @@ async function opened(machine: Machine): Promise<Manifest> {
   return Manifest.open(disk, PATH)
 }
 
-const CHANGES = [flushes(0, 140), flushes(5, 6), drop(0), drop(139), flushes(20, 139), flushes(140, 160), drop(7), flushes(8, 9), drop(150)]
+const CHANGES = [
+  flushes(0, 140),
+  flushes(5, 6),
+  drop(0),
+  drop(139),
+  flushes(20, 139),
+  flushes(140, 160),
+  drop(7),
+  flushes(8, 9),
+  drop(150),
+]
 
 test("a change to one of thousands of tables writes little, and a lost base is noticed", async () => {
   const machine = new Machine()
@@ -40,25 +50,34 @@ test("a change to one of thousands of tables writes little, and a lost base is n
   expect(() => Manifest.open(machine.disk, PATH)).toThrow("manifest-base")
 })
 
-test.each(["write", "sync", "rename", "syncDirectory"] as const)("a refused %s and a loss of power leave the state before or after", async (kind) => {
-  for (const [refused] of CHANGES.entries()) {
-    for (const more of [0, 1]) {
-      const machine = new Machine(refused + 1)
-      const manifest = await opened(machine)
-      let state = EMPTY_MANIFEST
-      let perhaps = state
-      for (const [index, change] of CHANGES.slice(0, refused + 1 + more).entries()) {
-        if (index === refused) machine.disk.failNext(kind, "EIO")
-        perhaps = change(state)
-        const isMade = await machine.settle(manifest.commit(change)).then(() => true, () => false)
-        expect(isMade).toBe(index !== refused)
-        if (isMade) state = perhaps
+test.each(["write", "sync", "rename", "syncDirectory"] as const)(
+  "a refused %s and a loss of power leave the state before or after",
+  async (kind) => {
+    for (const [refused] of CHANGES.entries()) {
+      for (const more of [0, 1]) {
+        const machine = new Machine(refused + 1)
+        const manifest = await opened(machine)
+        let state = EMPTY_MANIFEST
+        let perhaps = state
+        for (const [index, change] of CHANGES.slice(0, refused + 1 + more).entries()) {
+          if (index === refused) machine.disk.failNext(kind, "EIO")
+          perhaps = change(state)
+          const isMade = await machine.settle(manifest.commit(change)).then(
+            () => true,
+            () => false,
+          )
+          expect(isMade).toBe(index !== refused)
+          if (isMade) state = perhaps
+        }
+        machine.losePower()
+        const again = await opened(machine)
+        expect(
+          [state, perhaps].some((each) => encode(each).equals(encode(again.state))),
+          `change ${refused}`,
+        ).toBe(true)
+        await machine.settle(again.commit(flushes(30, 31)))
+        expect(encode(Manifest.open(machine.disk, PATH).state).equals(encode(again.state))).toBe(true)
       }
-      machine.losePower()
-      const again = await opened(machine)
-      expect([state, perhaps].some((each) => encode(each).equals(encode(again.state))), `change ${refused}`).toBe(true)
-      await machine.settle(again.commit(flushes(30, 31)))
-      expect(encode(Manifest.open(machine.disk, PATH).state).equals(encode(again.state))).toBe(true)
     }
-  }
-})
+  },
+)

@@ -88,7 +88,10 @@ export class Manifest {
     this.#path = path
     this.#base = base === undefined ? [] : decode(readWhole(disk, this.#basePath), this.#basePath).tables
     const replaced = new Set([...state.tables.map(({ id }) => id), ...(base?.gone ?? [])])
-    this.#state = { ...state, tables: [...this.#base.filter(({ id }) => !replaced.has(id)), ...state.tables].toSorted((a, b) => a.id - b.id) }
+    this.#state = {
+      ...state,
+      tables: [...this.#base.filter(({ id }) => !replaced.has(id)), ...state.tables].toSorted((a, b) => a.id - b.id),
+    }
     this.#listed = state.tables.length
   }
 
@@ -138,7 +141,10 @@ export class Manifest {
 
   /** Whether a start after a crash may look for the SSTable. REQUIRES: no change that is on its way brings it in. */
   mayName(table: TableId, number: number): boolean {
-    return this.#perhaps.has(nameOf(table, number)) || this.#state.tables.some(({ id, sstables }) => id === table && sstables.some((place) => place.number === number))
+    return (
+      this.#perhaps.has(nameOf(table, number)) ||
+      this.#state.tables.some(({ id, sstables }) => id === table && sstables.some((place) => place.number === number))
+    )
   }
 
   /** Resolves when every change asked for so far is made or has failed. */
@@ -169,7 +175,11 @@ function namesIn({ tables }: ManifestState): string[] {
 }
 
 /** The state with one table's entry changed, or added. REQUIRES: the log is durable up to its `replayFrom`. */
-export function withTable(state: ManifestState, id: TableId, change: (table: ManifestTable) => ManifestTable): ManifestState {
+export function withTable(
+  state: ManifestState,
+  id: TableId,
+  change: (table: ManifestTable) => ManifestTable,
+): ManifestState {
   const at = state.tables.findLastIndex((other) => other.id < id) + 1
   const old = state.tables[at]?.id === id ? state.tables[at] : undefined
   const table = change(old ?? { id, replayFrom: { segment: 0, offset: 0 }, sstables: [], purgedUpTo: null, late: [] })
@@ -190,7 +200,8 @@ export function encode(state: StoredState): Buffer {
 }
 
 export function decode(bytes: Buffer, path: string): StoredState {
-  if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC) throw new CorruptFileError(path, 0, "expected a manifest")
+  if (bytes.length < HEADER_BYTES || bytes.readUInt32BE(0) !== MAGIC)
+    throw new CorruptFileError(path, 0, "expected a manifest")
   const version = bytes.readUInt32BE(4)
   if (version < VERSION || version > VERSION_WITH_BASE) {
     const message = `${path} has version ${version}; this version reads ${VERSION} and ${VERSION_WITH_BASE}`
@@ -198,6 +209,7 @@ export function decode(bytes: Buffer, path: string): StoredState {
   }
   const length = bytes.readUInt32BE(8)
   const text = bytes.subarray(HEADER_BYTES, HEADER_BYTES + length)
-  if (text.length !== length || crc32(text) !== bytes.readUInt32BE(12)) throw new CorruptFileError(path, HEADER_BYTES, `expected ${length} bytes with another CRC`)
+  if (text.length !== length || crc32(text) !== bytes.readUInt32BE(12))
+    throw new CorruptFileError(path, HEADER_BYTES, `expected ${length} bytes with another CRC`)
   return JSON.parse(text.toString()) as StoredState
 }

@@ -17,7 +17,10 @@ const OTHER = testTable({ id: 1001 })
 
 async function settle<T>(simulation: Simulation, promise: Promise<T>): Promise<T | "dead"> {
   let outcome: { readonly value: T } | { readonly error: unknown } | null = null
-  promise.then((value) => (outcome = { value }), (error: unknown) => (outcome = { error }))
+  promise.then(
+    (value) => (outcome = { value }),
+    (error: unknown) => (outcome = { error }),
+  )
   await simulation.run(() => outcome !== null || !simulation.isRunning(1), { maxMs: 100_000 })
   if (!simulation.isRunning(1) || outcome === null) return "dead"
   if ("error" in outcome) throw (outcome as { error: unknown }).error
@@ -25,7 +28,16 @@ async function settle<T>(simulation: Simulation, promise: Promise<T>): Promise<T
 }
 
 function open({ disk, clock, jobs }: SimulatedProcess, tables = [TABLE, OTHER]): Promise<Store> {
-  return openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { tables, nextTableId: 2000 }, events: { obligation: () => undefined } })
+  return openStore({
+    disk,
+    clock,
+    jobs,
+    directory: "data",
+    hostId: "h",
+    clusterName: "c",
+    options: { tables, nextTableId: 2000 },
+    events: { obligation: () => undefined },
+  })
 }
 
 function simulate(seed = 1): Simulation {
@@ -39,7 +51,8 @@ function contents(store: Store, table = TABLE): string {
 }
 
 function putAll(store: Store, timestamp: number): void {
-  for (let count = 0; count < 6; count++) void store.apply(simplePut(`k${count % 3}`, count, timestamp, `v${timestamp}`), "client", null)
+  for (let count = 0; count < 6; count++)
+    void store.apply(simplePut(`k${count % 3}`, count, timestamp, `v${timestamp}`), "client", null)
   store.writeOut()
 }
 
@@ -48,7 +61,11 @@ function deleteSome(store: Store, timestamp: number): void {
   const range = { ...slice(2, 4), deletion: deletionAt(timestamp) }
   void store.apply(mutationOf({ key: "k1", table: TABLE, tombstones: [range] }), "client", null)
   void store.apply(mutationOf({ key: "k2", table: TABLE, deletion: timestamp }), "client", null)
-  void store.apply(mutationOf({ key: "k0", table: TABLE, rows: [{ clustering: 0, timestamp, deletion: timestamp }] }), "client", null)
+  void store.apply(
+    mutationOf({ key: "k0", table: TABLE, rows: [{ clustering: 0, timestamp, deletion: timestamp }] }),
+    "client",
+    null,
+  )
   store.writeOut()
 }
 
@@ -61,11 +78,13 @@ interface Told {
   readonly clearing: Set<string>
 }
 
-const take = (name: string): Step => async (store, told) => {
-  told.held.set(name, contents(store))
-  await store.operations.snapshot(name, [{ id: 1000, createStatement: "CREATE TABLE t" }], { isFlushed: true })
-  told.taken.add(name)
-}
+const take =
+  (name: string): Step =>
+  async (store, told) => {
+    told.held.set(name, contents(store))
+    await store.operations.snapshot(name, [{ id: 1000, createStatement: "CREATE TABLE t" }], { isFlushed: true })
+    told.taken.add(name)
+  }
 
 const SCRIPT: readonly Step[] = [
   async (store) => putAll(store, 1),
@@ -102,7 +121,8 @@ async function restored(simulation: Simulation, name: string): Promise<string> {
   const info = store.operations.listSnapshots().find((each) => each.name === name)
   if (info === undefined) throw new Error(`no snapshot ${name}`)
   await settle(simulation, store.truncate(1000))
-  for (const { mutation } of mutationsOf(process.disk, `data/snapshots/${name}/1000`, info, TABLE, 1 << 20)) void store.apply(mutation, "stream", null)
+  for (const { mutation } of mutationsOf(process.disk, `data/snapshots/${name}/1000`, info, TABLE, 1 << 20))
+    void store.apply(mutation, "stream", null)
   const found = contents(store)
   simulation.kill(1)
   return found
@@ -118,44 +138,66 @@ test("a snapshot brings back rows and deletions as they were, and true sizes tel
   if (info === undefined) throw new Error("no snapshot")
   expect(store.operations.trueSize(info)).toBe(info.sstables.reduce((sum, { bytes }) => sum + bytes, 0))
   await settle(simulation, store.operations.snapshot("now", [{ id: 1000, createStatement: null }], { isFlushed: true }))
-  expect(store.operations.listSnapshots().filter(({ name }) => name === "now").map((each) => store.operations.trueSize(each))).toEqual([0])
+  expect(
+    store.operations
+      .listSnapshots()
+      .filter(({ name }) => name === "now")
+      .map((each) => store.operations.trueSize(each)),
+  ).toEqual([0])
 })
 
-test.each(["kill", "powerLoss"] as const)("a crash by %s at every disk operation leaves whole snapshots or none", async (kind) => {
-  const whole = simulate()
-  await play(whole, nothingTold())
-  const operations = whole.disk(1).operationCount
-  expect(operations).toBeGreaterThan(100)
-  for (let operation = kind === "kill" ? 1 : 2; operation <= operations; operation += 3) {
-    const simulation = simulate(operation)
-    const told = nothingTold()
-    simulation.disk(1).crashAt(operation)
-    await play(simulation, told).catch((error: unknown) => {
-      if (simulation.isRunning(1)) throw error
-    })
-    if (kind === "kill") simulation.kill(1)
-    else simulation.powerLoss(1)
-    const store = (await settle(simulation, open(simulation.start(1)))) as Store
-    const listed = store.operations.listSnapshots().map(({ name }) => name)
-    simulation.kill(1)
-    for (const name of NAMES) {
-      if (told.taken.has(name) && !told.clearing.has(name)) expect(listed, `${kind} at ${operation}`).toContain(name)
-      if (listed.includes(name)) expect(await restored(simulation, name), `${kind} at ${operation}: ${name}`).toBe(told.held.get(name))
+test.each(["kill", "powerLoss"] as const)(
+  "a crash by %s at every disk operation leaves whole snapshots or none",
+  async (kind) => {
+    const whole = simulate()
+    await play(whole, nothingTold())
+    const operations = whole.disk(1).operationCount
+    expect(operations).toBeGreaterThan(100)
+    for (let operation = kind === "kill" ? 1 : 2; operation <= operations; operation += 3) {
+      const simulation = simulate(operation)
+      const told = nothingTold()
+      simulation.disk(1).crashAt(operation)
+      await play(simulation, told).catch((error: unknown) => {
+        if (simulation.isRunning(1)) throw error
+      })
+      if (kind === "kill") simulation.kill(1)
+      else simulation.powerLoss(1)
+      const store = (await settle(simulation, open(simulation.start(1)))) as Store
+      const listed = store.operations.listSnapshots().map(({ name }) => name)
+      simulation.kill(1)
+      for (const name of NAMES) {
+        if (told.taken.has(name) && !told.clearing.has(name)) expect(listed, `${kind} at ${operation}`).toContain(name)
+        if (listed.includes(name))
+          expect(await restored(simulation, name), `${kind} at ${operation}: ${name}`).toBe(told.held.get(name))
+      }
     }
-  }
-})
+  },
+)
 
 test("what makes no sense is refused and changes nothing", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   putAll(store, 1)
   const table = { id: 1000, createStatement: null }
-  for (const name of ["", "..", "a/b", "a\\b"]) await expect(settle(simulation, store.operations.snapshot(name, [table], { isFlushed: true }))).rejects.toThrow(SnapshotError)
+  for (const name of ["", "..", "a/b", "a\\b"])
+    await expect(settle(simulation, store.operations.snapshot(name, [table], { isFlushed: true }))).rejects.toThrow(
+      SnapshotError,
+    )
   await settle(simulation, store.operations.snapshot("s", [table], { isFlushed: true }))
-  await expect(settle(simulation, store.operations.snapshot("s", [table], { isFlushed: true }))).rejects.toThrow("Snapshot s already exists.")
-  await expect(settle(simulation, store.operations.importSnapshot("nope", 1000, 1000, () => undefined))).rejects.toThrow("Snapshot [nope] does not exist")
+  await expect(settle(simulation, store.operations.snapshot("s", [table], { isFlushed: true }))).rejects.toThrow(
+    "Snapshot s already exists.",
+  )
+  await expect(
+    settle(
+      simulation,
+      store.operations.importSnapshot("nope", 1000, 1000, () => undefined),
+    ),
+  ).rejects.toThrow("Snapshot [nope] does not exist")
   const before = contents(store, OTHER)
-  await settle(simulation, store.operations.importSnapshot("s", 1000, 1001, (mutation) => store.apply(mutation, "stream", null)))
+  await settle(
+    simulation,
+    store.operations.importSnapshot("s", 1000, 1001, (mutation) => store.apply(mutation, "stream", null)),
+  )
   expect(contents(store, OTHER)).not.toBe(before)
   expect(contents(store, OTHER)).toBe(contents(store))
 })
@@ -164,14 +206,24 @@ test("dropped columns of one table are no columns of another", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   const row = (clustering: number, cells: readonly number[]): Buffer =>
-    mutationOf({ key: "k", rows: [{ clustering, timestamp: 1, cells: cells.map((column) => ({ column, value: "v" })) }] })
+    mutationOf({
+      key: "k",
+      rows: [{ clustering, timestamp: 1, cells: cells.map((column) => ({ column, value: "v" })) }],
+    })
   for (const mutation of [row(1, [COLUMN.a]), row(2, [COLUMN.a, COLUMN.b])]) void store.apply(mutation, "client", null)
   const { columns } = TABLE.descriptor
   const a = columns.find(({ id }) => id === COLUMN.a)!
-  const without = { ...TABLE.descriptor, columns: columns.filter((column) => column !== a), droppedColumns: [{ id: a.id, name: a.name, type: a.type, kind: a.kind, droppedAtMicros: 1 }] }
+  const without = {
+    ...TABLE.descriptor,
+    columns: columns.filter((column) => column !== a),
+    droppedColumns: [{ id: a.id, name: a.name, type: a.type, kind: a.kind, droppedAtMicros: 1 }],
+  }
   store.setTables([resolveTable(without), OTHER])
   await settle(simulation, store.operations.snapshot("s", [{ id: 1000, createStatement: null }], { isFlushed: true }))
-  await settle(simulation, store.operations.importSnapshot("s", 1000, 1001, (mutation) => store.apply(mutation, "stream", null)))
+  await settle(
+    simulation,
+    store.operations.importSnapshot("s", 1000, 1001, (mutation) => store.apply(mutation, "stream", null)),
+  )
   expect(contents(store, OTHER)).toContain("2 4=v@1")
   expect(contents(store, OTHER)).not.toContain("3=v")
 })
@@ -180,18 +232,71 @@ test("a row that grew beyond what one mutation may hold comes back, whatever els
   const simulation = simulate()
   const options = { tables: [TABLE, OTHER], commitlogSegmentBytes: 64 << 10 }
   const { disk, clock, jobs } = simulation.start(1)
-  const store = (await settle(simulation, openStore({ disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options, events: { obligation: () => undefined } }))) as Store
+  const store = (await settle(
+    simulation,
+    openStore({
+      disk,
+      clock,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options,
+      events: { obligation: () => undefined },
+    }),
+  )) as Store
   const value = "x".repeat(20_000)
-  void store.apply(mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 1, marker: true, deletion: 1, setDeletion: 1, cells: [{ column: COLUMN.a, value: "hidden" }] }] }), "client", null)
-  for (const column of [COLUMN.a, COLUMN.b]) void store.apply(mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 2, marker: true, cells: [{ column, value }] }] }), "client", null)
-  void store.apply(mutationOf({ key: "k", rows: [{ clustering: null, timestamp: 2, cells: [{ column: COLUMN.fixed, value }] }] }), "client", null)
+  void store.apply(
+    mutationOf({
+      key: "k",
+      rows: [
+        {
+          clustering: 1,
+          timestamp: 1,
+          marker: true,
+          deletion: 1,
+          setDeletion: 1,
+          cells: [{ column: COLUMN.a, value: "hidden" }],
+        },
+      ],
+    }),
+    "client",
+    null,
+  )
+  for (const column of [COLUMN.a, COLUMN.b])
+    void store.apply(
+      mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 2, marker: true, cells: [{ column, value }] }] }),
+      "client",
+      null,
+    )
+  void store.apply(
+    mutationOf({ key: "k", rows: [{ clustering: null, timestamp: 2, cells: [{ column: COLUMN.fixed, value }] }] }),
+    "client",
+    null,
+  )
   for (let element = 0; element < 40; element++) {
-    void store.apply(mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 3, cells: [{ column: COLUMN.c, path: `${element} ${"y".repeat(1000)}`, value: "" }] }] }), "client", null)
+    void store.apply(
+      mutationOf({
+        key: "k",
+        rows: [
+          {
+            clustering: 1,
+            timestamp: 3,
+            cells: [{ column: COLUMN.c, path: `${element} ${"y".repeat(1000)}`, value: "" }],
+          },
+        ],
+      }),
+      "client",
+      null,
+    )
   }
   const held = contents(store)
   await settle(simulation, store.operations.snapshot("s", [{ id: 1000, createStatement: null }], { isFlushed: true }))
   await settle(simulation, store.truncate(1000))
-  await settle(simulation, store.operations.importSnapshot("s", 1000, 1000, (mutation) => store.apply(mutation, "client", null)))
+  await settle(
+    simulation,
+    store.operations.importSnapshot("s", 1000, 1000, (mutation) => store.apply(mutation, "client", null)),
+  )
   expect(contents(store)).toBe(held)
 })
 
@@ -199,7 +304,15 @@ test("a snapshot of several tables that is refused half-way leaves nothing, and 
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   putAll(store, 1)
-  const take = (): Promise<unknown> => settle(simulation, store.operations.snapshot("s", [1000, 1001].map((id) => ({ id, createStatement: null })), { isFlushed: true }))
+  const take = (): Promise<unknown> =>
+    settle(
+      simulation,
+      store.operations.snapshot(
+        "s",
+        [1000, 1001].map((id) => ({ id, createStatement: null })),
+        { isFlushed: true },
+      ),
+    )
   simulation.disk(1).failNext("rename", "EIO", "s/1001/snapshot.json")
   await expect(take()).rejects.toThrow("EIO")
   expect(store.operations.listSnapshots()).toEqual([])

@@ -90,16 +90,24 @@ export class Snapshots {
     for (const directory of [parent, this.#path, this.#directory(name)]) await syncDirectory(this.#disk, directory)
     for (const { table, sstables, createStatement } of sources) {
       const folder = this.folder(name, table.id)
-      if (createStatement !== null) await writeWhole(this.#disk, `${folder}/schema.cql`, Buffer.from(`${createStatement}\n`))
-      const info: SnapshotInfo = { format: SNAPSHOT_FORMAT, name, table, createdAtMicros, sstables: sstables.map(({ number, bytes }) => ({ number, bytes })) }
+      if (createStatement !== null)
+        await writeWhole(this.#disk, `${folder}/schema.cql`, Buffer.from(`${createStatement}\n`))
+      const info: SnapshotInfo = {
+        format: SNAPSHOT_FORMAT,
+        name,
+        table,
+        createdAtMicros,
+        sstables: sstables.map(({ number, bytes }) => ({ number, bytes })),
+      }
       await writeWhole(this.#disk, `${folder}/${INFO}`, Buffer.from(`${JSON.stringify(info, null, 2)}\n`))
     }
   }
 
   /** By name, then table. */
   list(): SnapshotInfo[] {
-    return this.#snapshotNames()
-      .flatMap((name) => this.#tablesOf(name).flatMap((table) => this.find(name, table) ?? []))
+    return this.#snapshotNames().flatMap((name) =>
+      this.#tablesOf(name).flatMap((table) => this.find(name, table) ?? []),
+    )
   }
 
   /** Null when there is none. Throws SnapshotError when the name is invalid, or a newer version wrote it. */

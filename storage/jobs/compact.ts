@@ -72,15 +72,27 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
   try {
     const counting = pace.counting(disk)
     const inputs = spec.inputs.map((path) => open(counting, path))
-    const newWalk = (): PartitionWalk<SSTableCursor> => new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
-    const isOwned = spec.owned === undefined ? null : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
+    const newWalk = (): PartitionWalk<SSTableCursor> =>
+      new PartitionWalk(inputs.map((input) => new SSTableCursor(input, table)))
+    const isOwned =
+      spec.owned === undefined
+        ? null
+        : (high: number, low: number) => spec.owned?.some((range) => rangeContains(range, high, low)) === true
     const pause = async (): Promise<void> => {
       signal.throwIfAborted()
       await pace.rest()
     }
     // Rewriting would need as much free space as the inputs take, which a node that aborts a move may not have.
-    if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause))) return { written: [], purged: null, merged: [], isUnchanged: true }
-    const purger = spec.purge === null ? null : new Purger(table, spec.purge, spec.purge.others.map((path) => open(disk, path)))
+    if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause)))
+      return { written: [], purged: null, merged: [], isUnchanged: true }
+    const purger =
+      spec.purge === null
+        ? null
+        : new Purger(
+            table,
+            spec.purge,
+            spec.purge.others.map((path) => open(disk, path)),
+          )
     const options = writerOptions(spec.table, spec.partitionLimits, spec.maxBlockBytes)
     const forgotten = spec.forgotten === undefined ? null : new ForgottenRows(table, spec.forgotten)
     output = new CompactionOutput(disk, spec.output, options, purger, table.dropped?.gone ?? null, forgotten)
@@ -95,7 +107,9 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
 }
 
 async function isAllOwned(
-  walk: PartitionWalk<SSTableCursor>, isOwned: (high: number, low: number) => boolean, pause: () => Promise<void>,
+  walk: PartitionWalk<SSTableCursor>,
+  isOwned: (high: number, low: number) => boolean,
+  pause: () => Promise<void>,
 ): Promise<boolean> {
   walk.seek(MIN_TOKEN.high, MIN_TOKEN.low, null, false)
   for (let count = 1; walk.next(); count++) {
@@ -106,7 +120,11 @@ async function isAllOwned(
 }
 
 async function mergeAll(
-  walk: PartitionWalk<SSTableCursor>, table: ReturnType<typeof resolveTable>, output: CompactionOutput, isOwned: ((high: number, low: number) => boolean) | null, pause: () => Promise<void>,
+  walk: PartitionWalk<SSTableCursor>,
+  table: ReturnType<typeof resolveTable>,
+  output: CompactionOutput,
+  isOwned: ((high: number, low: number) => boolean) | null,
+  pause: () => Promise<void>,
 ): Promise<number[]> {
   const merge = new PartitionMerge()
   const merged: number[] = []

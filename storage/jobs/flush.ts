@@ -59,14 +59,21 @@ function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRow
   const merge = new PartitionMerge()
   const tokens = sortedTokens(slots, countSlots(slots))
   const partitions = new Int32Array(tokens.length / 2)
-  for (let index = 0; index < partitions.length; index++) partitions[index] = findInSlots(slots, tokens[2 * index + 1] as number, tokens[2 * index] as number)
+  for (let index = 0; index < partitions.length; index++)
+    partitions[index] = findInSlots(slots, tokens[2 * index + 1] as number, tokens[2 * index] as number)
   for (let index = 0; index < partitions.length; index++) {
     // Partitions lie in the order in which they came, the first row behind each.
-    if (index % TOUCHED_TOGETHER === 0) arena.touch(partitions, index, 1, Math.min(TOUCHED_TOGETHER, partitions.length - index))
+    if (index % TOUCHED_TOGETHER === 0)
+      arena.touch(partitions, index, 1, Math.min(TOUCHED_TOGETHER, partitions.length - index))
     for (let partition = partitions[index] as number; partition !== 0; partition = nextWithToken(arena, partition)) {
       merge.open(table, null)
       merge.add(source.reset(memtable, partition))
-      output.write(merge, tokens[2 * index + 1] as number, (tokens[2 * index] as number) >>> 0, partitionKey(arena, partition))
+      output.write(
+        merge,
+        tokens[2 * index + 1] as number,
+        (tokens[2 * index] as number) >>> 0,
+        partitionKey(arena, partition),
+      )
     }
   }
 }

@@ -35,13 +35,18 @@ declare module "../../runtime/jobs.ts" {
   }
 }
 
-export async function run({ mutations, spare, ...file }: IngestSpec, disk: Disk, signal: AbortSignal): Promise<IngestResult> {
+export async function run(
+  { mutations, spare, ...file }: IngestSpec,
+  disk: Disk,
+  signal: AbortSignal,
+): Promise<IngestResult> {
   const space = new MemorySpace(Infinity)
   for (const memory of spare) space.give(memory)
   const memtable = new Memtable(resolveTable(file.table), space)
   for (const memory of mutations) {
     const bytes = Buffer.from(memory.buffer, memory.byteOffset, memory.length)
-    for (let at = 0; at < bytes.length; at += readUint32(bytes, at)) putUpdate(memtable, bytes, at, keyEnd(bytes, at), PART.all)
+    for (let at = 0; at < bytes.length; at += readUint32(bytes, at))
+      putUpdate(memtable, bytes, at, keyEnd(bytes, at), PART.all)
   }
   memtable.freeze()
   const [slabs, shards] = [memtable.arena.slabs, memtable.index.shards()]

@@ -59,7 +59,8 @@ function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile 
     sstable.filter.verify()
     return { path, bytes: sstable.bytes, blocks, problem: null }
   } catch (error) {
-    if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError || error instanceof DiskError)) throw error
+    if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError || error instanceof DiskError))
+      throw error
     return { path, bytes: sstable?.bytes ?? 0, blocks, problem: error.message }
   } finally {
     sstable?.retire()
@@ -87,12 +88,15 @@ class OrderCheck {
       if (block.isPartition(entry)) this.#partition(block, partition++, entry, offset)
       else if (block.isRow(entry)) this.#checkRow(block, entry, offset)
     }
-    if (partition !== block.partitionCount) this.#fail(offset, `a block lists ${block.partitionCount} partitions and has ${partition}`)
+    if (partition !== block.partitionCount)
+      this.#fail(offset, `a block lists ${block.partitionCount} partitions and has ${partition}`)
   }
 
   #partition(block: SSTableBlock, partition: number, entry: number, offset: number): void {
-    if (block.partitionEntry(partition) !== entry) this.#fail(offset, "a block's list of partitions does not fit its entries")
-    if (this.#key !== null && block.comparePartition(entry, this.#tokenHigh, this.#tokenLow, this.#key) <= 0) this.#fail(offset, "partitions are not in order")
+    if (block.partitionEntry(partition) !== entry)
+      this.#fail(offset, "a block's list of partitions does not fit its entries")
+    if (this.#key !== null && block.comparePartition(entry, this.#tokenHigh, this.#tokenLow, this.#key) <= 0)
+      this.#fail(offset, "partitions are not in order")
     this.#key = Buffer.from(block.key(entry))
     const token = tokenOf(this.#key)
     this.#tokenHigh = token.high
@@ -110,7 +114,14 @@ class OrderCheck {
   }
 
   #compare(a: Buffer, aAt: number, b: Buffer, bAt: number): number {
-    return this.#table.compareClustering(a, clusteringStart(aAt), clusteringEnd(a, aAt), b, clusteringStart(bAt), clusteringEnd(b, bAt))
+    return this.#table.compareClustering(
+      a,
+      clusteringStart(aAt),
+      clusteringEnd(a, aAt),
+      b,
+      clusteringStart(bAt),
+      clusteringEnd(b, bAt),
+    )
   }
 
   #fail(offset: number, what: string): never {

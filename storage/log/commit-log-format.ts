@@ -103,12 +103,25 @@ export function decodeSegmentHeader(bytes: Buffer, segment: number): SegmentHead
   const isOlder = bytes[4] === 1 && bytes.readUInt32BE(20) === crc32(bytes.subarray(0, 20))
   const isWhole = isOlder || bytes.readUInt32BE(SEGMENT_CRC_AT) === crc32(bytes.subarray(0, SEGMENT_CRC_AT))
   if (!isWhole || bytes.readUInt32BE(8) !== segment) return null
-  if (bytes[4] !== COMMIT_LOG_VERSION) new ByteReader(bytes, 4).fail(`commit log version ${COMMIT_LOG_VERSION}, found ${bytes[4] as number}`)
-  return { segment, generation: bytes.readUInt32BE(12), previous: bytes.readUInt32BE(16), previousBytes: bytes.readUInt32BE(20) }
+  if (bytes[4] !== COMMIT_LOG_VERSION)
+    new ByteReader(bytes, 4).fail(`commit log version ${COMMIT_LOG_VERSION}, found ${bytes[4] as number}`)
+  return {
+    segment,
+    generation: bytes.readUInt32BE(12),
+    previous: bytes.readUInt32BE(16),
+    previousBytes: bytes.readUInt32BE(20),
+  }
 }
 
 /** Fills in the header of the chunk that is `buffer[0, length)`, its first CHUNK_HEADER_BYTES bytes being free. */
-export function sealChunk(buffer: Buffer, length: number, segment: number, generation: number, offset: number, synced: SyncedThrough): void {
+export function sealChunk(
+  buffer: Buffer,
+  length: number,
+  segment: number,
+  generation: number,
+  offset: number,
+  synced: SyncedThrough,
+): void {
   buffer.writeUInt32BE(CHUNK_MAGIC, 0)
   buffer.writeUInt32BE(segment, 4)
   buffer.writeUInt32BE(generation, 8)
@@ -136,7 +149,12 @@ export function chunkEnd(bytes: Buffer, at: number, segment: number, generation:
 /** As chunkEnd, of a chunk whose CRC has been checked already: half a second per 500 MiB. */
 export function uncheckedChunkEnd(bytes: Buffer, at: number, segment: number, generation: number | null): number {
   if (at + CHUNK_HEADER_BYTES > bytes.length) return 0
-  if (bytes.readUInt32BE(at) !== CHUNK_MAGIC || bytes.readUInt32BE(at + 4) !== segment || bytes.readUInt32BE(at + 12) !== at) return 0
+  if (
+    bytes.readUInt32BE(at) !== CHUNK_MAGIC ||
+    bytes.readUInt32BE(at + 4) !== segment ||
+    bytes.readUInt32BE(at + 12) !== at
+  )
+    return 0
   if (generation !== null && bytes.readUInt32BE(at + 8) !== generation) return 0
   const end = at + CHUNK_HEADER_BYTES + bytes.readUInt32BE(at + 16)
   return end > bytes.length ? 0 : end

@@ -77,24 +77,28 @@ test("group acknowledges after a sync, and leaves the window between syncs", asy
   }
   await machine.simulation.run(() => outcomes.every(({ state }) => state === "acknowledged"))
   expect(syncs.length).toBeLessThanOrEqual(6)
-  for (let index = 1; index < syncs.length; index++) expect((syncs[index] as number) - (syncs[index - 1] as number)).toBeGreaterThanOrEqual(50)
+  for (let index = 1; index < syncs.length; index++)
+    expect((syncs[index] as number) - (syncs[index - 1] as number)).toBeGreaterThanOrEqual(50)
   await machine.settle(store.close())
 })
 
-test.each(["batch", "group"] as const)("a write that waits for its sync is told when that fails (%s)", async (commitlogSync) => {
-  const machine = new Machine()
-  const told: Error[] = []
-  const store = await machine.open({ commitlogSync }, { logFailed: (error) => told.push(error) })
-  machine.disk.failNext("sync", "EIO", LOG)
-  const outcome = put(store, simplePut("k", 1, 1, "v"))
-  await machine.pass(100)
-  expect(outcome.state).toBeInstanceOf(CommitLogError)
-  expect(put(store, simplePut("k", 2, 1, "v")).state).toBeInstanceOf(CommitLogError)
-  expect(told.length).toBe(1)
-  // Reads go on.
-  expect(values(store).length).toBe(1)
-  await machine.settle(store.close())
-})
+test.each(["batch", "group"] as const)(
+  "a write that waits for its sync is told when that fails (%s)",
+  async (commitlogSync) => {
+    const machine = new Machine()
+    const told: Error[] = []
+    const store = await machine.open({ commitlogSync }, { logFailed: (error) => told.push(error) })
+    machine.disk.failNext("sync", "EIO", LOG)
+    const outcome = put(store, simplePut("k", 1, 1, "v"))
+    await machine.pass(100)
+    expect(outcome.state).toBeInstanceOf(CommitLogError)
+    expect(put(store, simplePut("k", 2, 1, "v")).state).toBeInstanceOf(CommitLogError)
+    expect(told.length).toBe(1)
+    // Reads go on.
+    expect(values(store).length).toBe(1)
+    await machine.settle(store.close())
+  },
+)
 
 test("a full disk refuses writes before anything is written, reads go on, and writes too once there is space", async () => {
   const machine = new Machine()
@@ -113,7 +117,8 @@ test("a full disk refuses writes before anything is written, reads go on, and wr
   expect(values(store).length).toBe(accepted)
   expect(told.length).toBe(1)
   machine.disk.capacityBytes = null
-  for (let number = 0; number < 50; number++) expect(put(store, simplePut("k", 1000 + number, 1, "v".repeat(100))).state).toBe("acknowledged")
+  for (let number = 0; number < 50; number++)
+    expect(put(store, simplePut("k", 1000 + number, 1, "v".repeat(100))).state).toBe("acknowledged")
   machine.disk.capacityBytes = machine.disk.usedBytes
   for (let number = 0; number < 100; number++) put(store, simplePut("k", 2000 + number, 1, "v".repeat(100)))
   expect(told.length).toBe(2)
@@ -216,12 +221,23 @@ test("many tables share the bound of the memtables: writes wait, none hangs, and
   let waits = 0
   for (let number = 0; number < 400; number++) {
     const table = tables[(number * 37) % tables.length]
-    const applied = store.apply(mutationOf({ key: `k${number}`, ...(table === undefined ? {} : { table }), rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+    const applied = store.apply(
+      mutationOf({
+        key: `k${number}`,
+        ...(table === undefined ? {} : { table }),
+        rows: [{ clustering: 1, timestamp: 1, marker: true }],
+      }),
+      "client",
+      null,
+    )
     if (applied instanceof Promise) {
       waits++
       await machine.settle(applied)
     }
-    largest = Math.max(largest, tables.reduce((sum, { id }) => sum + store.stats(id).memtableBytes, 0))
+    largest = Math.max(
+      largest,
+      tables.reduce((sum, { id }) => sum + store.stats(id).memtableBytes, 0),
+    )
   }
   expect(waits).toBeGreaterThan(0)
   expect(largest).toBeLessThanOrEqual(2 * limit + 5_000)
@@ -339,7 +355,11 @@ test("ignore: what is not damaged of a log is replayed, and the damage told with
   await machine.settle(store.close())
 })
 
-test.each([["EIO", "stop"], ["EIO", "best_effort"], ["damage", "best_effort"]] as const)("a data file that cannot be read is told (%s, %s)", async (fault, diskFailurePolicy) => {
+test.each([
+  ["EIO", "stop"],
+  ["EIO", "best_effort"],
+  ["damage", "best_effort"],
+] as const)("a data file that cannot be read is told (%s, %s)", async (fault, diskFailurePolicy) => {
   const machine = new Machine()
   const told: Error[] = []
   const store = await machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
@@ -358,33 +378,36 @@ test.each([["EIO", "stop"], ["EIO", "best_effort"], ["damage", "best_effort"]] a
   await machine.settle(store.close())
 })
 
-test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)("a data file that is damaged at start: %s", async (diskFailurePolicy) => {
-  const machine = new Machine()
-  const first = await machine.open()
-  put(first, simplePut("k", 1, 1, "flushed"))
-  await machine.settle(first.flush())
-  put(first, simplePut("k", 2, 1, "kept"))
-  first.writeOut()
-  machine.kill()
-  const path = `data/tables/1000/${machine.disk.list("data/tables/1000")[0] as string}`
-  const end = machine.disk.contents(path).length - 1
-  machine.disk.corrupt(path, end)
-  const told: Error[] = []
-  const opening = machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
-  if (diskFailurePolicy !== "best_effort" && diskFailurePolicy !== "ignore") {
-    await expect(opening).rejects.toThrow(path)
-    return
-  }
-  const store = await opening
-  expect(told[0]).toBeInstanceOf(CorruptFileError)
-  expect(await rowCount(store)).toBe(1)
-  await machine.settle(store.flush())
-  expect(await rowCount(store)).toBe(1)
-  machine.kill()
-  // The file is still live: mended, it is back.
-  machine.disk.corrupt(path, end)
-  expect(await rowCount(await machine.open())).toBe(2)
-})
+test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)(
+  "a data file that is damaged at start: %s",
+  async (diskFailurePolicy) => {
+    const machine = new Machine()
+    const first = await machine.open()
+    put(first, simplePut("k", 1, 1, "flushed"))
+    await machine.settle(first.flush())
+    put(first, simplePut("k", 2, 1, "kept"))
+    first.writeOut()
+    machine.kill()
+    const path = `data/tables/1000/${machine.disk.list("data/tables/1000")[0] as string}`
+    const end = machine.disk.contents(path).length - 1
+    machine.disk.corrupt(path, end)
+    const told: Error[] = []
+    const opening = machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
+    if (diskFailurePolicy !== "best_effort" && diskFailurePolicy !== "ignore") {
+      await expect(opening).rejects.toThrow(path)
+      return
+    }
+    const store = await opening
+    expect(told[0]).toBeInstanceOf(CorruptFileError)
+    expect(await rowCount(store)).toBe(1)
+    await machine.settle(store.flush())
+    expect(await rowCount(store)).toBe(1)
+    machine.kill()
+    // The file is still live: mended, it is back.
+    machine.disk.corrupt(path, end)
+    expect(await rowCount(await machine.open())).toBe(2)
+  },
+)
 
 test("urgent waiters do not make a disk that fails be asked more often", async () => {
   const machine = new Machine()

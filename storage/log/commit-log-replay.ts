@@ -3,7 +3,16 @@ import { type Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { ByteReader, CorruptionError } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
-import { CHUNK_HEADER_BYTES, RECORD_HEADER_BYTES, RECORD_KIND, type RecordKind, SEGMENT_HEADER_BYTES, chunkEnd, findChunk, uncheckedChunkEnd } from "./commit-log-format.ts"
+import {
+  CHUNK_HEADER_BYTES,
+  RECORD_HEADER_BYTES,
+  RECORD_KIND,
+  type RecordKind,
+  SEGMENT_HEADER_BYTES,
+  chunkEnd,
+  findChunk,
+  uncheckedChunkEnd,
+} from "./commit-log-format.ts"
 import { LogReader, type ScannedLog, type ScannedSegment } from "./commit-log-scan.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 
@@ -47,14 +56,21 @@ async function replaySegment(bytes: Buffer, segment: ScannedSegment, visitor: Re
 }
 
 /** Hands out the records of the chunk bytes[chunk, end). */
-export function replayChunk(bytes: Buffer, chunk: number, end: number, segment: number, visitor: Omit<RecordVisitor, "chunkEnds">): void {
+export function replayChunk(
+  bytes: Buffer,
+  chunk: number,
+  end: number,
+  segment: number,
+  visitor: Omit<RecordVisitor, "chunkEnds">,
+): void {
   const position = { segment, offset: chunk }
   const reader = new ByteReader(bytes, chunk + CHUNK_HEADER_BYTES, end)
   while (reader.remaining > 0) {
     const at = reader.at
     const size = reader.uint32("record size")
     const kind = reader.uint8("record kind") as RecordKind
-    if (kind !== RECORD_KIND.mutation && kind !== RECORD_KIND.largeDeletion) reader.fail(`a record kind, found ${kind as number}`)
+    if (kind !== RECORD_KIND.mutation && kind !== RECORD_KIND.largeDeletion)
+      reader.fail(`a record kind, found ${kind as number}`)
     const entries = reader.uint8("entries") * 0x10000 + reader.uint16("entries")
     const obligations = reader.uint32("obligations")
     if (size < RECORD_HEADER_BYTES || size > end - at) reader.fail(`a record size, found ${size}`)
@@ -64,7 +80,8 @@ export function replayChunk(bytes: Buffer, chunk: number, end: number, segment: 
       reader.skip(bytes.readUInt32BE(mutation), "mutation")
       visitor.mutation(bytes, mutation, position, left === 1 + entries ? kind : RECORD_KIND.mutation)
     }
-    for (let left = obligations; left > 0; left--) visitor.obligation(reader.bytes(reader.uint32("obligation size"), "obligation"), position)
+    for (let left = obligations; left > 0; left--)
+      visitor.obligation(reader.bytes(reader.uint32("obligation size"), "obligation"), position)
     if (reader.at !== at + size) reader.fail(`a record of ${size} bytes, found ${reader.at - at}`)
   }
 }

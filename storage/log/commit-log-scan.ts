@@ -12,7 +12,16 @@ import type { Disk } from "../../runtime/disk.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import {
-  CHUNK_HEADER_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader, chunkEnd, decodeSegmentHeader, findChunk, isSpareName, segmentName, segmentOfName, syncedThroughOf,
+  CHUNK_HEADER_BYTES,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  chunkEnd,
+  decodeSegmentHeader,
+  findChunk,
+  isSpareName,
+  segmentName,
+  segmentOfName,
+  syncedThroughOf,
 } from "./commit-log-format.ts"
 import { isBefore } from "./commit-log-sync.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
@@ -77,24 +86,42 @@ export class LogReader {
  * CorruptFileError, as a version that is not known always is.
  */
 export async function scanCommitLog(
-  disk: Disk, directory: string, durableSegment: number, ignore: ((error: CorruptFileError) => void) | null,
+  disk: Disk,
+  directory: string,
+  durableSegment: number,
+  ignore: ((error: CorruptFileError) => void) | null,
 ): Promise<ScannedLog> {
   const names = disk.list(directory)
   for (const name of names) if (isSpareName(name)) removeQuietly(disk, `${directory}/${name}`)
   const ids = names.map(segmentOfName).filter((segment) => segment !== null)
   const reader = new LogReader(disk)
   const found = ids.map((id) => lookThrough(reader, `${directory}/${segmentName(id)}`, id))
-  const synced = found.reduce((highest, { highestSynced }) => (isBefore(highest, highestSynced) ? highestSynced : highest), { segment: 0, offset: 0 })
+  const synced = found.reduce(
+    (highest, { highestSynced }) => (isBefore(highest, highestSynced) ? highestSynced : highest),
+    { segment: 0, offset: 0 },
+  )
   const tear = findTear(found, synced, durableSegment)
   const isDamaged = tear !== null && isBefore(tear, synced)
   if (isDamaged) {
-    const error = new CorruptFileError(`${directory}/${segmentName(tear.segment)}`, tear.offset, "expected a commit log chunk that was synced to the disk")
+    const error = new CorruptFileError(
+      `${directory}/${segmentName(tear.segment)}`,
+      tear.offset,
+      "expected a commit log chunk that was synced to the disk",
+    )
     if (ignore === null) throw error
     ignore(error)
   }
-  const kept = found.filter(({ id }) => isDamaged || tear === null || id < tear.segment || (id === tear.segment && tear.offset > 0))
+  const kept = found.filter(
+    ({ id }) => isDamaged || tear === null || id < tear.segment || (id === tear.segment && tear.offset > 0),
+  )
   await cut(disk, directory, ids, isDamaged ? [] : kept, kept)
-  const segments = kept.map(({ id, header, end }) => ({ id, path: `${directory}/${segmentName(id)}`, generation: header?.generation ?? null, end, isDamaged }))
+  const segments = kept.map(({ id, header, end }) => ({
+    id,
+    path: `${directory}/${segmentName(id)}`,
+    generation: header?.generation ?? null,
+    end,
+    isDamaged,
+  }))
   return { segments, nextSegment: (ids.at(-1) ?? 0) + 1 }
 }
 
@@ -136,18 +163,26 @@ function findTear(found: readonly Found[], synced: LogPosition, durableSegment: 
   for (const [index, { id, header, size, end, isEnded, hasMore }] of found.entries()) {
     if (header === null) return { segment: id, offset: 0 }
     // The one before it is gone, and nothing says that it was let go.
-    if (header.previous > durableSegment && found[index - 1]?.id !== header.previous) return { segment: header.previous, offset: 0 }
+    if (header.previous > durableSegment && found[index - 1]?.id !== header.previous)
+      return { segment: header.previous, offset: 0 }
     const next = found[index + 1]?.header ?? null
     const wantedEnd = next !== null && next.previous === id ? next.previousBytes : 0
     // What the next segment does not count of a failed one was written anew there.
     const isWhole = isEnded || end === size || wantedEnd > 0 || (index === found.length - 1 && !hasMore)
-    if (!isWhole || end < wantedEnd || (synced.segment === id && synced.offset > end)) return { segment: id, offset: end }
+    if (!isWhole || end < wantedEnd || (synced.segment === id && synced.offset > end))
+      return { segment: id, offset: end }
   }
   return null
 }
 
 /** Removes what is not kept, last first, so that a crash in between leaves a log with the same end. What is kept is synced. */
-async function cut(disk: Disk, directory: string, ids: readonly number[], whole: readonly Found[], kept: readonly Found[]): Promise<void> {
+async function cut(
+  disk: Disk,
+  directory: string,
+  ids: readonly number[],
+  whole: readonly Found[],
+  kept: readonly Found[],
+): Promise<void> {
   const keptIds = new Set(kept.map(({ id }) => id))
   for (const id of ids.toReversed()) if (!keptIds.has(id)) disk.remove(`${directory}/${segmentName(id)}`)
   // Only once they are gone for good: a segment that came back behind a mended tear would pass for whole.

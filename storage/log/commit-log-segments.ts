@@ -12,7 +12,13 @@ import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { isUsedUp } from "../directory/errors.ts"
-import { SEGMENT_HEADER_BYTES, type SegmentHeader, encodeSegmentHeader, segmentName, spareName } from "./commit-log-format.ts"
+import {
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  encodeSegmentHeader,
+  segmentName,
+  spareName,
+} from "./commit-log-format.ts"
 
 const MIN_STEP_BYTES = 64 * 1024
 const ZEROS = Buffer.alloc(1 << 20)
@@ -100,7 +106,11 @@ export class SegmentFiles {
   /** Sees to it that the segment can be written up to `end` without growing. Throws DiskError. */
   reserve(segment: Segment, end: number): void {
     const file = segment.file as WriteFile
-    const step = Math.min(Math.max(file.size, MIN_STEP_BYTES), ZEROS.length, Math.max(this.#segmentBytes - file.size, 0))
+    const step = Math.min(
+      Math.max(file.size, MIN_STEP_BYTES),
+      ZEROS.length,
+      Math.max(this.#segmentBytes - file.size, 0),
+    )
     try {
       this.#grow(file, Math.max(end, file.size + step))
     } catch (error) {

@@ -67,7 +67,14 @@ export class LogSync {
   /** The last sync. The next writes a whole segment again, and so nobody hurries it. */
   #hasFailed = false
 
-  constructor(disk: Disk, clock: Clock, directory: string, durable: LogPosition, options: LogSyncOptions, log: SyncedLog) {
+  constructor(
+    disk: Disk,
+    clock: Clock,
+    directory: string,
+    durable: LogPosition,
+    options: LogSyncOptions,
+    log: SyncedLog,
+  ) {
     this.#disk = disk
     this.#clock = clock
     this.#directory = directory
@@ -108,7 +115,8 @@ export class LogSync {
 
   /** The records at this position are not in the log: those whose answers wait for it are told. */
   failAt(position: LogPosition, failure: CommitLogError): void {
-    const isConcerned = (waiter: Waiter): boolean => !waiter.isPatient && !isBefore(waiter.position, position) && !isBefore(position, waiter.position)
+    const isConcerned = (waiter: Waiter): boolean =>
+      !waiter.isPatient && !isBefore(waiter.position, position) && !isBefore(position, waiter.position)
     const concerned = this.#waiters.filter(isConcerned)
     this.#waiters = this.#waiters.filter((waiter) => !isConcerned(waiter))
     this.#tell(failure, concerned)
@@ -197,7 +205,10 @@ export class LogSync {
     this.#waiters = waiting.filter(({ position }) => !isBefore(position, this.durable))
     // Who waits for a record that the disk did not take (ignoreFailures) waits for the next one: nothing to sync until then.
     if (this.#waiters.length > 0 && segments.length > 0) this.#set(this.#waiters.some(({ isUrgent }) => isUrgent))
-    this.#tell(null, waiting.filter(({ position }) => isBefore(position, this.durable)))
+    this.#tell(
+      null,
+      waiting.filter(({ position }) => isBefore(position, this.durable)),
+    )
   }
 
   #ended(error: DiskError): void {
@@ -241,7 +252,8 @@ function writeAgain(disk: Disk, segment: Segment): void {
     if (end === 0) break
     at = end
   }
-  if (at !== segment.length) throw new CorruptFileError(segment.path, at, "expected the chunk that was written before a sync failed")
+  if (at !== segment.length)
+    throw new CorruptFileError(segment.path, at, "expected the chunk that was written before a sync failed")
   ;(segment.file as WriteFile).write(bytes, 0)
   segment.isSuspect = false
 }

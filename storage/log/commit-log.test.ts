@@ -57,7 +57,10 @@ test("a damaged chunk in front of one that knows it was synced is corruption, wi
     const chunk = starts.findLast((start) => start <= at) as number
     const opening = machine.open()
     if (starts.indexOf(chunk) < 4) {
-      const error: unknown = await opening.then(() => null, (thrown: unknown) => thrown)
+      const error: unknown = await opening.then(
+        () => null,
+        (thrown: unknown) => thrown,
+      )
       expect(error, `offset ${at}`).toBeInstanceOf(CorruptFileError)
       expect((error as CorruptFileError).path).toBe(path)
       expect((error as CorruptFileError).offset).toBe(chunk)
@@ -97,7 +100,8 @@ test("a segment that is missing is the end of the log when it was never synced, 
     for (let number = 1; number <= 20; number++) {
       store.apply(simplePut("k", number, number, `v${number}`), "client", null)
       store.writeOut()
-      if (isSynced && number === 19) await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
+      if (isSynced && number === 19)
+        await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
     }
     machine.kill()
     expect(logs(machine).length).toBeGreaterThan(3)
@@ -114,7 +118,10 @@ test("a segment that is missing is the end of the log when it was never synced, 
   }
 })
 
-test.each([[3, 24], [1, 20]])("version %i of the log is refused by name", async (version, crcAt) => {
+test.each([
+  [3, 24],
+  [1, 20],
+])("version %i of the log is refused by name", async (version, crcAt) => {
   const machine = new Machine()
   const bytes = await tenChunks(machine)
   bytes[4] = version
@@ -127,7 +134,11 @@ test("records of dropped tables are passed over, of unknown ones refused", async
   const machine = new Machine()
   const other = testTable({ id: 1001 })
   let store = await machine.open({ tables: [TABLE, other] })
-  store.apply(mutationOf({ key: "k", table: other, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+  store.apply(
+    mutationOf({ key: "k", table: other, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+    "client",
+    null,
+  )
   store.apply(simplePut("k", 1, 1, "v"), "client", null)
   store.writeOut()
   machine.kill()
@@ -142,11 +153,25 @@ test("a table dropped while the store runs is known to have been, whatever the c
   const machine = new Machine()
   const other = testTable({ id: 1001 })
   let store = await machine.open({ tables: [TABLE, other] })
-  store.apply(mutationOf({ key: "k", table: other, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+  store.apply(
+    mutationOf({ key: "k", table: other, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+    "client",
+    null,
+  )
   await machine.settle(store.flush())
-  store.apply(mutationOf({ key: "k", table: other, rows: [{ clustering: 2, timestamp: 1, marker: true }] }), "client", null)
+  store.apply(
+    mutationOf({ key: "k", table: other, rows: [{ clustering: 2, timestamp: 1, marker: true }] }),
+    "client",
+    null,
+  )
   store.setTables([TABLE])
-  expect(() => store.apply(mutationOf({ key: "k", table: other, rows: [{ clustering: 3, timestamp: 1, marker: true }] }), "client", null)).toThrow(UnknownTableError)
+  expect(() =>
+    store.apply(
+      mutationOf({ key: "k", table: other, rows: [{ clustering: 3, timestamp: 1, marker: true }] }),
+      "client",
+      null,
+    ),
+  ).toThrow(UnknownTableError)
   await machine.pass(100)
   expect(machine.disk.exists("data/tables/1001")).toBe(false)
   machine.kill()
@@ -172,30 +197,38 @@ test("whoever waits for durability is called in order, by syncs at least 2 ms ap
   await machine.pass(20)
   expect(called).toEqual([...Array(20).keys()])
   expect(syncs.length).toBeGreaterThan(2)
-  for (let index = 1; index < syncs.length; index++) expect((syncs[index] as number) - (syncs[index - 1] as number)).toBeGreaterThanOrEqual(2000)
+  for (let index = 1; index < syncs.length; index++)
+    expect((syncs[index] as number) - (syncs[index - 1] as number)).toBeGreaterThanOrEqual(2000)
   machine.disk.onOperation = null
   await machine.settle(store.close())
 })
 
-test.each([["periodic", 0, 2], ["group", 50, 52]] as const)("an urgent waiter ends the pause between syncs, but no window (%s)", async (commitlogSync, leastMs, mostMs) => {
-  const machine = new Machine()
-  const store = await machine.open({ commitlogSync, commitlogSyncGroupWindowMs: 50 })
-  const durable = (number: number, urgency?: "urgent"): Promise<void> => new Promise((resolve) => {
-    void store.apply(simplePut("k", number, 1, "v"), "client", null)
-    store.onDurable(store.lastPosition(), resolve, urgency)
-  })
-  await machine.settle(durable(0))
-  for (let number = 1; number < 20; number += 2) {
-    const beforeMicros = machine.simulation.scheduler.nowMicros
-    const unhurried = durable(number)
-    await machine.settle(Promise.all([unhurried, durable(number + 1, "urgent")]))
-    const tookMs = (machine.simulation.scheduler.nowMicros - beforeMicros) / 1000
-    expect(tookMs).toBeGreaterThan(leastMs)
-    expect(tookMs).toBeLessThan(mostMs)
-  }
-  machine.losePower()
-  expect(values(await machine.open()).length).toBe(21)
-})
+test.each([
+  ["periodic", 0, 2],
+  ["group", 50, 52],
+] as const)(
+  "an urgent waiter ends the pause between syncs, but no window (%s)",
+  async (commitlogSync, leastMs, mostMs) => {
+    const machine = new Machine()
+    const store = await machine.open({ commitlogSync, commitlogSyncGroupWindowMs: 50 })
+    const durable = (number: number, urgency?: "urgent"): Promise<void> =>
+      new Promise((resolve) => {
+        void store.apply(simplePut("k", number, 1, "v"), "client", null)
+        store.onDurable(store.lastPosition(), resolve, urgency)
+      })
+    await machine.settle(durable(0))
+    for (let number = 1; number < 20; number += 2) {
+      const beforeMicros = machine.simulation.scheduler.nowMicros
+      const unhurried = durable(number)
+      await machine.settle(Promise.all([unhurried, durable(number + 1, "urgent")]))
+      const tookMs = (machine.simulation.scheduler.nowMicros - beforeMicros) / 1000
+      expect(tookMs).toBeGreaterThan(leastMs)
+      expect(tookMs).toBeLessThan(mostMs)
+    }
+    machine.losePower()
+    expect(values(await machine.open()).length).toBe(21)
+  },
+)
 
 test("without anybody waiting the log is synced once per period, and not when nothing was written", async () => {
   const machine = new Machine()
@@ -285,7 +318,10 @@ test("a flush that fails is reported and tried again, and writes wait while memt
 })
 
 /** Writes rows of some 100 bytes until the store asks to wait for room. */
-async function writeUntilItWaits(machine: Machine, store: Store): Promise<{ number: number; waiting: Promise<unknown> }> {
+async function writeUntilItWaits(
+  machine: Machine,
+  store: Store,
+): Promise<{ number: number; waiting: Promise<unknown> }> {
   for (let number = 1; number < 10_000; number++) {
     const result = store.apply(simplePut(`k${number}`, number, 1, "v".repeat(100)), "client", null)
     if (result instanceof Promise) return { number, waiting: result }
@@ -297,7 +333,10 @@ async function writeUntilItWaits(machine: Machine, store: Store): Promise<{ numb
 test("while a full disk takes no flush, writes that find no room in memory are refused, and taken again when there is space", async () => {
   const machine = new Machine()
   const told: Error[] = []
-  const store = await machine.open({ memtableSpaceBytes: 100_000, commitlogSegmentBytes: 4 << 20 }, { logFailed: (error) => told.push(error) })
+  const store = await machine.open(
+    { memtableSpaceBytes: 100_000, commitlogSegmentBytes: 4 << 20 },
+    { logFailed: (error) => told.push(error) },
+  )
   machine.disk.onOperation = ({ kind, path }) => {
     if (kind === "write" && path.startsWith("data/tables")) throw new DiskError("ENOSPC", path, kind)
   }
@@ -318,7 +357,8 @@ test("while a full disk takes no flush, writes that find no room in memory are r
 test("memtables that the log filled above their bound are flushed, and writes go on", async () => {
   const machine = new Machine()
   const store = await machine.open()
-  for (let number = 0; number < 1000; number++) store.apply(simplePut(`k${number}`, number, 1, "v".repeat(1000)), "client", null)
+  for (let number = 0; number < 1000; number++)
+    store.apply(simplePut(`k${number}`, number, 1, "v".repeat(1000)), "client", null)
   machine.kill()
   const again = await machine.open({ memtableSpaceBytes: 100_000 })
   await machine.settle(Promise.resolve(again.apply(simplePut("k", 1, 1, "v"), "client", null)))
@@ -331,7 +371,11 @@ test("tables that keep the log from becoming shorter are flushed", async () => {
   const machine = new Machine()
   const quiet = testTable({ id: 1001 })
   const store = await machine.open({ tables: [TABLE, quiet], commitlogSegmentBytes: 2000, commitlogTotalBytes: 20_000 })
-  store.apply(mutationOf({ key: "k", table: quiet, rows: [{ clustering: 1, timestamp: 1, marker: true }] }), "client", null)
+  store.apply(
+    mutationOf({ key: "k", table: quiet, rows: [{ clustering: 1, timestamp: 1, marker: true }] }),
+    "client",
+    null,
+  )
   for (let number = 0; number < 2000; number++) {
     store.apply(simplePut("k", number % 10, number, "v".repeat(50)), "client", null)
     store.writeOut()
@@ -354,6 +398,10 @@ test("the records of a turn are one chunk, written at its end when nobody asked 
   const starts = chunkStarts(content(), 1)
   expect(starts.length).toBe(2)
   expect(starts[1]).toBeGreaterThan(SEGMENT_HEADER_BYTES + CHUNK_HEADER_BYTES)
-  expect(content().subarray(starts[1]).equals(Buffer.alloc(content().length - (starts[1] as number)))).toBe(true)
+  expect(
+    content()
+      .subarray(starts[1])
+      .equals(Buffer.alloc(content().length - (starts[1] as number))),
+  ).toBe(true)
   await machine.settle(store.close())
 })

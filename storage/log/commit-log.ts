@@ -18,7 +18,14 @@ import type { Clock } from "../../runtime/clock.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import type { LogPosition, SegmentHold } from "../../data/local-store.ts"
-import { CHUNK_HEADER_BYTES, RECORD_HEADER_BYTES, RECORD_KIND, type RecordKind, SEGMENT_HEADER_BYTES, sealChunk } from "./commit-log-format.ts"
+import {
+  CHUNK_HEADER_BYTES,
+  RECORD_HEADER_BYTES,
+  RECORD_KIND,
+  type RecordKind,
+  SEGMENT_HEADER_BYTES,
+  sealChunk,
+} from "./commit-log-format.ts"
 import { Segment, SegmentFiles } from "./commit-log-segments.ts"
 import { LogSync } from "./commit-log-sync.ts"
 import { CommitLogError, DiskFullError, isUsedUp } from "../directory/errors.ts"
@@ -84,7 +91,14 @@ export class CommitLog {
   #closed = false
 
   /** `replayed`: the segments that replay left, whole and synced. `nextSegment` was never used before. */
-  constructor(disk: Disk, clock: Clock, directory: string, replayed: readonly number[], nextSegment: number, options: CommitLogOptions) {
+  constructor(
+    disk: Disk,
+    clock: Clock,
+    directory: string,
+    replayed: readonly number[],
+    nextSegment: number,
+    options: CommitLogOptions,
+  ) {
     this.#clock = clock
     this.#options = options
     this.#nextSegment = nextSegment
@@ -92,7 +106,12 @@ export class CommitLog {
     this.#files = new SegmentFiles(disk, directory, options.segmentBytes)
     const urgentPauseMs = options.sync === "group" ? options.groupWindowMs : 0
     const pauseMs = options.sync === "periodic" ? SYNC_PAUSE_MS : urgentPauseMs
-    const syncOptions = { periodMs: options.syncPeriodMs, pauseMs, urgentPauseMs, ignoreFailures: options.ignoreFailures }
+    const syncOptions = {
+      periodMs: options.syncPeriodMs,
+      pauseMs,
+      urgentPauseMs,
+      ignoreFailures: options.ignoreFailures,
+    }
     this.#sync = new LogSync(disk, clock, directory, { segment: nextSegment, offset: 0 }, syncOptions, {
       writeOutQuietly: () => this.#writeOutQuietly(),
       unsynced: () => this.#unsynced(),
@@ -110,7 +129,9 @@ export class CommitLog {
   /** Behind everything appended so far. */
   get end(): LogPosition {
     this.writeOut()
-    return this.#current === null ? { segment: this.#nextSegment, offset: 0 } : { segment: this.#current.id, offset: this.#current.length }
+    return this.#current === null
+      ? { segment: this.#nextSegment, offset: 0 }
+      : { segment: this.#current.id, offset: this.#current.length }
   }
   /** Position of the newest record; before all others when there is none yet. */
   get last(): LogPosition {
@@ -120,10 +141,17 @@ export class CommitLog {
    * Appends a record of the mutation `source[from, to)` and returns its position, the same for all records of a chunk. Throws
    * CommitLogError, and DiskFullError when the disk has no room for it: then nothing has happened.
    */
-  append(source: Buffer, from: number, to: number, extras: RecordExtras | null, kind: RecordKind = RECORD_KIND.mutation): LogPosition {
+  append(
+    source: Buffer,
+    from: number,
+    to: number,
+    extras: RecordExtras | null,
+    kind: RecordKind = RECORD_KIND.mutation,
+  ): LogPosition {
     if (this.#failure !== null) throw this.#failure
     assert(!this.#closed, "the commit log is open")
-    const size = RECORD_HEADER_BYTES + (to - from) + (extras === null ? 0 : extras.entries.length + extras.obligations.length)
+    const size =
+      RECORD_HEADER_BYTES + (to - from) + (extras === null ? 0 : extras.entries.length + extras.obligations.length)
     const entries = extras === null ? 0 : extras.entryCount
     assert(entries < 1 << 24, "a record has less than 16 million view entries")
     const out = this.#buffer
@@ -228,7 +256,12 @@ export class CommitLog {
   /** Resolves once a sync has covered the position; rejects with CommitLogError. */
   durable(position: LogPosition): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#sync.wait({ position, done: (failure) => (failure === null ? resolve() : reject(failure)), isPatient: false, isUrgent: false })
+      this.#sync.wait({
+        position,
+        done: (failure) => (failure === null ? resolve() : reject(failure)),
+        isPatient: false,
+        isUrgent: false,
+      })
     })
   }
 
@@ -255,7 +288,8 @@ export class CommitLog {
       if (continues !== null && this.#segments.has(continues.id)) continue
       // Those of an earlier start were cut to what they held; one that a huge record had for itself would stay huge.
       const isWhole = segment.length > SEGMENT_HEADER_BYTES && segment.length <= this.#options.segmentBytes
-      const fits = (this.#segments.size + this.#files.spareCount) * this.#options.segmentBytes <= this.#options.totalBytes
+      const fits =
+        (this.#segments.size + this.#files.spareCount) * this.#options.segmentBytes <= this.#options.totalBytes
       const why = this.#files.release(segment, isWhole && fits && this.#files.spareCount < MAX_SPARES && !this.#closed)
       if (why === null) this.#segments.delete(id)
       refused ??= why
@@ -297,7 +331,11 @@ export class CommitLog {
       if (target.length + needed > target.roomTo) this.#files.reserve(target, target.length + needed)
     } catch (error) {
       if (!(error instanceof DiskError)) throw error
-      throw isUsedUp(error) ? this.#refuse(error) : this.#options.ignoreFailures ? this.#report(error) : this.#fail(error)
+      throw isUsedUp(error)
+        ? this.#refuse(error)
+        : this.#options.ignoreFailures
+          ? this.#report(error)
+          : this.#fail(error)
     }
     this.#setRoom()
     this.#room = Math.max(this.#room, needed - CHUNK_HEADER_BYTES)
@@ -314,7 +352,8 @@ export class CommitLog {
   #setRoom(): void {
     const segment = this.#current
     // A segment that is full has none, however large the file that it was made of.
-    this.#room = segment === null ? 0 : Math.min(segment.roomTo, this.#options.segmentBytes) - segment.length - CHUNK_HEADER_BYTES
+    this.#room =
+      segment === null ? 0 : Math.min(segment.roomTo, this.#options.segmentBytes) - segment.length - CHUNK_HEADER_BYTES
   }
 
   #startChunk(): LogPosition {
@@ -357,7 +396,12 @@ export class CommitLog {
     const segment = this.#nextSegment
     const previous = this.#current
     if (previous !== null && continues === null) this.#endSegment(previous)
-    const header = { segment, generation: this.#generation, previous: previous?.id ?? 0, previousBytes: previous?.length ?? 0 }
+    const header = {
+      segment,
+      generation: this.#generation,
+      previous: previous?.id ?? 0,
+      previousBytes: previous?.length ?? 0,
+    }
     const made = this.#files.create(header, continues)
     this.#nextSegment++
     this.#current = made

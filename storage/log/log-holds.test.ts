@@ -33,7 +33,13 @@ async function open(simulation: Simulation): Promise<Opened> {
   const store = await settled(
     simulation,
     openStore({
-      disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { tables: TABLES, commitlogSegmentBytes: 300 },
+      disk,
+      clock,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options: { tables: TABLES, commitlogSegmentBytes: 300 },
       events: { obligation: (bytes, position) => found.push({ text: Buffer.from(bytes).toString(), position }) },
     }),
   )
@@ -42,11 +48,19 @@ async function open(simulation: Simulation): Promise<Opened> {
 
 /** A write that owes `text`. */
 function write(store: Store, clustering: number, text: string): LogPosition {
-  return store.apply(simplePut("k", clustering, clustering + 1, "v"), "client", (_table, _existing, _incoming, _merged, out) => out.obligation(Buffer.from(text))) as LogPosition
+  return store.apply(
+    simplePut("k", clustering, clustering + 1, "v"),
+    "client",
+    (_table, _existing, _incoming, _merged, out) => out.obligation(Buffer.from(text)),
+  ) as LogPosition
 }
 
 function segments(simulation: Simulation): number[] {
-  return simulation.disk(1).list("data/commitlog").filter((name) => name.endsWith(".log")).map((name) => Number(name.slice(0, 10)))
+  return simulation
+    .disk(1)
+    .list("data/commitlog")
+    .filter((name) => name.endsWith(".log"))
+    .map((name) => Number(name.slice(0, 10)))
 }
 
 test("a segment whose rows are flushed stays while its obligations are held", async () => {
@@ -78,7 +92,10 @@ test("what is owed is found again after any number of starts, also when nobody t
     if (start === 1) simulation.powerLoss(1)
     else simulation.kill(1)
     opened = await open(simulation)
-    expect(opened.found.map(({ text }) => text), `start ${start}`).toContain("owed")
+    expect(
+      opened.found.map(({ text }) => text),
+      `start ${start}`,
+    ).toContain("owed")
     await settled(simulation, opened.store.flush())
   }
   const taken = opened.found.filter(({ text }) => text === "owed").map((each) => opened.store.hold(each.position))
@@ -103,16 +120,27 @@ test("the obligations of a segment can be read while the store runs, also those 
   }
   const found: string[] = []
   for (const segment of new Set(positions.map((position) => position.segment))) {
-    await settled(simulation, store.obligationsIn(segment, (bytes) => found.push(Buffer.from(bytes).toString())))
+    await settled(
+      simulation,
+      store.obligationsIn(segment, (bytes) => found.push(Buffer.from(bytes).toString())),
+    )
   }
   expect(found).toEqual(written)
-  await expect(settled(simulation, store.obligationsIn(99, () => undefined))).rejects.toThrow()
+  await expect(
+    settled(
+      simulation,
+      store.obligationsIn(99, () => undefined),
+    ),
+  ).rejects.toThrow()
   // The same after a restart.
   simulation.kill(1)
   const again = await open(simulation)
   found.length = 0
   for (const segment of new Set(positions.map((position) => position.segment))) {
-    await settled(simulation, again.store.obligationsIn(segment, (bytes) => found.push(Buffer.from(bytes).toString())))
+    await settled(
+      simulation,
+      again.store.obligationsIn(segment, (bytes) => found.push(Buffer.from(bytes).toString())),
+    )
   }
   expect(found).toEqual(written)
 })
@@ -141,7 +169,8 @@ test("a record with more view entries than 16 bits count is found again whole", 
     simulation,
     Promise.resolve(
       store.apply(simplePut("k", 1, 1, "v"), "client", (_table, _existing, _incoming, _merged, out) => {
-        for (let clustering = 0; clustering < entries; clustering++) out.entry(mutationOf({ key: "k", table: TABLES[1]!, rows: [{ clustering, timestamp: 1, marker: true }] }))
+        for (let clustering = 0; clustering < entries; clustering++)
+          out.entry(mutationOf({ key: "k", table: TABLES[1]!, rows: [{ clustering, timestamp: 1, marker: true }] }))
       }),
     ),
   )

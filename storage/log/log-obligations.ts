@@ -11,14 +11,27 @@ import { CorruptFileError } from "../directory/errors.ts"
 const READ_AT_ONCE = 1 << 20
 
 /** Calls `visit` for each, in order; the bytes are its own. What follows damage counts as well. Throws CorruptFileError, DiskError. */
-export async function readObligations(disk: Disk, clock: Clock, path: string, segment: number, visit: (bytes: Buffer) => void): Promise<void> {
+export async function readObligations(
+  disk: Disk,
+  clock: Clock,
+  path: string,
+  segment: number,
+  visit: (bytes: Buffer) => void,
+): Promise<void> {
   const bytes = await readSlowly(disk, clock, path)
-  const visitor = { mutation: () => undefined, obligation: (found: Buffer) => visit(Buffer.from(found)), chunkEnds: () => undefined }
+  const visitor = {
+    mutation: () => undefined,
+    obligation: (found: Buffer) => visit(Buffer.from(found)),
+    chunkEnds: () => undefined,
+  }
   try {
     const header = decodeSegmentHeader(bytes, segment)
     const generation = header?.generation ?? null
     let paused = 0
-    for (let at = header === null ? findChunk(bytes, 0, segment, null) : SEGMENT_HEADER_BYTES; at >= 0 && at < bytes.length; ) {
+    for (
+      let at = header === null ? findChunk(bytes, 0, segment, null) : SEGMENT_HEADER_BYTES;
+      at >= 0 && at < bytes.length;
+    ) {
       const next = chunkEnd(bytes, at, segment, generation)
       if (next === 0) {
         at = findChunk(bytes, at, segment, generation)

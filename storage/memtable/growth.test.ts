@@ -28,8 +28,14 @@ function deletionAt(timestamp: number): Deletion {
 /** A write of one element of a collection. */
 function elementRow(element: number, timestamp: number, valueBytes: number = 4): Row {
   const cell = {
-    column: 9, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0,
-    path: Buffer.from(String(element)), value: Buffer.alloc(valueBytes, timestamp),
+    column: 9,
+    kind: CELL_KIND.plain,
+    timestampHigh: 0,
+    timestampLow: timestamp,
+    ttlSeconds: 0,
+    expiresAt: 0,
+    path: Buffer.from(String(element)),
+    value: Buffer.alloc(valueBytes, timestamp),
   }
   const clustering = clusteringOf(1)
   return { isStatic: false, clustering, marker: null, deletion: null, complexDeletions: [], cells: [cell] }
@@ -52,28 +58,36 @@ function deleteRange(memtable: Memtable, key: number, range: number, timestamp: 
 
 test("appends to a large collection do not copy it each time, and leave few fragments", () => {
   const memtable = new Memtable(TABLE, null)
-  const fragments = fragmentsAfter(memtable, Array.from({ length: 5000 }, (_, index) => elementRow(index, index + 1)))
+  const fragments = fragmentsAfter(
+    memtable,
+    Array.from({ length: 5000 }, (_, index) => elementRow(index, index + 1)),
+  )
   expect(memtable.totalBytes).toBeLessThan(5000 * 1000)
   expect(fragments.count).toBeLessThanOrEqual(10)
 })
 
 test("fragments of very different sizes merge to the same row as the writes one after another", () => {
   const timestamps = fc.integer({ min: 1, max: 200 })
-  const element = fc.tuple(fc.nat(60), timestamps, fc.constantFrom(0, 4, 4, 4, 4, 300, 1500, 9000))
+  const element = fc
+    .tuple(fc.nat(60), timestamps, fc.constantFrom(0, 4, 4, 4, 4, 300, 1500, 9000))
     .map((parts) => elementRow(...parts))
-  const deletion = timestamps.chain((timestamp) => fc.constantFrom<Row>(
-    { ...elementRow(0, 0), cells: [], deletion: deletionAt(timestamp >> 2) },
-    { ...elementRow(0, timestamp), complexDeletions: [{ column: 9, deletion: deletionAt(timestamp >> 1) }] },
-  ))
+  const deletion = timestamps.chain((timestamp) =>
+    fc.constantFrom<Row>(
+      { ...elementRow(0, 0), cells: [], deletion: deletionAt(timestamp >> 2) },
+      { ...elementRow(0, timestamp), complexDeletions: [{ column: 9, deletion: deletionAt(timestamp >> 1) }] },
+    ),
+  )
   const simple = timestamps.map((timestamp) => rowOf({ clustering: 1, timestamp, marker: true, cells: [] }))
   const write = fc.oneof({ arbitrary: element, weight: 30 }, { arbitrary: simple, weight: 10 }, deletion)
-  fc.assert(fc.property(fc.array(write, { minLength: 1, maxLength: 150, size: "max" }), (rows) => {
-    const expected = rowBytes(rows.reduce((merged, row) => mergeRows([merged, row], null)!))
-    const out = new ByteWriter(64)
-    mergeToBytes(TABLE, fragmentsAfter(new Memtable(TABLE, null), rows), null, out)
-    expect(out.view().equals(expected)).toBe(true)
-    expect(rowBytes(mergeRows(rows, null)!).equals(expected)).toBe(true)
-  }))
+  fc.assert(
+    fc.property(fc.array(write, { minLength: 1, maxLength: 150, size: "max" }), (rows) => {
+      const expected = rowBytes(rows.reduce((merged, row) => mergeRows([merged, row], null)!))
+      const out = new ByteWriter(64)
+      mergeToBytes(TABLE, fragmentsAfter(new Memtable(TABLE, null), rows), null, out)
+      expect(out.view().equals(expected)).toBe(true)
+      expect(rowBytes(mergeRows(rows, null)!).equals(expected)).toBe(true)
+    }),
+  )
 })
 
 test("repeating a range deletion among 4,095 others does not rewrite them each time", () => {

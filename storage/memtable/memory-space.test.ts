@@ -20,7 +20,13 @@ function fill(table: TableStore): void {
     const key = Buffer.from(`key ${index}`)
     const { high, low } = tokenOf(key)
     const partition = active.findOrCreate(high, low, key, 0, key.length)
-    active.putRow(partition, rowBytes(rowOf({ clustering: 1, timestamp: 1, marker: true, cells: [{ column: COLUMN.a, value: "x".repeat(100) }] })), 0)
+    active.putRow(
+      partition,
+      rowBytes(
+        rowOf({ clustering: 1, timestamp: 1, marker: true, cells: [{ column: COLUMN.a, value: "x".repeat(100) }] }),
+      ),
+      0,
+    )
   }
 }
 
@@ -58,19 +64,40 @@ test("a memtable in memory that is full of something else has what is put into i
     const key = Buffer.from(part)
     const partition = active.findOrCreate(...tokenPairOf(part), key, 0, 1)
     for (let clustering = 0; clustering < 600; clustering++) {
-      active.putRow(partition, rowBytes(rowOf({ clustering: (clustering * 7) % 600, timestamp: 1, marker: true, cells: [{ column: COLUMN.a, value: "x" }] })), 0)
+      active.putRow(
+        partition,
+        rowBytes(
+          rowOf({
+            clustering: (clustering * 7) % 600,
+            timestamp: 1,
+            marker: true,
+            cells: [{ column: COLUMN.a, value: "x" }],
+          }),
+        ),
+        0,
+      )
     }
     expect(partitionDeletion(active.arena, partition)).toBe(null)
-    active.putRow(partition, rowBytes(rowOf({ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value: "x" }] })), 0)
+    active.putRow(
+      partition,
+      rowBytes(rowOf({ clustering: null, timestamp: 1, cells: [{ column: COLUMN.fixed, value: "x" }] })),
+      0,
+    )
     expect(partitionDeletion(active.arena, partition)).toBe(null)
     expect(hasRangeTombstones(active.arena, partition)).toBe(false)
     expect(staticRow(active.arena, partition)).not.toBe(0)
     let left = 600
-    for (let place = active.rows.previous(partition, active.rows.end(partition)); place >= 0; place = active.rows.previous(partition, place)) {
+    for (
+      let place = active.rows.previous(partition, active.rows.end(partition));
+      place >= 0;
+      place = active.rows.previous(partition, place)
+    ) {
       const fragments = new Fragments()
       addFragments(active.arena, active.rows.row(partition, place), fragments)
       expect(fragments.count).toBe(1)
-      expect(decodeRow(new ByteReader(fragments.buffers[0] as Buffer, fragments.at[0] as number)).clustering).toEqual(clusteringOf(--left))
+      expect(decodeRow(new ByteReader(fragments.buffers[0] as Buffer, fragments.at[0] as number)).clustering).toEqual(
+        clusteringOf(--left),
+      )
     }
     expect(left).toBe(0)
   }

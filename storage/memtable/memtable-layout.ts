@@ -19,14 +19,31 @@
 //   range tombstone  int 0 next, byte 8 the tombstone as row-format.ts says
 //
 // A partition with one row is 20 bytes and its key, and the row: no vector.
-export const PARTITION = { next: 0, key: 1, rows: 2, count: 3, extras: 4, keyByte: 20, chunkedBit: 0x10000, keyMask: 0xffff } as const
+export const PARTITION = {
+  next: 0,
+  key: 1,
+  rows: 2,
+  count: 3,
+  extras: 4,
+  keyByte: 20,
+  chunkedBit: 0x10000,
+  keyMask: 0xffff,
+} as const
 export const ROW = { next: 0, fragments: 1, byte: 8 } as const
 export const VECTOR = { capacity: 0, rows: 1 } as const
 export const DIRECTORY = { capacity: 0, count: 1, chunks: 2 } as const
 export const CHUNK = { count: 0, rows: 1 } as const
 export const EXTRAS = {
-  static: 0, tombstones: 1, tombstoneCount: 2, deleted: 3, timestampHigh: 4, timestampLow: 5, localDeletionTime: 6,
-  rewrittenCount: 7, rewrites: 8, bytes: 40,
+  static: 0,
+  tombstones: 1,
+  tombstoneCount: 2,
+  deleted: 3,
+  timestampHigh: 4,
+  timestampLow: 5,
+  localDeletionTime: 6,
+  rewrittenCount: 7,
+  rewrites: 8,
+  bytes: 40,
 } as const
 
 /** Rows of one chunk: with its count exactly 1 KiB. */

@@ -5,8 +5,17 @@ import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import { ROW } from "./memtable-layout.ts"
 import {
-  type Memtable, addFragments, addRangeTombstones, hasExtras, hasRangeTombstones, nextWithToken, partitionDeletion,
-  partitionKey, staticRow, tombstoneCount, tombstoneRewrites,
+  type Memtable,
+  addFragments,
+  addRangeTombstones,
+  hasExtras,
+  hasRangeTombstones,
+  nextWithToken,
+  partitionDeletion,
+  partitionKey,
+  staticRow,
+  tombstoneCount,
+  tombstoneRewrites,
 } from "./memtable.ts"
 import type { TokenCursor } from "./partition-index.ts"
 import type { PartitionCursor, PartitionSource, TombstoneStamp } from "../merge/partition-source.ts"
@@ -160,8 +169,12 @@ export class MemtableSource implements PartitionSource {
     this.#slice = index
     const rows = this.#rows
     const { start, end } = slice
-    this.#first = start.length === 0 ? 0 : rows.lowerBound(this.#partition, start, 0, start.length, !slice.startInclusive)
-    this.#behind = end.length === 0 ? rows.end(this.#partition) : rows.lowerBound(this.#partition, end, 0, end.length, slice.endInclusive)
+    this.#first =
+      start.length === 0 ? 0 : rows.lowerBound(this.#partition, start, 0, start.length, !slice.startInclusive)
+    this.#behind =
+      end.length === 0
+        ? rows.end(this.#partition)
+        : rows.lowerBound(this.#partition, end, 0, end.length, slice.endInclusive)
     return true
   }
 }
@@ -184,7 +197,8 @@ export class MemtableCursor implements PartitionCursor {
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): boolean {
     let partition = this.#tokens.seek(tokenHigh, tokenLow, after && key === null)
     if (key !== null && this.#tokens.high === tokenHigh && this.#tokens.low === tokenLow >>> 0) {
-      while (partition !== 0 && this.#isBefore(partition, key, after)) partition = nextWithToken(this.#memtable.arena, partition)
+      while (partition !== 0 && this.#isBefore(partition, key, after))
+        partition = nextWithToken(this.#memtable.arena, partition)
       if (partition === 0) partition = this.#tokens.next()
     }
     return this.#take(partition)

@@ -31,7 +31,10 @@ class OneRow {
 }
 
 function cellsOf(a: string): CellSpec[] {
-  return [{ column: COLUMN.a, value: a }, { column: COLUMN.b, value: "b" }]
+  return [
+    { column: COLUMN.a, value: a },
+    { column: COLUMN.b, value: "b" },
+  ]
 }
 
 test("a row written over and over at its size takes no memory", () => {
@@ -50,7 +53,12 @@ test("rows that grow and shrink are whole, and so are their neighbours", () => {
   const partitions = keys.map((key) => memtable.findOrCreate(tokenOf(key).high, tokenOf(key).low, key, 0, key.length))
   for (let round = 1; round <= 40; round++) {
     const written = partitions.map((partition, index) => {
-      const row = rowOf({ clustering: 1, timestamp: round, marker: true, cells: cellsOf("x".repeat((index * 7 + round * 13) % 41)) })
+      const row = rowOf({
+        clustering: 1,
+        timestamp: round,
+        marker: true,
+        cells: cellsOf("x".repeat((index * 7 + round * 13) % 41)),
+      })
       memtable.putRow(partition, rowBytes(row), 0)
       return rowText(row)
     })

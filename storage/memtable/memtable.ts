@@ -17,7 +17,15 @@ import { type Buffer, assert } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { compareDeletions, disjointRangeTombstones } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
-import { FLAG, clusteringEnd, clusteringStart, decodeRangeTombstone, encodeRangeTombstone, itemFlags, itemSize } from "../../data/row-format.ts"
+import {
+  FLAG,
+  clusteringEnd,
+  clusteringStart,
+  decodeRangeTombstone,
+  encodeRangeTombstone,
+  itemFlags,
+  itemSize,
+} from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { LowestTimestamp } from "./lowest-timestamp.ts"
 import type { MemorySpace } from "./memory-space.ts"
@@ -324,7 +332,9 @@ export function hasRangeTombstones(arena: SlabArena, partition: number): boolean
 /** How many range tombstones the partition has. */
 export function tombstoneCount(arena: SlabArena, partition: number): number {
   const extras = extrasOf(arena, partition)
-  return extras === 0 ? 0 : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstoneCount] as number)
+  return extras === 0
+    ? 0
+    : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstoneCount] as number)
 }
 
 /** How often the partition's range tombstones were rewritten as disjoint ones. */
@@ -334,7 +344,12 @@ export function tombstoneRewrites(arena: SlabArena, partition: number): number {
 }
 
 /** Adds the partition's range tombstones, in no order; only those that came last when `most` is less than all. */
-export function addRangeTombstones(arena: SlabArena, partition: number, into: RangeTombstone[], most = Number.POSITIVE_INFINITY): void {
+export function addRangeTombstones(
+  arena: SlabArena,
+  partition: number,
+  into: RangeTombstone[],
+  most = Number.POSITIVE_INFINITY,
+): void {
   const extras = extrasOf(arena, partition)
   if (extras === 0) return
   let item = (arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstones] as number
@@ -352,7 +367,7 @@ export function staticRow(arena: SlabArena, partition: number): number {
 
 /** Adds the row's fragments from `row` on, newest first. */
 export function addFragments(arena: SlabArena, row: number, into: Fragments): void {
-  for (let fragment = row; fragment !== 0; ) {
+  for (let fragment = row; fragment !== 0;) {
     const slab = slabOf(fragment)
     into.add(arena.buffers[slab] as Buffer, byteOf(fragment) + ROW.byte)
     fragment = (arena.ints[slab] as Int32Array)[intOf(fragment) + ROW.next] as number

@@ -255,7 +255,12 @@ function lowerBound(pairs: Int32Array, tokenHigh: number, tokenLow: number, afte
     const middle = (low + high) >>> 1
     const candidateHigh = pairs[middle * 2 + 1] as number
     const candidateLow = (pairs[middle * 2] as number) >>> 0
-    const before = candidateHigh !== tokenHigh ? candidateHigh < tokenHigh : after ? candidateLow <= wantedLow : candidateLow < wantedLow
+    const before =
+      candidateHigh !== tokenHigh
+        ? candidateHigh < tokenHigh
+        : after
+          ? candidateLow <= wantedLow
+          : candidateLow < wantedLow
     if (before) low = middle + 1
     else high = middle
   }

@@ -2,7 +2,14 @@
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG } from "../../data/row-format.ts"
-import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, UPDATE_HEADER_BYTES, hasPartitionDeletion, itemsAt, keyEnd } from "../merge/mutation-layout.ts"
+import {
+  MUTATION_KEY_AT,
+  MUTATION_TOKEN_AT,
+  UPDATE_HEADER_BYTES,
+  hasPartitionDeletion,
+  itemsAt,
+  keyEnd,
+} from "../merge/mutation-layout.ts"
 import type { Memtable } from "./memtable.ts"
 
 /** What of the update: its rows, its deletions (of the partition and of ranges), or all of it. */
@@ -12,13 +19,18 @@ export type Part = (typeof PART)[keyof typeof PART]
 /** REQUIRES: checkMutation, and that `update` is an update of the mutation at `mutation`. */
 export function putUpdate(memtable: Memtable, bytes: Buffer, mutation: number, update: number, part: Part): void {
   const partition = memtable.findOrCreate(
-    readInt32(bytes, mutation + MUTATION_TOKEN_AT), readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4),
-    bytes, mutation + MUTATION_KEY_AT, keyEnd(bytes, mutation),
+    readInt32(bytes, mutation + MUTATION_TOKEN_AT),
+    readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4),
+    bytes,
+    mutation + MUTATION_KEY_AT,
+    keyEnd(bytes, mutation),
   )
   if ((part & PART.deletions) !== 0 && hasPartitionDeletion(bytes, update)) {
     const from = update + UPDATE_HEADER_BYTES
     memtable.putPartitionDeletion(partition, {
-      timestampHigh: readInt32(bytes, from), timestampLow: readUint32(bytes, from + 4), localDeletionTime: readUint32(bytes, from + 8),
+      timestampHigh: readInt32(bytes, from),
+      timestampLow: readUint32(bytes, from + 4),
+      localDeletionTime: readUint32(bytes, from + 8),
     })
   }
   const items = itemsAt(bytes, update)

@@ -113,7 +113,8 @@ export class RowVector {
     const at = intOf(partition)
     const rows = ints[at + PARTITION.rows] as number
     if (ints[at + PARTITION.count] === 1) return rows
-    if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) === 0) return this.#ints(rows)[intOf(rows) + VECTOR.rows + place] as number
+    if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) === 0)
+      return this.#ints(rows)[intOf(rows) + VECTOR.rows + place] as number
     const chunk = this.#chunk(rows, place >>> CHUNK_SHIFT)
     return this.#ints(chunk)[intOf(chunk) + CHUNK.rows + (place & INDEX_MASK)] as number
   }
@@ -192,7 +193,8 @@ export class RowVector {
   last(partition: number): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
-    if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) === 0) return (ints[at + PARTITION.count] as number) - 1
+    if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) === 0)
+      return (ints[at + PARTITION.count] as number) - 1
     const rows = ints[at + PARTITION.rows] as number
     const chunkIndex = (this.#ints(rows)[intOf(rows) + DIRECTORY.count] as number) - 1
     const chunk = this.#chunk(rows, chunkIndex)
@@ -210,8 +212,10 @@ export class RowVector {
     const at = intOf(partition)
     const count = ints[at + PARTITION.count] as number
     if (count === 0) ints[at + PARTITION.rows] = address
-    else if (count === 1) ints[at + PARTITION.rows] = this.#firstVector(ints[at + PARTITION.rows] as number, place, address)
-    else if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) !== 0) this.#insertIntoChunks(ints, at, place, address)
+    else if (count === 1)
+      ints[at + PARTITION.rows] = this.#firstVector(ints[at + PARTITION.rows] as number, place, address)
+    else if (((ints[at + PARTITION.key] as number) & PARTITION.chunkedBit) !== 0)
+      this.#insertIntoChunks(ints, at, place, address)
     else this.#insertIntoVector(ints, at, count, place, address)
     ints[at + PARTITION.count] = count + 1
   }
@@ -297,7 +301,10 @@ export class RowVector {
     let to = directory
     if (count === capacity) {
       to = this.#newDirectory(capacity * 2)
-      this.#ints(to).set(ints.subarray(at + DIRECTORY.chunks, at + DIRECTORY.chunks + count), intOf(to) + DIRECTORY.chunks)
+      this.#ints(to).set(
+        ints.subarray(at + DIRECTORY.chunks, at + DIRECTORY.chunks + count),
+        intOf(to) + DIRECTORY.chunks,
+      )
     }
     const toInts = this.#ints(to)
     const from = intOf(to) + DIRECTORY.chunks + index
@@ -318,7 +325,15 @@ export class RowVector {
   }
 
   /** Index of the first row at or after the bound among `count` addresses that start at int `first` of the record. */
-  #boundIn(record: number, first: number, count: number, clustering: Uint8Array, from: number, to: number, after: boolean): number {
+  #boundIn(
+    record: number,
+    first: number,
+    count: number,
+    clustering: Uint8Array,
+    from: number,
+    to: number,
+    after: boolean,
+  ): number {
     const ints = this.#ints(record)
     const at = intOf(record) + first
     let low = 0

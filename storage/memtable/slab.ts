@@ -85,7 +85,11 @@ export class SlabArena {
       const slab = this.ints[slabOf(address)] as Int32Array
       const first = intOf(address)
       seen |= slab[first] as number
-      if (first + 3 * LINE_INTS < slab.length) seen |= (slab[first + LINE_INTS] as number) | (slab[first + 2 * LINE_INTS] as number) | (slab[first + 3 * LINE_INTS] as number)
+      if (first + 3 * LINE_INTS < slab.length)
+        seen |=
+          (slab[first + LINE_INTS] as number) |
+          (slab[first + 2 * LINE_INTS] as number) |
+          (slab[first + 3 * LINE_INTS] as number)
     }
     this.touched = seen
   }

@@ -13,19 +13,29 @@ import { Fragments, mergeToBytes, wholeFragment } from "./row-merge.ts"
 
 const clusterings = fc.constantFrom("1.5", "1.5", "1.5", "1.50").map((form) => Buffer.from(form))
 /** Half of them inserts as most rows are: plain cells of one timestamp. */
-const row = fc.tuple(arbitraryRow(clusterings), fc.constantFrom("any", "no deletion", "insert", "insert")).map(([drawn, kind]): Row => {
-  if (kind === "any") return drawn
-  const alive = { ...drawn, deletion: null, complexDeletions: [] }
-  const stamp = drawn.marker ?? drawn.cells[0]
-  if (kind === "no deletion" || stamp === undefined) return alive
-  const { timestampHigh, timestampLow } = stamp
-  const cells = drawn.cells.filter(({ kind: cell, path }) => cell !== CELL_KIND.tombstone && path === null)
-  const plain = { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 }
-  return { ...alive, marker: drawn.marker === null && cells.length > 0 ? null : plain, cells: cells.map((cell) => ({ ...cell, ...plain, kind: CELL_KIND.plain })) }
-})
+const row = fc
+  .tuple(arbitraryRow(clusterings), fc.constantFrom("any", "no deletion", "insert", "insert"))
+  .map(([drawn, kind]): Row => {
+    if (kind === "any") return drawn
+    const alive = { ...drawn, deletion: null, complexDeletions: [] }
+    const stamp = drawn.marker ?? drawn.cells[0]
+    if (kind === "no deletion" || stamp === undefined) return alive
+    const { timestampHigh, timestampLow } = stamp
+    const cells = drawn.cells.filter(({ kind: cell, path }) => cell !== CELL_KIND.tombstone && path === null)
+    const plain = { timestampHigh, timestampLow, ttlSeconds: 0, expiresAt: 0 }
+    return {
+      ...alive,
+      marker: drawn.marker === null && cells.length > 0 ? null : plain,
+      cells: cells.map((cell) => ({ ...cell, ...plain, kind: CELL_KIND.plain })),
+    }
+  })
 const rows = fc.array(row, { minLength: 1, maxLength: 4 })
 const everything = { timestampHigh: 0x7fffffff, timestampLow: 0xffffffff, localDeletionTime: 1 }
-const covering = fc.oneof({ weight: 4, arbitrary: fc.constant(null) }, { weight: 4, arbitrary: arbitraryDeletion }, { weight: 1, arbitrary: fc.constant(everything) })
+const covering = fc.oneof(
+  { weight: 4, arbitrary: fc.constant(null) },
+  { weight: 4, arbitrary: arbitraryDeletion },
+  { weight: 1, arbitrary: fc.constant(everything) },
+)
 
 function fragmentsOf(list: readonly Row[]): Fragments {
   const fragments = new Fragments()
@@ -48,7 +58,9 @@ test("any fragments merge to the bytes that reconciliation gives", () => {
       out.uint8(1)
       const merged = merge.merge(fragments.buffers, fragments.at, fragments.count, over, out)
       met[merged]++
-      expect(out.view(1).toString("hex")).toBe(merged === MERGED.row && expected !== null ? rowBytes(expected).toString("hex") : "")
+      expect(out.view(1).toString("hex")).toBe(
+        merged === MERGED.row && expected !== null ? rowBytes(expected).toString("hex") : "",
+      )
       if (merged !== MERGED.elsewhere) expect(merged === MERGED.row).toBe(expected !== null)
       out.reset()
       expect(mergeToBytes(table, fragments, over, out)).toBe(expected !== null)
@@ -60,10 +72,31 @@ test("any fragments merge to the bytes that reconciliation gives", () => {
 })
 
 test("paths of more than 65,535 bytes, whose headers are longer, are compared by their content", () => {
-  const versions = [["a", 3], ["b", 1], ["a", 2], ["", 4]].map(([end, timestampLow]): Row => {
+  const versions = [
+    ["a", 3],
+    ["b", 1],
+    ["a", 2],
+    ["", 4],
+  ].map(([end, timestampLow]): Row => {
     const path = Buffer.concat([Buffer.alloc(end === "" ? 9 : 70_000, "p"), Buffer.from(end as string)])
-    const cell = { column: 4, path, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: timestampLow as number, ttlSeconds: 0, expiresAt: 0, value: Buffer.from(`${timestampLow}`) }
-    return { isStatic: false, clustering: Buffer.from("1"), marker: null, deletion: null, complexDeletions: [], cells: [cell] }
+    const cell = {
+      column: 4,
+      path,
+      kind: CELL_KIND.plain,
+      timestampHigh: 0,
+      timestampLow: timestampLow as number,
+      ttlSeconds: 0,
+      expiresAt: 0,
+      value: Buffer.from(`${timestampLow}`),
+    }
+    return {
+      isStatic: false,
+      clustering: Buffer.from("1"),
+      marker: null,
+      deletion: null,
+      complexDeletions: [],
+      cells: [cell],
+    }
   })
   const fragments = fragmentsOf(versions)
   const out = new ByteWriter()
@@ -75,13 +108,29 @@ test("a fragment that is said to be the whole row is the merge of all", () => {
   const table = testTable()
   let whole = 0
   const columns = fc.constantFrom([3], [3, 4])
-  const inserts = fc.array(fc.tuple(columns, fc.integer({ min: 1, max: 9 }), fc.boolean()), { minLength: 2, maxLength: 4 })
+  const inserts = fc.array(fc.tuple(columns, fc.integer({ min: 1, max: 9 }), fc.boolean()), {
+    minLength: 2,
+    maxLength: 4,
+  })
   fc.assert(
     fc.property(inserts, (drawn) => {
       const list = drawn.map(([ids, timestampLow, isMarked]): Row => {
         const stamp = { timestampHigh: 0, timestampLow, ttlSeconds: 0, expiresAt: 0 }
-        const cells = ids.map((column) => ({ column, path: null, kind: CELL_KIND.plain, ...stamp, value: Buffer.from(`${column}${timestampLow}`) }))
-        return { isStatic: false, clustering: Buffer.from("1"), marker: isMarked ? stamp : null, deletion: null, complexDeletions: [], cells }
+        const cells = ids.map((column) => ({
+          column,
+          path: null,
+          kind: CELL_KIND.plain,
+          ...stamp,
+          value: Buffer.from(`${column}${timestampLow}`),
+        }))
+        return {
+          isStatic: false,
+          clustering: Buffer.from("1"),
+          marker: isMarked ? stamp : null,
+          deletion: null,
+          complexDeletions: [],
+          cells,
+        }
       })
       const index = wholeFragment(table, fragmentsOf(list))
       if (index < 0) return

@@ -10,7 +10,18 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
-import { FLAG, behindPath, cellKindOf, clusteringEnd, clusteringStart, itemFlags, pathContentAt, simpleColumnsAt, simpleTimestampAt, simpleValuesAt } from "../../data/row-format.ts"
+import {
+  FLAG,
+  behindPath,
+  cellKindOf,
+  clusteringEnd,
+  clusteringStart,
+  itemFlags,
+  pathContentAt,
+  simpleColumnsAt,
+  simpleTimestampAt,
+  simpleValuesAt,
+} from "../../data/row-format.ts"
 import { compareBytes } from "../../data/types/operations.ts"
 
 /** What became of the fragments. `elsewhere`: nothing was written, these are for mergeRows. */
@@ -139,12 +150,20 @@ export class CellMerge {
    * `forValues`: for a reader who asks for values alone. Then deleted cells are left out, and a row of plain cells has the
    * short form whatever their timestamps were: reading it takes a tenth of the time.
    */
-  merge(buffers: readonly Buffer[], at: readonly number[], count: number, covering: Deletion | null, out: ByteWriter, forValues = false): Merged {
+  merge(
+    buffers: readonly Buffer[],
+    at: readonly number[],
+    count: number,
+    covering: Deletion | null,
+    out: ByteWriter,
+    forValues = false,
+  ): Merged {
     const bytes = buffers[0] as Buffer
     const start = at[0] as number
     for (let index = 0; index < count; index++) {
       // Equal clusterings may be written differently (1.5 and 1.50): which is shown, mergeRows knows.
-      if (index > 0 && !haveOneForm(bytes, start, buffers[index] as Buffer, at[index] as number)) return MERGED.elsewhere
+      if (index > 0 && !haveOneForm(bytes, start, buffers[index] as Buffer, at[index] as number))
+        return MERGED.elsewhere
       const cursor = (this.#cursors[index] ??= new CellCursor())
       if (!cursor.open(buffers[index] as Buffer, at[index] as number)) return MERGED.elsewhere
     }
@@ -169,7 +188,8 @@ export class CellMerge {
     this.#marker = greatest === null || isCovered(greatest.bytes, greatest.markerAt, covering) ? null : greatest
     if (this.#marker === null) return
     this.#stamp(this.#marker.bytes, this.#marker.markerAt)
-    if (!this.#marker.isSimple && readUint32(this.#marker.bytes, this.#marker.markerAt + 12) !== 0) this.#isSimple = false
+    if (!this.#marker.isSimple && readUint32(this.#marker.bytes, this.#marker.markerAt + 12) !== 0)
+      this.#isSimple = false
   }
 
   /** Takes the next cell; false when there is none. */
@@ -238,7 +258,10 @@ export class CellMerge {
 
   #write(bytes: Buffer, at: number, out: ByteWriter): void {
     const start = out.length
-    const flags = (itemFlags(bytes, at) & FLAG.static) | (this.#isSimple ? FLAG.simple : 0) | (this.#marker === null ? 0 : FLAG.marker)
+    const flags =
+      (itemFlags(bytes, at) & FLAG.static) |
+      (this.#isSimple ? FLAG.simple : 0) |
+      (this.#marker === null ? 0 : FLAG.marker)
     out.uint32(0)
     out.uint8(flags)
     out.copy(bytes, at + 5, clusteringEnd(bytes, at))
@@ -280,18 +303,21 @@ export class CellMerge {
 
   #writeValues(out: ByteWriter): void {
     const taken = this.#taken
-    for (let index = 0; index < taken; ) {
+    for (let index = 0; index < taken;) {
       const from = this.#from[index] as number
       const start = this.#values[index] as number
       let end = this.#valueEnds[index] as number
-      for (index++; index < taken && this.#from[index] === from && this.#values[index] === end; index++) end = this.#valueEnds[index] as number
+      for (index++; index < taken && this.#from[index] === from && this.#values[index] === end; index++)
+        end = this.#valueEnds[index] as number
       out.copy((this.#cursors[from] as CellCursor).bytes, start, end)
     }
   }
 }
 
 function haveOneForm(a: Buffer, aAt: number, b: Buffer, bAt: number): boolean {
-  return compareBytes(a, clusteringStart(aAt), clusteringEnd(a, aAt), b, clusteringStart(bAt), clusteringEnd(b, bAt)) === 0
+  return (
+    compareBytes(a, clusteringStart(aAt), clusteringEnd(a, aAt), b, clusteringStart(bAt), clusteringEnd(b, bAt)) === 0
+  )
 }
 
 function compareTimestamps(a: Buffer, aAt: number, b: Buffer, bAt: number): number {
@@ -299,14 +325,18 @@ function compareTimestamps(a: Buffer, aAt: number, b: Buffer, bAt: number): numb
 }
 function isCovered(bytes: Buffer, timestampAt: number, covering: Deletion | null): boolean {
   if (covering === null) return false
-  return (readInt32(bytes, timestampAt) - covering.timestampHigh || readUint32(bytes, timestampAt + 4) - covering.timestampLow) <= 0
+  return (
+    (readInt32(bytes, timestampAt) - covering.timestampHigh ||
+      readUint32(bytes, timestampAt + 4) - covering.timestampLow) <= 0
+  )
 }
 
 /** As compareMarkers. A simple row's does not expire. */
 function compareMarkersOf(a: CellCursor, b: CellCursor): number {
   const times = compareTimestamps(a.bytes, a.markerAt, b.bytes, b.markerAt)
   if (times !== 0 || (a.isSimple && b.isSimple)) return times
-  const expiry = (cursor: CellCursor, at: number): number => (cursor.isSimple ? 0 : readUint32(cursor.bytes, cursor.markerAt + at))
+  const expiry = (cursor: CellCursor, at: number): number =>
+    cursor.isSimple ? 0 : readUint32(cursor.bytes, cursor.markerAt + at)
   return expiry(a, 12) - expiry(b, 12) || expiry(a, 8) - expiry(b, 8)
 }
 
@@ -314,7 +344,14 @@ function compareMarkersOf(a: CellCursor, b: CellCursor): number {
 function comparePlaces(a: CellCursor, b: CellCursor): number {
   if (a.column !== b.column || a.column === NO_COLUMN || (a.isSimple && b.isSimple)) return a.column - b.column
   if (!a.hasPath || !b.hasPath) return Number(a.hasPath) - Number(b.hasPath)
-  return compareBytes(a.bytes, pathContentAt(a.pathAt, a.kindByte), a.headerEnd, b.bytes, pathContentAt(b.pathAt, b.kindByte), b.headerEnd)
+  return compareBytes(
+    a.bytes,
+    pathContentAt(a.pathAt, a.kindByte),
+    a.headerEnd,
+    b.bytes,
+    pathContentAt(b.pathAt, b.kindByte),
+    b.headerEnd,
+  )
 }
 
 /** As compareCells. */
@@ -329,7 +366,10 @@ function compareVersions(a: CellCursor, b: CellCursor): number {
   const expiryAt = kind === CELL_KIND.expiring ? PLAIN_HEADER_BYTES + 4 : PLAIN_HEADER_BYTES
   const expiries = readUint32(a.bytes, a.headerAt + expiryAt) - readUint32(b.bytes, b.headerAt + expiryAt)
   if (expiries !== 0 || kind === CELL_KIND.tombstone) return expiries
-  return compareValues(a, b) || readUint32(a.bytes, a.headerAt + PLAIN_HEADER_BYTES) - readUint32(b.bytes, b.headerAt + PLAIN_HEADER_BYTES)
+  return (
+    compareValues(a, b) ||
+    readUint32(a.bytes, a.headerAt + PLAIN_HEADER_BYTES) - readUint32(b.bytes, b.headerAt + PLAIN_HEADER_BYTES)
+  )
 }
 function compareValues(a: CellCursor, b: CellCursor): number {
   return compareBytes(a.bytes, a.valueAt + 4, a.valueEnd, b.bytes, b.valueAt + 4, b.valueEnd)

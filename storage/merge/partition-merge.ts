@@ -6,7 +6,15 @@ import { ByteWriter } from "../../data/bytes.ts"
 import { coveringDeletion, strongerDeletion } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
-import { FLAG, clusteringEnd, clusteringStart, encodeRow, itemFlags, itemSize, simpleTimestampAt } from "../../data/row-format.ts"
+import {
+  FLAG,
+  clusteringEnd,
+  clusteringStart,
+  encodeRow,
+  itemFlags,
+  itemSize,
+  simpleTimestampAt,
+} from "../../data/row-format.ts"
 import type { CellFilter, TableSchema } from "../../data/schema.ts"
 import type { PartitionSource } from "./partition-source.ts"
 import { type RangeTombstoneCache, disjointTombstonesOf } from "./range-tombstone-cache.ts"
@@ -14,7 +22,9 @@ import { Fragments, compareTimestampAt, mergeToBytes, wholeFragment } from "./ro
 
 const NO_BYTES = Buffer.alloc(0)
 const NO_TOMBSTONES: readonly RangeTombstone[] = []
-export const EVERY_ROW: readonly ClusteringSlice[] = [{ start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true }]
+export const EVERY_ROW: readonly ClusteringSlice[] = [
+  { start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true },
+]
 
 /** What a step found: no more rows, a row, or a row of which nothing is left. */
 export const STEP = { end: 0, row: 1, nothing: 2 } as const
@@ -58,7 +68,11 @@ export class PartitionMerge {
    * Starts on a partition; then add its sources, newest first, then `begin`. `hidden`: what readers do not see; null for whoever writes
    * rows to disk again, since a column may come back with some of it. `forValues`: rows are as CellMerge.merge says, where that can be.
    */
-  open(table: TableSchema, hidden: CellFilter | null = table.dropped === null ? null : table.dropped.hidden, forValues = false): void {
+  open(
+    table: TableSchema,
+    hidden: CellFilter | null = table.dropped === null ? null : table.dropped.hidden,
+    forValues = false,
+  ): void {
     this.#table = table
     this.#hidden = hidden
     // What is hidden is told by timestamps, and so is what readers see of a view.
@@ -95,8 +109,11 @@ export class PartitionMerge {
       hasRangeTombstones ||= source.hasRangeTombstones
     }
     if (!hasRangeTombstones) return
-    const sources = (this.#all.slice(0, this.#allCount) as PartitionSource[]).filter((source) => source.hasRangeTombstones)
-    this.tombstones = cache === null ? disjointTombstonesOf(sources, this.deletion, table) : cache.of(sources, this.deletion, table)
+    const sources = (this.#all.slice(0, this.#allCount) as PartitionSource[]).filter(
+      (source) => source.hasRangeTombstones,
+    )
+    this.tombstones =
+      cache === null ? disjointTombstonesOf(sources, this.deletion, table) : cache.of(sources, this.deletion, table)
   }
 
   /** Makes the static row the current one; false when there is none. Call before `next`. */
@@ -155,7 +172,8 @@ export class PartitionMerge {
     const source = this.#sources[index] as PartitionSource
     const bytes = source.bytes
     const at = source.at
-    const isAlone = source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#isAsAsked(bytes, at)
+    const isAlone =
+      source.isSingle && this.deletion === null && this.tombstones.length === 0 && this.#isAsAsked(bytes, at)
     this.placeBytes = bytes
     this.placeAt = at
     this.work += isAlone ? 1 : MERGED_ROW
@@ -277,7 +295,11 @@ function isNewer(bytes: Buffer, at: number, deletion: Deletion): boolean {
 
 function compareRows(a: PartitionSource, b: PartitionSource, compare: TableSchema["compareClustering"]): number {
   return compare(
-    a.bytes, clusteringStart(a.at), clusteringEnd(a.bytes, a.at),
-    b.bytes, clusteringStart(b.at), clusteringEnd(b.bytes, b.at),
+    a.bytes,
+    clusteringStart(a.at),
+    clusteringEnd(a.bytes, a.at),
+    b.bytes,
+    clusteringStart(b.at),
+    clusteringEnd(b.bytes, b.at),
   )
 }

@@ -10,7 +10,13 @@ const TABLE = testTable()
 const MANY = 400
 
 function tombstone(start: number, end: number, timestamp: number): RangeTombstone {
-  return { start: clusteringOf(start), startInclusive: true, end: clusteringOf(end), endInclusive: false, deletion: deletionAt(timestamp) }
+  return {
+    start: clusteringOf(start),
+    startInclusive: true,
+    end: clusteringOf(end),
+    endInclusive: false,
+    deletion: deletionAt(timestamp),
+  }
 }
 
 /** A source that counts how often everything is read. */
@@ -38,7 +44,9 @@ function manyOf(timestamp: number): Source {
 
 function check(cache: RangeTombstoneCache, sources: readonly Source[], deletion: Deletion | null = null): void {
   const all = sources.flatMap(({ tombstones }) => tombstones)
-  expect(cache.of(sources as unknown as PartitionSource[], deletion, TABLE)).toEqual(disjointRangeTombstones(all, deletion, TABLE.compareClustering))
+  expect(cache.of(sources as unknown as PartitionSource[], deletion, TABLE)).toEqual(
+    disjointRangeTombstones(all, deletion, TABLE.compareClustering),
+  )
 }
 
 test("the same list is not made twice, and takes on what comes", () => {
@@ -85,7 +93,11 @@ test("lists have bytes of their own", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const source = manyOf(1)
   check(cache, [source])
-  const expected = disjointRangeTombstones(source.tombstones.map((each) => ({ ...each, start: Buffer.from(each.start), end: Buffer.from(each.end) })), null, TABLE.compareClustering)
+  const expected = disjointRangeTombstones(
+    source.tombstones.map((each) => ({ ...each, start: Buffer.from(each.start), end: Buffer.from(each.end) })),
+    null,
+    TABLE.compareClustering,
+  )
   for (const { start, end } of source.tombstones) {
     start.fill(0xee)
     end.fill(0xee)

@@ -60,7 +60,11 @@ export class TombstoneSpace {
 }
 
 /** As `disjointRangeTombstones`, of all sources. */
-export function disjointTombstonesOf(sources: readonly PartitionSource[], deletion: Deletion | null, table: TableSchema): RangeTombstone[] {
+export function disjointTombstonesOf(
+  sources: readonly PartitionSource[],
+  deletion: Deletion | null,
+  table: TableSchema,
+): RangeTombstone[] {
   return disjointRangeTombstones(tombstonesOf(sources), deletion, table.compareClustering)
 }
 
@@ -83,7 +87,8 @@ export class RangeTombstoneCache {
     if (this.#lists.size > 0) {
       const stamps = sources.map((source) => source.tombstoneStamp)
       for (const list of this.#lists) {
-        if (sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps)) return this.#bring(list, sources, stamps, table)
+        if (sameDeletion(list.deletion, deletion) && areOfOne(list.stamps, stamps))
+          return this.#bring(list, sources, stamps, table)
       }
     }
     const all = tombstonesOf(sources)
@@ -103,7 +108,12 @@ export class RangeTombstoneCache {
   }
 
   /** Adds what is new to the list. */
-  #bring(list: CachedList, sources: readonly PartitionSource[], stamps: readonly TombstoneStamp[], table: TableSchema): readonly RangeTombstone[] {
+  #bring(
+    list: CachedList,
+    sources: readonly PartitionSource[],
+    stamps: readonly TombstoneStamp[],
+    table: TableSchema,
+  ): readonly RangeTombstone[] {
     let { bytes } = list
     stamps.forEach((stamp, at) => {
       const source = sources[at] as PartitionSource
@@ -131,7 +141,10 @@ function sameDeletion(a: Deletion | null, b: Deletion | null): boolean {
 
 /** The newer stamps are of the same sources and perhaps one more, with as many range tombstones or some more. */
 function areOfOne(older: readonly TombstoneStamp[], newer: readonly TombstoneStamp[]): boolean {
-  return newer.length <= older.length + 1 && older.every((stamp) => newer.some((other) => isSame(stamp, other) && stamp.count <= other.count))
+  return (
+    newer.length <= older.length + 1 &&
+    older.every((stamp) => newer.some((other) => isSame(stamp, other) && stamp.count <= other.count))
+  )
 }
 
 function isSame(a: TombstoneStamp, b: TombstoneStamp): boolean {

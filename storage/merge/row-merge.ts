@@ -5,7 +5,17 @@ import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32 } from "
 import { mergeRows } from "../../data/reconcile.ts"
 import type { Deletion, Row } from "../../data/row.ts"
 import { CELL_KIND } from "../../data/row.ts"
-import { FLAG, behindPath, cellKindOf, clusteringEnd, decodeRow, encodeRow, itemFlags, simpleColumnsAt, simpleTimestampAt } from "../../data/row-format.ts"
+import {
+  FLAG,
+  behindPath,
+  cellKindOf,
+  clusteringEnd,
+  decodeRow,
+  encodeRow,
+  itemFlags,
+  simpleColumnsAt,
+  simpleTimestampAt,
+} from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { mergeEntries } from "../../data/view-entry.ts"
 import { viewShape } from "../../data/view-shape.ts"
@@ -41,12 +51,19 @@ export function mergeToRow(table: TableSchema, fragments: Fragments, covering: D
 export function mergeRowObjects(table: TableSchema, rows: Row[], covering: Deletion | null): Row | null {
   if (table.kind !== "view") return mergeRows(rows, covering)
   // An entry takes a covering deletion as one more fragment that has nothing but that deletion.
-  if (covering !== null) rows.push({ ...(rows[0] as Row), marker: null, deletion: covering, complexDeletions: [], cells: [] })
+  if (covering !== null)
+    rows.push({ ...(rows[0] as Row), marker: null, deletion: covering, complexDeletions: [], cells: [] })
   return mergeEntries(table, rows)
 }
 
 /** Appends the merged row's bytes to `out`; false when nothing is left. `forValues`: see CellMerge.merge. */
-export function mergeToBytes(table: TableSchema, fragments: Fragments, covering: Deletion | null, out: ByteWriter, forValues = false): boolean {
+export function mergeToBytes(
+  table: TableSchema,
+  fragments: Fragments,
+  covering: Deletion | null,
+  out: ByteWriter,
+  forValues = false,
+): boolean {
   if (table.kind !== "view") {
     const merged = fragments.cells.merge(fragments.buffers, fragments.at, fragments.count, covering, out, forValues)
     if (merged !== MERGED.elsewhere) return merged === MERGED.row
@@ -69,20 +86,28 @@ export function compareTimestampAt(bytes: Buffer, at: number, high: number, low:
  */
 export function wholeFragment(table: TableSchema, { buffers, at, count }: Fragments): number {
   // Fragments come newest first, so that one look mostly settles it.
-  if (count === 2 && replaces(table, buffers[0] as Buffer, at[0] as number, buffers[1] as Buffer, at[1] as number)) return 0
+  if (count === 2 && replaces(table, buffers[0] as Buffer, at[0] as number, buffers[1] as Buffer, at[1] as number))
+    return 0
   let newest = 0
   for (let index = 1; index < count; index++) {
-    if (replaces(table, buffers[index] as Buffer, at[index] as number, buffers[newest] as Buffer, at[newest] as number)) newest = index
+    if (replaces(table, buffers[index] as Buffer, at[index] as number, buffers[newest] as Buffer, at[newest] as number))
+      newest = index
   }
   for (let index = 0; index < count; index++) {
-    if (index !== newest && !replaces(table, buffers[newest] as Buffer, at[newest] as number, buffers[index] as Buffer, at[index] as number)) return -1
+    if (
+      index !== newest &&
+      !replaces(table, buffers[newest] as Buffer, at[newest] as number, buffers[index] as Buffer, at[index] as number)
+    )
+      return -1
   }
   return newest
 }
 
 /** Whether the newer of two rows makes the older one as if it had never been. REQUIRES: equal clusterings. */
 export function replaces(table: TableSchema, newer: Buffer, newerAt: number, older: Buffer, olderAt: number): boolean {
-  return table.kind === "view" ? replacesEntry(table, newer, newerAt, older, olderAt) : replacesWholly(newer, newerAt, older, olderAt)
+  return table.kind === "view"
+    ? replacesEntry(table, newer, newerAt, older, olderAt)
+    : replacesWholly(newer, newerAt, older, olderAt)
 }
 
 /**
@@ -96,11 +121,13 @@ function replacesWholly(newer: Buffer, newerAt: number, older: Buffer, olderAt: 
   if ((olderFlags & FLAG.marker) !== 0 && (newerFlags & FLAG.marker) === 0) return false
   const newerStamp = simpleTimestampAt(newer, newerAt)
   const olderStamp = simpleTimestampAt(older, olderAt)
-  if (compareTimestampAt(newer, newerStamp, readInt32(older, olderStamp), readUint32(older, olderStamp + 4)) <= 0) return false
+  if (compareTimestampAt(newer, newerStamp, readInt32(older, olderStamp), readUint32(older, olderStamp + 4)) <= 0)
+    return false
   const newerColumns = simpleColumnsAt(newer, newerAt)
   const olderColumns = simpleColumnsAt(older, olderAt)
   const size = 2 + 2 * readUint16(newer, newerColumns)
-  for (let index = 0; index < size; index++) if (newer[newerColumns + index] !== older[olderColumns + index]) return false
+  for (let index = 0; index < size; index++)
+    if (newer[newerColumns + index] !== older[olderColumns + index]) return false
   return true
 }
 
@@ -109,17 +136,28 @@ function replacesWholly(newer: Buffer, newerAt: number, older: Buffer, olderAt: 
  * the older one's context has lost, and with it all that it says (views.md, 3.3); with D, which stays, an entry is not simple.
  * A mask replaces the row it masks, too. REQUIRES: equal clusterings.
  */
-export function replacesEntry(view: TableSchema, newer: Buffer, newerAt: number, older: Buffer, olderAt: number): boolean {
+export function replacesEntry(
+  view: TableSchema,
+  newer: Buffer,
+  newerAt: number,
+  older: Buffer,
+  olderAt: number,
+): boolean {
   const { contextColumns } = viewShape(view)
   // Without context all cells count.
   if (contextColumns.length === 0) return replacesWholly(newer, newerAt, older, olderAt)
   if ((itemFlags(newer, newerAt) & itemFlags(older, olderAt) & FLAG.simple) === 0) return false
   const newerStamp = simpleTimestampAt(newer, newerAt)
   const olderStamp = simpleTimestampAt(older, olderAt)
-  if (compareTimestampAt(newer, newerStamp, readInt32(older, olderStamp), readUint32(older, olderStamp + 4)) <= 0) return false
+  if (compareTimestampAt(newer, newerStamp, readInt32(older, olderStamp), readUint32(older, olderStamp + 4)) <= 0)
+    return false
   const columns = simpleColumnsAt(newer, newerAt)
   let wanted = 0
-  for (let left = readUint16(newer, columns), at = columns + 2; left > 0 && wanted < contextColumns.length; left--, at += 2) {
+  for (
+    let left = readUint16(newer, columns), at = columns + 2;
+    left > 0 && wanted < contextColumns.length;
+    left--, at += 2
+  ) {
     if (readUint16(newer, at) === contextColumns[wanted]) wanted++
   }
   return wanted === contextColumns.length
@@ -133,7 +171,8 @@ export function mayShadowItself(bytes: Buffer, at: number): boolean {
   if ((flags & FLAG.marker) !== 0) to += 16
   if ((flags & FLAG.deletion) !== 0) to += 12
   const complexDeletions = readUint16(bytes, to)
-  if ((flags & FLAG.deletion) === 0 && complexDeletions === 0) return (flags & FLAG.marker) === 0 && readUint32(bytes, to + 2) === 0
+  if ((flags & FLAG.deletion) === 0 && complexDeletions === 0)
+    return (flags & FLAG.marker) === 0 && readUint32(bytes, to + 2) === 0
   return complexDeletions > 0 || (flags & FLAG.marker) !== 0 || readUint32(bytes, to + 2) > 0
 }
 

@@ -39,7 +39,7 @@ async function putRows(machine: Machine, store: Store, count: number, bytes: num
 async function rowsByStep(machine: Machine, store: Store, rowsPerStep: number): Promise<number[]> {
   const cursor = store.cursor(TABLE.id, FULL_RANGE, null)
   const rows: number[] = []
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const sink = new Counts()
     isMore = await machine.settle(cursor.next(rowsPerStep, sink))
     rows.push(sink.rows)

@@ -35,7 +35,12 @@ declare module "../../runtime/jobs.ts" {
 }
 
 /** Null: it takes longer than `patienceMs`. */
-export async function run({ table, paths, order, patienceMs }: DigestSpec, disk: Disk, signal: AbortSignal, clock: Clock): Promise<LeafDigest[] | null> {
+export async function run(
+  { table, paths, order, patienceMs }: DigestSpec,
+  disk: Disk,
+  signal: AbortSignal,
+  clock: Clock,
+): Promise<LeafDigest[] | null> {
   const store = new TableStore(resolveTable(table), new MemorySpace(0), new TombstoneSpace(TOMBSTONE_BYTES))
   const cache = new BlockCache(CACHE_BYTES)
   const read = new ReadRun(Infinity)

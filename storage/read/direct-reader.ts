@@ -35,7 +35,8 @@ export class DirectReader {
   read(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
     const { tokenHigh, tokenLow, key } = read
     const { withheld } = store
-    if (withheld.memtable !== null && withheld.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0) return false
+    if (withheld.memtable !== null && withheld.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
+      return false
     if (read.isOneRow && readNewest(store, read, sink)) return true
     // A merge leaves out what deletions cover, and the deletions.
     return read.isExact !== true && this.#merged(store, read, sink)
@@ -47,13 +48,22 @@ export class DirectReader {
     try {
       store.addStored(merge, read.tokenHigh, read.tokenLow, read.key, read.slices)
       if (merge.isEmpty) return true
-      merge.begin(read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table), read.reversed, store.tombstones)
+      merge.begin(
+        read.after === null ? read.slices : slicesAfter(read.slices, read.after, read.reversed, read.table),
+        read.reversed,
+        store.tombstones,
+      )
       if (store.schema.statics.length > 0 && merge.static()) return false
       merge.work = 0
       for (;;) {
         const step = merge.step()
         if (step === STEP.end) return true
-        if (step === STEP.row && isLiveRow(merge.bytes, merge.at, read.nowSeconds) && !sink.directRow(merge.bytes, merge.at)) return true
+        if (
+          step === STEP.row &&
+          isLiveRow(merge.bytes, merge.at, read.nowSeconds) &&
+          !sink.directRow(merge.bytes, merge.at)
+        )
+          return true
         if (merge.work > this.#maxWork) return false
       }
     } finally {
@@ -103,7 +113,13 @@ function readFiles(store: TableStore, from: number, read: DirectRead, sink: Dire
 }
 
 /** `older`: the first SSTable that is older than the source. */
-function readRow(store: TableStore, source: PartitionSource, older: number, read: DirectRead, sink: DirectSink): boolean {
+function readRow(
+  store: TableStore,
+  source: PartitionSource,
+  older: number,
+  read: DirectRead,
+  sink: DirectSink,
+): boolean {
   if (!source.isPlain) return false
   source.openRows(read.slices, false)
   if (!source.nextRow()) return readFiles(store, older, read, sink)
@@ -124,13 +140,24 @@ function hasHiddenCells({ schema: { dropped } }: TableStore, bytes: Buffer, at: 
 }
 
 /** Whether nothing in the SSTables from `from` on can change what the row shows. */
-function isNewerThanFiles(store: TableStore, from: number, read: DirectRead, bytes: Buffer, at: number, sink: DirectSink): boolean {
+function isNewerThanFiles(
+  store: TableStore,
+  from: number,
+  read: DirectRead,
+  bytes: Buffer,
+  at: number,
+  sink: DirectSink,
+): boolean {
   if (from >= store.sstables.length) return true
   if ((itemFlags(bytes, at) & FLAG.simple) === 0 || !sink.answersAlone(bytes, at)) return false
   const stamp = simpleTimestampAt(bytes, at)
   for (let index = from; index < store.sstables.length; index++) {
     const { filter, maxTimestampHigh, maxTimestampLow } = store.sstables[index] as SSTable
-    if (compareTimestampAt(bytes, stamp, maxTimestampHigh, maxTimestampLow) <= 0 && filter.mayContain(read.tokenHigh, read.tokenLow)) return false
+    if (
+      compareTimestampAt(bytes, stamp, maxTimestampHigh, maxTimestampLow) <= 0 &&
+      filter.mayContain(read.tokenHigh, read.tokenLow)
+    )
+      return false
   }
   return true
 }
@@ -147,5 +174,7 @@ function isInFiles(store: TableStore, from: number, read: DirectRead): boolean {
 
 /** Null: nothing of the partition is there, or surely nothing that the read asks for. */
 function openFile(store: TableStore, sstable: SSTable, read: DirectRead): PartitionSource | null {
-  return sstable.filter.spans(read.tokenHigh) && sstable.mayHaveRows(read.slices, store.schema) ? store.openSSTable(sstable, read.tokenHigh, read.tokenLow, read.key) : null
+  return sstable.filter.spans(read.tokenHigh) && sstable.mayHaveRows(read.slices, store.schema)
+    ? store.openSSTable(sstable, read.tokenHigh, read.tokenLow, read.key)
+    : null
 }

@@ -16,14 +16,24 @@ async function filled(): Promise<StoreRig> {
   const rig = await new StoreRig([TABLE], { options: { digestJobFromBytes: 400_000 } }).open()
   for (const round of [1, 2, 3]) {
     await rig.flush()
-    for (let row = 0; row < 1000; row++) rig.write(itemMutation(`k${row % 97}`, round, { kind: "value", clustering: row * round, column: COLUMN.a, value: "v".repeat(200) }))
+    for (let row = 0; row < 1000; row++)
+      rig.write(
+        itemMutation(`k${row % 97}`, round, {
+          kind: "value",
+          clustering: row * round,
+          column: COLUMN.a,
+          value: "v".repeat(200),
+        }),
+      )
   }
   return rig
 }
 
 test("of files and of what was in memory", async () => {
   const rig = await filled()
-  const walked = await rig.settle(digestRange(rig.store.cursor(TABLE.id, ORDER.range, null), TABLE, ORDER, async () => true))
+  const walked = await rig.settle(
+    digestRange(rig.store.cursor(TABLE.id, ORDER.range, null), TABLE, ORDER, async () => true),
+  )
   expect(walked).toHaveLength(2)
   const made = await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 1000))
   expect(structuredClone(made)).toEqual(structuredClone(walked))
@@ -31,7 +41,9 @@ test("of files and of what was in memory", async () => {
 
 test("a small range is declined, and nothing is flushed for it", async () => {
   const rig = await filled()
-  expect(await rig.settle(rig.store.operations.digestFiles(TABLE.id, { range: HALF, leaves: [HALF], cut: 0 }, 1000))).toBe("declined")
+  expect(
+    await rig.settle(rig.store.operations.digestFiles(TABLE.id, { range: HALF, leaves: [HALF], cut: 0 }, 1000)),
+  ).toBe("declined")
   expect(rig.store.stats(TABLE.id).sstables).toBe(2)
 })
 

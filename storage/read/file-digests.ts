@@ -18,13 +18,25 @@ class StoreClosingError extends Error {
 }
 
 /** See FileDigests. */
-export async function digestFiles({ jobs, options }: StoreState, files: TableFiles, table: TableStore, order: DigestOrder, patienceMs: number): ReturnType<FileDigests["digestFiles"]> {
+export async function digestFiles(
+  { jobs, options }: StoreState,
+  files: TableFiles,
+  table: TableStore,
+  order: DigestOrder,
+  patienceMs: number,
+): ReturnType<FileDigests["digestFiles"]> {
   try {
     files.closing.throwIfAborted()
     // Withheld deletions are in no file.
-    if (table.withheld.all.length > 0 || table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes) return "declined"
+    if (
+      table.withheld.all.length > 0 ||
+      table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes
+    )
+      return "declined"
     await files.flush(table)
-    return await files.withFiles(table, (paths) => jobs.run("digest", { table: table.schema.descriptor, paths, order, patienceMs }, files.closing))
+    return await files.withFiles(table, (paths) =>
+      jobs.run("digest", { table: table.schema.descriptor, paths, order, patienceMs }, files.closing),
+    )
   } catch (error) {
     if (error === files.closing.reason) throw new StoreClosingError("the store is being closed")
     if (kindOfError(error) !== "expected" || files.closing.aborted) throw error

@@ -27,11 +27,17 @@ export class NearestReader {
     this.#clock = clock
     let hasFailed = false
     this.#space = {
-      bytes: 0, mostBytes: options.vectorCacheBytes, exactFloats: options.exactVectorFloats,
+      bytes: 0,
+      mostBytes: options.vectorCacheBytes,
+      exactFloats: options.exactVectorFloats,
       createGraph: (dimension, metric) => (hasFailed ? null : createVectorGraph(dimension, metric)),
       graphFailed: (cause) => {
         hasFailed = true
-        events.failed?.(new Error(`a vector graph has failed, and searches compare all vectors from now on: ${String(cause)}`, { cause }))
+        events.failed?.(
+          new Error(`a vector graph has failed, and searches compare all vectors from now on: ${String(cause)}`, {
+            cause,
+          }),
+        )
       },
     }
   }

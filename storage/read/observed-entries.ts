@@ -41,7 +41,13 @@ export class ObservedEntries implements EntryStore {
     table.observed = new ObservedTable(table, observer, this.#pace)
   }
 
-  scan(view: TableId, token: Token, key: Buffer, slice: ClusteringSlice, visit: (bytes: Buffer, at: number) => boolean): void {
+  scan(
+    view: TableId,
+    token: Token,
+    key: Buffer,
+    slice: ClusteringSlice,
+    visit: (bytes: Buffer, at: number) => boolean,
+  ): void {
     const merge = this.#merge
     try {
       begin(merge, this.#table(view), token, key, [slice])
@@ -85,7 +91,10 @@ class ObservedTable implements Observation {
     if (change === null) return putUpdate(active, bytes, mutation, update, part)
     const item = itemsAt(bytes, update) + 4
     const clustering = clusteringOf(bytes, item)
-    const token = { high: readInt32(bytes, mutation + MUTATION_TOKEN_AT), low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4) }
+    const token = {
+      high: readInt32(bytes, mutation + MUTATION_TOKEN_AT),
+      low: readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4),
+    }
     const slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
     const isSmallWrite = itemSize(bytes, item) < SMALL_WRITE_BYTES
     const isSkipped = isSmallWrite && this.#large.size > 0 && this.#large.has(hashOf(token, clustering))
@@ -97,7 +106,8 @@ class ObservedTable implements Observation {
     putUpdate(active, bytes, mutation, update, part)
     if (before === undefined) return change.unknown()
     const isAlone = before === null || replacesEntry(schema, bytes, item, before, 0)
-    const isAsWritten = isAlone && this.#merge.covering(clustering, 0, clustering.length) === null && schema.dropped === null
+    const isAsWritten =
+      isAlone && this.#merge.covering(clustering, 0, clustering.length) === null && schema.dropped === null
     const after = isAsWritten ? copied(bytes, item, this.#after) : this.#entry(token, key, slices, this.#after)
     if (after === undefined) change.unknown()
     else change.changed(before, after)
@@ -138,7 +148,13 @@ class ObservedTable implements Observation {
   }
 }
 
-function begin(merge: PartitionMerge, table: TableStore, token: Token, key: Buffer, slices: readonly ClusteringSlice[]): void {
+function begin(
+  merge: PartitionMerge,
+  table: TableStore,
+  token: Token,
+  key: Buffer,
+  slices: readonly ClusteringSlice[],
+): void {
   merge.open(table.schema)
   table.addSources(merge, token.high, token.low, key, slices)
   merge.begin(slices, false, table.tombstones)

@@ -15,7 +15,12 @@ import type { Clock } from "../../runtime/clock.ts"
 import { MAX_TURN_MS, ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import {
-  type Bound, compareToBound, endBound, firstBehind, firstTouching, startBound,
+  type Bound,
+  compareToBound,
+  endBound,
+  firstBehind,
+  firstTouching,
+  startBound,
 } from "../../data/range-tombstones.ts"
 import { type ClusteringSlice, type ReadCommand, ownReadCommand } from "../../data/read-command.ts"
 import type { RangeTombstone } from "../../data/row.ts"
@@ -101,7 +106,8 @@ export class ReadRun {
     this.#merge.work = 0
     this.#isPaused = false
     if (target.kind === "range") this.#range(store, target.range)
-    else if (this.#position === null || this.#position.clustering !== null) this.#onePartition(store, target.token, target.key)
+    else if (this.#position === null || this.#position.clustering !== null)
+      this.#onePartition(store, target.token, target.key)
     if (this.#isPaused) return false
     this.#command = null
     this.#sink = null
@@ -115,9 +121,11 @@ export class ReadRun {
     store.addSources(this.#merge, token.high, token.low, asBuffer(key), (this.#command as ReadCommand).slices)
     const sink = this.#sink as RowSink
     // Not again in the later shares of a long read.
-    if (sink.merged !== undefined && this.#position === (this.#command as ReadCommand).after) sink.merged(this.#merge.countSources((source) => source instanceof SSTableSource))
+    if (sink.merged !== undefined && this.#position === (this.#command as ReadCommand).after)
+      sink.merged(this.#merge.countSources((source) => source instanceof SSTableSource))
     try {
-      if (!this.#merge.isEmpty || this.#isInPartition) this.#partition(store, token, key, this.#position === null ? null : this.#position.clustering)
+      if (!this.#merge.isEmpty || this.#isInPartition)
+        this.#partition(store, token, key, this.#position === null ? null : this.#position.clustering)
     } finally {
       this.#merge.close()
     }
@@ -130,7 +138,8 @@ export class ReadRun {
     try {
       const parts = unwrap(range)
       const after = this.#position
-      const first = after === null ? 0 : parts.findIndex((part) => rangeContains(part, after.token.high, after.token.low))
+      const first =
+        after === null ? 0 : parts.findIndex((part) => rangeContains(part, after.token.high, after.token.low))
       assert(first >= 0, "the position to go on after lies in the range")
       for (let index = first; index < parts.length && !this.#stopped && !this.#isPaused; index++) {
         this.#rangePart(store, parts[index] as TokenRange, index === first ? after : null, walk)
@@ -146,7 +155,8 @@ export class ReadRun {
     else walk.seek(after.token.high, after.token.low, asBuffer(after.key), after.clustering === null)
     while (!this.#stopped && walk.next()) {
       const { tokenHigh, tokenLow, key } = walk
-      const goesOn = after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
+      const goesOn =
+        after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
       // The partition in whose middle the last share ended is gone.
       if (this.#isInPartition && !goesOn) this.#endPartition(this.#live)
       if (this.#stopped || compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
@@ -172,7 +182,10 @@ export class ReadRun {
   #partition(store: TableStore, token: Token, key: Uint8Array, after: Uint8Array | null): void {
     const command = this.#command as ReadCommand
     const merge = this.#merge
-    const slices = after === null ? (command.slices ?? EVERY_ROW) : slicesAfter(command.slices ?? EVERY_ROW, after, command.reversed, command.table)
+    const slices =
+      after === null
+        ? (command.slices ?? EVERY_ROW)
+        : slicesAfter(command.slices ?? EVERY_ROW, after, command.reversed, command.table)
     const maxWork = merge.work + this.#rowsPerShare
     merge.begin(slices, command.reversed, store.tombstones)
     if (!this.#isInPartition) this.#beginPartition(token, key, slices)
@@ -198,7 +211,10 @@ export class ReadRun {
       const isFull = this.#examinedBytes >= this.#maxBytes
       const mustStop = isFull || merge.work >= maxWork
       if (mustStop && live < most && !this.#stopped && command.table.clustering.length > 0) {
-        const place = merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt))
+        const place = merge.placeBytes.subarray(
+          clusteringStart(merge.placeAt),
+          clusteringEnd(merge.placeBytes, merge.placeAt),
+        )
         if (isFull) {
           this.#cut({ prefix: place, side: command.reversed ? -1 : 1 })
           return
@@ -248,7 +264,10 @@ export class ReadRun {
 
   /** In clustering order. If there are too many for one page, those that come first in reading order. */
   #tellTombstones(sink: RowSink, slices: readonly ClusteringSlice[]): void {
-    const { table: { compareClustering }, reversed } = this.#command as ReadCommand
+    const {
+      table: { compareClustering },
+      reversed,
+    } = this.#command as ReadCommand
     const { tombstones } = this.#merge
     const chosen: RangeTombstone[] = []
     let bytes = 0
@@ -304,7 +323,9 @@ export class ReadRun {
   #rowIsLive(key: Uint8Array): boolean {
     const { bytes, at } = this.#merge
     const { nowSeconds } = this.#command as ReadCommand
-    return this.#visibility === null ? isLiveRow(bytes, at, nowSeconds) : this.#visibility.isVisible(asBuffer(key), bytes, at, nowSeconds)
+    return this.#visibility === null
+      ? isLiveRow(bytes, at, nowSeconds)
+      : this.#visibility.isVisible(asBuffer(key), bytes, at, nowSeconds)
   }
 }
 
@@ -338,7 +359,12 @@ class PartitionOutput {
 }
 
 /** What is left of the slices behind a row, in reading order. */
-export function slicesAfter(slices: readonly ClusteringSlice[], after: Uint8Array, reversed: boolean, table: TableSchema): ClusteringSlice[] {
+export function slicesAfter(
+  slices: readonly ClusteringSlice[],
+  after: Uint8Array,
+  reversed: boolean,
+  table: TableSchema,
+): ClusteringSlice[] {
   const left: ClusteringSlice[] = []
   for (const slice of slices) {
     const startSide = slice.start.length === 0 || slice.startInclusive ? -1 : 1

@@ -10,7 +10,18 @@ import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { isPromise } from "../../runtime/pure.ts"
 import { openStore } from "../open-store.ts"
 import type { Store } from "../store.ts"
-import { COLUMN, TextSink, clusteringOf, commandOf, deletionAt, mutationOf, rowOf, simplePut, slice, testTable } from "../testing.ts"
+import {
+  COLUMN,
+  TextSink,
+  clusteringOf,
+  commandOf,
+  deletionAt,
+  mutationOf,
+  rowOf,
+  simplePut,
+  slice,
+  testTable,
+} from "../testing.ts"
 
 const TABLE = testTable()
 const ROWS_PER_SHARE = 100
@@ -42,10 +53,28 @@ async function setting(table = TABLE): Promise<Setting> {
             turns++
             target.atTurnEnd(fn)
           }
-        : typeof target[name as keyof typeof target] === "function" ? (target[name as keyof typeof target] as () => void).bind(target) : target[name as keyof typeof target],
+        : typeof target[name as keyof typeof target] === "function"
+          ? (target[name as keyof typeof target] as () => void).bind(target)
+          : target[name as keyof typeof target],
   })
-  const events = { obligation: () => undefined, failed: (error: Error) => { throw error } }
-  const store = await settle(openStore({ disk, clock: counted, jobs, directory: "data", hostId: "h", clusterName: "c", options: { tables: [table], rowsPerShare: ROWS_PER_SHARE }, events }))
+  const events = {
+    obligation: () => undefined,
+    failed: (error: Error) => {
+      throw error
+    },
+  }
+  const store = await settle(
+    openStore({
+      disk,
+      clock: counted,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options: { tables: [table], rowsPerShare: ROWS_PER_SHARE },
+      events,
+    }),
+  )
   return { store, settle, turns: () => turns }
 }
 
@@ -56,28 +85,52 @@ const readAll = async ({ store, settle }: Setting, read: Parameters<typeof comma
   return sink.lines
 }
 
-test.each([false, true])("rows among very many deleted ones are found share by share, reversed: %s", async (reversed) => {
-  const made = await setting()
-  const { store, settle } = made
-  for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
-  await settle(store.flush())
-  for (let clustering = 0; clustering < ROWS; clustering++) {
-    if (clustering !== 444) put(store, mutationOf({ key: "a", table: TABLE, rows: [{ clustering, timestamp: 2, deletion: 2 }] }))
-  }
-  const before = made.turns()
-  const lines = await readAll(made, { table: TABLE, key: "a", reversed, limit: 1 })
-  expect(lines.filter((line) => !line.endsWith("(dead)"))).toEqual(["a", `  444 marker@1 ${COLUMN.a}=v@1`, "  ."])
-  expect(made.turns() - before).toBeGreaterThanOrEqual(ROWS / 2 / ROWS_PER_SHARE)
-})
+test.each([false, true])(
+  "rows among very many deleted ones are found share by share, reversed: %s",
+  async (reversed) => {
+    const made = await setting()
+    const { store, settle } = made
+    for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
+    await settle(store.flush())
+    for (let clustering = 0; clustering < ROWS; clustering++) {
+      if (clustering !== 444)
+        put(store, mutationOf({ key: "a", table: TABLE, rows: [{ clustering, timestamp: 2, deletion: 2 }] }))
+    }
+    const before = made.turns()
+    const lines = await readAll(made, { table: TABLE, key: "a", reversed, limit: 1 })
+    expect(lines.filter((line) => !line.endsWith("(dead)"))).toEqual(["a", `  444 marker@1 ${COLUMN.a}=v@1`, "  ."])
+    expect(made.turns() - before).toBeGreaterThanOrEqual(ROWS / 2 / ROWS_PER_SHARE)
+  },
+)
 
 test("rows that a deletion leaves nothing of are passed over share by share", async () => {
   const made = await setting()
   const { store, settle } = made
   for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
   await settle(store.flush())
-  put(store, mutationOf({ key: "a", table: TABLE, tombstones: [{ start: clusteringOf(null), startInclusive: true, end: clusteringOf(ROWS - 2), endInclusive: true, deletion: deletionAt(5) }] }))
+  put(
+    store,
+    mutationOf({
+      key: "a",
+      table: TABLE,
+      tombstones: [
+        {
+          start: clusteringOf(null),
+          startInclusive: true,
+          end: clusteringOf(ROWS - 2),
+          endInclusive: true,
+          deletion: deletionAt(5),
+        },
+      ],
+    }),
+  )
   const before = made.turns()
-  expect(await readAll(made, { table: TABLE, key: "a", limit: 10 })).toEqual(["a", `  [, ${ROWS - 2}] deleted@5`, `  ${ROWS - 1} marker@1 ${COLUMN.a}=v@1`, "  ."])
+  expect(await readAll(made, { table: TABLE, key: "a", limit: 10 })).toEqual([
+    "a",
+    `  [, ${ROWS - 2}] deleted@5`,
+    `  ${ROWS - 1} marker@1 ${COLUMN.a}=v@1`,
+    "  .",
+  ])
   expect(made.turns() - before).toBeGreaterThanOrEqual(ROWS / ROWS_PER_SHARE)
 })
 
@@ -133,7 +186,10 @@ test("reads that are no longer than a share are one point in time", async () => 
 // Found by kill rounds: the row at which a share ended came twice.
 test("a share that ends with the one row of a partition without clustering columns goes on behind it", async () => {
   const { descriptor } = TABLE
-  const table = resolveTable({ ...descriptor, columns: descriptor.columns.filter(({ kind }) => kind !== "clustering" && kind !== "static") }, [])
+  const table = resolveTable(
+    { ...descriptor, columns: descriptor.columns.filter(({ kind }) => kind !== "clustering" && kind !== "static") },
+    [],
+  )
   const made = await setting(table)
   const writer = new MutationWriter()
   for (let number = 0; number < 400; number++) {
@@ -146,7 +202,10 @@ test("a share that ends with the one row of a partition without clustering colum
   const before = made.turns()
   const lines = await readAll(made, { table })
   expect(made.turns() - before).toBeGreaterThan(5)
-  expect([lines.filter((line) => line.startsWith("key")).length, lines.filter((line) => line.includes("marker@1")).length]).toEqual([400, 400])
+  expect([
+    lines.filter((line) => line.startsWith("key")).length,
+    lines.filter((line) => line.includes("marker@1")).length,
+  ]).toEqual([400, 400])
 })
 
 test("a scan does not yield within a partition that is smaller than a share", async () => {

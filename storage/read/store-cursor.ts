@@ -88,17 +88,25 @@ export class StoreCursor implements RowCursor {
   #isDone = false
 
   constructor(
-    table: TableSchema, range: TokenRange, from: CursorPosition | null, read: Read,
-    sizes: StepSizes = DEFAULT_SIZES, budget: TurnBudget | null = null,
+    table: TableSchema,
+    range: TokenRange,
+    from: CursorPosition | null,
+    read: Read,
+    sizes: StepSizes = DEFAULT_SIZES,
+    budget: TurnBudget | null = null,
   ) {
     this.#budget = budget
     this.#sizes = sizes
     this.#table = table
     this.#read = read
     // Without a key: everything behind the token, which the range's start says as well as any position.
-    const start = from !== null && from.key === null && rangeContains(range, from.token.high, from.token.low) ? before(from.token) : range.start
+    const start =
+      from !== null && from.key === null && rangeContains(range, from.token.high, from.token.low)
+        ? before(from.token)
+        : range.start
     this.#range = { start, end: range.end }
-    if (from !== null && from.key !== null) this.#after = { token: from.token, key: copyOf(from.key, 0, from.key.length), clustering: null }
+    if (from !== null && from.key !== null)
+      this.#after = { token: from.token, key: copyOf(from.key, 0, from.key.length), clustering: null }
   }
 
   async next(rows: number, sink: RowSink): Promise<boolean> {
@@ -110,8 +118,14 @@ export class StoreCursor implements RowCursor {
     const maxRows = Math.max(1, Math.min(rows, cursorStepRows))
     const counting = new CountingSink(sink, maxRows, cursorStepBytes, this.#after?.key ?? null)
     const command: ReadCommand = {
-      table: this.#table, nowSeconds: 0, target: { kind: "range", range: this.#range },
-      slices: null, reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: this.#after,
+      table: this.#table,
+      nowSeconds: 0,
+      target: { kind: "range", range: this.#range },
+      slices: null,
+      reversed: false,
+      limit: NO_LIMIT,
+      perPartitionLimit: NO_LIMIT,
+      after: this.#after,
     }
     await this.#read(command, counting, () => counting.isEnough)
     this.#last = counting

@@ -115,7 +115,11 @@ test("a forgotten file leaves the others what they have, and its room", () => {
 })
 
 /** Reads at random, each of a data block and of one of 3,000 index blocks, all of 1 KiB. Returns the share of each that was not found. */
-function reads(cache: BlockCache, dataBlocks: number, indexFile: CachedFile<TestBlock> | null): { data: number; index: number } {
+function reads(
+  cache: BlockCache,
+  dataBlocks: number,
+  indexFile: CachedFile<TestBlock> | null,
+): { data: number; index: number } {
   const random = new SimulatedRandom(1)
   const dataFile = new CachedFile<TestBlock>()
   const missed = (from: BlockCache, file: CachedFile<TestBlock>, index: number): number => {
@@ -154,20 +158,26 @@ test("a block that only the read which brought it has asked for is not kept for 
   expect(Array.from({ length: 30 }, (_, index) => cache.get(file, index)).filter((block) => block !== null)).toEqual([])
 })
 
-test.each([["gone", 5], ["no longer read", 300]])("scans win the room back from an index that is %s, though none finds a block twice in the smaller cache", (fate, scans) => {
-  const cache = new BlockCache(4 << 20)
-  const indexFile = new CachedFile<TestBlock>()
-  reads(cache, 1_000_000, indexFile)
-  if (fate === "gone") cache.index.forget(indexFile)
-  const file = new CachedFile<TestBlock>()
-  let misses = 0
-  for (let scan = 0; scan < scans; scan++) {
-    misses = 0
-    for (let index = 0; index < 3600; index++) {
-      if (cache.get(file, index) !== null) continue
-      put(cache, file, index, "x".repeat(1024))
-      misses++
+test.each([
+  ["gone", 5],
+  ["no longer read", 300],
+])(
+  "scans win the room back from an index that is %s, though none finds a block twice in the smaller cache",
+  (fate, scans) => {
+    const cache = new BlockCache(4 << 20)
+    const indexFile = new CachedFile<TestBlock>()
+    reads(cache, 1_000_000, indexFile)
+    if (fate === "gone") cache.index.forget(indexFile)
+    const file = new CachedFile<TestBlock>()
+    let misses = 0
+    for (let scan = 0; scan < scans; scan++) {
+      misses = 0
+      for (let index = 0; index < 3600; index++) {
+        if (cache.get(file, index) !== null) continue
+        put(cache, file, index, "x".repeat(1024))
+        misses++
+      }
     }
-  }
-  expect(misses).toBe(0)
-})
+    expect(misses).toBe(0)
+  },
+)

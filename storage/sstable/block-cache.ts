@@ -135,9 +135,15 @@ export class BlockCache implements SharingCache {
 
   /** `budget`: only for the caches that one of data blocks has beside it. */
   constructor(capacityBytes: number, clock: Clock | null = null, budget: CacheBudget | null = null) {
-    const leastBytes = budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
+    const leastBytes =
+      budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
     this.#budget = budget ?? new CacheBudget()
-    this.#share = this.#budget.add(new CacheShare({ firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity }, this))
+    this.#share = this.#budget.add(
+      new CacheShare(
+        { firstBytes: capacityBytes, leastBytes, mostBytes: budget === null ? capacityBytes : Infinity },
+        this,
+      ),
+    )
     this.#slabBytes = Math.min(Math.max(Math.floor(capacityBytes / SLABS), SMALLEST_SLAB_BYTES), LARGEST_SLAB_BYTES)
     this.#mostFree = Math.max(Math.floor(FREE_BYTES / this.#slabBytes), FREE_SLABS)
     this.#clock = clock
@@ -148,7 +154,13 @@ export class BlockCache implements SharingCache {
     return this.#bytes
   }
   get figures(): CacheFigures {
-    return { capacityBytes: this.#share.capacityBytes, bytes: this.#bytes, entries: this.#entries, hits: this.#hits, requests: this.#hits + this.#misses }
+    return {
+      capacityBytes: this.#share.capacityBytes,
+      bytes: this.#bytes,
+      entries: this.#entries,
+      hits: this.#hits,
+      requests: this.#hits + this.#misses,
+    }
   }
   /** A cache of its own for the index blocks of the same files: many blocks that are read once must not push them out. */
   get index(): BlockCache {
@@ -162,7 +174,11 @@ export class BlockCache implements SharingCache {
   #filters: BlockCache | null = null
 
   #sibling(share: number): BlockCache {
-    return new BlockCache(Math.max(Math.floor(this.#share.limits.firstBytes / share), SMALLEST_INDEX_CACHE_BYTES), this.#clock, this.#budget)
+    return new BlockCache(
+      Math.max(Math.floor(this.#share.limits.firstBytes / share), SMALLEST_INDEX_CACHE_BYTES),
+      this.#clock,
+      this.#budget,
+    )
   }
 
   /** Room for stored bytes on their way into the cache, valid until the next call. */
@@ -280,7 +296,12 @@ export class BlockCache implements SharingCache {
 
   #empty(slab: Slab): void {
     this.#bytes -= slab.bytes.length
-    if (this.#clock === null || slab.bytes.length !== this.#slabBytes || this.#resting.length + this.#free.length >= this.#mostFree) return
+    if (
+      this.#clock === null ||
+      slab.bytes.length !== this.#slabBytes ||
+      this.#resting.length + this.#free.length >= this.#mostFree
+    )
+      return
     if (this.#resting.length === 0) this.#clock.atTurnEnd(() => this.#rested())
     this.#resting.push(slab.bytes)
   }

@@ -15,7 +15,8 @@ test.each([3, 40, 300])("it holds what a Map holds while it fills and empties: %
       if (isSet) each.set(number, step)
       else each.delete(number)
     }
-    if (table.size !== model.size || numbers.some((each) => table.get(each) !== model.get(each))) expect.fail(`they differ behind step ${step}`)
+    if (table.size !== model.size || numbers.some((each) => table.get(each) !== model.get(each)))
+      expect.fail(`they differ behind step ${step}`)
   }
   expect(model.size).toBeLessThan(count / 2)
 })

@@ -11,7 +11,11 @@ import { TextSink, commandOf, simplePut, testTable } from "../testing.ts"
 
 function tableWith(compression: Readonly<Record<string, string>>): TableSchema {
   const { descriptor } = testTable()
-  const options = { ...descriptor.options, compression, compaction: { class: "SizeTieredCompactionStrategy", enabled: "false" } }
+  const options = {
+    ...descriptor.options,
+    compression,
+    compaction: { class: "SizeTieredCompactionStrategy", enabled: "false" },
+  }
   return resolveTable({ ...descriptor, options })
 }
 
@@ -40,9 +44,18 @@ test("each file keeps what it was written with; compaction writes what the table
     return settled
   }
   const first = tableWith(steps[0]![0])
-  const store = await settle(openStore({
-    disk, clock, jobs, directory: "data", hostId: "h", clusterName: "c", options: { tables: [first], blockCacheBytes: 50_000 }, events: { obligation: () => undefined },
-  }))
+  const store = await settle(
+    openStore({
+      disk,
+      clock,
+      jobs,
+      directory: "data",
+      hostId: "h",
+      clusterName: "c",
+      options: { tables: [first], blockCacheBytes: 50_000 },
+      events: { obligation: () => undefined },
+    }),
+  )
   const path = "data/tables/1000"
   const seen = new Set<string>()
   /** The codec of the first block of the file that is new, and about how large its blocks are. */
@@ -63,7 +76,8 @@ test("each file keeps what it was written with; compaction writes what the table
   for (const [compression, codec, blockBytes] of steps) {
     const table = tableWith(compression)
     store.setTables([table])
-    for (let row = 0; row < 400; row++, written++) store.apply(simplePut("k", written, 1, `value ${written} ${"x".repeat(100)}`), "client", null)
+    for (let row = 0; row < 400; row++, written++)
+      store.apply(simplePut("k", written, 1, `value ${written} ${"x".repeat(100)}`), "client", null)
     await settle(store.flush())
     const [foundCodec, size] = newFile()
     expect(foundCodec, JSON.stringify(compression)).toBe(codec)

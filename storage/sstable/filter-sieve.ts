@@ -31,15 +31,19 @@ export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow:
     filter.isUsed = true
     usable |= Number(filter.hashes >= BITS) << (indexes[place] as number)
   }
-  for (let place = 0; place < count; place++) (filters[place] as FilterBlock).locate(tokenHigh, tokenLow, bits, BITS * place)
+  for (let place = 0; place < count; place++)
+    (filters[place] as FilterBlock).locate(tokenHigh, tokenLow, bits, BITS * place)
   let passed = 0
   for (let place = 0; place < count; place++) {
     const { bytes, bitsAt } = filters[place] as FilterBlock
     const first = bits[BITS * place] as number
     const second = bits[BITS * place + 1] as number
     const third = bits[BITS * place + 2] as number
-    const all = ((bytes[bitsAt + (first >>> 3)] as number) >>> (first & 7)) & ((bytes[bitsAt + (second >>> 3)] as number) >>> (second & 7))
-      & ((bytes[bitsAt + (third >>> 3)] as number) >>> (third & 7)) & 1
+    const all =
+      ((bytes[bitsAt + (first >>> 3)] as number) >>> (first & 7)) &
+      ((bytes[bitsAt + (second >>> 3)] as number) >>> (second & 7)) &
+      ((bytes[bitsAt + (third >>> 3)] as number) >>> (third & 7)) &
+      1
     passed |= all << (indexes[place] as number)
     filters[place] = null
   }

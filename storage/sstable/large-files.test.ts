@@ -16,14 +16,17 @@ import { hugeTail } from "./testing-huge.ts"
 
 const PATH = "tables/1.sst"
 const partition = (name: string) => ({ key: Buffer.from(name), ...tokenOf(Buffer.from(name)) })
-const PARTITIONS = Array.from({ length: 20_000 }, (_, index) => partition(`key ${index}`)).toSorted((a, b) => a.high - b.high || a.low - b.low)
+const PARTITIONS = Array.from({ length: 20_000 }, (_, index) => partition(`key ${index}`)).toSorted(
+  (a, b) => a.high - b.high || a.low - b.low,
+)
 const SAMPLE = PARTITIONS.filter((_, index) => index % 2000 === 0)
 
 const machine = new Machine()
 const { disk } = machine.simulation.start(1)
 disk.makeDirectory("tables")
 const writer = new SSTableWriter(disk, PATH, writerOptions(TABLE.descriptor))
-for (const { high, low, key } of PARTITIONS) writer.beginPartition(high, low, key, { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 })
+for (const { high, low, key } of PARTITIONS)
+  writer.beginPartition(high, low, key, { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 })
 await machine.settle(writer.finish())
 
 function open(cache = new BlockCache(1 << 20)): SSTable {
@@ -42,15 +45,22 @@ test("a filter in blocks misses nothing and errs as often as it was told", () =>
   expect(filter.residentBytes).toBeLessThan(filter.storedBytes / 4)
 })
 
-test.each([[1, 0], [2, 1]])("filters that are larger than their cache stay within it and what data blocks leave: of %i MiB, %i", (dataMiB, leftMiB) => {
-  const cache = new BlockCache(dataMiB << 20)
-  const sstables = Array.from({ length: 120 }, () => open(cache))
-  expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
-  for (const { filter } of [...sstables, ...sstables]) expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
-  expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
-  for (const sstable of sstables) sstable.retire()
-  expect(cache.filters.bytes).toBe(0)
-})
+test.each([
+  [1, 0],
+  [2, 1],
+])(
+  "filters that are larger than their cache stay within it and what data blocks leave: of %i MiB, %i",
+  (dataMiB, leftMiB) => {
+    const cache = new BlockCache(dataMiB << 20)
+    const sstables = Array.from({ length: 120 }, () => open(cache))
+    expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
+    for (const { filter } of [...sstables, ...sstables])
+      expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
+    expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
+    for (const sstable of sstables) sstable.retire()
+    expect(cache.filters.bytes).toBe(0)
+  },
+)
 
 test("a cold read does not block for its filter block", async () => {
   const file = disk.readFile(PATH)
@@ -59,11 +69,18 @@ test("a cold read does not block for its filter block", async () => {
     blocking++
     return file.readNow(into, at)
   }
-  const counting: ReadFile = { size: file.size, readNow, read: (...words) => file.read(...words), close: () => file.close() }
+  const counting: ReadFile = {
+    size: file.size,
+    readNow,
+    read: (...words) => file.read(...words),
+    close: () => file.close(),
+  }
   const sstable = SSTable.open({ readFile: () => counting }, 1, PATH, new BlockCache(1 << 20), null)
   blocking = 0
   for (const each of SAMPLE) {
-    await machine.settle(bringIn((into) => sstable.missing(TABLE, each.high, each.low, each.key, EVERY_ROW, false, into)) as Promise<void>)
+    await machine.settle(
+      bringIn((into) => sstable.missing(TABLE, each.high, each.low, each.key, EVERY_ROW, false, into)) as Promise<void>,
+    )
     expect(has(sstable, each)).toBe(true)
   }
   expect(blocking).toBe(0)
@@ -107,7 +124,12 @@ test("a file of 150 GB opens in small steps, and its last rows are found", () =>
     bytesInStep += into.length
     return at < tailAt ? small.copy(into, 0, at) : tail.copy(into, 0, at - tailAt)
   }
-  const file: ReadFile = { size: tailAt + tail.length, readNow, read: (into, at, done) => done(null, readNow(into, at)), close: () => undefined }
+  const file: ReadFile = {
+    size: tailAt + tail.length,
+    readNow,
+    read: (into, at, done) => done(null, readNow(into, at)),
+    close: () => undefined,
+  }
   const steps = SSTable.openInSteps({ readFile: () => file }, 1, PATH, new BlockCache(1 << 20), null)
   let step: ReturnType<typeof steps.next>
   do {

@@ -19,7 +19,8 @@ export class LargePartitions {
   /** `size` and `tombstones`: of the file up to the end of this partition. */
   endPartition(key: ByteWriter, size: number, tombstones: number): void {
     if (size - this.#sizeBefore > this.#limits.size) this.#keep(key, "size", size - this.#sizeBefore)
-    if (tombstones - this.#tombstonesBefore > this.#limits.tombstones) this.#keep(key, "tombstones", tombstones - this.#tombstonesBefore)
+    if (tombstones - this.#tombstonesBefore > this.#limits.tombstones)
+      this.#keep(key, "tombstones", tombstones - this.#tombstonesBefore)
     this.#sizeBefore = size
     this.#tombstonesBefore = tombstones
   }

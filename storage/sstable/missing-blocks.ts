@@ -17,7 +17,10 @@ export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | n
 }
 
 /** The same for a read of one partition. Most SSTables have none of it, so one that lacked nothing is not asked again, unless the table has other files by then. */
-export function bringInFrom(table: { readonly sstables: readonly SSTable[] }, find: (sstable: SSTable, into: MissingBlock[]) => void): Promise<void> | null {
+export function bringInFrom(
+  table: { readonly sstables: readonly SSTable[] },
+  find: (sstable: SSTable, into: MissingBlock[]) => void,
+): Promise<void> | null {
   let all = table.sstables
   let lacking = all
   return bringIn((into) => {
@@ -41,7 +44,12 @@ async function bringInRounds(find: (into: MissingBlock[]) => void, first: Missin
  * Lets the operating system read what a walk over so many rows from a token on will want of each file, so that the walk itself, which
  * blocks, finds it in the page cache. Errors are left to the walk.
  */
-export async function warm(sstables: readonly SSTable[], tokenHigh: number, tokenLow: number, rows: number): Promise<void> {
+export async function warm(
+  sstables: readonly SSTable[],
+  tokenHigh: number,
+  tokenLow: number,
+  rows: number,
+): Promise<void> {
   try {
     await bringIn((into) => {
       for (const sstable of sstables) sstable.missingIndex(tokenHigh, tokenLow, into)
@@ -49,8 +57,13 @@ export async function warm(sstables: readonly SSTable[], tokenHigh: number, toke
     const densities = sstables.map((sstable) => densityAt(sstable, tokenHigh * 2 ** 32 + (tokenLow >>> 0)))
     const all = densities.reduce((sum, density) => sum + density, 0)
     // Twice its share: rows may lie in several files.
-    const rowsOf = (index: number): number => (all === 0 ? rows : rows * Math.min(1, (2 * (densities[index] as number)) / all))
-    await Promise.all(sstables.map((sstable, index) => new Promise<void>((resolve) => sstable.warm(tokenHigh, tokenLow, rowsOf(index), resolve))))
+    const rowsOf = (index: number): number =>
+      all === 0 ? rows : rows * Math.min(1, (2 * (densities[index] as number)) / all)
+    await Promise.all(
+      sstables.map(
+        (sstable, index) => new Promise<void>((resolve) => sstable.warm(tokenHigh, tokenLow, rowsOf(index), resolve)),
+      ),
+    )
   } catch (error) {
     if (!(error instanceof DiskError) && !(error instanceof CorruptFileError)) throw error
   }

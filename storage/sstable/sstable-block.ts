@@ -29,7 +29,8 @@ export function makeTables(bytes: Buffer, start: number, size: number, extra: nu
   const entriesEnd = start + size - COUNTS_BYTES
   const entries = size < COUNTS_BYTES ? 0 : readUint16(bytes, entriesEnd)
   const partitions = size < COUNTS_BYTES ? 0 : readUint16(bytes, entriesEnd + 2)
-  if (entries === 0 || extra !== tableBytes(entries, partitions)) throw new CorruptionError("expected a block with entries", offset)
+  if (entries === 0 || extra !== tableBytes(entries, partitions))
+    throw new CorruptionError("expected a block with entries", offset)
   let to = entriesEnd
   let partitionTo = entriesEnd + 2 * entries
   const partitionsEnd = partitionTo + 2 * partitions
@@ -48,7 +49,8 @@ export function makeTables(bytes: Buffer, start: number, size: number, extra: nu
     at += entrySize
     if (entrySize <= COUNTS_BYTES || at > entriesEnd) throw new CorruptionError("expected an entry", offset)
   }
-  if (at !== entriesEnd || partitionTo !== partitionsEnd) throw new CorruptionError(`expected ${entries} entries and ${partitions} partitions`, offset)
+  if (at !== entriesEnd || partitionTo !== partitionsEnd)
+    throw new CorruptionError(`expected ${entries} entries and ${partitions} partitions`, offset)
   writeUint16(bytes, partitionsEnd, entries)
   writeUint16(bytes, partitionsEnd + 2, partitions)
 }
@@ -73,7 +75,8 @@ export class SSTableBlock implements CachedBlock {
     this.partitionCount = size < 4 ? 0 : readUint16(bytes, end - 2)
     this.#partitions = end - 4 - 2 * this.partitionCount
     this.#offsets = this.#partitions - 2 * this.entryCount
-    if (this.entryCount === 0 || this.#offsets < start) throw new CorruptionError("expected a block with entries", offset)
+    if (this.entryCount === 0 || this.#offsets < start)
+      throw new CorruptionError("expected a block with entries", offset)
   }
 
   movedTo(bytes: Buffer, start: number): SSTableBlock {
@@ -132,7 +135,8 @@ export class SSTableBlock implements CachedBlock {
       const partition = this.lowerBound(tokenHigh, tokenLow, key, false)
       return partition < this.partitionCount && this.#hasKey(partition, key) ? partition : -1
     }
-    for (let partition = 0; partition < this.partitionCount; partition++) if (this.#hasKey(partition, key)) return partition
+    for (let partition = 0; partition < this.partitionCount; partition++)
+      if (this.#hasKey(partition, key)) return partition
     return -1
   }
 

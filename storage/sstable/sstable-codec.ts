@@ -7,7 +7,18 @@
 // and the dictionary, 128.0 without it, 122.8 with blocks of 8 KiB, where a read that misses the block cache takes one and
 // a half times as long, 121.6 with blocks of 16 KiB.
 import {
-  type Buffer, LZ4_MAX_BYTES, crc32, deflate, inflate, lz4Compress, lz4CompressWith, lz4DecompressInto, snappyCompress, snappyDecompress, zstdCompress, zstdDecompress,
+  type Buffer,
+  LZ4_MAX_BYTES,
+  crc32,
+  deflate,
+  inflate,
+  lz4Compress,
+  lz4CompressWith,
+  lz4DecompressInto,
+  snappyCompress,
+  snappyDecompress,
+  zstdCompress,
+  zstdDecompress,
 } from "../../runtime/pure.ts"
 import { CorruptionError, type ByteWriter } from "../../data/bytes.ts"
 import type { BlockCache } from "./block-cache.ts"
@@ -40,16 +51,28 @@ export interface Compression {
 }
 
 const CODEC_OF: Readonly<Record<string, Codec>> = {
-  LZ4Compressor: CODEC.lz4, SnappyCompressor: CODEC.snappy, DeflateCompressor: CODEC.deflate, ZstdCompressor: CODEC.zstd, NoopCompressor: CODEC.none,
+  LZ4Compressor: CODEC.lz4,
+  SnappyCompressor: CODEC.snappy,
+  DeflateCompressor: CODEC.deflate,
+  ZstdCompressor: CODEC.zstd,
+  NoopCompressor: CODEC.none,
 }
 
 export function compressionOf(options: Readonly<Record<string, string>>): Compression {
-  const { enabled, class: className, sstable_compression: oldName, chunk_length_in_kb: chunkLength, compression_level: level, min_compress_ratio: ratio } = options
+  const {
+    enabled,
+    class: className,
+    sstable_compression: oldName,
+    chunk_length_in_kb: chunkLength,
+    compression_level: level,
+    min_compress_ratio: ratio,
+  } = options
   const name = (className ?? oldName ?? "").split(".").at(-1) as string
   const codec = enabled === "false" ? CODEC.none : (CODEC_OF[name] ?? CODEC.none)
   const blockBytes = chunkLength === undefined ? DEFAULT_BLOCK_BYTES : (Number(chunkLength) * 1024) / BLOCKS_PER_CHUNK
   return {
-    codec, level: level === undefined ? DEFAULT_ZSTD_LEVEL : Number(level),
+    codec,
+    level: level === undefined ? DEFAULT_ZSTD_LEVEL : Number(level),
     blockBytes: Math.min(Math.max(blockBytes, SMALLEST_BLOCK_BYTES), LARGEST_BLOCK_BYTES),
     minRatio: ratio === undefined ? DEFAULT_RATIO : Number(ratio),
   }
@@ -59,10 +82,18 @@ export function compressionOf(options: Readonly<Record<string, string>>): Compre
  * Appends the block as it is stored; returns how many bytes that are. `extra` is the room that a reader needs behind the block,
  * less than 2^24. The dictionary (null: none) serves LZ4 alone: the others have larger windows to fill, or none.
  */
-export function storeBlock(block: Buffer, extra: number, compression: Compression, dictionary: Buffer | null, out: ByteWriter): number {
+export function storeBlock(
+  block: Buffer,
+  extra: number,
+  compression: Compression,
+  dictionary: Buffer | null,
+  out: ByteWriter,
+): number {
   const withDictionary = compression.codec === CODEC.lz4 && dictionary !== null && block.length <= LZ4_MAX_BYTES
   const codec = withDictionary ? CODEC.lz4WithDictionary : compression.codec
-  const compressed = withDictionary ? lz4CompressWith(block, dictionary) : compress(block, compression.codec, compression.level)
+  const compressed = withDictionary
+    ? lz4CompressWith(block, dictionary)
+    : compress(block, compression.codec, compression.level)
   const isSmaller = compressed.length * compression.minRatio < block.length
   const content = isSmaller ? compressed : block
   const size = STORED_BLOCK_HEADER_BYTES + content.length
@@ -92,7 +123,8 @@ export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, ca
   const size = stored.readUInt32BE(4)
   const codec = stored[8] as number
   const length = stored.length - STORED_BLOCK_HEADER_BYTES
-  if (size > MAX_PLAIN_BYTES || (codec === CODEC.none && size !== length)) throw new CorruptionError(`expected another size of the block than ${size}`, offset + 4)
+  if (size > MAX_PLAIN_BYTES || (codec === CODEC.none && size !== length))
+    throw new CorruptionError(`expected another size of the block than ${size}`, offset + 4)
   cache.reserve(size + extraOf(stored))
   const target = cache.reservedBytes
   const at = cache.reservedAt
@@ -102,11 +134,23 @@ export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, ca
   }
   try {
     if (codec === CODEC.lz4 || codec === CODEC.lz4WithDictionary) {
-      lz4DecompressInto(stored, STORED_BLOCK_HEADER_BYTES, length, target, at, size, codec === CODEC.lz4 ? undefined : dictionary)
+      lz4DecompressInto(
+        stored,
+        STORED_BLOCK_HEADER_BYTES,
+        length,
+        target,
+        at,
+        size,
+        codec === CODEC.lz4 ? undefined : dictionary,
+      )
       return size
     }
     const plain = decompress(stored.subarray(STORED_BLOCK_HEADER_BYTES), codec, size)
-    if (plain === null || plain.length !== size) throw new CorruptionError(plain === null ? `expected a codec, found ${codec}` : `expected a block of ${size} bytes`, offset + 8)
+    if (plain === null || plain.length !== size)
+      throw new CorruptionError(
+        plain === null ? `expected a codec, found ${codec}` : `expected a block of ${size} bytes`,
+        offset + 8,
+      )
     plain.copy(target, at)
     return size
   } catch (error) {

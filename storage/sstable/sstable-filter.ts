@@ -33,11 +33,13 @@ export class FilterDirectory {
 
   /** Throws CorruptionError; `offset` is where the entries are stored. */
   constructor(entries: Buffer, offset: number) {
-    if (entries.length % FILTER_ENTRY_BYTES !== 0) throw new CorruptionError("expected whole entries of filter blocks", offset)
+    if (entries.length % FILTER_ENTRY_BYTES !== 0)
+      throw new CorruptionError("expected whole entries of filter blocks", offset)
     this.count = entries.length / FILTER_ENTRY_BYTES
     this.#entries = entries
     this.#lastHighs = new Int32Array(this.count)
-    for (let block = 0; block < this.count; block++) this.#lastHighs[block] = readInt32(entries, block * FILTER_ENTRY_BYTES)
+    for (let block = 0; block < this.count; block++)
+      this.#lastHighs[block] = readInt32(entries, block * FILTER_ENTRY_BYTES)
   }
 
   /** The first filter block whose last token is not below this one; `count` when there is none. */
@@ -57,7 +59,10 @@ export class FilterDirectory {
 
   #endsBefore(block: number, tokenHigh: number, tokenLow: number): boolean {
     const lastHigh = this.#lastHighs[block] as number
-    return lastHigh < tokenHigh || (lastHigh === tokenHigh && readUint32(this.#entries, block * FILTER_ENTRY_BYTES + 4) < tokenLow >>> 0)
+    return (
+      lastHigh < tokenHigh ||
+      (lastHigh === tokenHigh && readUint32(this.#entries, block * FILTER_ENTRY_BYTES + 4) < tokenLow >>> 0)
+    )
   }
 
   blockOffset(block: number): number {
@@ -86,7 +91,12 @@ export class SSTableFilter {
   readonly #read: (block: number) => FilterBlock
 
   /** `read` brings a filter block that is not among `blocks` of the cache, and leaves it there. */
-  constructor({ filterDirectory, lastFilter, statistics }: FilterSections, cache: BlockCache, blocks: CachedFile<FilterBlock>, read: (block: number) => FilterBlock) {
+  constructor(
+    { filterDirectory, lastFilter, statistics }: FilterSections,
+    cache: BlockCache,
+    blocks: CachedFile<FilterBlock>,
+    read: (block: number) => FilterBlock,
+  ) {
     this.directory = filterDirectory
     this.#last = lastFilter
     this.#firstHigh = highOfBigInt(BigInt(statistics.firstToken))

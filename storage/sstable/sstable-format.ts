@@ -151,13 +151,23 @@ export function encodeFooter(footer: Footer, fileSize: number): Buffer {
 /** Throws CorruptionError with offsets in the file. */
 export function decodeFooter(bytes: Buffer, fileSize: number): Footer {
   const start = fileSize - FOOTER_BYTES
-  if (bytes.length !== FOOTER_BYTES || bytes.readUInt32BE(76) !== SSTABLE_MAGIC) throw new CorruptionError("expected the footer of an SSTable", start)
-  if (crc32(bytes.subarray(0, 72)) !== bytes.readUInt32BE(72)) throw new CorruptionError("expected a footer with another CRC", start)
-  if (Number(bytes.readBigUInt64BE(40)) !== fileSize) throw new CorruptionError(`expected a file of ${bytes.readBigUInt64BE(40)} bytes, found ${fileSize}`, start)
-  const section = (at: number): Section => ({ offset: Number(bytes.readBigUInt64BE(at)), length: bytes.readUInt32BE(at + 8) })
+  if (bytes.length !== FOOTER_BYTES || bytes.readUInt32BE(76) !== SSTABLE_MAGIC)
+    throw new CorruptionError("expected the footer of an SSTable", start)
+  if (crc32(bytes.subarray(0, 72)) !== bytes.readUInt32BE(72))
+    throw new CorruptionError("expected a footer with another CRC", start)
+  if (Number(bytes.readBigUInt64BE(40)) !== fileSize)
+    throw new CorruptionError(`expected a file of ${bytes.readBigUInt64BE(40)} bytes, found ${fileSize}`, start)
+  const section = (at: number): Section => ({
+    offset: Number(bytes.readBigUInt64BE(at)),
+    length: bytes.readUInt32BE(at + 8),
+  })
   return {
-    summary: section(0), filter: section(12), statistics: section(24), blocks: bytes.readUInt32BE(36),
-    dictionary: section(48), filterDirectory: section(60),
+    summary: section(0),
+    filter: section(12),
+    statistics: section(24),
+    blocks: bytes.readUInt32BE(36),
+    dictionary: section(48),
+    filterDirectory: section(60),
   }
 }
 

@@ -20,19 +20,35 @@ const PATH = "tables/1.sst"
 const clock = new SimulatedClock()
 
 /** Rows of each partition, by key; about 18 rows fill a block of 1 KiB. */
-const SIZES = new Map(Array.from({ length: 400 }, (_, index): [string, number] => [`key ${index}`, index % 100 === 7 ? 6000 : index % 10]))
+const SIZES = new Map(
+  Array.from({ length: 400 }, (_, index): [string, number] => [`key ${index}`, index % 100 === 7 ? 6000 : index % 10]),
+)
 
 async function written(): Promise<{ disk: SimulatedDisk; sstable: SSTable }> {
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("tables")
-  const writer = new SSTableWriter(disk, PATH, { compression: { codec: CODEC.lz4, level: 0, blockBytes: 1024, minRatio: 1 }, bloomFilterFpChance: 0.01, compareClustering: TABLE.compareClustering })
+  const writer = new SSTableWriter(disk, PATH, {
+    compression: { codec: CODEC.lz4, level: 0, blockBytes: 1024, minRatio: 1 },
+    bloomFilterFpChance: 0.01,
+    compareClustering: TABLE.compareClustering,
+  })
   const out = new ByteWriter()
-  const keys = [...SIZES.keys()].map((key) => ({ key, ...tokenOf(Buffer.from(key)) })).toSorted((a, b) => a.high - b.high || a.low - b.low)
+  const keys = [...SIZES.keys()]
+    .map((key) => ({ key, ...tokenOf(Buffer.from(key)) }))
+    .toSorted((a, b) => a.high - b.high || a.low - b.low)
   for (const { key, high, low } of keys) {
-    writer.beginPartition(high, low, Buffer.from(key), SIZES.get(key) === 0 ? { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } : null)
+    writer.beginPartition(
+      high,
+      low,
+      Buffer.from(key),
+      SIZES.get(key) === 0 ? { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } : null,
+    )
     for (let clustering = 0; clustering < (SIZES.get(key) as number); clustering++) {
       out.reset()
-      encodeRow(rowOf({ clustering: clustering * 2, timestamp: 5, cells: [{ column: COLUMN.a, value: `${clustering}` }] }), out)
+      encodeRow(
+        rowOf({ clustering: clustering * 2, timestamp: 5, cells: [{ column: COLUMN.a, value: `${clustering}` }] }),
+        out,
+      )
       writer.item(out.buffer, 0)
     }
   }
@@ -81,13 +97,20 @@ test("a search in an index block finds the same from any guess", () => {
   const { summary } = index
   for (const key of SIZES.keys()) {
     const { high, low } = tokenOf(Buffer.from(key))
-    const before = Array.from({ length: summary.count }, (_, entry) => summary.compare(entry, high, low, Buffer.from(key))).filter((order) => order < 0).length
-    for (let guess = -10; guess < summary.count + 10; guess++) expect(summary.lowerBound(guess, high, low, Buffer.from(key))).toBe(before)
+    const before = Array.from({ length: summary.count }, (_, entry) =>
+      summary.compare(entry, high, low, Buffer.from(key)),
+    ).filter((order) => order < 0).length
+    for (let guess = -10; guess < summary.count + 10; guess++)
+      expect(summary.lowerBound(guess, high, low, Buffer.from(key))).toBe(before)
   }
 })
 
 test("a cold read waits for index blocks and blocks, and then blocks on nothing", async () => {
-  for (const [key, slices, isReversed] of [["key 3", [slice(null, null)], false], ["key 107", [slice(6000, 6000), slice(9000, 9002)], false], ["key 207", [slice(null, null)], true]] as const) {
+  for (const [key, slices, isReversed] of [
+    ["key 3", [slice(null, null)], false],
+    ["key 107", [slice(6000, 6000), slice(9000, 9002)], false],
+    ["key 207", [slice(null, null)], true],
+  ] as const) {
     const fresh = SSTable.open(disk, 2, PATH, new BlockCache(1 << 20, clock), null)
     const bytes = Buffer.from(key)
     const { high, low } = tokenOf(bytes)
@@ -146,11 +169,26 @@ test("the index of a wide partition is not in memory as a whole", () => {
 })
 
 test.each([
-  [{ class: "org.apache.cassandra.io.compress.LZ4Compressor", chunk_length_in_kb: "16" }, { codec: CODEC.lz4, blockBytes: 4096 }],
-  [{ class: "LZ4Compressor", chunk_length_in_kb: "64" }, { codec: CODEC.lz4, blockBytes: 16_384 }],
-  [{ class: "SnappyCompressor", chunk_length_in_kb: "1024" }, { codec: CODEC.snappy, blockBytes: 65_536 }],
-  [{ class: "DeflateCompressor", chunk_length_in_kb: "1" }, { codec: CODEC.deflate, blockBytes: 1024 }],
-  [{ class: "ZstdCompressor", compression_level: "9", min_compress_ratio: "1.5" }, { codec: CODEC.zstd, level: 9, minRatio: 1.5, blockBytes: 4096 }],
+  [
+    { class: "org.apache.cassandra.io.compress.LZ4Compressor", chunk_length_in_kb: "16" },
+    { codec: CODEC.lz4, blockBytes: 4096 },
+  ],
+  [
+    { class: "LZ4Compressor", chunk_length_in_kb: "64" },
+    { codec: CODEC.lz4, blockBytes: 16_384 },
+  ],
+  [
+    { class: "SnappyCompressor", chunk_length_in_kb: "1024" },
+    { codec: CODEC.snappy, blockBytes: 65_536 },
+  ],
+  [
+    { class: "DeflateCompressor", chunk_length_in_kb: "1" },
+    { codec: CODEC.deflate, blockBytes: 1024 },
+  ],
+  [
+    { class: "ZstdCompressor", compression_level: "9", min_compress_ratio: "1.5" },
+    { codec: CODEC.zstd, level: 9, minRatio: 1.5, blockBytes: 4096 },
+  ],
   [{ class: "org.apache.cassandra.io.compress.NoopCompressor" }, { codec: CODEC.none }],
   [{ sstable_compression: "LZ4Compressor" }, { codec: CODEC.lz4 }],
   [{ enabled: "false" }, { codec: CODEC.none, blockBytes: 4096 }],

@@ -133,7 +133,12 @@ export class SSTableIndex {
     while (low < high) {
       const middle = (low + high) >>> 1
       const middleHigh = tokens[middle * 2] as number
-      const order = middleHigh !== tokenHigh ? (middleHigh < tokenHigh ? -1 : 1) : this.#compareLow(middle, wantedLow, tokenHigh, tokenLow, key)
+      const order =
+        middleHigh !== tokenHigh
+          ? middleHigh < tokenHigh
+            ? -1
+            : 1
+          : this.#compareLow(middle, wantedLow, tokenHigh, tokenLow, key)
       if (order < 0) low = middle + 1
       else high = middle
     }
@@ -148,16 +153,30 @@ export class SSTableIndex {
 
   /** The token first: the entry is seldom in the processor's cache. */
   #summaryStartsAt(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): boolean {
-    return entry < this.summary.count && this.#tokens[2 * entry] === tokenHigh && this.#startsAt(this.summary, entry, tokenHigh, tokenLow, key)
+    return (
+      entry < this.summary.count &&
+      this.#tokens[2 * entry] === tokenHigh &&
+      this.#startsAt(this.summary, entry, tokenHigh, tokenLow, key)
+    )
   }
 
   /** A block that begins exactly with the partition's header is its start. */
   #startsAt(block: IndexBlock, entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): boolean {
-    return entry < block.count && key !== null && !block.continues(entry) && block.compare(entry, tokenHigh, tokenLow, key) === 0
+    return (
+      entry < block.count &&
+      key !== null &&
+      !block.continues(entry) &&
+      block.compare(entry, tokenHigh, tokenLow, key) === 0
+    )
   }
 
   #entryIsWithin(block: number, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
-    return this.#holder(block).isWithin(block % INDEX_FANOUT === 0 ? block / INDEX_FANOUT : block % INDEX_FANOUT, tokenHigh, tokenLow, key)
+    return this.#holder(block).isWithin(
+      block % INDEX_FANOUT === 0 ? block / INDEX_FANOUT : block % INDEX_FANOUT,
+      tokenHigh,
+      tokenLow,
+      key,
+    )
   }
 
   /** Where the block's entry can be read: the summary, if it is there. */

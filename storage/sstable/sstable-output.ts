@@ -15,7 +15,9 @@ export interface SSTableJobResult {
 }
 
 export function writerOptions(
-  descriptor: TableDescriptor, partitionLimits: PartitionMeasures | null = null, maxBlockBytes = Infinity,
+  descriptor: TableDescriptor,
+  partitionLimits: PartitionMeasures | null = null,
+  maxBlockBytes = Infinity,
 ): SSTableWriterOptions {
   const { options } = descriptor
   const compression = compressionOf(options.compression)
@@ -23,7 +25,8 @@ export function writerOptions(
   return {
     compression: { ...compression, blockBytes: Math.min(compression.blockBytes, maxBlockBytes) },
     bloomFilterFpChance: options.bloomFilterFpChance,
-    compareClustering: clustering.length === 0 ? null : compareClustering, partitionLimits,
+    compareClustering: clustering.length === 0 ? null : compareClustering,
+    partitionLimits,
   }
 }
 

@@ -42,7 +42,8 @@ export class ReadAhead {
 
   /** The walk has ended: what `get` and `fill` have returned is void. */
   release(): void {
-    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && this.#spare.length < MOST_SPARE) this.#spare.push(this.#window)
+    if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && this.#spare.length < MOST_SPARE)
+      this.#spare.push(this.#window)
     this.#window = NO_BYTES
     this.#from = this.#to = 0
   }

@@ -9,7 +9,13 @@ import { DataDirectoryError } from "../directory/errors.ts"
 import { readNowAt } from "./read-at.ts"
 import { FilterBlock, FilterDirectory, type FilterSections } from "./sstable-filter.ts"
 import {
-  FILE_HEADER_BYTES, FOOTER_BYTES, INDEX_FANOUT, type SSTableStatistics, type Section, checkFileHeader, decodeFooter,
+  FILE_HEADER_BYTES,
+  FOOTER_BYTES,
+  INDEX_FANOUT,
+  type SSTableStatistics,
+  type Section,
+  checkFileHeader,
+  decodeFooter,
 } from "./sstable-format.ts"
 import { IndexBlock } from "./sstable-index-block.ts"
 import type { Summary } from "./sstable-index.ts"
@@ -38,7 +44,9 @@ export function* readSections(file: ReadFile, path: string): Steps<Sections> {
   const footer = decodeFooter(readAt(file, Math.max(file.size - FOOTER_BYTES, 0), FOOTER_BYTES), file.size)
   const filter = yield* readSection(file, footer.filter, "filter")
   const lastFilter = new FilterBlock(filter, 0, filter.length)
-  const statistics = JSON.parse((yield* readSection(file, footer.statistics, "statistics")).toString()) as SSTableStatistics
+  const statistics = JSON.parse(
+    (yield* readSection(file, footer.statistics, "statistics")).toString(),
+  ) as SSTableStatistics
   const summary = yield* readSummary(file, footer.summary, footer.blocks)
   const dictionary = yield* readSection(file, footer.dictionary, "dictionary")
   const place = footer.filterDirectory
@@ -52,10 +60,12 @@ function* readSection(file: ReadFile, { offset, length }: Section, what: string)
   for (let at = 0; at < length; at += BYTES_PER_STEP) {
     if (at > 0) yield
     const piece = bytes.subarray(at, at + BYTES_PER_STEP)
-    if (readNowAt(file, piece, offset + at) < piece.length) throw new CorruptionError(`expected the whole ${what}`, offset)
+    if (readNowAt(file, piece, offset + at) < piece.length)
+      throw new CorruptionError(`expected the whole ${what}`, offset)
     crc = crc32(at === 0 ? piece.subarray(CRC_BYTES) : piece, crc)
   }
-  if (length < CRC_BYTES || crc !== bytes.readUInt32BE(0)) throw new CorruptionError(`expected the ${what} with another CRC`, offset)
+  if (length < CRC_BYTES || crc !== bytes.readUInt32BE(0))
+    throw new CorruptionError(`expected the ${what} with another CRC`, offset)
   return bytes.subarray(CRC_BYTES)
 }
 
@@ -63,7 +73,8 @@ function* readSummary(file: ReadFile, section: Section, blocks: number): Steps<S
   const bytes = yield* readSection(file, section, "summary")
   const offset = section.offset + CRC_BYTES
   const entries = new IndexBlock(bytes, 0, bytes.length, offset)
-  if (entries.count !== Math.ceil(blocks / INDEX_FANOUT)) throw new CorruptionError(`expected a summary of ${blocks} blocks`, offset)
+  if (entries.count !== Math.ceil(blocks / INDEX_FANOUT))
+    throw new CorruptionError(`expected a summary of ${blocks} blocks`, offset)
   const tokens = new Int32Array(entries.count * 2)
   for (let from = 0; from < entries.count; from += ENTRIES_PER_STEP) {
     if (from > 0) yield

@@ -85,9 +85,19 @@ export class SSTableSource implements PartitionSource {
   }
 
   /** Opens the partition whose header has this number within the block, which is number `start`. */
-  openAt(start: number, block: SSTableBlock, partition: number, tokenHigh: number, tokenLow: number, key: Buffer): this {
+  openAt(
+    start: number,
+    block: SSTableBlock,
+    partition: number,
+    tokenHigh: number,
+    tokenLow: number,
+    key: Buffer,
+  ): this {
     this.#startBlock = start
-    this.#lastBlock = partition + 1 < block.partitionCount ? start : (this.#sstable as SSTable).index.lastBlock(start, tokenHigh, tokenLow, key)
+    this.#lastBlock =
+      partition + 1 < block.partitionCount
+        ? start
+        : (this.#sstable as SSTable).index.lastBlock(start, tokenHigh, tokenLow, key)
     this.#partition = partition
     this.#behindPlace = -1
     this.#block = block
@@ -95,7 +105,10 @@ export class SSTableSource implements PartitionSource {
     this.#inOrder = 0
     this.#staticBlock = null
     const header = block.partitionEntry(partition)
-    this.deletion = block.flags(header) === PARTITION_DELETED_FLAG ? deletionAt(block.bytes, block.at(header) + PARTITION_HEADER_BYTES) : null
+    this.deletion =
+      block.flags(header) === PARTITION_DELETED_FLAG
+        ? deletionAt(block.bytes, block.at(header) + PARTITION_HEADER_BYTES)
+        : null
     this.#readHead(this.#next(start * PLACE + header))
     return this
   }
@@ -170,7 +183,13 @@ export class SSTableSource implements PartitionSource {
     if (this.hasRangeTombstones) {
       this.#firstTombstone = place
       // The last block that does not begin with a row.
-      const blockIndex = (this.#sstable as SSTable).index.blockOfBound(this.#startBlock, this.#lastBlock, NO_BYTES, -1, this.#table as TableSchema)
+      const blockIndex = (this.#sstable as SSTable).index.blockOfBound(
+        this.#startBlock,
+        this.#lastBlock,
+        NO_BYTES,
+        -1,
+        this.#table as TableSchema,
+      )
       place = Math.max(place, blockIndex * PLACE)
       while ((this.#flagsAt(place) & (PARTITION_FLAG | FLAG.range)) === FLAG.range) place = this.#next(place)
     }
@@ -235,7 +254,13 @@ export class SSTableSource implements PartitionSource {
 
   /** The place of the first row behind the bound. */
   #bound(prefix: Uint8Array, side: number): number {
-    const blockIndex = (this.#sstable as SSTable).index.blockOfBound(this.#startBlock, this.#lastBlock, prefix, side, this.#table as TableSchema)
+    const blockIndex = (this.#sstable as SSTable).index.blockOfBound(
+      this.#startBlock,
+      this.#lastBlock,
+      prefix,
+      side,
+      this.#table as TableSchema,
+    )
     const firstBlock = Math.floor(this.#first / PLACE)
     if (blockIndex < firstBlock) return this.#first
     const block = this.#load(blockIndex)
@@ -245,7 +270,14 @@ export class SSTableSource implements PartitionSource {
     while (low < high) {
       const middle = (low + high) >>> 1
       const at = block.at(middle)
-      const order = compareToBound(block.bytes, clusteringStart(at), clusteringEnd(block.bytes, at), prefix, side, (this.#table as TableSchema).compareClustering)
+      const order = compareToBound(
+        block.bytes,
+        clusteringStart(at),
+        clusteringEnd(block.bytes, at),
+        prefix,
+        side,
+        (this.#table as TableSchema).compareClustering,
+      )
       if (order < 0) low = middle + 1
       else high = middle
     }
@@ -294,7 +326,11 @@ export class SSTableSource implements PartitionSource {
 }
 
 function deletionAt(bytes: Buffer, at: number): Deletion {
-  return { timestampHigh: bytes.readInt32BE(at), timestampLow: bytes.readUInt32BE(at + 4), localDeletionTime: bytes.readUInt32BE(at + 8) }
+  return {
+    timestampHigh: bytes.readInt32BE(at),
+    timestampLow: bytes.readUInt32BE(at + 4),
+    localDeletionTime: bytes.readUInt32BE(at + 8),
+  }
 }
 
 export class SSTableCursor implements PartitionCursor {
@@ -340,17 +376,28 @@ export class SSTableCursor implements PartitionCursor {
     const blockIndex = this.#sstable.index.startBlock(tokenHigh, tokenLow, key)
     const block = this.#load(blockIndex)
     const partition = block.lowerBound(tokenHigh, tokenLow, key, after)
-    return partition < block.partitionCount ? this.#take(blockIndex, partition) : this.#forward(blockIndex, tokenHigh, tokenLow, after && key === null)
+    return partition < block.partitionCount
+      ? this.#take(blockIndex, partition)
+      : this.#forward(blockIndex, tokenHigh, tokenLow, after && key === null)
   }
 
   next(): boolean {
     const block = this.#load(this.#blockIndex)
-    return this.#partition + 1 < block.partitionCount ? this.#take(this.#blockIndex, this.#partition + 1) : this.#nextBlock(this.#blockIndex)
+    return this.#partition + 1 < block.partitionCount
+      ? this.#take(this.#blockIndex, this.#partition + 1)
+      : this.#nextBlock(this.#blockIndex)
   }
 
   open(): PartitionSource {
     const source = this.#source.reset(this.#sstable, this.#table, this.#ahead)
-    return source.openAt(this.#blockIndex, this.#load(this.#blockIndex), this.#partition, this.tokenHigh, this.tokenLow, this.key)
+    return source.openAt(
+      this.#blockIndex,
+      this.#load(this.#blockIndex),
+      this.#partition,
+      this.tokenHigh,
+      this.tokenLow,
+      this.key,
+    )
   }
   close(): void {
     this.#source.close()

@@ -7,7 +7,15 @@
 import { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
-import { FLAG, behindPath, cellKindOf, clusteringEnd, clusteringStart, itemFlags, simpleTimestampAt } from "../../data/row-format.ts"
+import {
+  FLAG,
+  behindPath,
+  cellKindOf,
+  clusteringEnd,
+  clusteringStart,
+  itemFlags,
+  simpleTimestampAt,
+} from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, int64Text } from "../../data/timestamp.ts"
 import type { SSTableStatistics } from "./sstable-format.ts"
@@ -55,14 +63,16 @@ export class StatisticsCollector {
   firstRow(bytes: Buffer, at: number): void {
     if (this.#compare === null) return
     const min = this.#minClustering
-    if (min === null || this.#compare(bytes, clusteringStart(at), clusteringEnd(bytes, at), min, 0, min.length) < 0) this.#minClustering = copyClustering(bytes, at)
+    if (min === null || this.#compare(bytes, clusteringStart(at), clusteringEnd(bytes, at), min, 0, min.length) < 0)
+      this.#minClustering = copyClustering(bytes, at)
   }
 
   /** The last row of a partition, or of what of it is in a block. */
   lastRow(bytes: Buffer, at: number): void {
     if (this.#compare === null) return
     const max = this.#maxClustering
-    if (max === null || this.#compare(bytes, clusteringStart(at), clusteringEnd(bytes, at), max, 0, max.length) > 0) this.#maxClustering = copyClustering(bytes, at)
+    if (max === null || this.#compare(bytes, clusteringStart(at), clusteringEnd(bytes, at), max, 0, max.length) > 0)
+      this.#maxClustering = copyClustering(bytes, at)
   }
 
   deletion(deletion: Deletion): void {
@@ -104,13 +114,29 @@ export class StatisticsCollector {
   finish(firstToken: string, lastToken: string, plainBytes: number): SSTableStatistics {
     const hasTimes = this.#maxDeletionTime >= this.#minDeletionTime
     return {
-      partitions: this.partitions, rows: this.rows, tombstones: this.#tombstones, expiringCells: this.#expiringCells, lasting: this.#lasting,
-      minTimestamp: int64Text(this.#minHigh, this.#minLow), maxTimestamp: int64Text(this.#maxHigh, this.#maxLow),
-      minLocalDeletionTime: hasTimes ? this.#minDeletionTime : null, maxLocalDeletionTime: hasTimes ? this.#maxDeletionTime : null,
-      firstToken, lastToken, plainBytes,
-      minTtl: this.#maxTtl === 0 ? null : this.#minTtl, maxTtl: this.#maxTtl === 0 ? null : this.#maxTtl,
-      tombstoneTimes: { spanSeconds: this.#spanSeconds, counts: [...this.#spans].toSorted(([a], [b]) => a - b).map(([span, count]) => [span * this.#spanSeconds, count]) },
-      onlyRows: this.#onlyRows, minClustering: this.#minClustering?.toString("hex") ?? null, maxClustering: this.#maxClustering?.toString("hex") ?? null,
+      partitions: this.partitions,
+      rows: this.rows,
+      tombstones: this.#tombstones,
+      expiringCells: this.#expiringCells,
+      lasting: this.#lasting,
+      minTimestamp: int64Text(this.#minHigh, this.#minLow),
+      maxTimestamp: int64Text(this.#maxHigh, this.#maxLow),
+      minLocalDeletionTime: hasTimes ? this.#minDeletionTime : null,
+      maxLocalDeletionTime: hasTimes ? this.#maxDeletionTime : null,
+      firstToken,
+      lastToken,
+      plainBytes,
+      minTtl: this.#maxTtl === 0 ? null : this.#minTtl,
+      maxTtl: this.#maxTtl === 0 ? null : this.#maxTtl,
+      tombstoneTimes: {
+        spanSeconds: this.#spanSeconds,
+        counts: [...this.#spans]
+          .toSorted(([a], [b]) => a - b)
+          .map(([span, count]) => [span * this.#spanSeconds, count]),
+      },
+      onlyRows: this.#onlyRows,
+      minClustering: this.#minClustering?.toString("hex") ?? null,
+      maxClustering: this.#maxClustering?.toString("hex") ?? null,
     }
   }
 

@@ -13,8 +13,19 @@ import { LargePartitions } from "./large-partitions.ts"
 import { removeQuietly } from "../directory/data-directory.ts"
 import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 import {
-  DELETION_BYTES, FOOTER_BYTES, INDEX_ENTRY_BYTES, INDEX_FANOUT, INDEX_FLAG, PARTITION_DELETED_FLAG, PARTITION_FLAG, PARTITION_HEADER_BYTES,
-  type SSTableStatistics, type Section, encodeFileHeader, encodeFooter, encodeSection,
+  DELETION_BYTES,
+  FOOTER_BYTES,
+  INDEX_ENTRY_BYTES,
+  INDEX_FANOUT,
+  INDEX_FLAG,
+  PARTITION_DELETED_FLAG,
+  PARTITION_FLAG,
+  PARTITION_HEADER_BYTES,
+  type SSTableStatistics,
+  type Section,
+  encodeFileHeader,
+  encodeFooter,
+  encodeSection,
 } from "./sstable-format.ts"
 import { CODEC, type Compression, DICTIONARY_BYTES, storeBlock } from "./sstable-codec.ts"
 import { tableBytes } from "./sstable-block.ts"
@@ -157,13 +168,22 @@ export class SSTableWriter {
     writeOffsets(this.#summary, this.#summaryEntries)
     const summary = this.#section(this.#summary.view())
     const filter = this.#section(this.#filters.take())
-    const statistics = this.#statistics.finish(this.#firstToken, int64Text(this.#tokenHigh, this.#tokenLow >>> 0), this.#plainBytes)
+    const statistics = this.#statistics.finish(
+      this.#firstToken,
+      int64Text(this.#tokenHigh, this.#tokenLow >>> 0),
+      this.#plainBytes,
+    )
     const statisticsSection = this.#section(Buffer.from(JSON.stringify(statistics)))
     const dictionary = this.#section(this.#dictionary as Buffer)
     const { directory } = this.#filters
     const filterDirectory = directory.length === 0 ? { offset: 0, length: 0 } : this.#section(directory.view())
     const bytes = this.#offset + FOOTER_BYTES
-    this.#append(encodeFooter({ summary, filter, statistics: statisticsSection, dictionary, filterDirectory, blocks: this.#blocks }, bytes))
+    this.#append(
+      encodeFooter(
+        { summary, filter, statistics: statisticsSection, dictionary, filterDirectory, blocks: this.#blocks },
+        bytes,
+      ),
+    )
     this.#writeOut()
     await syncFile(this.#file)
     this.#close()
@@ -182,7 +202,11 @@ export class SSTableWriter {
   #begin(tokenHigh: number, tokenLow: number, bytes: Buffer, from: number, to: number): void {
     const key = this.#key
     // Out of order they would be written all the same, and never found again.
-    const order = this.#firstToken === null ? 1 : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) || bytes.compare(key.buffer, 0, key.length, from, to)
+    const order =
+      this.#firstToken === null
+        ? 1
+        : compareInt64(tokenHigh, tokenLow, this.#tokenHigh, this.#tokenLow) ||
+          bytes.compare(key.buffer, 0, key.length, from, to)
     assert(order > 0, "the partitions of an SSTable ascend")
     this.#endPartition()
     this.#tokenHigh = tokenHigh
@@ -261,7 +285,10 @@ export class SSTableWriter {
     block.uint16(this.#entryCount)
     block.uint16(this.#partitionCount)
     this.#plainBytes += block.length
-    this.#index.patchUint32(this.#storedSizeAt, this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)))
+    this.#index.patchUint32(
+      this.#storedSizeAt,
+      this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)),
+    )
     // What rows of the table look like: with it small blocks compress nearly as well as large ones.
     this.#dictionary ??= Buffer.from(block.buffer.subarray(Math.max(block.length - DICTIONARY_BYTES, 0), block.length))
     this.#blocks++
@@ -271,7 +298,9 @@ export class SSTableWriter {
     if (this.#indexEntries.length === INDEX_FANOUT) this.#endIndexBlock()
     // Only between blocks: an index entry says where its block will be stored as soon as the block begins.
     if (this.#filters.isFull) {
-      this.#filters.endBlock(this.#offset, (filter) => this.#store(filter, 0, { ...this.#options.compression, codec: CODEC.none }))
+      this.#filters.endBlock(this.#offset, (filter) =>
+        this.#store(filter, 0, { ...this.#options.compression, codec: CODEC.none }),
+      )
     }
   }
 
@@ -327,5 +356,9 @@ function writeOffsets(out: ByteWriter, entries: readonly number[]): void {
 
 function rangeDeletion(bytes: Buffer, at: number): Deletion {
   const end = at + itemSize(bytes, at)
-  return { timestampHigh: bytes.readInt32BE(end - 12), timestampLow: bytes.readUInt32BE(end - 8), localDeletionTime: bytes.readUInt32BE(end - 4) }
+  return {
+    timestampHigh: bytes.readInt32BE(end - 12),
+    timestampLow: bytes.readUInt32BE(end - 8),
+    localDeletionTime: bytes.readUInt32BE(end - 4),
+  }
 }

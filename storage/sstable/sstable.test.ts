@@ -28,7 +28,11 @@ async function write(codec: Codec): Promise<Written> {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("tables")
-  const writer = new SSTableWriter(disk, PATH, { compression: { codec, level: 3, blockBytes: DEFAULT_BLOCK_BYTES, minRatio: 1.1 }, bloomFilterFpChance: 0.01, compareClustering: TABLE.compareClustering })
+  const writer = new SSTableWriter(disk, PATH, {
+    compression: { codec, level: 3, blockBytes: DEFAULT_BLOCK_BYTES, minRatio: 1.1 },
+    bloomFilterFpChance: 0.01,
+    compareClustering: TABLE.compareClustering,
+  })
   const keys = Array.from({ length: 300 }, (_, index) => `key ${index}`).toSorted((x, y) => {
     const a = tokenOf(Buffer.from(x))
     const b = tokenOf(Buffer.from(y))
@@ -40,7 +44,10 @@ async function write(codec: Codec): Promise<Written> {
     writer.beginPartition(high, low, Buffer.from(key), null)
     for (let clustering = 0; clustering <= index % 7; clustering++) {
       out.reset()
-      encodeRow(rowOf({ clustering, timestamp: 5, cells: [{ column: COLUMN.a, value: `value ${index} ${"x".repeat(100)}` }] }), out)
+      encodeRow(
+        rowOf({ clustering, timestamp: 5, cells: [{ column: COLUMN.a, value: `value ${index} ${"x".repeat(100)}` }] }),
+        out,
+      )
       writer.item(out.buffer, 0)
     }
   })
@@ -73,33 +80,36 @@ function contents(disk: SimulatedDisk): string {
   return text
 }
 
-test.each(Object.entries(CODEC).filter(([, codec]) => codec !== CODEC.lz4WithDictionary))("what is written is read, codec %s, and no damaged byte goes unnoticed", async (_name, codec) => {
-  const { disk, keys } = await write(codec)
-  const whole = contents(disk)
-  expect(whole.split("\n").length - 1).toBe(keys.length)
-  expect(whole).toContain(`${keys[6] as string}: 7 rows`)
-  const size = disk.contents(PATH).length
-  let noticed = 0
-  const step = Math.ceil(size / 500)
-  for (let at = 0; at < size; at += step) {
-    disk.corrupt(PATH, at, 0x10)
-    let found = ""
-    try {
-      found = contents(disk)
-    } catch (error) {
-      expect(error instanceof CorruptFileError || error instanceof DataDirectoryError, String(error)).toBe(true)
-      if (error instanceof CorruptFileError) {
-        expect(error.path).toBe(PATH)
-        expect(error.offset).toBeLessThanOrEqual(size)
+test.each(Object.entries(CODEC).filter(([, codec]) => codec !== CODEC.lz4WithDictionary))(
+  "what is written is read, codec %s, and no damaged byte goes unnoticed",
+  async (_name, codec) => {
+    const { disk, keys } = await write(codec)
+    const whole = contents(disk)
+    expect(whole.split("\n").length - 1).toBe(keys.length)
+    expect(whole).toContain(`${keys[6] as string}: 7 rows`)
+    const size = disk.contents(PATH).length
+    let noticed = 0
+    const step = Math.ceil(size / 500)
+    for (let at = 0; at < size; at += step) {
+      disk.corrupt(PATH, at, 0x10)
+      let found = ""
+      try {
+        found = contents(disk)
+      } catch (error) {
+        expect(error instanceof CorruptFileError || error instanceof DataDirectoryError, String(error)).toBe(true)
+        if (error instanceof CorruptFileError) {
+          expect(error.path).toBe(PATH)
+          expect(error.offset).toBeLessThanOrEqual(size)
+        }
+        noticed++
       }
-      noticed++
+      // Bytes that say nothing (reserved ones of the file header) may change; nothing else may.
+      if (found !== "") expect(found, `offset ${at}`).toBe(whole)
+      disk.corrupt(PATH, at, 0x10)
     }
-    // Bytes that say nothing (reserved ones of the file header) may change; nothing else may.
-    if (found !== "") expect(found, `offset ${at}`).toBe(whole)
-    disk.corrupt(PATH, at, 0x10)
-  }
-  expect(noticed).toBeGreaterThan(size / step - 3)
-})
+    expect(noticed).toBeGreaterThan(size / step - 3)
+  },
+)
 
 test("a file that was cut anywhere is not taken for an SSTable", async () => {
   const { disk } = await write(CODEC.lz4)
@@ -117,21 +127,44 @@ test("a newer version is refused by name, and an older one", async () => {
   for (const version of [4, 1]) {
     bytes[4] = version
     disk.appendFile(PATH, { truncateTo: 0 }).write(bytes)
-    expect(() => SSTable.open(disk, 1, PATH, new BlockCache(1000), null)).toThrow(`tables/1.sst is an SSTable of version ${version}, which this version cannot read`)
+    expect(() => SSTable.open(disk, 1, PATH, new BlockCache(1000), null)).toThrow(
+      `tables/1.sst is an SSTable of version ${version}, which this version cannot read`,
+    )
   }
 })
 
 test("statistics say what is in it", async () => {
   const { disk } = await write(CODEC.none)
   const { statistics } = SSTable.open(disk, 1, PATH, new BlockCache(1000), null)
-  expect(statistics).toMatchObject({ partitions: 300, rows: 1197, tombstones: 0, expiringCells: 0, minTimestamp: "5", maxTimestamp: "5", minLocalDeletionTime: null,
-    minTtl: null, tombstoneTimes: { counts: [] }, onlyRows: true, minClustering: clusteringOf(0).toString("hex"), maxClustering: clusteringOf(6).toString("hex") })
+  expect(statistics).toMatchObject({
+    partitions: 300,
+    rows: 1197,
+    tombstones: 0,
+    expiringCells: 0,
+    minTimestamp: "5",
+    maxTimestamp: "5",
+    minLocalDeletionTime: null,
+    minTtl: null,
+    tombstoneTimes: { counts: [] },
+    onlyRows: true,
+    minClustering: clusteringOf(0).toString("hex"),
+    maxClustering: clusteringOf(6).toString("hex"),
+  })
 })
 
 test("a file is asked only for rows that it may have", async () => {
   const { disk } = await write(CODEC.none)
   const sstable = SSTable.open(disk, 1, PATH, new BlockCache(1000), null)
-  for (const [from, to, expected] of [[null, null, true], [0, 0, true], [6, 9, true], [7, 9, false], [-5, -1, false], [-5, null, true], [null, -1, false], [7, null, false]] as const) {
+  for (const [from, to, expected] of [
+    [null, null, true],
+    [0, 0, true],
+    [6, 9, true],
+    [7, 9, false],
+    [-5, -1, false],
+    [-5, null, true],
+    [null, -1, false],
+    [7, null, false],
+  ] as const) {
     expect(sstable.mayHaveRows([slice(from, to)], TABLE), `${from} to ${to}`).toBe(expected)
   }
   expect(sstable.mayHaveRows([slice(6, null, false)], TABLE)).toBe(false)
@@ -142,14 +175,27 @@ test("the histogram of tombstones keeps to its size and loses none; TTLs are rem
   const collector = new StatisticsCollector(TABLE.compareClustering)
   const out = new ByteWriter()
   for (let index = 0; index < 5000; index++) collector.deletion(deletionAt(1, 1_000_000 + index * 977))
-  encodeRow(rowOf({ clustering: 1, timestamp: 1, cells: [{ column: COLUMN.a, value: "v", ttl: 60, expiresAt: 2000 }, { column: COLUMN.b, value: "v", ttl: 9, expiresAt: 2001 }] }), out)
+  encodeRow(
+    rowOf({
+      clustering: 1,
+      timestamp: 1,
+      cells: [
+        { column: COLUMN.a, value: "v", ttl: 60, expiresAt: 2000 },
+        { column: COLUMN.b, value: "v", ttl: 9, expiresAt: 2001 },
+      ],
+    }),
+    out,
+  )
   collector.row(out.buffer, 0)
   const { tombstoneTimes, minTtl, maxTtl, maxLocalDeletionTime, minLocalDeletionTime } = collector.finish("0", "0", 0)
   expect([minTtl, maxTtl, minLocalDeletionTime, maxLocalDeletionTime]).toEqual([9, 60, 2000, 1_000_000 + 4999 * 977])
   expect(tombstoneTimes.counts.length).toBeLessThanOrEqual(64)
   expect(tombstoneTimes.counts.reduce((sum, [, count]) => sum + count, 0)).toBe(5002)
   expect(tombstoneTimes.counts[0]).toEqual([0, 2])
-  const half = tombstoneTimes.counts.reduce((sum, [start, count]) => (start < 1_000_000 + 2500 * 977 ? sum + count : sum), 0)
+  const half = tombstoneTimes.counts.reduce(
+    (sum, [start, count]) => (start < 1_000_000 + 2500 * 977 ? sum + count : sum),
+    0,
+  )
   expect(Math.abs(half - 2502)).toBeLessThan(200)
 })
 

@@ -58,7 +58,14 @@ export class SSTable {
   #reading = 0
   #isRetired = false
 
-  private constructor(number: number, path: string, file: ReadFile, cache: BlockCache, pace: ReadPace | null, parts: Sections) {
+  private constructor(
+    number: number,
+    path: string,
+    file: ReadFile,
+    cache: BlockCache,
+    pace: ReadPace | null,
+    parts: Sections,
+  ) {
     this.number = number
     this.path = path
     this.bytes = file.size
@@ -79,7 +86,13 @@ export class SSTable {
   }
 
   /** `pace` hears how long blocking reads take; null: nobody does. Throws CorruptFileError, DataDirectoryError for a newer version, DiskError. */
-  static open(disk: Pick<Disk, "readFile">, number: number, path: string, cache: BlockCache, pace: ReadPace | null): SSTable {
+  static open(
+    disk: Pick<Disk, "readFile">,
+    number: number,
+    path: string,
+    cache: BlockCache,
+    pace: ReadPace | null,
+  ): SSTable {
     const steps = SSTable.openInSteps(disk, number, path, cache, pace)
     let step = steps.next()
     while (step.done !== true) step = steps.next()
@@ -87,7 +100,13 @@ export class SSTable {
   }
 
   /** As `open`, for whoever has others to serve meanwhile. REQUIRES: it is run to its end. */
-  static *openInSteps(disk: Pick<Disk, "readFile">, number: number, path: string, cache: BlockCache, pace: ReadPace | null): Steps<SSTable> {
+  static *openInSteps(
+    disk: Pick<Disk, "readFile">,
+    number: number,
+    path: string,
+    cache: BlockCache,
+    pace: ReadPace | null,
+  ): Steps<SSTable> {
     const file = disk.readFile(path)
     try {
       return new SSTable(number, path, file, cache, pace, yield* readSections(file, path))
@@ -104,8 +123,10 @@ export class SSTable {
     if (min === null || max === null || !this.statistics.onlyRows) return true
     const compare = table.compareClustering
     for (const { start, startInclusive, end, endInclusive } of slices) {
-      const endsBehindFirst = end.length === 0 || compareToBound(min, 0, min.length, end, endInclusive ? 1 : -1, compare) < 0
-      const startsBeforeLast = start.length === 0 || compareToBound(max, 0, max.length, start, startInclusive ? -1 : 1, compare) > 0
+      const endsBehindFirst =
+        end.length === 0 || compareToBound(min, 0, min.length, end, endInclusive ? 1 : -1, compare) < 0
+      const startsBeforeLast =
+        start.length === 0 || compareToBound(max, 0, max.length, start, startInclusive ? -1 : 1, compare) > 0
       if (endsBehindFirst && startsBeforeLast) return true
     }
     return false
@@ -126,8 +147,21 @@ export class SSTable {
    * partition starts, and where each slice does; or the filter or index block that says which these are: then ask again when it is
    * loaded. What else is needed (a slice over many blocks) is read when it comes.
    */
-  missing(table: TableSchema, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[], reversed: boolean, into: MissingBlock[]): void {
-    if (!this.filter.spans(tokenHigh) || !this.mayHaveRows(slices, table) || this.#isFilterMissing(tokenHigh, tokenLow, into)) return
+  missing(
+    table: TableSchema,
+    tokenHigh: number,
+    tokenLow: number,
+    key: Buffer,
+    slices: readonly ClusteringSlice[],
+    reversed: boolean,
+    into: MissingBlock[],
+  ): void {
+    if (
+      !this.filter.spans(tokenHigh) ||
+      !this.mayHaveRows(slices, table) ||
+      this.#isFilterMissing(tokenHigh, tokenLow, into)
+    )
+      return
     if (!this.filter.mayContain(tokenHigh, tokenLow)) return
     const { index } = this
     if (this.#isIndexMissing(index.indexBlockOf(tokenHigh, tokenLow, key), into)) return
@@ -143,7 +177,8 @@ export class SSTable {
       const prefix = reversed ? slice.end : slice.start
       const side = (reversed ? slice.endInclusive : slice.startInclusive) === reversed ? 1 : -1
       if (prefix.length === 0) this.#addMissing(reversed ? last : start, into)
-      else if (!this.#isIndexMissing(index.indexBlockOfBound(start, last, prefix, side, table), into)) this.#addMissing(index.blockOfBound(start, last, prefix, side, table), into)
+      else if (!this.#isIndexMissing(index.indexBlockOfBound(start, last, prefix, side, table), into))
+        this.#addMissing(index.blockOfBound(start, last, prefix, side, table), into)
     }
   }
 
@@ -216,7 +251,8 @@ export class SSTable {
     return true
   }
   #add(kind: BlockKind, index: number, into: MissingBlock[]): void {
-    if (!into.some((other) => other.table === this && other.index === index && other.kind === kind)) into.push({ table: this, kind, index })
+    if (!into.some((other) => other.table === this && other.index === index && other.kind === kind))
+      into.push({ table: this, kind, index })
   }
 
   #readNow(index: number, ahead: ReadAhead | null): SSTableBlock {
@@ -273,7 +309,8 @@ export class SSTable {
       const cache = this.#cache.index
       const plainSize = decode(stored, size, offset, this.#dictionary, cache)
       const block = new IndexBlock(cache.reservedBytes, cache.reservedAt, plainSize, offset).check(offset)
-      if (block.count !== this.index.countIn(index)) throw new CorruptionError(`expected ${this.index.countIn(index)} index entries`, offset)
+      if (block.count !== this.index.countIn(index))
+        throw new CorruptionError(`expected ${this.index.countIn(index)} index entries`, offset)
       cache.put(this.#indexBlocks, index, block)
       return block
     } catch (error) {

@@ -2,7 +2,15 @@
 // file full of small rows. Their entries come before all real ones and point into a hole, so the real rows are found at the very end.
 import { Buffer } from "../../runtime/pure.ts"
 import {
-  FILTER_ENTRY_BYTES, FILTER_PARTITIONS, FOOTER_BYTES, INDEX_ENTRY_BYTES, INDEX_FANOUT, type Section, decodeFooter, encodeFooter, encodeSection,
+  FILTER_ENTRY_BYTES,
+  FILTER_PARTITIONS,
+  FOOTER_BYTES,
+  INDEX_ENTRY_BYTES,
+  INDEX_FANOUT,
+  type Section,
+  decodeFooter,
+  encodeFooter,
+  encodeSection,
 } from "./sstable-format.ts"
 
 /** As stored, of rows of 236 bytes with keys of 10. */
@@ -22,8 +30,10 @@ export function hugeTail(small: Buffer, at: number): Buffer {
   for (let entry = 0; entry < filters.length; entry += FILTER_ENTRY_BYTES) filters.writeInt32BE(LOWEST, entry)
   const directory = encodeSection(Buffer.concat([filters, content(footer.filterDirectory)]))
   const huge = {
-    ...footer, blocks: footer.blocks + indexBlocks * INDEX_FANOUT,
-    summary: { offset: at, length: summary.length }, filterDirectory: { offset: at + summary.length, length: directory.length },
+    ...footer,
+    blocks: footer.blocks + indexBlocks * INDEX_FANOUT,
+    summary: { offset: at, length: summary.length },
+    filterDirectory: { offset: at + summary.length, length: directory.length },
   }
   return Buffer.concat([summary, directory, encodeFooter(huge, at + summary.length + directory.length + FOOTER_BYTES)])
 }
@@ -39,7 +49,8 @@ function longerSummary(real: Buffer, added: number): Buffer {
     entries.writeInt32BE(LOWEST, at + 8)
     offsets.writeUInt32BE(at, 4 * entry)
   }
-  for (let entry = 0; entry < count; entry++) offsets.writeUInt32BE(entries.length + real.readUInt32BE(realEnd + 4 * entry), 4 * (added + entry))
+  for (let entry = 0; entry < count; entry++)
+    offsets.writeUInt32BE(entries.length + real.readUInt32BE(realEnd + 4 * entry), 4 * (added + entry))
   offsets.writeUInt32BE(added + count, offsets.length - 4)
   return Buffer.concat([entries, real.subarray(0, realEnd), offsets])
 }

@@ -18,10 +18,28 @@ export function memtableMinTimestamp(table: TableStore): bigint | null {
   }, null)
 }
 
-export function compactionTable({ number, bytes, statistics }: SSTable, { level, arrivedBy, createdAt }: ManifestSSTable, busy: boolean): CompactionTable {
+export function compactionTable(
+  { number, bytes, statistics }: SSTable,
+  { level, arrivedBy, createdAt }: ManifestSSTable,
+  busy: boolean,
+): CompactionTable {
   const { partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime } = statistics
   return {
-    number, bytes, level, busy, partitions, tombstones, expiringCells, lasting, minLocalDeletionTime, maxLocalDeletionTime, arrivedBy, createdAt,
-    minTimestamp: BigInt(statistics.minTimestamp), maxTimestamp: BigInt(statistics.maxTimestamp), firstToken: BigInt(statistics.firstToken), lastToken: BigInt(statistics.lastToken),
+    number,
+    bytes,
+    level,
+    busy,
+    partitions,
+    tombstones,
+    expiringCells,
+    lasting,
+    minLocalDeletionTime,
+    maxLocalDeletionTime,
+    arrivedBy,
+    createdAt,
+    minTimestamp: BigInt(statistics.minTimestamp),
+    maxTimestamp: BigInt(statistics.maxTimestamp),
+    firstToken: BigInt(statistics.firstToken),
+    lastToken: BigInt(statistics.lastToken),
   }
 }

@@ -84,7 +84,16 @@ export class Flushes {
     const withheld = table.withheld.positions
     const done = Promise.withResolvers<void>()
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
-    this.#queue.push({ table, memtable: table.switchMemtable(), position, withheld, arrivedBy, generation, done, sstable: null })
+    this.#queue.push({
+      table,
+      memtable: table.switchMemtable(),
+      position,
+      withheld,
+      arrivedBy,
+      generation,
+      done,
+      sstable: null,
+    })
     this.#flushNext()
     return done.promise
   }
@@ -95,7 +104,8 @@ export class Flushes {
     while (this.#space.isFull) {
       let largest: TableStore | null = null
       for (const table of this.#state.tables.values()) {
-        if (!table.active.isEmpty && (largest === null || table.active.totalBytes > largest.active.totalBytes)) largest = table
+        if (!table.active.isEmpty && (largest === null || table.active.totalBytes > largest.active.totalBytes))
+          largest = table
       }
       if (largest === null) return
       this.#flushQuietly(largest)
@@ -106,7 +116,12 @@ export class Flushes {
   shortenLog(): void {
     const { log, options, tables } = this.#state
     // Flushes that are on their way shorten it already: more of them, each of a little memtable, would only fall behind.
-    if (this.#background.isClosed || this.#queue.length > 0 || log.segmentCount * options.commitlogSegmentBytes <= options.commitlogTotalBytes) return
+    if (
+      this.#background.isClosed ||
+      this.#queue.length > 0 ||
+      log.segmentCount * options.commitlogSegmentBytes <= options.commitlogTotalBytes
+    )
+      return
     const oldest = minOf([...tables.values()].map((table) => table.active.firstSegment))
     const holding = [...tables.values()].filter(({ active }) => active.firstSegment === oldest && !active.isEmpty)
     for (const table of holding.slice(0, MOST_AT_ONCE)) this.#flushQuietly(table)
@@ -247,7 +262,11 @@ export class Flushes {
   async #commit(task: FlushTask): Promise<boolean> {
     const { table, generation, position, withheld, sstable } = task
     try {
-      return await this.#files.commit(table, generation, { sstables: (old) => (sstable === null ? old : [placeOf(task, sstable), ...old]), replayFrom: position, withheld })
+      return await this.#files.commit(table, generation, {
+        sstables: (old) => (sstable === null ? old : [placeOf(task, sstable), ...old]),
+        replayFrom: position,
+        withheld,
+      })
     } catch (error) {
       // The file would take the room that the disk does not have.
       if (sstable !== null && isUsedUp(error)) {
@@ -265,8 +284,12 @@ export class Flushes {
     const path = sstablePath(await this.#files.directory(table), number)
     const { partitionLimits, maxBlockBytes } = this.#state.options
     const spec = {
-      table: table.schema.descriptor, slabs: memtable.arena.slabs, shards: memtable.index.shards(), path,
-      partitionLimits, maxBlockBytes,
+      table: table.schema.descriptor,
+      slabs: memtable.arena.slabs,
+      shards: memtable.index.shards(),
+      path,
+      partitionLimits,
+      maxBlockBytes,
     }
     try {
       const { written } = await this.#state.jobs.run("flush", spec, this.#background.signal)
@@ -290,5 +313,7 @@ function placeOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable
 /** Resolves when everything before the position is durable. */
 export function durableBefore({ log }: StoreState, position: LogPosition): Promise<void> {
   // The position is behind the last record that counts.
-  return position.offset === 0 ? Promise.resolve() : log.durable({ segment: position.segment, offset: position.offset - 1 })
+  return position.offset === 0
+    ? Promise.resolve()
+    : log.durable({ segment: position.segment, offset: position.offset - 1 })
 }

@@ -12,7 +12,10 @@ function row(key: string, timestamp: number, value = "new"): Buffer {
   return itemMutation(key, timestamp, { kind: "value", clustering: 1, column: COLUMN.a, value })
 }
 
-function chunk(mutations: readonly Buffer[], isVoid = (): boolean => false): { memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean } {
+function chunk(
+  mutations: readonly Buffer[],
+  isVoid = (): boolean => false,
+): { memory: Uint8Array<SharedArrayBuffer>; isVoid(): boolean } {
   const all = Buffer.concat(mutations)
   const memory = new Uint8Array(new SharedArrayBuffer(all.length + 100), 0, all.length)
   memory.set(all)
@@ -49,33 +52,38 @@ test("they are read with what was there, and the newest wins", async () => {
   expect(keys(rig)).toEqual(AFTER)
 })
 
-test.each(["kill", "powerLoss"] as const)("%s at each disk operation leaves all of them or none, and no file that nobody knows", async (kind) => {
-  const whole = await prepared()
-  const start = whole.simulation.disk(1).operationCount
-  await whole.settle(whole.store.operations.ingest(TABLE.id, COPIED))
-  const operations = whole.simulation.disk(1).operationCount - start
-  const found = new Set<string>()
-  for (let operation = 1; operation <= operations + 1; operation++) {
-    const rig = await prepared()
-    if (operation <= operations) rig.simulation.disk(1).crashAt(start + operation)
-    await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED)).catch((error: unknown) => {
-      if (rig.simulation.isRunning(1)) throw error
-    })
-    if (kind === "kill") rig.simulation.kill(1)
-    else rig.simulation.powerLoss(1)
-    rig.process = rig.simulation.start(1)
-    await rig.open()
-    // What was not synced yet went with the power.
-    const state = keys(rig).filter((key) => key !== "e").join("")
-    found.add(state)
-    const where = `operation ${operation} of ${operations}`
-    expect(["c", "abcd"], where).toContain(state)
-    if (operation > operations) expect(state).toBe("abcd")
-    expect(rig.process.disk.list(`data/tables/${TABLE.id}`), where).toHaveLength(state === "c" ? 1 : 2)
-    await rig.settle(rig.store.close())
-  }
-  expect(found.size).toBe(2)
-})
+test.each(["kill", "powerLoss"] as const)(
+  "%s at each disk operation leaves all of them or none, and no file that nobody knows",
+  async (kind) => {
+    const whole = await prepared()
+    const start = whole.simulation.disk(1).operationCount
+    await whole.settle(whole.store.operations.ingest(TABLE.id, COPIED))
+    const operations = whole.simulation.disk(1).operationCount - start
+    const found = new Set<string>()
+    for (let operation = 1; operation <= operations + 1; operation++) {
+      const rig = await prepared()
+      if (operation <= operations) rig.simulation.disk(1).crashAt(start + operation)
+      await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED)).catch((error: unknown) => {
+        if (rig.simulation.isRunning(1)) throw error
+      })
+      if (kind === "kill") rig.simulation.kill(1)
+      else rig.simulation.powerLoss(1)
+      rig.process = rig.simulation.start(1)
+      await rig.open()
+      // What was not synced yet went with the power.
+      const state = keys(rig)
+        .filter((key) => key !== "e")
+        .join("")
+      found.add(state)
+      const where = `operation ${operation} of ${operations}`
+      expect(["c", "abcd"], where).toContain(state)
+      if (operation > operations) expect(state).toBe("abcd")
+      expect(rig.process.disk.list(`data/tables/${TABLE.id}`), where).toHaveLength(state === "c" ? 1 : 2)
+      await rig.settle(rig.store.close())
+    }
+    expect(found.size).toBe(2)
+  },
+)
 
 test("a disk that refuses any operation refuses all of them, and they can come again", async () => {
   const whole = await prepared()
@@ -89,7 +97,10 @@ test("a disk that refuses any operation refuses all of them, and they can come a
     disk.onOperation = ({ number, path, kind }) => {
       if (number === start + operation) throw new DiskError("EIO", path, kind)
     }
-    const error = await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED)).then(() => null, (failure: unknown) => failure)
+    const error = await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED)).then(
+      () => null,
+      (failure: unknown) => failure,
+    )
     disk.onOperation = null
     const where = `operation ${operation} of ${operations}`
     expect(keys(rig), where).toEqual(error === null ? AFTER : BEFORE)
@@ -105,7 +116,12 @@ test("a disk that refuses any operation refuses all of them, and they can come a
 
 test("what was read before a TRUNCATE does not come back, whenever that comes", async () => {
   const rig = await prepared()
-  await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED.map((each) => ({ ...each, isVoid: () => true }))))
+  await rig.settle(
+    rig.store.operations.ingest(
+      TABLE.id,
+      COPIED.map((each) => ({ ...each, isVoid: () => true })),
+    ),
+  )
   expect(keys(rig)).toEqual(BEFORE)
   for (let delayMs = 0; delayMs < 30; delayMs++) {
     const { clock } = rig.process

@@ -56,7 +56,9 @@ export class LateWrites {
       item += readUint32(bytes, item)
     }
     if (compareInt64(lowest.high, lowest.low, this.#high, this.#low) > 0) return
-    this.add(toBigInt(readInt32(bytes, mutation + MUTATION_TOKEN_AT), readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4)))
+    this.add(
+      toBigInt(readInt32(bytes, mutation + MUTATION_TOKEN_AT), readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4)),
+    )
   }
 
   add(token: bigint): void {
@@ -90,7 +92,8 @@ export class LateWrites {
   #joinNearest(): void {
     const ranges = this.#ranges
     let nearest = 1
-    const gap = (index: number): bigint => (ranges[index] as readonly [bigint, bigint])[0] - (ranges[index - 1] as readonly [bigint, bigint])[1]
+    const gap = (index: number): bigint =>
+      (ranges[index] as readonly [bigint, bigint])[0] - (ranges[index - 1] as readonly [bigint, bigint])[1]
     for (let index = 2; index < ranges.length; index++) if (gap(index) < gap(nearest)) nearest = index
     const [first] = ranges[nearest - 1] as readonly [bigint, bigint]
     const [, last] = ranges[nearest] as readonly [bigint, bigint]

@@ -33,9 +33,14 @@ interface Newcomer {
 }
 
 /** `known`: the SSTables that the fence took account of. `pause` lets others run. Throws CorruptFileError, DiskError. */
-export async function hasLatecomers(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>, pause: () => Promise<void>): Promise<boolean> {
+export async function hasLatecomers(
+  table: TableStore,
+  purged: PurgeResult,
+  known: ReadonlySet<SSTable>,
+  pause: () => Promise<void>,
+): Promise<boolean> {
   const tokens = new TokenSet(purged.tokens)
-  for (let index = 0; index < tokens.size; ) {
+  for (let index = 0; index < tokens.size;) {
     // Anew in each turn: memtables have been flushed meanwhile.
     const newcomers = newcomersOf(table, purged, known)
     if (newcomers.length === 0) return false
@@ -61,21 +66,43 @@ export function mayHaveLatecomers(table: TableStore, purged: PurgeResult, known:
 
 function newcomersOf(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Newcomer[] {
   const memtables = [table.active, ...table.flushing].map((memtable): Newcomer => ({
-    high: memtable.lowest.high, low: memtable.lowest.low, mayHave: (high, low) => memtable.index.find(high, low) !== 0, cursor: new MemtableCursor(memtable),
+    high: memtable.lowest.high,
+    low: memtable.lowest.low,
+    mayHave: (high, low) => memtable.index.find(high, low) !== 0,
+    cursor: new MemtableCursor(memtable),
   }))
-  const sstables = table.sstables.filter((sstable) => !known.has(sstable)).map((sstable) => newcomerOf(sstable, table.schema))
-  return [...memtables, ...sstables].filter(({ high, low }) => compareInt64(high, low, purged.maxHigh, purged.maxLow) <= 0)
+  const sstables = table.sstables
+    .filter((sstable) => !known.has(sstable))
+    .map((sstable) => newcomerOf(sstable, table.schema))
+  return [...memtables, ...sstables].filter(
+    ({ high, low }) => compareInt64(high, low, purged.maxHigh, purged.maxLow) <= 0,
+  )
 }
 
 function newcomerOf(sstable: SSTable, table: TableSchema): Newcomer {
   const lowest = BigInt(sstable.statistics.minTimestamp)
-  return { high: highOfBigInt(lowest), low: lowOfBigInt(lowest), mayHave: (high, low) => sstable.filter.mayContain(high, low), cursor: new SSTableCursor(sstable, table) }
+  return {
+    high: highOfBigInt(lowest),
+    low: lowOfBigInt(lowest),
+    mayHave: (high, low) => sstable.filter.mayContain(high, low),
+    cursor: new SSTableCursor(sstable, table),
+  }
 }
 
 /** Whether the partitions of the token have something at or below the timestamp. */
-function reachesDownTo(cursor: PartitionCursor, tokenHigh: number, tokenLow: number, high: number, low: number): boolean {
+function reachesDownTo(
+  cursor: PartitionCursor,
+  tokenHigh: number,
+  tokenLow: number,
+  high: number,
+  low: number,
+): boolean {
   let isOld = false
-  for (let found = cursor.seek(tokenHigh, tokenLow, null, false); found && !isOld && cursor.tokenHigh === tokenHigh && cursor.tokenLow === tokenLow; found = cursor.next()) {
+  for (
+    let found = cursor.seek(tokenHigh, tokenLow, null, false);
+    found && !isOld && cursor.tokenHigh === tokenHigh && cursor.tokenLow === tokenLow;
+    found = cursor.next()
+  ) {
     const source = cursor.open()
     isOld = hasOld(source, high, low)
     source.close()
@@ -96,7 +123,8 @@ function hasOld(source: PartitionSource, high: number, low: number): boolean {
   source.addStatic(fragments)
   source.openRows(EVERY_ROW, false)
   for (let rows = 0; !isOld(); rows++) {
-    for (let index = 0; index < fragments.count; index++) lowest.row(fragments.buffers[index] as Buffer, fragments.at[index] as number)
+    for (let index = 0; index < fragments.count; index++)
+      lowest.row(fragments.buffers[index] as Buffer, fragments.at[index] as number)
     if (isOld() || !source.nextRow()) break
     if (rows === MOST_ROWS) return true
     fragments.clear()

@@ -18,7 +18,11 @@ function rowsOf(store: Store, table: TableSchema): string[] {
 }
 
 async function deleteAll(machine: Machine, store: Store): Promise<void> {
-  store.apply(mutationOf({ key: "k", rows: [1, 2].map((clustering) => ({ clustering, timestamp: 5, deletion: 5 })) }), "client", null)
+  store.apply(
+    mutationOf({ key: "k", rows: [1, 2].map((clustering) => ({ clustering, timestamp: 5, deletion: 5 })) }),
+    "client",
+    null,
+  )
   await machine.settle(store.flush())
   await machine.pass(3000)
   await machine.settle(store.compact(SHORT.id))
@@ -77,7 +81,15 @@ test("a log segment that cannot be let go of stops no flush, takes no rows along
   // Memtables of new tables take the memory that flushed ones gave back.
   store.setTables([TABLE, second, third])
   await machine.pass(3000)
-  store.apply(mutationOf({ key: "d", table: third, rows: [{ clustering: 1, timestamp: 5, marker: true, cells: [{ column: COLUMN.a, value: "acknowledged" }] }] }), "client", null)
+  store.apply(
+    mutationOf({
+      key: "d",
+      table: third,
+      rows: [{ clustering: 1, timestamp: 5, marker: true, cells: [{ column: COLUMN.a, value: "acknowledged" }] }],
+    }),
+    "client",
+    null,
+  )
   store.writeOut()
   fill()
   await machine.settle(store.flush())
@@ -149,13 +161,24 @@ test("log segments stay until a truncation is durable: without them a crash woul
   await machine.settle(store.flush())
   store.apply(mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 2, deletion: 2 }] }), "client", null)
   for (let number = 0; number < 30; number++) {
-    store.apply(mutationOf({ key: "o", table: other, rows: [{ clustering: number, timestamp: 1, marker: true, cells: [{ column: COLUMN.a, value: "x".repeat(100) }] }] }), "client", null)
+    store.apply(
+      mutationOf({
+        key: "o",
+        table: other,
+        rows: [
+          { clustering: number, timestamp: 1, marker: true, cells: [{ column: COLUMN.a, value: "x".repeat(100) }] },
+        ],
+      }),
+      "client",
+      null,
+    )
     store.writeOut()
   }
   let truncations = 0
   machine.disk.onOperation = ({ kind, path }) => {
     // The flush of the other table gets through, the truncation does not.
-    if (kind === "appendFile" && path.includes("manifest") && ++truncations % 2 === 1) throw new DiskError("EIO", path, kind)
+    if (kind === "appendFile" && path.includes("manifest") && ++truncations % 2 === 1)
+      throw new DiskError("EIO", path, kind)
   }
   void store.truncate(TABLE.id).catch(() => undefined)
   await machine.settle(store.flush(other.id)).catch(() => undefined)

@@ -14,12 +14,20 @@ import { TokenSet } from "../compaction/token-set.ts"
 const NO_TOKENS = new Int32Array(0)
 
 /** The times that purging goes by. */
-export function purgeTimes(table: TableStore, nowSeconds: number, events: StoreEvents): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
+export function purgeTimes(
+  table: TableStore,
+  nowSeconds: number,
+  events: StoreEvents,
+): Pick<ChoiceContext, "nowSeconds" | "gcBefore" | "masksBefore"> {
   const { gcGraceSeconds } = table.schema.descriptor.options
   const maskSeconds = Math.max(gcGraceSeconds, VIEW_PURGE_AFTER_SECONDS)
   const masksBefore = table.schema.kind === "view" ? trustedNow(table, nowSeconds, events) - maskSeconds : null
   const readAtSeconds = Math.min(nowSeconds, events.refreshedAt?.(table.schema) ?? nowSeconds)
-  return { nowSeconds, gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity), masksBefore }
+  return {
+    nowSeconds,
+    gcBefore: Math.min(readAtSeconds - gcGraceSeconds, events.purgeableBefore?.(table.id) ?? Infinity),
+    masksBefore,
+  }
 }
 
 /** The time for a view's waits: held back like its tombstones, for example when this clock is ahead. */
@@ -39,23 +47,48 @@ export interface FenceQuestion {
 }
 
 /** Null: nothing may be purged. */
-export function takeFence({ table, inputs, options, nowSeconds, longestWaitMs, events }: FenceQuestion): PurgeSpec | null {
+export function takeFence({
+  table,
+  inputs,
+  options,
+  nowSeconds,
+  longestWaitMs,
+  events,
+}: FenceQuestion): PurgeSpec | null {
   const repairedBefore = options.onlyPurgeRepairedTombstones ? (events.repairedBefore?.(table.id) ?? 0) : Infinity
   if (repairedBefore === 0) return null
   const { gcBefore: oldBefore, masksBefore } = purgeTimes(table, nowSeconds, events)
   const gcBefore = Math.min(oldBefore, repairedBefore)
-  const arrivedBy = inputs.reduce((latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY), 0)
+  const arrivedBy = inputs.reduce(
+    (latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY),
+    0,
+  )
   // F3. A message that came in time and still waits to be applied is as good as on its way.
   if (masksBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
   if (masksBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events)) return null
   const owed = owedTokens(table, events)
   if (owed === "all") return null
-  const newest = inputs.reduce((latest, input) => (BigInt(input.statistics.maxTimestamp) > latest ? BigInt(input.statistics.maxTimestamp) : latest), -(2n ** 63n))
-  const others = table.sstables.filter((other) => !inputs.includes(other) && BigInt(other.statistics.minTimestamp) <= newest)
-  const memtables = [table.active, ...table.flushing].filter(({ lowest }) => toBigInt(lowest.high, lowest.low) <= newest)
+  const newest = inputs.reduce(
+    (latest, input) =>
+      BigInt(input.statistics.maxTimestamp) > latest ? BigInt(input.statistics.maxTimestamp) : latest,
+    -(2n ** 63n),
+  )
+  const others = table.sstables.filter(
+    (other) => !inputs.includes(other) && BigInt(other.statistics.minTimestamp) <= newest,
+  )
+  const memtables = [table.active, ...table.flushing].filter(
+    ({ lowest }) => toBigInt(lowest.high, lowest.low) <= newest,
+  )
   return {
-    gcBefore, masks: masksBefore !== null && arrivedBy < masksBefore, fenced: owed, others: others.map(({ path }) => path),
-    memtables: memtables.map(({ lowest, index }) => ({ high: lowest.high, low: lowest.low, slots: index.shards().map((shard) => new Int32Array(shard).slice()) })),
+    gcBefore,
+    masks: masksBefore !== null && arrivedBy < masksBefore,
+    fenced: owed,
+    others: others.map(({ path }) => path),
+    memtables: memtables.map(({ lowest, index }) => ({
+      high: lowest.high,
+      low: lowest.low,
+      slots: index.shards().map((shard) => new Int32Array(shard).slice()),
+    })),
   }
 }
 

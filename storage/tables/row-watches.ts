@@ -66,7 +66,8 @@ export class RowWatches {
   purged(tokens: Int32Array): void {
     if (this.isEmpty) return
     const purged = new TokenSet(tokens)
-    for (const watches of this.#byToken.values()) for (const watch of watches) if (purged.has(watch.token.high, watch.token.low)) watch.isUntouched = false
+    for (const watches of this.#byToken.values())
+      for (const watch of watches) if (purged.has(watch.token.high, watch.token.low)) watch.isUntouched = false
   }
 
   /** The table was emptied, or lost whole files. */
@@ -81,7 +82,17 @@ function touches(table: TableSchema, bytes: Buffer, update: number, clustering: 
   let item = items + 4
   for (let left = readUint32(bytes, items); left > 0; left--) {
     if ((itemFlags(bytes, item) & FLAG.range) !== 0) return true
-    if (table.compareClustering(bytes, clusteringStart(item), clusteringEnd(bytes, item), clustering, 0, clustering.length) === 0) return true
+    if (
+      table.compareClustering(
+        bytes,
+        clusteringStart(item),
+        clusteringEnd(bytes, item),
+        clustering,
+        0,
+        clustering.length,
+      ) === 0
+    )
+      return true
     item += readUint32(bytes, item)
   }
   return false

@@ -113,17 +113,29 @@ export class SSTableFiles {
   }
 }
 
-function changeTable(now: ManifestTable, table: TableStore, { sstables, replayFrom, withheld = [], purgedUpTo }: TableChange): ManifestTable {
+function changeTable(
+  now: ManifestTable,
+  table: TableStore,
+  { sstables, replayFrom, withheld = [], purgedUpTo }: TableChange,
+): ManifestTable {
   // Emptied in memory, and the manifest does not know it yet: whichever change comes first takes it along. Otherwise what was
   // truncated would be back after a restart, below what came since.
   const old = table.isEmptyingDurable ? now : { ...now, sstables: [], purgedUpTo: null }
   assert(table.isEmptyingDurable || replayFrom !== undefined, "an emptied table begins behind its last record")
   const before = old.purgedUpTo === null ? null : BigInt(old.purgedUpTo)
-  const highest = purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before
+  const highest =
+    purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before
   // A flush during the replay speaks for what has been replayed: what the manifest names behind that is still to come.
-  const left = [...withheld, ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom))]
+  const left = [
+    ...withheld,
+    ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),
+  ]
   return {
-    id: old.id, replayFrom: replayFrom === undefined || isBefore(replayFrom, old.replayFrom) ? old.replayFrom : replayFrom, sstables: sstables(old.sstables),
-    purgedUpTo: highest === null ? null : highest.toString(), late: table.late.texts(), ...(left.length === 0 ? {} : { withheld: left }),
+    id: old.id,
+    replayFrom: replayFrom === undefined || isBefore(replayFrom, old.replayFrom) ? old.replayFrom : replayFrom,
+    sstables: sstables(old.sstables),
+    purgedUpTo: highest === null ? null : highest.toString(),
+    late: table.late.texts(),
+    ...(left.length === 0 ? {} : { withheld: left }),
   }
 }

@@ -161,5 +161,9 @@ export class TableFiles {
 }
 
 export function withoutTable(state: ManifestState, id: number): ManifestState {
-  return { ...state, tables: state.tables.filter((table) => table.id !== id), dropped: [...state.dropped.filter((other) => other !== id), id].toSorted((a, b) => a - b) }
+  return {
+    ...state,
+    tables: state.tables.filter((table) => table.id !== id),
+    dropped: [...state.dropped.filter((other) => other !== id), id].toSorted((a, b) => a - b),
+  }
 }

@@ -130,7 +130,11 @@ export class TableStore {
   /** Throws all data away and returns the SSTables that were there, still open. */
   clear(): SSTable[] {
     const segments = [this.active, ...this.flushing].map(({ firstSegment }) => firstSegment)
-    this.#emptiedSegment = minOf([this.#emptiedSegment, ...segments, ...this.withheld.all.map(({ position }) => position.segment)])
+    this.#emptiedSegment = minOf([
+      this.#emptiedSegment,
+      ...segments,
+      ...this.withheld.all.map(({ position }) => position.segment),
+    ])
     // A job may be reading one of these: the collector takes them.
     for (const memtable of this.flushing) this.#uncount(memtable)
     this.#space.bytes -= this.active.totalBytes
@@ -149,12 +153,19 @@ export class TableStore {
 
   /** Whether a commit log segment holds records that are in no SSTable yet. */
   needsSegment(segment: number): boolean {
-    if (this.active.firstSegment <= segment || this.#emptiedSegment <= segment || this.withheld.needsSegment(segment)) return true
+    if (this.active.firstSegment <= segment || this.#emptiedSegment <= segment || this.withheld.needsSegment(segment))
+      return true
     return this.flushing.some(({ firstSegment }) => firstSegment <= segment)
   }
 
   /** Adds everything that has a part of the partition, newest first; SSTables that surely have nothing for the slices (null: all rows) are left out. */
-  addSources(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[] | null = null): void {
+  addSources(
+    merge: PartitionMerge,
+    tokenHigh: number,
+    tokenLow: number,
+    key: Buffer,
+    slices: readonly ClusteringSlice[] | null = null,
+  ): void {
     this.addWithheld(merge, tokenHigh, tokenLow, key)
     this.addStored(merge, tokenHigh, tokenLow, key, slices)
   }
@@ -169,7 +180,13 @@ export class TableStore {
   }
 
   /** All but those: the partition as it was before them. */
-  addStored(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[] | null = null): void {
+  addStored(
+    merge: PartitionMerge,
+    tokenHigh: number,
+    tokenLow: number,
+    key: Buffer,
+    slices: readonly ClusteringSlice[] | null = null,
+  ): void {
     const { active, flushing, sstables } = this
     const partition = active.find(tokenHigh, tokenLow, key, 0, key.length)
     if (partition !== 0) merge.add(this.openMemtable(active, partition))
@@ -206,7 +223,14 @@ export class TableStore {
   }
 
   /** Adds the blocks that a read of the partition begins with and that are not in memory. */
-  addMissing(tokenHigh: number, tokenLow: number, key: Buffer, slices: readonly ClusteringSlice[], reversed: boolean, into: MissingBlock[]): void {
+  addMissing(
+    tokenHigh: number,
+    tokenLow: number,
+    key: Buffer,
+    slices: readonly ClusteringSlice[],
+    reversed: boolean,
+    into: MissingBlock[],
+  ): void {
     for (const sstable of this.sstables) sstable.missing(this.schema, tokenHigh, tokenLow, key, slices, reversed, into)
   }
 
@@ -214,7 +238,10 @@ export class TableStore {
   cursors(): PartitionCursor[] {
     const memtables = [this.active, ...this.flushing].filter((memtable) => !memtable.isEmpty)
     if (this.withheld.memtable !== null) memtables.unshift(this.withheld.memtable)
-    return [...memtables.map((memtable) => new MemtableCursor(memtable)), ...this.sstables.map((sstable) => new SSTableCursor(sstable, this.schema))]
+    return [
+      ...memtables.map((memtable) => new MemtableCursor(memtable)),
+      ...this.sstables.map((sstable) => new SSTableCursor(sstable, this.schema)),
+    ]
   }
 
   #newMemtable(): void {

@@ -24,7 +24,10 @@ function writeMany(machine: Machine, store: Store, from: number, count: number, 
     const begunMs = nowMs()
     outcomes.waiting++
     Promise.resolve(store.apply(simplePut(`k${number}`, 1, 1, VALUE), "client", null))
-      .then(() => outcomes.applied++, (error: Error) => outcomes.refused.push({ error, afterMs: nowMs() - begunMs }))
+      .then(
+        () => outcomes.applied++,
+        (error: Error) => outcomes.refused.push({ error, afterMs: nowMs() - begunMs }),
+      )
       .finally(() => outcomes.waiting--)
     outcomes.mostWaiting = Math.max(outcomes.mostWaiting, outcomes.waiting)
   }
@@ -34,42 +37,45 @@ function nothing(): Outcomes {
   return { applied: 0, waiting: 0, mostWaiting: 0, refused: [] }
 }
 
-test.each(["hang", "are refused"] as const)("while flushes %s, no write waits longer than it may, nor with more others", async (how) => {
-  const machine = new Machine()
-  const told: Error[] = []
-  const store = await machine.open(OPTIONS, { logFailed: (error) => told.push(error) })
-  const outcomes = nothing()
-  const hanging = how === "hang" ? machine.hangJobs() : null
-  if (how === "are refused") {
-    machine.disk.onOperation = ({ kind, path }) => {
-      if (kind === "appendFile" && path.includes("tables")) throw new DiskError("EIO", path, kind)
+test.each(["hang", "are refused"] as const)(
+  "while flushes %s, no write waits longer than it may, nor with more others",
+  async (how) => {
+    const machine = new Machine()
+    const told: Error[] = []
+    const store = await machine.open(OPTIONS, { logFailed: (error) => told.push(error) })
+    const outcomes = nothing()
+    const hanging = how === "hang" ? machine.hangJobs() : null
+    if (how === "are refused") {
+      machine.disk.onOperation = ({ kind, path }) => {
+        if (kind === "appendFile" && path.includes("tables")) throw new DiskError("EIO", path, kind)
+      }
     }
-  }
-  for (let second = 0; second < 10; second++) {
-    writeMany(machine, store, second * 1000, 1000, outcomes)
-    await machine.pass(1000)
-  }
-  await machine.pass(OPTIONS.waitingWriteMs)
-  expect(outcomes.waiting).toBe(0)
-  expect(outcomes.applied).toBeGreaterThan(500)
-  expect(outcomes.refused.length).toBe(10_000 - outcomes.applied)
-  for (const { error, afterMs } of outcomes.refused) {
-    expect(error).toBeInstanceOf(MemtablesFullError)
-    expect(afterMs).toBeLessThan(OPTIONS.waitingWriteMs + 100)
-  }
-  expect(told.length).toBe(1)
-  const refused = outcomes.refused.length
-  hanging?.resume()
-  machine.disk.onOperation = null
-  await machine.pass(3000)
-  writeMany(machine, store, 10_000, 500, outcomes)
-  await machine.pass(3000)
-  expect(outcomes.refused.length).toBe(refused)
-  expect(await rowCount(store)).toBe(outcomes.applied)
-  store.writeOut()
-  machine.kill()
-  expect(await rowCount(await machine.open(OPTIONS))).toBe(outcomes.applied)
-})
+    for (let second = 0; second < 10; second++) {
+      writeMany(machine, store, second * 1000, 1000, outcomes)
+      await machine.pass(1000)
+    }
+    await machine.pass(OPTIONS.waitingWriteMs)
+    expect(outcomes.waiting).toBe(0)
+    expect(outcomes.applied).toBeGreaterThan(500)
+    expect(outcomes.refused.length).toBe(10_000 - outcomes.applied)
+    for (const { error, afterMs } of outcomes.refused) {
+      expect(error).toBeInstanceOf(MemtablesFullError)
+      expect(afterMs).toBeLessThan(OPTIONS.waitingWriteMs + 100)
+    }
+    expect(told.length).toBe(1)
+    const refused = outcomes.refused.length
+    hanging?.resume()
+    machine.disk.onOperation = null
+    await machine.pass(3000)
+    writeMany(machine, store, 10_000, 500, outcomes)
+    await machine.pass(3000)
+    expect(outcomes.refused.length).toBe(refused)
+    expect(await rowCount(store)).toBe(outcomes.applied)
+    store.writeOut()
+    machine.kill()
+    expect(await rowCount(await machine.open(OPTIONS))).toBe(outcomes.applied)
+  },
+)
 
 test("writes that wait are applied once flushes go on, in their order, and refused when the store closes", async () => {
   const machine = new Machine()
@@ -120,7 +126,9 @@ test("a write that waits does not come behind a TRUNCATE or DROP that makes the 
     else store.setTables([OTHER])
     await expect(machine.settle(both)).rejects.toThrow(TableTruncatedError)
     await machine.pass(1)
-    expect(outcomes.refused.map(({ error }) => error.name)).toEqual(Array.from({ length: waiting }, () => "TableTruncatedError"))
+    expect(outcomes.refused.map(({ error }) => error.name)).toEqual(
+      Array.from({ length: waiting }, () => "TableTruncatedError"),
+    )
     expect([outcomes.applied, store.stats(OTHER.id).memtableRows]).toEqual([applied, 1])
     if (end === "truncate") expect(await rowCount(store)).toBe(0)
   }

@@ -53,7 +53,8 @@ export class WaitingWrites {
   wait(bytes: number, sinceMs: number, patienceMs: number): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed())
     const { waitMs } = this.#limits
-    const dueMs = patienceMs === Infinity ? Infinity : sinceMs + (patienceMs === 0 ? waitMs : Math.min(patienceMs, waitMs))
+    const dueMs =
+      patienceMs === Infinity ? Infinity : sinceMs + (patienceMs === 0 ? waitMs : Math.min(patienceMs, waitMs))
     // One is always taken, however large.
     if (dueMs !== Infinity && this.#waiting.length > 0 && this.#bytes + bytes > this.#limits.bytes) {
       return Promise.reject(this.refusal(new MemtablesFullError(`${this.#waiting.length} writes wait already`)))
@@ -111,7 +112,9 @@ export class WaitingWrites {
     this.#timerAtMs = Infinity
     const nowMs = this.#clock.monotonicMs()
     for (const { room, sinceMs } of this.#take(({ dueMs }) => dueMs <= nowMs)) {
-      room.reject(this.refusal(new MemtablesFullError(`the disk has not taken them for ${Math.round(nowMs - sinceMs)} ms`)))
+      room.reject(
+        this.refusal(new MemtablesFullError(`the disk has not taken them for ${Math.round(nowMs - sinceMs)} ms`)),
+      )
     }
     let nextMs = Infinity
     for (const { dueMs } of this.#waiting) nextMs = Math.min(nextMs, dueMs)

@@ -14,13 +14,26 @@ import { compareTimestampAt } from "../merge/row-merge.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 
 /** Whether the slices ask for one row, which is wholly in the source; the SSTables from `from` on are older. Opens the source's rows. */
-export function isWholeRow(source: PartitionSource, slices: readonly ClusteringSlice[], table: TableSchema, sstables: readonly SSTable[], from: number): boolean {
+export function isWholeRow(
+  source: PartitionSource,
+  slices: readonly ClusteringSlice[],
+  table: TableSchema,
+  sstables: readonly SSTable[],
+  from: number,
+): boolean {
   const slice = slices[0]
   if (slice === undefined || slices.length > 1 || !isOneClustering(slice)) return false
   // A slice of a prefix may hold more rows. Sizes say nothing: 1.000000 has as many bytes as 1 and a tinyint.
   if (componentCount(slice.start, 0, slice.start.length) !== table.clustering.length) return false
-  if (table.kind !== "table" || table.statics.length > 0 || table.descriptor.droppedColumns.length > 0 || !source.isPlain) return false
-  for (let index = from; index < sstables.length; index++) if ((sstables[index] as SSTable).statistics.tombstones > 0) return false
+  if (
+    table.kind !== "table" ||
+    table.statics.length > 0 ||
+    table.descriptor.droppedColumns.length > 0 ||
+    !source.isPlain
+  )
+    return false
+  for (let index = from; index < sstables.length; index++)
+    if ((sstables[index] as SSTable).statistics.tombstones > 0) return false
   source.openRows(slices, false)
   if (!source.nextRow() || !source.isSingle) return false
   const { bytes, at } = source

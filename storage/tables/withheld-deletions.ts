@@ -110,7 +110,11 @@ export class WithheldDeletions {
   }
   isUnflushed({ segment, offset }: LogPosition): boolean {
     // What a file did not take went to the start of a later one, and kept its position (commit_failure_policy "ignore").
-    return this.#unflushed.some((position) => (position.segment === segment ? position.offset === offset : position.segment < segment && offset === SEGMENT_HEADER_BYTES))
+    return this.#unflushed.some((position) =>
+      position.segment === segment
+        ? position.offset === offset
+        : position.segment < segment && offset === SEGMENT_HEADER_BYTES,
+    )
   }
 
   /** Resolves when none is withheld of those that are now. */

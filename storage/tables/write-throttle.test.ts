@@ -27,28 +27,44 @@ async function write(rig: StoreRig, rows: number): Promise<number> {
   return most
 }
 
-test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])("%s: writers are slowed to the pace of compaction", async (strategy) => {
-  const rig = await new StoreRig([tableOf(strategy)], { options: { ...OPTIONS, waitingWriteMs: 60_000 } }).open()
-  const most = await rig.settle(write(rig, 10_000))
-  expect(most).toBeGreaterThanOrEqual(SLOW_FROM)
-  expect(most).toBeLessThanOrEqual(20)
-  await rig.quiet()
-  expect(rig.store.stats(1000).sstablesBehind).toBe(0)
-  expect(rig.store.operations.sstableFigures(1000).reduce((sum, { partitions }) => sum + partitions, rig.store.stats(1000).memtablePartitions)).toBe(10_000)
-  expect(Array.from({ length: 50 }, (_, number) => rig.store.apply(row(number), "client", null)).some((each) => each instanceof Promise)).toBe(false)
-})
+test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
+  "%s: writers are slowed to the pace of compaction",
+  async (strategy) => {
+    const rig = await new StoreRig([tableOf(strategy)], { options: { ...OPTIONS, waitingWriteMs: 60_000 } }).open()
+    const most = await rig.settle(write(rig, 10_000))
+    expect(most).toBeGreaterThanOrEqual(SLOW_FROM)
+    expect(most).toBeLessThanOrEqual(20)
+    await rig.quiet()
+    expect(rig.store.stats(1000).sstablesBehind).toBe(0)
+    expect(
+      rig.store.operations
+        .sstableFigures(1000)
+        .reduce((sum, { partitions }) => sum + partitions, rig.store.stats(1000).memtablePartitions),
+    ).toBe(10_000)
+    expect(
+      Array.from({ length: 50 }, (_, number) => rig.store.apply(row(number), "client", null)).some(
+        (each) => each instanceof Promise,
+      ),
+    ).toBe(false)
+  },
+)
 
 test("whoever would wait too long is refused and has changed nothing; other tables, and one that is not compacted, are not slowed", async () => {
   const other = tableWith({}, { id: OTHER })
   const told: string[] = []
   const events = { writesSlowed: ({ name }: { name: string }) => void told.push(name) }
-  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" }), other], { options: OPTIONS, events }).open()
+  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" }), other], {
+    options: OPTIONS,
+    events,
+  }).open()
   const { store } = rig
   expect(await rig.settle(write(rig, 5000))).toBe(0)
   await rig.flush()
   store.setTables([tableOf("SizeTiered"), other])
   expect(told).toEqual(["t1000"])
-  const burst = Promise.allSettled(Array.from({ length: 200 }, (_, number) => store.apply(row(number), "client", null, 400)))
+  const burst = Promise.allSettled(
+    Array.from({ length: 200 }, (_, number) => store.apply(row(number), "client", null, 400)),
+  )
   expect(store.apply(row(0, OTHER), "client", null)).not.toBeInstanceOf(Promise)
   const refused = (await rig.settle(burst)).filter((each) => each.status === "rejected")
   expect(refused[0]?.reason).toBeInstanceOf(CompactionBehindError)
@@ -58,7 +74,9 @@ test("whoever would wait too long is refused and has changed nothing; other tabl
 })
 
 test("unless an operator has set it, the throughput of compactions rises with their backlog", async () => {
-  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" })], { options: { commitlogSegmentBytes: 1 << 20 } }).open()
+  const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" })], {
+    options: { commitlogSegmentBytes: 1 << 20 },
+  }).open()
   const { compactor } = rig.store.operations
   const run = vi.spyOn(rig.process.jobs, "run")
   /** What the one compaction may read, as its job hears it. */
@@ -79,7 +97,8 @@ test("unless an operator has set it, the throughput of compactions rises with th
 })
 
 test("a compaction that runs is calm again when the table that was behind is emptied", async () => {
-  const tables = (enabled: string) => [1000, OTHER].map((id) => tableWith({ compaction: strategyOf("SizeTiered", { enabled }) }, { id }))
+  const tables = (enabled: string) =>
+    [1000, OTHER].map((id) => tableWith({ compaction: strategyOf("SizeTiered", { enabled }) }, { id }))
   const rig = await new StoreRig(tables("false")).open()
   for (let flushes = 0; flushes < 15; flushes++) {
     for (const id of flushes < 4 ? [1000, OTHER] : [1000]) rig.write(row(0, id))
@@ -88,7 +107,8 @@ test("a compaction that runs is calm again when the table that was behind is emp
   const run = vi.spyOn(rig.process.jobs, "run").mockImplementation(() => new Promise(() => undefined))
   rig.store.setTables(tables("true"))
   await rig.pass(1)
-  const rate = (): number => Math.max(...run.mock.calls.map(([, spec]) => new CompactionControl((spec as CompactSpec).control).bytesPerSecond))
+  const rate = (): number =>
+    Math.max(...run.mock.calls.map(([, spec]) => new CompactionControl((spec as CompactSpec).control).bytesPerSecond))
   expect(rate()).toBeGreaterThan(CALM_THROUGHPUT_BYTES)
   await rig.settle(rig.store.truncate(1000))
   expect(rate()).toBeLessThanOrEqual(CALM_THROUGHPUT_BYTES)

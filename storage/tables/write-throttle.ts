@@ -74,7 +74,8 @@ export class WriteThrottle {
     const waitMs = this.#bytes / this.#bytesPerMs
     // Half of the patience: the answer has to get back, too.
     const longestMs = patienceMs === 0 ? options.waitingWriteMs : Math.min(patienceMs / 2, options.waitingWriteMs)
-    if (waitMs > longestMs || this.#bytes > options.waitingWriteBytes) return Promise.reject(new CompactionBehindError(this.#worst))
+    if (waitMs > longestMs || this.#bytes > options.waitingWriteBytes)
+      return Promise.reject(new CompactionBehindError(this.#worst))
     this.#bytes += mutation.readUInt32BE(0)
     return waitMs < BURST_MS ? null : clock.sleep(Math.floor(waitMs))
   }
@@ -82,7 +83,11 @@ export class WriteThrottle {
   /** Views and indexes are written by way of their base table. */
   #isSlowed(id: TableId): boolean {
     const { views, indexes } = (this.#state.tables.get(id) as TableStore).schema
-    return this.#isFarBehind(id) || views.some((view) => this.#isFarBehind(view.id)) || indexes.some(({ table }) => this.#isFarBehind(table.id))
+    return (
+      this.#isFarBehind(id) ||
+      views.some((view) => this.#isFarBehind(view.id)) ||
+      indexes.some(({ table }) => this.#isFarBehind(table.id))
+    )
   }
   #isFarBehind(id: TableId): boolean {
     return (this.#behind.get(id) ?? 0) >= SLOW_FROM

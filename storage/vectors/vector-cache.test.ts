@@ -19,19 +19,38 @@ function drawn(): Buffer {
 const VECTORS = Array.from({ length: COUNT }, drawn)
 
 function filled(similarity: Similarity, createGraph: CreateVectorGraph, mostBytes = 1 << 20) {
-  const space = { bytes: 0, mostBytes, exactFloats: 4 * PER_CHUNK * (DIMENSION + 32), createGraph, graphFailed: vi.fn<(error: unknown) => void>() }
+  const space = {
+    bytes: 0,
+    mostBytes,
+    exactFloats: 4 * PER_CHUNK * (DIMENSION + 32),
+    createGraph,
+    graphFailed: vi.fn<(error: unknown) => void>(),
+  }
   const question = () => ({ column: 3, wanted: new WantedVector(drawn(), DIMENSION, similarity), count: 10 })
   const cache = new VectorCache(question(), 0, space)
   for (const [index, value] of VECTORS.entries()) {
-    const cell = { column: 3, path: null, kind: CELL_KIND.plain, timestampHigh: 0, timestampLow: 1, ttlSeconds: 0, expiresAt: 0, value }
+    const cell = {
+      column: 3,
+      path: null,
+      kind: CELL_KIND.plain,
+      timestampHigh: 0,
+      timestampLow: 1,
+      ttlSeconds: 0,
+      expiresAt: 0,
+      value,
+    }
     cache.add({ high: 0, low: index }, Buffer.from("key"), { ...rowOf({ clustering: 1, timestamp: 1 }), cells: [cell] })
   }
   /** What a search finds, and what a sort does: [similarity, number], nearest first. */
   const search = async () => {
     const nearest = question()
     const rows = await cache.search(nearest, () => Promise.resolve())
-    const sorted = VECTORS.map((value, index) => [nearest.wanted.to(value) as number, index] as const).toSorted((a, b) => b[0] - a[0])
-    const found = rows?.places.map((place) => [place.similarity, place.token.low] as const).toSorted((a, b) => b[0] - a[0])
+    const sorted = VECTORS.map((value, index) => [nearest.wanted.to(value) as number, index] as const).toSorted(
+      (a, b) => b[0] - a[0],
+    )
+    const found = rows?.places
+      .map((place) => [place.similarity, place.token.low] as const)
+      .toSorted((a, b) => b[0] - a[0])
     return { found, bound: rows?.bound, expected: sorted.slice(0, 10), next: sorted[10]?.[0] as number }
   }
   return { cache, space, search }
@@ -62,7 +81,12 @@ test.each(SIMILARITIES)("%s: a graph finds the nearest, while it is built and af
   // As if its thread had died: no answer rather than one without most vectors.
   graph.close()
   expect((await search()).found).toBeUndefined()
-  expect([cache.isWhole, cache.isRefused, space.bytes, space.graphFailed.mock.calls.length]).toEqual([false, false, 0, 1])
+  expect([cache.isWhole, cache.isRefused, space.bytes, space.graphFailed.mock.calls.length]).toEqual([
+    false,
+    false,
+    0,
+    1,
+  ])
 })
 
 test("vectors that do not fit are refused, and take no memory", () => {

@@ -13,7 +13,13 @@ import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { NearestRows } from "../../data/local-store.ts"
 import type { Row } from "../../data/row.ts"
 import type { Token } from "../../data/topology.ts"
-import { type Nearest, type Similarity, type WantedVector, decodePlace, encodePlace } from "../../data/vector-similarity.ts"
+import {
+  type Nearest,
+  type Similarity,
+  type WantedVector,
+  decodePlace,
+  encodePlace,
+} from "../../data/vector-similarity.ts"
 import { NearestPlaces } from "./nearest-places.ts"
 
 /** What is searched exactly at most fills so many chunks. One is compared in one turn of the event loop. */
@@ -93,7 +99,8 @@ export class VectorCache {
   add(token: Token, key: Uint8Array, row: Row): void {
     if (!this.isWhole) return
     for (const { column, value } of row.cells) {
-      if (column === this.column && value !== null && value.length === 4 * this.#dimension) this.#addVector(token, key, row.clustering, value)
+      if (column === this.column && value !== null && value.length === 4 * this.#dimension)
+        this.#addVector(token, key, row.clustering, value)
     }
   }
 
@@ -103,15 +110,23 @@ export class VectorCache {
     const chunks = this.#chunks
     const inGraph = chunks[0]?.first ?? 0
     // One more than is named, for the bound.
-    const asked = inGraph === 0 ? null : this.#graph?.search(wanted.floats, count + 1).catch((error: unknown) => this.#graphFailed(error))
+    const asked =
+      inGraph === 0
+        ? null
+        : this.#graph?.search(wanted.floats, count + 1).catch((error: unknown) => this.#graphFailed(error))
     const found = new NearestPlaces(count)
     for (const chunk of chunks) {
       if (chunk !== chunks[0]) await pause()
       compareChunk(chunk, wanted, found)
     }
-    for (const { index, distance } of (await asked) ?? []) if (index < inGraph) found.add(wanted.ofDistance(distance), index)
+    for (const { index, distance } of (await asked) ?? [])
+      if (index < inGraph) found.add(wanted.ofDistance(distance), index)
     if (!this.isWhole) return null
-    const places = found.finish().map(({ index, similarity }) => decodePlace(new ByteReader(this.#places.buffer, this.#placeAt[index]), similarity))
+    const places = found
+      .finish()
+      .map(({ index, similarity }) =>
+        decodePlace(new ByteReader(this.#places.buffer, this.#placeAt[index]), similarity),
+      )
     return { places, bound: found.worst }
   }
 
@@ -151,12 +166,16 @@ export class VectorCache {
   /** False: there is no memory for it. That must not fail the write that brought the vector. */
   #addChunk(): boolean {
     try {
-      this.#chunks = [...this.#chunks, { first: this.count, vectors: new PackedVectors(this.#dimension, this.#perChunk), lengths: [] }]
+      this.#chunks = [
+        ...this.#chunks,
+        { first: this.count, vectors: new PackedVectors(this.#dimension, this.#perChunk), lengths: [] },
+      ]
     } catch (error) {
       if (error instanceof RangeError) return false
       throw error
     }
-    if (this.count >= EXACT_CHUNKS * this.#perChunk && !this.#isMoving) this.#moveToGraph().catch((error: unknown) => this.#graphFailed(error))
+    if (this.count >= EXACT_CHUNKS * this.#perChunk && !this.#isMoving)
+      this.#moveToGraph().catch((error: unknown) => this.#graphFailed(error))
     return true
   }
 
@@ -166,7 +185,8 @@ export class VectorCache {
     this.#isMoving = true
     while (this.#chunks.length > 1) {
       const { vectors } = this.#chunks[0] as Chunk
-      for (let from = 0; from < vectors.count; from += GRAPH_BATCH) await graph.add(vectors.slice(from, Math.min(from + GRAPH_BATCH, vectors.count)))
+      for (let from = 0; from < vectors.count; from += GRAPH_BATCH)
+        await graph.add(vectors.slice(from, Math.min(from + GRAPH_BATCH, vectors.count)))
       this.#chunks = this.#chunks.slice(1)
     }
     this.#isMoving = false
@@ -182,5 +202,6 @@ export class VectorCache {
 
 function compareChunk({ first, vectors, lengths }: Chunk, wanted: WantedVector, into: NearestPlaces): void {
   const sums = vectors.compare(wanted.floats, wanted.isEuclidean ? "distances" : "products")
-  for (let index = 0; index < sums.length; index++) into.add(wanted.ofSums(sums[index] as number, lengths[index] as number), first + index)
+  for (let index = 0; index < sums.length; index++)
+    into.add(wanted.ofSums(sums[index] as number, lengths[index] as number), first + index)
 }

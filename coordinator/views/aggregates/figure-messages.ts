@@ -47,13 +47,25 @@ export function stretchOf({ table, target, slices }: ReadCommand): Stretch {
   const slice = slices?.[0]
   assert(target.kind === "partition" && slice !== undefined, "figures are asked of a slice of one partition")
   const depth = groupDepth(table)
-  const boundary = (bound: Uint8Array): Boundary => (componentCount(bound, 0, bound.length) > depth ? lastingCopy(bound) : null)
+  const boundary = (bound: Uint8Array): Boundary =>
+    componentCount(bound, 0, bound.length) > depth ? lastingCopy(bound) : null
   const prefix = prefixOf(Buffer.from(slice.start), 0, depth)
-  return { token: target.token, key: Buffer.from(target.key), prefix, start: boundary(slice.start), end: boundary(slice.end) }
+  return {
+    token: target.token,
+    key: Buffer.from(target.key),
+    prefix,
+    start: boundary(slice.start),
+    end: boundary(slice.end),
+  }
 }
 
 export function sliceOf({ prefix, start, end }: Stretch): ClusteringSlice {
-  return { start: Buffer.from(start ?? prefix), startInclusive: start === null, end: Buffer.from(end ?? prefix), endInclusive: true }
+  return {
+    start: Buffer.from(start ?? prefix),
+    startInclusive: start === null,
+    end: Buffer.from(end ?? prefix),
+    endInclusive: true,
+  }
 }
 
 export function sendSpans(spans: readonly Span[], sink: RowSink): void {
@@ -72,11 +84,14 @@ export function sendSpans(spans: readonly Span[], sink: RowSink): void {
 /** Views of the response. Throws CorruptionError. */
 export function receivedSpans(response: Buffer): SentSpan[] {
   const spans: SentSpan[] = []
-  replayResponse(response, liveRows((bytes, from, to) => {
-    const reader = new ByteReader(bytes, from + 4, to)
-    const end = reader.bytes(readClusteringSize(reader, "size of a boundary"), "boundary")
-    spans.push({ end: end.length === 0 ? null : end, figures: reader.bytes(reader.remaining, "figures") })
-  }))
+  replayResponse(
+    response,
+    liveRows((bytes, from, to) => {
+      const reader = new ByteReader(bytes, from + 4, to)
+      const end = reader.bytes(readClusteringSize(reader, "size of a boundary"), "boundary")
+      spans.push({ end: end.length === 0 ? null : end, figures: reader.bytes(reader.remaining, "figures") })
+    }),
+  )
   if (spans.length === 0) new ByteReader(response).fail("a span")
   return spans
 }

@@ -106,8 +106,12 @@ export class EntryCounter {
     const selection = viewAggregates(view, schema)
     this.view = view
     this.#calls = selection.aggregates
-    const texts = this.#calls.map(({ node }) => (node.kind === "function" ? node.arguments.map(expressionCql).join() : ""))
-    this.#sameAs = texts.map((text, index) => (this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index))
+    const texts = this.#calls.map(({ node }) =>
+      node.kind === "function" ? node.arguments.map(expressionCql).join() : "",
+    )
+    this.#sameAs = texts.map((text, index) =>
+      this.#calls[index]?.arguments[0]?.term === undefined ? texts.indexOf(text) : index,
+    )
     this.#arguments = texts.map(() => [null])
     this.#reader = new RowReader(view, selection.fetched, selection.needsCells)
     this.#scope = { row: this.#reader, terms: bindTerms(selection, NO_VALUES), aggregates: [], nowSeconds: 0 }
@@ -145,7 +149,9 @@ export class EntryCounter {
     if (entry !== null) noteExpiries(into, entry, nowSeconds)
     if (!this.#visibility.isVisible(key, bytes, at, nowSeconds)) return
     into.rows++
-    const hash = md5Text(entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds))
+    const hash = md5Text(
+      entry === null ? bytes.subarray(at, at + itemSize(bytes, at)) : this.#encodeLivePart(entry, nowSeconds),
+    )
     for (let lane = 0; lane < LANES; lane++) into.addToLane(lane, wordOf(hash, 4 * lane))
     try {
       this.#reader.partition(key)
@@ -171,7 +177,12 @@ export class EntryCounter {
 }
 
 function wordOf(text: string, at: number): number {
-  return (text.charCodeAt(at) << 24) | (text.charCodeAt(at + 1) << 16) | (text.charCodeAt(at + 2) << 8) | text.charCodeAt(at + 3)
+  return (
+    (text.charCodeAt(at) << 24) |
+    (text.charCodeAt(at + 1) << 16) |
+    (text.charCodeAt(at + 2) << 8) |
+    text.charCodeAt(at + 3)
+  )
 }
 
 function noteExpiries(figures: Figures, { marker, cells }: Row, nowSeconds: number): void {

@@ -69,7 +69,10 @@ export class GroupRead {
   start(sink: FiguresSink, completion: Completion): void {
     this.#read()
       .then((figures) => sink.figures(figures))
-      .then(() => completion.done(null), (error: unknown) => completion.done(clientErrorOf(error)))
+      .then(
+        () => completion.done(null),
+        (error: unknown) => completion.done(clientErrorOf(error)),
+      )
   }
 
   /** Null: the rows must be read. They give the reader the result, or the very error that it would get without figures. */
@@ -77,7 +80,9 @@ export class GroupRead {
     try {
       while (this.#open.length > 0) {
         const questions = this.#open.splice(-this.#parts.deps.sizes.groupConcurrentSpans)
-        await Promise.all(questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))))
+        await Promise.all(
+          questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))),
+        )
         // This node's own answers come at once: others are served in between, also when a statement reads thousands of groups.
         await turnEnd(this.#parts.deps.clock)
       }
@@ -132,7 +137,9 @@ export class GroupRead {
     })
     return new Promise((resolve, reject) => {
       const completion: Completion = { done: (error) => (error === null ? resolve() : reject(error)), holdsPart: true }
-      deps.router.tracing.run(this.#trace, () => reads.read(this.#commandFor(question), this.#consistency, sink, completion))
+      deps.router.tracing.run(this.#trace, () =>
+        reads.read(this.#commandFor(question), this.#consistency, sink, completion),
+      )
     })
   }
 
@@ -140,8 +147,14 @@ export class GroupRead {
     const { table, nowSeconds } = this.#command
     const { token, key, level } = question
     return {
-      table, nowSeconds, target: { kind: "partition", token, key }, slices: [sliceOf(question)], reversed: false, after: null,
-      limit: this.#parts.deps.sizes.groupCommandEntries, perPartitionLimit: NO_LIMIT,
+      table,
+      nowSeconds,
+      target: { kind: "partition", token, key },
+      slices: [sliceOf(question)],
+      reversed: false,
+      after: null,
+      limit: this.#parts.deps.sizes.groupCommandEntries,
+      perPartitionLimit: NO_LIMIT,
       figures: level === ENTRIES ? undefined : level,
     }
   }
@@ -151,16 +164,21 @@ export class GroupRead {
  * Cuts the answers where all of them have a boundary, and where the shortest ends. `figures`: of the part up to `end`, when it is one
  * span with one fingerprint everywhere; else null. Uses the answers up.
  */
-function* align(view: TableSchema, answers: SentSpan[][]): Generator<{ readonly end: Boundary; readonly figures: Buffer | null }> {
+function* align(
+  view: TableSchema,
+  answers: SentSpan[][],
+): Generator<{ readonly end: Boundary; readonly figures: Buffer | null }> {
   for (const spans of answers) spans.reverse()
-  for (let startsTogether = true, isLast = false; !isLast; ) {
+  for (let startsTogether = true, isLast = false; !isLast;) {
     const heads = answers.map((spans) => spans.at(-1) as SentSpan)
     const { end, figures } = heads.reduce((least, head) => (compareEnds(view, head.end, least.end) < 0 ? head : least))
     const ending = answers.filter((spans) => compareEnds(view, (spans.at(-1) as SentSpan).end, end) === 0)
     for (const spans of ending) spans.pop()
     isLast = ending.some((spans) => spans.length === 0)
     const endsTogether = ending.length === answers.length
-    const isEqual = heads.every((head) => head.figures.compare(figures, 0, FINGERPRINT_BYTES, 0, FINGERPRINT_BYTES) === 0)
+    const isEqual = heads.every(
+      (head) => head.figures.compare(figures, 0, FINGERPRINT_BYTES, 0, FINGERPRINT_BYTES) === 0,
+    )
     if (endsTogether || isLast) yield { end, figures: startsTogether && endsTogether && isEqual ? figures : null }
     startsTogether = endsTogether
   }

@@ -51,7 +51,10 @@ export class KeptFigures {
 
   /** Answers a command for spans of `level` (figure-messages.ts). Throws what the store throws, and Refusal. */
   read(command: ReadCommand, level: number, sink: RowSink): void {
-    const { store: { entries }, router } = this.#deps
+    const {
+      store: { entries },
+      router,
+    } = this.#deps
     if (entries === undefined) throw new Refusal(FAILURE.unknown)
     const view = this.#viewOf(command.table)
     const stretch = stretchOf(command)
@@ -106,18 +109,28 @@ export class KeptFigures {
     }
   }
 
-  #follow({ view: { counter }, spans }: KeptGroup, key: Buffer, clustering: Buffer, before: Buffer | null, after: Buffer | null): void {
+  #follow(
+    { view: { counter }, spans }: KeptGroup,
+    key: Buffer,
+    clustering: Buffer,
+    before: Buffer | null,
+    after: Buffer | null,
+  ): void {
     const removed = before === null ? null : counter.single(0, key, before, spans.nowSeconds)
     const added = after === null ? null : counter.single(1, key, after, spans.nowSeconds)
     // A new boundary cuts the spans below its rank in two. They are counted again when somebody needs them.
     const rank = before === null ? rankOf(counter.view.keyForms.clustering?.(clustering) ?? clustering, this.#sizes) : 0
     if (removed === null && added === null && rank === 0) return
-    spans.change(clustering, (figures, level) => {
-      if (level < rank || !figures.holdsAt(spans.nowSeconds)) return false
-      // The new one first: a maximum that stays or rises is never missing then.
-      if (added !== null) figures.merge(added, 1)
-      return removed === null || figures.merge(removed, -1)
-    }, after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES)
+    spans.change(
+      clustering,
+      (figures, level) => {
+        if (level < rank || !figures.holdsAt(spans.nowSeconds)) return false
+        // The new one first: a maximum that stays or rises is never missing then.
+        if (added !== null) figures.merge(added, 1)
+        return removed === null || figures.merge(removed, -1)
+      },
+      after !== null && itemSize(after, 0) > LARGE_ENTRY_BYTES,
+    )
   }
 
   /** These count cells that may be gone now, and could not be subtracted. */

@@ -32,7 +32,7 @@ export class SpanWalk {
   /** Spans of `level`, until one ends where a span of level `within` does. */
   #run(level: number, from: Boundary, within: number): Span[] {
     const spans: Span[] = []
-    for (let start = from; ; ) {
+    for (let start = from; ;) {
       const span = this.#span(level, start)
       spans.push(span)
       const isLast = compareEnds(this.#counter.view, span.end, this.#stretch.end) >= 0

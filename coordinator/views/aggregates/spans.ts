@@ -102,7 +102,7 @@ export class GroupSpans {
   /** The index of the first span that ends behind `place` (null: the group's start), or also at it. */
   #firstEnding(spans: readonly Span[], place: Boundary, orAt: boolean): number {
     let low = 0
-    for (let high = place === null ? 0 : spans.length; low < high; ) {
+    for (let high = place === null ? 0 : spans.length; low < high;) {
       const middle = (low + high) >>> 1
       const order = compareEnds(this.#view, (spans[middle] as Span).end, place)
       if (order > 0 || (orAt && order === 0)) high = middle

@@ -21,7 +21,10 @@ const ASK_AGAIN_MS = 100
 /** Unless the table is written to. */
 const DIGEST_KEPT_MS = 10_000
 
-type Answer = { readonly state: "pending" } | { readonly state: "built"; readonly digest: Buffer } | { readonly state: "silent" }
+type Answer =
+  | { readonly state: "pending" }
+  | { readonly state: "built"; readonly digest: Buffer }
+  | { readonly state: "silent" }
 
 export interface BuildAgreementOptions {
   readonly router: MessageRouter
@@ -37,7 +40,10 @@ export class BuildAgreement {
   readonly #built = new Map<number, Set<string>>()
   readonly #asked = new Map<number, { readonly resolve: (answer: Answer) => void; readonly timer: Timer }>()
   /** By base table and range: every view that is being built, and every other replica, wants the same one. */
-  readonly #digests = new Map<string, { readonly changes: number; readonly atMs: number; readonly digest: Promise<Buffer> }>()
+  readonly #digests = new Map<
+    string,
+    { readonly changes: number; readonly atMs: number; readonly digest: Promise<Buffer> }
+  >()
   #lastRequest = 0
 
   constructor(options: BuildAgreementOptions) {
@@ -58,7 +64,13 @@ export class BuildAgreement {
   }
 
   /** True when `node` has built the range from the rows that this node has too. `goesOn` false: nobody needs the answer any more. */
-  async hasBuilt(node: number, view: number, base: TableSchema, range: TokenRange, goesOn: () => boolean): Promise<boolean> {
+  async hasBuilt(
+    node: number,
+    view: number,
+    base: TableSchema,
+    range: TokenRange,
+    goesOn: () => boolean,
+  ): Promise<boolean> {
     const { liveness, clock } = this.#options
     while (goesOn() && liveness.isAlive(node)) {
       const answer = await this.#ask(node, view, range)
@@ -109,13 +121,18 @@ export class BuildAgreement {
     const view = schema.tableById(viewId)
     const base = view?.view === null || view?.view === undefined ? null : schema.tableById(view.view.baseTable)
     // A node that has built the whole view does not remember the ranges after a restart.
-    const isBuilt = this.#built.get(viewId)?.has(nameOf(range)) === true || viewBuilds.get(viewId)?.get(this.#options.router.self) === "SUCCESS"
+    const isBuilt =
+      this.#built.get(viewId)?.has(nameOf(range)) === true ||
+      viewBuilds.get(viewId)?.get(this.#options.router.self) === "SUCCESS"
     if (base === null || !isBuilt) {
       this.#answer(from, requestId, null)
       return
     }
     // A read that fails is not answered: the other builds the range itself.
-    this.#digest(base, range).then((digest) => this.#answer(from, requestId, digest), () => undefined)
+    this.#digest(base, range).then(
+      (digest) => this.#answer(from, requestId, digest),
+      () => undefined,
+    )
   }
 
   #answer(to: number, requestId: number, digest: Buffer | null): void {
@@ -131,7 +148,11 @@ export class BuildAgreement {
     this.#asked.delete(message.requestId)
     this.#options.clock.cancel(asked.timer)
     const reader = new ByteReader(message.bytes, message.at)
-    asked.resolve(reader.uint8("state") === 0 ? { state: "pending" } : { state: "built", digest: Buffer.from(reader.bytes(16, "digest")) })
+    asked.resolve(
+      reader.uint8("state") === 0
+        ? { state: "pending" }
+        : { state: "built", digest: Buffer.from(reader.bytes(16, "digest")) },
+    )
   }
 }
 

@@ -169,7 +169,8 @@ export class ViewBuilder {
         if (!(await pace.rest(0, goesOn))) return false
         const isBuilt = first !== self && (await agreement.hasBuilt(first, viewId, base, range, mayWait))
         mayDiffer ||= first !== self && !isBuilt
-        if (!isBuilt && goesOn()) rows += await this.#buildRange(base, new OpenWork(base, view, this.#options), left, step)
+        if (!isBuilt && goesOn())
+          rows += await this.#buildRange(base, new OpenWork(base, view, this.#options), left, step)
       }
       if (!goesOn()) return false
       if (first === self) agreement.built(viewId, range)
@@ -207,12 +208,19 @@ export class ViewBuilder {
       await pace.take(rows)
       return (isWhole &&= goesOn())
     }
-    for (const part of parts) if (isWhole) await this.#buildRange(base, new OpenWork(base, view, { ...this.#options, shipments: null }), part, step)
+    for (const part of parts)
+      if (isWhole)
+        await this.#buildRange(base, new OpenWork(base, view, { ...this.#options, shipments: null }), part, step)
     return isWhole
   }
 
   /** Resolves with the number of rows once all obligations of the range are discharged. `step`: after some more rows; false stops. */
-  async #buildRange(base: TableSchema, work: OpenWork, range: TokenRange, step: (work: OpenWork, rows: number) => Promise<boolean>): Promise<number> {
+  async #buildRange(
+    base: TableSchema,
+    work: OpenWork,
+    range: TokenRange,
+    step: (work: OpenWork, rows: number) => Promise<boolean>,
+  ): Promise<number> {
     let paid = 0
     const pause = async (): Promise<boolean> => {
       await work.below(MAX_OPEN)
@@ -240,5 +248,7 @@ export class ViewBuilder {
 }
 
 function viewsOf(snapshot: Snapshot): TableId[] {
-  return allViews(snapshot).filter((view) => !maintenanceOf(view).isDeferred).map(({ id }) => id)
+  return allViews(snapshot)
+    .filter((view) => !maintenanceOf(view).isDeferred)
+    .map(({ id }) => id)
 }

@@ -13,11 +13,19 @@ import { VIEW_ID, baseRow, deletionAt, nodeChange, schemaWith } from "../testing
 class Build extends Setting {
   readonly current = () => this.metadata.snapshot
   readonly shipments = new Shipments({
-    self: 1, store: () => this.store, current: this.current, clock: this.clock, delivery: this,
-    liveness: { isAlive: (node) => this.alive.has(node) }, nextNumber: (target) => this.outbox.nextNumber(target),
+    self: 1,
+    store: () => this.store,
+    current: this.current,
+    clock: this.clock,
+    delivery: this,
+    liveness: { isAlive: (node) => this.alive.has(node) },
+    nextNumber: (target) => this.outbox.nextNumber(target),
   })
   readonly work = new OpenWork(this.metadata.base, this.metadata.view, {
-    metadata: this, outbox: this.outbox, shipments: this.shipments, failedRows: new FailedRows(),
+    metadata: this,
+    outbox: this.outbox,
+    shipments: this.shipments,
+    failedRows: new FailedRows(),
   })
   readonly messages = new Set<string>()
   isDone = false
@@ -42,7 +50,8 @@ class Build extends Setting {
   }
 
   async answer(targets: readonly number[], refused: readonly number[] = []): Promise<void> {
-    for (const { target, batch } of this.sent) if (targets.includes(target)) this.shipments.answered(target, batch, refused)
+    for (const { target, batch } of this.sent)
+      if (targets.includes(target)) this.shipments.answered(target, batch, refused)
     await this.settle()
   }
 
@@ -68,11 +77,14 @@ test("entries leave when their rows are durable, are done with the last owner's 
 test.each<[string, (build: Build) => Promise<void>]>([
   ["a refusal", (build) => build.answer([3], [1])],
   ["silence", (build) => build.pass(RESEND_AFTER_MS)],
-  ["a change of owners", (build) => {
-    build.metadata.change(nodeChange(4))
-    build.alive.add(4)
-    return build.answer([3])
-  }],
+  [
+    "a change of owners",
+    (build) => {
+      build.metadata.change(nodeChange(4))
+      build.alive.add(4)
+      return build.answer([3])
+    },
+  ],
 ])("after %s the outbox sends the same bytes, and the rest of the walk", async (_, happen) => {
   const build = new Build()
   await build.walk()
@@ -91,8 +103,19 @@ const EVERY_ROW = { start: Buffer.alloc(0), startInclusive: true, end: Buffer.al
 test.each<[string, (build: Build) => unknown]>([
   ["an owner is down", ({ alive }) => alive.delete(3)],
   ["the partition has a deletion", ({ store }) => (store.partition("p").deletion = deletionAt(1))],
-  ["the partition has a range tombstone", ({ store }) => (store.partition("p").tombstones = [{ ...EVERY_ROW, deletion: deletionAt(1) }])],
-  ["the view was altered", ({ metadata }) => metadata.change({ kind: "schema", expected: metadata.state.schemaEpoch, schema: schemaWith([makeView({ keys: ["a"], select: ["b", "c"] }, VIEW_ID, "view")]) })],
+  [
+    "the partition has a range tombstone",
+    ({ store }) => (store.partition("p").tombstones = [{ ...EVERY_ROW, deletion: deletionAt(1) }]),
+  ],
+  [
+    "the view was altered",
+    ({ metadata }) =>
+      metadata.change({
+        kind: "schema",
+        expected: metadata.state.schemaEpoch,
+        schema: schemaWith([makeView({ keys: ["a"], select: ["b", "c"] }, VIEW_ID, "view")]),
+      }),
+  ],
 ])("rows go to the outbox at once when %s", async (_, prepare) => {
   const build = new Build()
   prepare(build)

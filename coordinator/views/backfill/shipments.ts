@@ -49,7 +49,11 @@ export class Shipment {
   add(obligation: ByteWriter, entry: ByteWriter): void {
     this.#obligations.copy(obligation.buffer, 0, obligation.length)
     this.#ends.push(this.#obligations.length)
-    for (const owner of this.snapshot.placement(this.keyspace, mutationTokenHigh(entry.buffer), mutationTokenLow(entry.buffer)).write) {
+    for (const owner of this.snapshot.placement(
+      this.keyspace,
+      mutationTokenHigh(entry.buffer),
+      mutationTokenLow(entry.buffer),
+    ).write) {
       let batch = this.byOwner.get(owner)
       if (batch === undefined) this.byOwner.set(owner, (batch = { entries: 0, bytes: this.#writers.take() }))
       batch.entries++
@@ -86,10 +90,16 @@ export class Shipments {
   async send(shipment: Shipment): Promise<boolean> {
     const { self, current, liveness, delivery, nextNumber } = this.#options
     const { snapshot, keyspace, builtAtMicros, byOwner } = shipment
-    const hasSameOwners = (): boolean => current().placement(keyspace, 0, 0).since === snapshot.placement(keyspace, 0, 0).since
+    const hasSameOwners = (): boolean =>
+      current().placement(keyspace, 0, 0).since === snapshot.placement(keyspace, 0, 0).since
     const store = this.#options.store()
     await new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve))
-    if (this.#stopped || !hasSameOwners() || ![...byOwner.keys()].every((owner) => owner === self || liveness.isAlive(owner))) return false
+    if (
+      this.#stopped ||
+      !hasSameOwners() ||
+      ![...byOwner.keys()].every((owner) => owner === self || liveness.isAlive(owner))
+    )
+      return false
     const answers = [...byOwner].map(([target, { entries, bytes }]) => {
       const number = nextNumber(target)
       const answer = this.#answerTo(`${target} ${number}`)

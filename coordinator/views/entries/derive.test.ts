@@ -18,23 +18,35 @@ interface Derived {
   readonly obligations: ObligationRecord[]
 }
 
-function derive(self: number, metadata: TestMetadata, existing: Row | null, incoming: Row, counter = new ObligationCounter(9)): Derived {
+function derive(
+  self: number,
+  metadata: TestMetadata,
+  existing: Row | null,
+  incoming: Row,
+  counter = new ObligationCounter(9),
+): Derived {
   const derived: Derived = { entries: [], obligations: [] }
   const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null)!
-  createDerive(self, () => metadata.snapshot, counter)(metadata.base, existing === null ? null : rowView("p", existing), rowView("p", incoming), rowView("p", merged), {
-    obligation: (bytes) => derived.obligations.push(decodeObligation(Buffer.from(bytes))),
-    entry(mutation) {
-      const bytes = Buffer.from(mutation)
-      visitMutation(new ByteReader(bytes), {
-        update: (table) => expect(table).toBe(VIEW_ID),
-        item(item, from, to) {
-          const row = decodeRow(new ByteReader(item, from, to))
-          const key = [mutationKey(bytes), ...decodeClustering(row.clustering)].map(String).join("/")
-          derived.entries.push(`${key}: ${isWitnessed(metadata.view, row) ? "witnessed" : "mask"}`)
-        },
-      })
+  createDerive(self, () => metadata.snapshot, counter)(
+    metadata.base,
+    existing === null ? null : rowView("p", existing),
+    rowView("p", incoming),
+    rowView("p", merged),
+    {
+      obligation: (bytes) => derived.obligations.push(decodeObligation(Buffer.from(bytes))),
+      entry(mutation) {
+        const bytes = Buffer.from(mutation)
+        visitMutation(new ByteReader(bytes), {
+          update: (table) => expect(table).toBe(VIEW_ID),
+          item(item, from, to) {
+            const row = decodeRow(new ByteReader(item, from, to))
+            const key = [mutationKey(bytes), ...decodeClustering(row.clustering)].map(String).join("/")
+            derived.entries.push(`${key}: ${isWitnessed(metadata.view, row) ? "witnessed" : "mask"}`)
+          },
+        })
+      },
     },
-  })
+  )
   return derived
 }
 
@@ -44,7 +56,9 @@ describe("a key this node owns", () => {
   test("gets its entry in the record; the others are owed it", () => {
     const { entries, obligations } = derive(1, new TestMetadata(), null, baseRow("q", 5, { a: "x", b: "1" }))
     expect(entries).toEqual(["x/p/q: witnessed"])
-    expect(obligations).toMatchObject([{ selfWritten: true, view: VIEW_ID, base: 1000, incarnation: 9, counter: 1, key: Buffer.from("p") }])
+    expect(obligations).toMatchObject([
+      { selfWritten: true, view: VIEW_ID, base: 1000, incarnation: 9, counter: 1, key: Buffer.from("p") },
+    ])
     expect(obligations[0]?.viewKey.map(String)).toEqual(["x", "p", "q"])
   })
 
@@ -54,7 +68,10 @@ describe("a key this node owns", () => {
     expect(owner).toBeDefined()
     expect(derive(owner!, metadata, null, baseRow("q", 5, { a: "x" })).obligations).toEqual([])
     const other = [1, 2, 3].find((node) => node !== owner)!
-    expect(derive(other, metadata, null, baseRow("q", 5, { a: "x" }))).toMatchObject({ entries: [], obligations: [{ selfWritten: false }] })
+    expect(derive(other, metadata, null, baseRow("q", 5, { a: "x" }))).toMatchObject({
+      entries: [],
+      obligations: [{ selfWritten: false }],
+    })
   })
 })
 
@@ -83,8 +100,18 @@ test("R3: a write that changes nothing is told all the same", () => {
 })
 
 test("a row without key tells nobody, one outside the filter neither", () => {
-  const definition: ViewDefinition = { keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "on" }] }
+  const definition: ViewDefinition = {
+    keys: ["a"],
+    select: ["b"],
+    filters: [{ column: "f", operator: "=", value: "on" }],
+  }
   expect(derive(1, new TestMetadata(), null, baseRow("q", 5, { b: "1" }))).toEqual({ entries: [], obligations: [] })
-  expect(derive(1, new TestMetadata(definition), null, baseRow("q", 5, { a: "x", f: "off" }))).toEqual({ entries: [], obligations: [] })
-  expect(derive(1, new TestMetadata(definition), baseRow("q", 5, { a: "x", f: "on" }), baseRow("q", 6, { f: "off" })).entries).toEqual(["x/p/q: mask"])
+  expect(derive(1, new TestMetadata(definition), null, baseRow("q", 5, { a: "x", f: "off" }))).toEqual({
+    entries: [],
+    obligations: [],
+  })
+  expect(
+    derive(1, new TestMetadata(definition), baseRow("q", 5, { a: "x", f: "on" }), baseRow("q", 6, { f: "off" }))
+      .entries,
+  ).toEqual(["x/p/q: mask"])
 })

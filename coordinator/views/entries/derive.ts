@@ -38,11 +38,20 @@ export interface PartialEntrySink {
 const NO_PARTIALS: PartialEntrySink = { derived: () => undefined }
 
 export function createDerive(
-  self: number, current: () => Snapshot, counter: ObligationCounter, partials: PartialEntrySink = NO_PARTIALS,
+  self: number,
+  current: () => Snapshot,
+  counter: ObligationCounter,
+  partials: PartialEntrySink = NO_PARTIALS,
   failedRows = new FailedRows(),
 ): Derive {
   const plain = new PlainDerivation(self, current, counter, partials, failedRows)
-  const derive = (base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void => plain.derive(base, existing, incoming, merged, out)
+  const derive = (
+    base: TableSchema,
+    existing: RowView | null,
+    incoming: RowView,
+    merged: RowView,
+    out: ObligationWriter,
+  ): void => plain.derive(base, existing, incoming, merged, out)
   return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
 }
 
@@ -57,7 +66,11 @@ class PlainDerivation {
   readonly #partials: PartialEntrySink
 
   constructor(
-    self: number, current: () => Snapshot, counter: ObligationCounter, partials: PartialEntrySink, failedRows: FailedRows,
+    self: number,
+    current: () => Snapshot,
+    counter: ObligationCounter,
+    partials: PartialEntrySink,
+    failedRows: FailedRows,
   ) {
     this.#failedRows = failedRows
     this.#partials = partials
@@ -68,14 +81,21 @@ class PlainDerivation {
 
   derive(base: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void {
     const snapshot = this.#current()
-    if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, merged.token)) return
+    if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, merged.token))
+      return
     for (const view of base.immediateViews) {
       const viewKeys = this.#failedRows.keysToNotify(base, view, existing, incoming, merged)
       for (const viewKey of viewKeys) this.#notify(base, view, merged, viewKey, out)
     }
   }
 
-  #notify(base: TableSchema, view: TableSchema, merged: RowView, viewKey: readonly Buffer[], out: ObligationWriter): void {
+  #notify(
+    base: TableSchema,
+    view: TableSchema,
+    merged: RowView,
+    viewKey: readonly Buffer[],
+    out: ObligationWriter,
+  ): void {
     const token = tokenOf(viewPartitionKey(view, viewKey))
     const targets = this.#current().placement(view.keyspace, token.high, token.low).write
     const selfWritten = targets.includes(this.#self)
@@ -87,7 +107,17 @@ class PlainDerivation {
     this.#bytes.reset()
     const { incarnation } = this.#counter
     encodeObligation(
-      { selfWritten, view: view.id, base: base.id, incarnation, counter: this.#counter.next(), token, key: merged.key, clustering: merged.row.clustering, viewKey },
+      {
+        selfWritten,
+        view: view.id,
+        base: base.id,
+        incarnation,
+        counter: this.#counter.next(),
+        token,
+        key: merged.key,
+        clustering: merged.row.clustering,
+        viewKey,
+      },
       this.#bytes,
     )
     const record = this.#bytes.take()
@@ -119,12 +149,25 @@ class FlatDerivation implements FlatDerive {
     return flatViewsOf(base) !== null
   }
 
-  row(base: TableSchema, key: Buffer, keyStart: number, keyEnd: number, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow, out: DerivedWriter): void {
+  row(
+    base: TableSchema,
+    key: Buffer,
+    keyStart: number,
+    keyEnd: number,
+    existing: FlatRow | null,
+    incoming: FlatRow,
+    merged: FlatRow,
+    out: DerivedWriter,
+  ): void {
     const views = flatViewsOf(base) as readonly FlatView[]
     const parts = this.#parts
     const keys = this.#keys
     const snapshot = this.#current()
-    if (!allReplicasTell(snapshot, base.keyspace) && !isTeller(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))) return
+    if (
+      !allReplicasTell(snapshot, base.keyspace) &&
+      !isTeller(this.#self, snapshot, base.keyspace, tokenOf(key.subarray(keyStart, keyEnd)))
+    )
+      return
     parts.set(base, key, keyStart, keyEnd, merged)
     this.#obligations.begin(base.id, key, keyStart, keyEnd, merged, parts)
     for (let index = 0; index < views.length; index++) {

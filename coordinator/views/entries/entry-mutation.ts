@@ -13,7 +13,13 @@ export function viewPartitionKey(view: TableSchema, viewKey: readonly Uint8Array
 }
 
 /** Writes the entry that the base row `row` makes of the view key `viewKey`. The bytes are valid until the writer's next use. */
-export function writeEntry(writer: MutationWriter, base: TableSchema, view: TableSchema, row: RowView, viewKey: readonly Buffer[]): Buffer {
+export function writeEntry(
+  writer: MutationWriter,
+  base: TableSchema,
+  view: TableSchema,
+  row: RowView,
+  viewKey: readonly Buffer[],
+): Buffer {
   const key = viewPartitionKey(view, viewKey)
   writer.begin(key, 0, key.length)
   writer.beginUpdate(view.id)

@@ -14,7 +14,11 @@ export class FailedRows {
 
   /** As `keysToNotify`, and counts the row if the view leaves out its merged state because of a failure. */
   keysToNotify(
-    base: TableSchema, view: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView,
+    base: TableSchema,
+    view: TableSchema,
+    existing: RowView | null,
+    incoming: RowView,
+    merged: RowView,
   ): ReturnType<typeof keysToNotify> {
     const failuresBefore = failedComputations()
     const keys = keysToNotify(base, view, existing, incoming, merged)

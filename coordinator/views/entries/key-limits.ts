@@ -31,7 +31,12 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
         table = schema.tableById(id)
       },
       item(bytes, from, to) {
-        if (table === null || (itemFlags(bytes, from) & FLAG.range) !== 0 || table.views.length + table.indexes.length === 0) return
+        if (
+          table === null ||
+          (itemFlags(bytes, from) & FLAG.range) !== 0 ||
+          table.views.length + table.indexes.length === 0
+        )
+          return
         const row = decodeRow(new ByteReader(bytes, from, to))
         checkIndexes(table, key, row)
         if (!row.isStatic) checkViews(table, key, row)
@@ -62,7 +67,9 @@ function checkIndexes(table: TableSchema, key: Buffer, row: Row): void {
     visitTerms(table, index, key, row, (term) => {
       if (term.length < MAX_KEY_SIZE) return
       const place = `${index.name} on ${table.keyspace}.${table.name}(${index.column.name})`
-      throw new InvalidRequestError(`Cannot index value of size ${term.length} for index ${place} (maximum allowed size=${MAX_KEY_SIZE})`)
+      throw new InvalidRequestError(
+        `Cannot index value of size ${term.length} for index ${place} (maximum allowed size=${MAX_KEY_SIZE})`,
+      )
     })
   }
 }
@@ -77,6 +84,9 @@ function checkViews(table: TableSchema, key: Buffer, row: Row): void {
     const shape = viewShape(view)
     const viewKey = shape.keyColumns.map((id) => values.get(id) ?? NO_VALUE)
     const excess = viewKeyExcess(viewKey, shape)
-    if (excess !== null) throw new InvalidRequestError(`Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`)
+    if (excess !== null)
+      throw new InvalidRequestError(
+        `Key length of ${excess} is longer than maximum of ${MAX_KEY_SIZE} in materialized view ${view.name}`,
+      )
   }
 }

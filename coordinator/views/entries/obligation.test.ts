@@ -5,14 +5,32 @@ import { ByteWriter, CorruptionError } from "../../../data/bytes.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
 import { AnnotatingReader } from "../../../data/testdata/annotating-reader.ts"
 import { Buffer } from "../../../runtime/pure.ts"
-import { type ObligationFields, checkObligation, decodeObligation, encodeObligation, isSameRow, isSelfWritten, keyEndOf, keyStart, nameOf, readObligation, viewOf } from "./obligation.ts"
+import {
+  type ObligationFields,
+  checkObligation,
+  decodeObligation,
+  encodeObligation,
+  isSameRow,
+  isSelfWritten,
+  keyEndOf,
+  keyStart,
+  nameOf,
+  readObligation,
+  viewOf,
+} from "./obligation.ts"
 
 const bytes = fc.uint8Array({ maxLength: 40 }).map((value) => Buffer.from(value))
 const uint32 = fc.integer({ min: 0, max: 2 ** 32 - 1 })
 const obligation: fc.Arbitrary<ObligationFields & { key: Buffer }> = fc.record({
-  selfWritten: fc.boolean(), view: uint32, base: uint32, incarnation: uint32, counter: uint32, key: bytes,
+  selfWritten: fc.boolean(),
+  view: uint32,
+  base: uint32,
+  incarnation: uint32,
+  counter: uint32,
+  key: bytes,
   token: fc.record({ high: fc.integer({ min: -(2 ** 31), max: 2 ** 31 - 1 }), low: uint32 }),
-  clustering: fc.array(bytes, { maxLength: 3 }).map(encodeClustering), viewKey: fc.array(bytes, { maxLength: 4 }),
+  clustering: fc.array(bytes, { maxLength: 3 }).map(encodeClustering),
+  viewKey: fc.array(bytes, { maxLength: 4 }),
 })
 
 function encode(fields: ObligationFields): Buffer {
@@ -23,7 +41,17 @@ function encode(fields: ObligationFields): Buffer {
 
 const TOKEN = { high: -5, low: 0xfffffffe }
 function named(view: number, viewKey: readonly Buffer[]): Buffer {
-  return encode({ selfWritten: false, view, base: 2, incarnation: 3, counter: 4, token: TOKEN, key: Buffer.from("k"), clustering: Buffer.alloc(0), viewKey })
+  return encode({
+    selfWritten: false,
+    view,
+    base: 2,
+    incarnation: 3,
+    counter: 4,
+    token: TOKEN,
+    key: Buffer.from("k"),
+    clustering: Buffer.alloc(0),
+    viewKey,
+  })
 }
 
 describe("obligations in the log", () => {
@@ -40,9 +68,18 @@ describe("obligations in the log", () => {
       fc.property(obligation, obligation, (fields, other) => {
         const whole = encode(fields)
         checkObligation(whole)
-        expect([viewOf(whole), isSelfWritten(whole), whole.subarray(keyStart, keyEndOf(whole))]).toEqual([fields.view, fields.selfWritten, fields.key])
-        expect(isSameRow(whole, encode({ ...other, base: fields.base, key: fields.key, clustering: fields.clustering }))).toBe(true)
-        const isSame = fields.base === other.base && fields.key.equals(other.key) && Buffer.compare(fields.clustering, other.clustering) === 0
+        expect([viewOf(whole), isSelfWritten(whole), whole.subarray(keyStart, keyEndOf(whole))]).toEqual([
+          fields.view,
+          fields.selfWritten,
+          fields.key,
+        ])
+        expect(
+          isSameRow(whole, encode({ ...other, base: fields.base, key: fields.key, clustering: fields.clustering })),
+        ).toBe(true)
+        const isSame =
+          fields.base === other.base &&
+          fields.key.equals(other.key) &&
+          Buffer.compare(fields.clustering, other.clustering) === 0
         expect(isSameRow(whole, encode(other))).toBe(isSame)
       }),
     )
@@ -50,7 +87,17 @@ describe("obligations in the log", () => {
 
   test("with a view key longer than any of its columns may be", () => {
     const part = Buffer.alloc(65_535, 7)
-    const fields = { selfWritten: true, view: 1, base: 2, incarnation: 3, counter: 4, token: TOKEN, key: part, clustering: encodeClustering([Buffer.alloc(65_531, 8)]), viewKey: [part, part, part] }
+    const fields = {
+      selfWritten: true,
+      view: 1,
+      base: 2,
+      incarnation: 3,
+      counter: 4,
+      token: TOKEN,
+      key: part,
+      clustering: encodeClustering([Buffer.alloc(65_531, 8)]),
+      viewKey: [part, part, part],
+    }
     expect(decodeObligation(encode(fields))).toEqual(fields)
   })
 
@@ -67,7 +114,10 @@ describe("obligations in the log", () => {
           at += 4 + fields.viewKey[index]!.length
         }
         const size = cut % whole.length
-        for (const broken of [...(ends.has(size) ? [] : [whole.subarray(0, size)]), Buffer.concat([whole, Buffer.from([0])])]) {
+        for (const broken of [
+          ...(ends.has(size) ? [] : [whole.subarray(0, size)]),
+          Buffer.concat([whole, Buffer.from([0])]),
+        ]) {
           expect(() => decodeObligation(broken)).toThrow(CorruptionError)
           expect(() => checkObligation(broken)).toThrow(CorruptionError)
         }
@@ -76,17 +126,36 @@ describe("obligations in the log", () => {
   })
 
   test("of another version are not guessed at", () => {
-    const whole = encode({ selfWritten: false, view: 1, base: 2, incarnation: 3, counter: 4, token: TOKEN, key: Buffer.from("k"), clustering: Buffer.alloc(0), viewKey: [] })
+    const whole = encode({
+      selfWritten: false,
+      view: 1,
+      base: 2,
+      incarnation: 3,
+      counter: 4,
+      token: TOKEN,
+      key: Buffer.from("k"),
+      clustering: Buffer.alloc(0),
+      viewKey: [],
+    })
     whole[0] = 1
     expect(() => decodeObligation(whole)).toThrow("expected obligation version 2, found 1")
     expect(() => checkObligation(whole)).toThrow("expected obligation version 2, found 1")
   })
 
   test("have one name for one view row, whatever bytes its key has", () => {
-    const key = fc.tuple(fc.constantFrom(1, 11), fc.array(fc.constantFrom("", ":", "1", "\u0000", "1:").map((text) => Buffer.from(text)), { minLength: 2, maxLength: 3 }))
+    const key = fc.tuple(
+      fc.constantFrom(1, 11),
+      fc.array(
+        fc.constantFrom("", ":", "1", "\u0000", "1:").map((text) => Buffer.from(text)),
+        { minLength: 2, maxLength: 3 },
+      ),
+    )
     fc.assert(
       fc.property(key, key, ([view, viewKey], [otherView, otherKey]) => {
-        const isSame = view === otherView && viewKey.length === otherKey.length && viewKey.every((value, index) => value.equals(otherKey[index]!))
+        const isSame =
+          view === otherView &&
+          viewKey.length === otherKey.length &&
+          viewKey.every((value, index) => value.equals(otherKey[index]!))
         expect(nameOf(named(view, viewKey)) === nameOf(named(otherView, otherKey))).toBe(isSame)
       }),
     )
@@ -95,7 +164,14 @@ describe("obligations in the log", () => {
 
 test("obligation.hex", () => {
   const fields: ObligationFields = {
-    selfWritten: true, view: 1002, base: 1001, incarnation: 3, counter: 77, token: TOKEN, key: Buffer.from("NO"), clustering: encodeClustering([Buffer.from("Bergen")]),
+    selfWritten: true,
+    view: 1002,
+    base: 1001,
+    incarnation: 3,
+    counter: 77,
+    token: TOKEN,
+    key: Buffer.from("NO"),
+    clustering: encodeClustering([Buffer.from("Bergen")]),
     viewKey: [Buffer.from("Vestland"), Buffer.from("NO"), Buffer.from("Bergen")],
   }
   const reader = new AnnotatingReader(encode(fields))

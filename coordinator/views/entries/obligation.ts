@@ -26,7 +26,10 @@
 import type { Buffer } from "../../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, CorruptionError, readInt32, readUint16, readUint32 } from "../../../data/bytes.ts"
 import {
-  readClusteringSize, sizedClusteringEnd, sizedClusteringStart, writeClusteringSize,
+  readClusteringSize,
+  sizedClusteringEnd,
+  sizedClusteringStart,
+  writeClusteringSize,
 } from "../../../data/clustering-size.ts"
 import { type FlatView, type KeyParts, writeValue } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
@@ -64,7 +67,15 @@ export interface ObligationFields {
 }
 
 export function encodeObligation(fields: ObligationFields, out: ByteWriter): void {
-  encodeHeader(out, fields.selfWritten, fields.base, fields.incarnation, fields.counter, fields.token.high, fields.token.low)
+  encodeHeader(
+    out,
+    fields.selfWritten,
+    fields.base,
+    fields.incarnation,
+    fields.counter,
+    fields.token.high,
+    fields.token.low,
+  )
   out.uint16(fields.key.length)
   out.bytes(fields.key)
   writeClusteringSize(out, fields.clustering.length)
@@ -73,7 +84,15 @@ export function encodeObligation(fields: ObligationFields, out: ByteWriter): voi
   out.bytes(encodeClustering(fields.viewKey))
 }
 
-function encodeHeader(out: ByteWriter, selfWritten: boolean, base: TableId, incarnation: number, counter: number, tokenHigh: number, tokenLow: number): void {
+function encodeHeader(
+  out: ByteWriter,
+  selfWritten: boolean,
+  base: TableId,
+  incarnation: number,
+  counter: number,
+  tokenHigh: number,
+  tokenLow: number,
+): void {
   out.uint8(VERSION)
   out.uint8(selfWritten ? SELF_WRITTEN : 0)
   out.uint32(base)
@@ -107,7 +126,16 @@ export class FlatObligations {
   }
 
   /** The view key is (keyRow, cell): see flat-entry.ts. */
-  write(out: ByteWriter, selfWritten: boolean, view: FlatView, counter: number, tokenHigh: number, tokenLow: number, keyRow: FlatRow, cell: number): void {
+  write(
+    out: ByteWriter,
+    selfWritten: boolean,
+    view: FlatView,
+    counter: number,
+    tokenHigh: number,
+    tokenLow: number,
+    keyRow: FlatRow,
+    cell: number,
+  ): void {
     const { clusteringIn, clusteringStart, clusteringEnd } = this.#row as FlatRow
     encodeHeader(out, selfWritten, this.#base, this.#incarnation, counter, tokenHigh, tokenLow)
     out.uint16(this.#keyEnd - this.#keyStart)
@@ -115,7 +143,8 @@ export class FlatObligations {
     writeClusteringSize(out, clusteringEnd - clusteringStart)
     out.copy(clusteringIn, clusteringStart, clusteringEnd)
     out.uint32(view.view.id)
-    for (let index = 0; index < view.parts.length; index++) writeValue(out, view.parts[index] as number, this.#parts as KeyParts, keyRow, cell)
+    for (let index = 0; index < view.parts.length; index++)
+      writeValue(out, view.parts[index] as number, this.#parts as KeyParts, keyRow, cell)
   }
 }
 
@@ -139,7 +168,17 @@ export function readObligation(reader: ByteReader): ObligationRecord {
   const viewKeyAt = reader.at
   const viewKey = reader.bytes(reader.remaining, "view key")
   checkValues(viewKey, 0, viewKeyAt)
-  return { selfWritten: (flags & SELF_WRITTEN) !== 0, base, incarnation, counter, token, key, clustering, view, viewKey: decodeClustering(viewKey) }
+  return {
+    selfWritten: (flags & SELF_WRITTEN) !== 0,
+    base,
+    incarnation,
+    counter,
+    token,
+    key,
+    clustering,
+    view,
+    viewKey: decodeClustering(viewKey),
+  }
 }
 
 /** Throws CorruptionError unless whole [bytes] values follow `from`. `offset`: of the bytes, for the message. */
@@ -150,7 +189,8 @@ function checkValues(bytes: Buffer, from: number, offset: number): void {
     if (size < 0) break
     at += 4 + size
   }
-  if (at !== bytes.length) throw new CorruptionError("expected whole values of a view key", offset + Math.min(at, bytes.length))
+  if (at !== bytes.length)
+    throw new CorruptionError("expected whole values of a view key", offset + Math.min(at, bytes.length))
 }
 
 // What follows reads an obligation where it lies. REQUIRES of all: bytes that `checkObligation` has let pass.

@@ -37,7 +37,11 @@ test("a partition deletion covers, also where there is no row", () => {
   store.put("p", baseRow("q", 5, { a: "x" }))
   store.put("p", baseRow("newer", 9, { a: "x" }, deletionAt(7)))
   store.partition("p").deletion = deletionAt(6)
-  expect([described(store, "q"), described(store, "newer"), described(store, "unknown")]).toEqual(["deleted@6", "deleted@7 2@9", "deleted@6"])
+  expect([described(store, "q"), described(store, "newer"), described(store, "unknown")]).toEqual([
+    "deleted@6",
+    "deleted@7 2@9",
+    "deleted@6",
+  ])
 })
 
 test("so do range tombstones, the strongest of all counts, bounds are kept", () => {
@@ -49,7 +53,12 @@ test("so do range tombstones, the strongest of all counts, bounds are kept", () 
     { start: prefix("a"), startInclusive: false, end: prefix("b"), endInclusive: true, deletion: deletionAt(4) },
     { start: prefix("b"), startInclusive: false, end: Buffer.alloc(0), endInclusive: false, deletion: deletionAt(10) },
   ]
-  expect(["a", "b", "c", "d"].map((q) => described(store, q))).toEqual(["deleted@3 2@9", "deleted@4 2@9", "deleted@10", "deleted@10"])
+  expect(["a", "b", "c", "d"].map((q) => described(store, q))).toEqual([
+    "deleted@3 2@9",
+    "deleted@4 2@9",
+    "deleted@10",
+    "deleted@10",
+  ])
 })
 
 test("a read that waits", async () => {

@@ -12,17 +12,36 @@ import type { Token } from "../../../data/topology.ts"
 import { Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
 
 /** The row with `deletion` the strongest that covers it; null when there is no trace of it. `key` and `clustering` are kept. */
-export function readRowView(store: LocalStore, table: TableSchema, key: Uint8Array, clustering: Uint8Array): Maybe<RowView | null> {
+export function readRowView(
+  store: LocalStore,
+  table: TableSchema,
+  key: Uint8Array,
+  clustering: Uint8Array,
+): Maybe<RowView | null> {
   const sink = new OneRowSink(table, key, tokenOf(key), clustering)
   const reading = store.read(readOneRow(table, key, clustering, 0), sink)
   return isPromise(reading) ? reading.then(() => sink.result()) : sink.result()
 }
 
 /** The command whose answer OneRowSink takes. */
-export function readOneRow(table: TableSchema, key: Uint8Array, clustering: Uint8Array, nowSeconds: number): ReadCommand {
+export function readOneRow(
+  table: TableSchema,
+  key: Uint8Array,
+  clustering: Uint8Array,
+  nowSeconds: number,
+): ReadCommand {
   return {
-    table, nowSeconds, target: { kind: "partition", token: tokenOf(key), key }, slices: clustering.length === 0 ? null : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }],
-    reversed: false, limit: NO_LIMIT, perPartitionLimit: NO_LIMIT, after: null,
+    table,
+    nowSeconds,
+    target: { kind: "partition", token: tokenOf(key), key },
+    slices:
+      clustering.length === 0
+        ? null
+        : [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }],
+    reversed: false,
+    limit: NO_LIMIT,
+    perPartitionLimit: NO_LIMIT,
+    after: null,
   }
 }
 
@@ -59,7 +78,14 @@ export class OneRowSink implements RowSink {
   result(): RowView | null {
     const covering = coveringDeletion(this.#table, this.#clustering, this.#partitionDeletion, this.#tombstones)
     if (this.#row === null && covering === null) return null
-    const empty: Row = { isStatic: false, clustering: this.#clustering, marker: null, deletion: covering, complexDeletions: [], cells: [] }
+    const empty: Row = {
+      isStatic: false,
+      clustering: this.#clustering,
+      marker: null,
+      deletion: covering,
+      complexDeletions: [],
+      cells: [],
+    }
     const rows = this.#row === null ? [empty] : covering === null ? [this.#row] : [this.#row, empty]
     const row = mergeRows(rows, null)
     return row === null ? null : { row, key: this.#key, token: this.#token }

@@ -15,7 +15,13 @@ const ROWS_PER_STEP = 250
 const HASHED_AT_ONCE = 64 * 1024
 
 /** Hands the range to the sink; between steps waits for `pause`. False when `pause` says to stop. */
-export async function walkRows(store: LocalStore, table: TableSchema, range: TokenRange, sink: RowSink, pause: () => Promise<boolean>): Promise<boolean> {
+export async function walkRows(
+  store: LocalStore,
+  table: TableSchema,
+  range: TokenRange,
+  sink: RowSink,
+  pause: () => Promise<boolean>,
+): Promise<boolean> {
   const cursor = store.cursor(table.id, range, null)
   try {
     for (;;) {

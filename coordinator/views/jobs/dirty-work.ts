@@ -74,7 +74,8 @@ export class DirtyWork {
     const snapshot = metadata.current()
     const since = new Map<TableId, number>()
     for (const { name, tables } of snapshot.schema.keyspaces.values()) {
-      for (const { immediateViews } of tables.values()) for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
+      for (const { immediateViews } of tables.values())
+        for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
     }
     // If the file is not written, the next start finds the older owners in it and marks again.
     views.dirty.ownersAre(since).catch((error: unknown) => this.#failed(error))
@@ -97,7 +98,10 @@ export class DirtyWork {
   }
 
   #hasWork(view: TableSchema): boolean {
-    const { clock, views: { dirty, gaps } } = this.#options
+    const {
+      clock,
+      views: { dirty, gaps },
+    } = this.#options
     if (dirty.of(view.id).dirty !== 0n) return true
     const isDue = gaps.hasLostFiles(view.id) || clock.monotonicMs() >= (this.#lateDueMs.get(view.id) ?? 0)
     return isDue && gaps.of(view) !== 0n
@@ -108,7 +112,8 @@ export class DirtyWork {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
     const view = snapshot.schema.tableById(id)
-    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null) return null
+    if (this.#timer === null || view === null || !isImmediate(view) || scrubObstacle(snapshot, [view]) !== null)
+      return null
     return ownersOf(snapshot, view.keyspace).every((node) => liveness.isAlive(node)) ? view : null
   }
 

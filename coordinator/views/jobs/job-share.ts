@@ -122,7 +122,8 @@ export class JobShare {
     const { self, metadata, clock, reportBug } = this.#deps
     while (!this.#isStopped) {
       const snapshot = metadata.current()
-      const isReported = snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
+      const isReported =
+        snapshot.viewJobs.jobs.find(({ id }) => id === this.#job.id)?.shares[self]?.ringEpoch === snapshot.ringEpoch
       try {
         const work = isReported ? null : this.#workOf(snapshot)
         if (work !== null && (await this.#rounds(work).finally(() => this.#endRound()))) await this.#end()
@@ -147,7 +148,8 @@ export class JobShare {
     const owners = ownersOf(snapshot, view.keyspace)
     const isDown = (node: number): boolean => node !== self && !liveness.isAlive(node)
     const down = owners.find(isDown)
-    this.#waitsFor = down === undefined ? scrubObstacle(snapshot, views) : `${snapshot.nodes.get(down)?.listenAddress} is down`
+    this.#waitsFor =
+      down === undefined ? scrubObstacle(snapshot, views) : `${snapshot.nodes.get(down)?.listenAddress} is down`
     if (this.#waitsFor !== null) return null
     const within = refresh?.ringEpoch === snapshot.ringEpoch ? BigInt(refresh.dirty) : ALL_BUCKETS
     const steps = views.flatMap((each) => stepsOf(this.#job, self, snapshot, each, within))
@@ -156,7 +158,9 @@ export class JobShare {
       this.#clearFindings()
     }
     const goesOn = (): boolean =>
-      !this.#isStopped && bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) && !owners.some(isDown)
+      !this.#isStopped &&
+      bases.every((base) => isUnchanged(metadata.current(), base, snapshot.epoch)) &&
+      !owners.some(isDown)
     return { views, within, steps, goesOn }
   }
 
@@ -179,8 +183,12 @@ export class JobShare {
       }
       if (!this.#job.isDryRun && !(await this.#untilReplaced(work))) return false
       this.#place = {
-        ...this.#place, left: again, again: [], counts: { ...counts, unsettled: 0 },
-        idleRounds, leastUnsettled: isBetter ? counts.unsettled : leastUnsettled,
+        ...this.#place,
+        left: again,
+        again: [],
+        counts: { ...counts, unsettled: 0 },
+        idleRounds,
+        leastUnsettled: isBetter ? counts.unsettled : leastUnsettled,
       }
     }
   }
@@ -243,7 +251,9 @@ export class JobShare {
     const { again, counts } = this.#place
     const unsettled = held + unsure
     this.#place = {
-      ...this.#place, token, counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
+      ...this.#place,
+      token,
+      counts: sumCounts([counts, { ...mismatches, checked, unsettled }]),
       again: unsettled === 0 || again.includes(number) ? again : [...again, number],
     }
   }
@@ -254,7 +264,10 @@ export class JobShare {
   }
 
   async #untilReplaced({ views, goesOn }: Work): Promise<boolean> {
-    const { clock, scrubber: { entries } } = this.#deps
+    const {
+      clock,
+      scrubber: { entries },
+    } = this.#deps
     while (views.some(({ id }) => entries.heldOf(id) > 0) && goesOn()) {
       this.#waitsFor = "entries that the base table never had are replaced two minutes after they were found"
       await clock.sleep(AFTER_ERROR_MS)
@@ -266,7 +279,11 @@ export class JobShare {
 
   async #save(): Promise<void> {
     await this.#durable()
-    if (!this.#isStopped) await this.#checkpoints.set(this.#job.id, { place: this.#place, findings: this.#job.isDryRun ? [...this.findings] : [] })
+    if (!this.#isStopped)
+      await this.#checkpoints.set(this.#job.id, {
+        place: this.#place,
+        findings: this.#job.isDryRun ? [...this.findings] : [],
+      })
     this.#savedMs = this.#deps.clock.monotonicMs()
   }
 
@@ -288,7 +305,15 @@ export class JobShare {
 }
 
 function beginning(ringEpoch: Epoch, steps: readonly Step[]): Place {
-  return { ringEpoch, left: [...steps.keys()], again: [], token: null, counts: NO_JOB_COUNTS, leastUnsettled: null, idleRounds: 0 }
+  return {
+    ringEpoch,
+    left: [...steps.keys()],
+    again: [],
+    token: null,
+    counts: NO_JOB_COUNTS,
+    leastUnsettled: null,
+    idleRounds: 0,
+  }
 }
 
 function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSchema, within: Buckets): Step[] {
@@ -297,10 +322,25 @@ function stepsOf(job: ViewJob, self: number, snapshot: Snapshot, view: TableSche
   const base = baseTableOf(snapshot, view)
   if (within === 0n || base === null) return []
   const steps = (of: Step["of"], ranges: readonly TokenRange[]): Step[] => {
-    const wanted = scope?.of !== of ? ranges : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
+    const wanted =
+      scope?.of !== of
+        ? ranges
+        : ranges.flatMap((range) => scope.ranges.flatMap((other) => commonRange(range, other) ?? []))
     return wanted.map((range) => ({ ...range, of, view, base }))
   }
-  const ofView = isByRow === true ? [] : steps("view", rangesOf(snapshot, keyspace, (owners) => owners.includes(self)))
+  const ofView =
+    isByRow === true
+      ? []
+      : steps(
+          "view",
+          rangesOf(snapshot, keyspace, (owners) => owners.includes(self)),
+        )
   if (kind === "prune" && isByRow !== true) return ofView
-  return [...ofView, ...steps("base", rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)))]
+  return [
+    ...ofView,
+    ...steps(
+      "base",
+      rangesOf(snapshot, keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within)),
+    ),
+  ]
 }

@@ -33,7 +33,8 @@ export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): J
   /** `known`: a node's share where the node need not say. */
   const sharesOf = (id: string, known: (node: number) => ShareReport | null): ShareReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
-      const silent = reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not answer` } : NOT_BEGUN
+      const silent =
+        reports.get(node) === null ? { ...NOT_BEGUN, waitsFor: `${listenAddress} does not answer` } : NOT_BEGUN
       return known(node) ?? reports.get(node)?.shares[id] ?? silent
     })
 
@@ -47,15 +48,26 @@ export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): J
     const id = jobId("scrub", view.view?.baseTable ?? 0)
     const isIdle = (node: number): boolean => reports.get(node)?.shares[id] === undefined
     const state = [...reports.keys()].every(isIdle) ? "idle" : "running"
-    const shares = sharesOf(id, (node) => (isIdle(node) && (reports.get(node)?.views[view.id]?.scrubbedAtMicros ?? 0) > 0 ? FINISHED : null))
+    const shares = sharesOf(id, (node) =>
+      isIdle(node) && (reports.get(node)?.views[view.id]?.scrubbedAtMicros ?? 0) > 0 ? FINISHED : null,
+    )
     return statusOf(snapshot, view, { id, kind: "scrub", state }, shares)
   }
   const ordered = (view: TableSchema, job: ViewJob): JobStatus => {
     const isOver = job.state === "done" || job.state === "incomplete"
-    const reported = (node: number): ShareReport | null => (job.shares[node]?.ringEpoch === snapshot.ringEpoch ? { ...FINISHED, ...job.shares[node] } : null)
-    const shares = isOver ? Object.values(job.shares).map(({ counts }) => ({ ...FINISHED, counts })) : sharesOf(job.id, reported)
+    const reported = (node: number): ShareReport | null =>
+      job.shares[node]?.ringEpoch === snapshot.ringEpoch ? { ...FINISHED, ...job.shares[node] } : null
+    const shares = isOver
+      ? Object.values(job.shares).map(({ counts }) => ({ ...FINISHED, counts }))
+      : sharesOf(job.id, reported)
     const counts = sumCounts(shares.map((share) => share.counts ?? {}))
-    return { ...statusOf(snapshot, view, job, shares), ...counts, dry_run: job.isDryRun, started_at: job.startedAtMs, ended_at: job.endedAtMs }
+    return {
+      ...statusOf(snapshot, view, job, shares),
+      ...counts,
+      dry_run: job.isDryRun,
+      started_at: job.startedAtMs,
+      ended_at: job.endedAtMs,
+    }
   }
 
   return allViews(snapshot).flatMap((view) => [
@@ -73,12 +85,18 @@ export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
 type Named = Pick<JobStatus, "kind" | "state"> & { readonly id: string }
 
 function statusOf(snapshot: Snapshot, view: TableSchema, job: Named, shares: readonly ShareReport[]): JobStatus {
-  const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } = snapshot.viewJobs.controls[job.id] ?? {}
+  const { isPaused = false, rowsPerSecond = job.kind === "scrub" ? SCRUB_ROWS_PER_SECOND : 0 } =
+    snapshot.viewJobs.controls[job.id] ?? {}
   const state = isPaused && isOpen(job) ? "paused" : job.state
   const waitsFor = shares.map((share) => share.waitsFor).find((each) => typeof each === "string") ?? null
   const slowest = maxOf(shares.map(({ remainingSeconds }) => remainingSeconds ?? Infinity))
   return {
-    keyspace_name: view.keyspace, view_name: view.name, job_id: job.id, kind: job.kind, state, dry_run: false,
+    keyspace_name: view.keyspace,
+    view_name: view.name,
+    job_id: job.id,
+    kind: job.kind,
+    state,
+    dry_run: false,
     progress_percent: Math.floor((1000 * shares.reduce((sum, { fraction }) => sum + fraction, 0)) / shares.length) / 10,
     remaining_seconds: state === "running" && waitsFor === null && slowest < Infinity ? slowest : null,
     rows_per_second: rowsPerSecond === 0 ? null : rowsPerSecond,

@@ -42,7 +42,8 @@ export interface ReportDeps extends ShareDeps {
 }
 
 export function ownReport(
-  { incarnation, metadata, views, scrubber }: ReportDeps, shares: NodeReport["shares"],
+  { incarnation, metadata, views, scrubber }: ReportDeps,
+  shares: NodeReport["shares"],
   hasLostFiles: (view: TableId) => boolean = () => false,
 ): NodeReport {
   const backlogOf = views.backlogs()
@@ -53,7 +54,9 @@ export function ownReport(
     return [view.id, { ...backlogOf(view), ...found, failedRows, scrubbedAtMicros: endedAtMicros }]
   })
   return {
-    incarnation, lastVersion: views.lastVersion, views: Object.fromEntries(reports),
+    incarnation,
+    lastVersion: views.lastVersion,
+    views: Object.fromEntries(reports),
     shares: { ...views.buildProgress(), ...scrubber.progress(), ...shares },
   }
 }
@@ -67,14 +70,19 @@ export class Survey<Asked, Answer> {
   constructor(deps: ShareDeps, kind: Question, answer: (asked: Asked) => Answer) {
     this.#deps = deps
     this.#kind = kind
-    deps.scrubber.messages.answer(kind, async (payload) => Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as Asked))))
+    deps.scrubber.messages.answer(kind, async (payload) =>
+      Buffer.from(JSON.stringify(answer(JSON.parse(payload.toString()) as Asked))),
+    )
   }
 
   async ask(asked: Asked): Promise<Answers<Answer>> {
     const { self, metadata, liveness, scrubber } = this.#deps
     const payload = Buffer.from(JSON.stringify(asked))
     const askOne = async (node: number): Promise<[number, Answer | null]> => {
-      const answer = node === self || liveness.isAlive(node) ? await scrubber.messages.ask(node, this.#kind, payload, ASK_TIMEOUT_MS) : null
+      const answer =
+        node === self || liveness.isAlive(node)
+          ? await scrubber.messages.ask(node, this.#kind, payload, ASK_TIMEOUT_MS)
+          : null
       return [node, answer === null ? null : (JSON.parse(answer.payload.toString()) as Answer)]
     }
     return new Map(await Promise.all([...metadata.current().nodes.keys()].map(askOne)))

@@ -9,13 +9,25 @@
 // A step follows from the metadata alone, so any leader can continue. The wanted descriptor is derived anew for every
 // step, so the switch carries over whatever ALTER has changed meanwhile.
 import {
-  type Parts, asCopy, copyOf, renumbered, visibleViews, withReplaced, withSwitchedView,
+  type Parts,
+  asCopy,
+  copyOf,
+  renumbered,
+  visibleViews,
+  withReplaced,
+  withSwitchedView,
 } from "../../../cql/schema/view-copies.ts"
 import { storedParts } from "../../../cql/schema/view-dependencies.ts"
 import { withCurrentRules } from "../../../cql/schema/view-rules.ts"
 import { canonicalJson } from "../../../data/canonical-json.ts"
 import type {
-  KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId, TableSchema, ViewDescriptor, ViewMaintenance,
+  KeyspaceDescriptor,
+  SchemaDescriptor,
+  TableDescriptor,
+  TableId,
+  TableSchema,
+  ViewDescriptor,
+  ViewMaintenance,
 } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
 import type { Snapshot } from "../../cluster/cluster-metadata.ts"
@@ -96,7 +108,10 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   if (state === "building" || snapshot.move !== null) return null
   // The successor has followed every write, so the switch counts as a refresh.
   const dated = maintenanceOf(view).refresh === "immediate" ? wanted : maintained(wanted, { sinceSeconds: nowSeconds })
-  const next = renumbered(dated, successor.map(({ id }) => id))
+  const next = renumbered(
+    dated,
+    successor.map(({ id }) => id),
+  )
   return { next: withSwitchedView(keyspace, current, next), text: "has been rebuilt" }
 }
 
@@ -108,15 +123,27 @@ function newSuccessor({ current, wanted }: Rebuild, { snapshot }: StepContext): 
 }
 
 function maintained(parts: Parts, changes: Partial<ViewMaintenance>): TableDescriptor[] {
-  return parts.map((part) => (
-    { ...part, view: { ...(part.view as ViewDescriptor), maintenance: { ...maintenanceOf(part), ...changes } } }))
+  return parts.map((part) => ({
+    ...part,
+    view: { ...(part.view as ViewDescriptor), maintenance: { ...maintenanceOf(part), ...changes } },
+  }))
 }
 
 /** Equal for views that store the same entries at the same time. Names, masks and storage options do not count. */
 function layoutOf(parts: Parts): string {
-  return canonicalJson(parts.map((part) => {
-    const { keyColumns, selected, context, virtual, witness, filters, equalForms = null } = part.view as ViewDescriptor
-    const { isDeferred, isSynchronous } = maintenanceOf(part)
-    return [keyColumns, selected, context, virtual, witness, filters, equalForms, isDeferred, isSynchronous]
-  }))
+  return canonicalJson(
+    parts.map((part) => {
+      const {
+        keyColumns,
+        selected,
+        context,
+        virtual,
+        witness,
+        filters,
+        equalForms = null,
+      } = part.view as ViewDescriptor
+      const { isDeferred, isSynchronous } = maintenanceOf(part)
+      return [keyColumns, selected, context, virtual, witness, filters, equalForms, isDeferred, isSynchronous]
+    }),
+  )
 }

@@ -62,5 +62,12 @@ function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
   const jobs = snapshot.viewJobs.jobs.filter((job) => job.view === view.id && job.kind === "refresh" && !job.isDryRun)
   if (buildState(snapshot, view) !== "built" || jobs.some(({ state }) => state === "running")) return false
   // One that was cancelled has used up its period.
-  return nowMs - maxOf(jobs.map(({ startedAtMs }) => startedAtMs), (refreshedAt(snapshot, view) ?? 0) * 1000) >= periodMs(view)
+  return (
+    nowMs -
+      maxOf(
+        jobs.map(({ startedAtMs }) => startedAtMs),
+        (refreshedAt(snapshot, view) ?? 0) * 1000,
+      ) >=
+    periodMs(view)
+  )
 }

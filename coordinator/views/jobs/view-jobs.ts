@@ -106,16 +106,18 @@ export class ViewJobs {
     const alive = owners.filter((node) => node === self || liveness.isAlive(node)).length
     if (alive < owners.length) throw new UnavailableError(CONSISTENCY.all, owners.length, alive)
     const startedAtMs = this.#nowMs()
-    const dirty = request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
-    const isByRow = refresh !== "immediate" && !request.isDryRun
-      && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    const dirty =
+      request.kind === "refresh" && refresh !== "immediate" ? await this.#dirty(view, isComplete, startedAtMs) : {}
+    const isByRow =
+      refresh !== "immediate" && !request.isDryRun && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
     const order: JobOrder = { ...request, ...dirty, ...(isByRow ? { isByRow } : {}), view: view.id, startedAtMs }
     try {
       const control = rowsPerSecond === undefined ? {} : { rowsPerSecond }
       return jobId(order.kind, await metadata.propose({ kind: "viewJob", step: "start", order, control }))
     } catch (error) {
       if (!(error instanceof StaleSchemaError)) throw error
-      if (metadata.current().schema.tableById(view.id) !== null) throw new OverloadedError(`${MAX_RUNNING_JOBS} jobs on views are running already`)
+      if (metadata.current().schema.tableById(view.id) !== null)
+        throw new OverloadedError(`${MAX_RUNNING_JOBS} jobs on views are running already`)
       throw new InvalidRequestError(`Materialized view '${view.keyspace}.${view.name}' doesn't exist`)
     }
   }
@@ -149,7 +151,8 @@ export class ViewJobs {
   /** The job when it has ended, or after `timeoutMs`. Rejects with InvalidRequestError when there is no such job any more. */
   async outcome(id: string, timeoutMs: number): Promise<JobStatus> {
     const { metadata, clock } = this.#deps
-    const isRunning = (): boolean => metadata.current().viewJobs.jobs.some((job) => job.id === id && job.state === "running")
+    const isRunning = (): boolean =>
+      metadata.current().viewJobs.jobs.some((job) => job.id === id && job.state === "running")
     if (isRunning()) {
       const { promise, resolve } = Promise.withResolvers<void>()
       const timer = clock.after(timeoutMs, resolve)
@@ -165,7 +168,10 @@ export class ViewJobs {
   }
 
   /** The next differing rows that a dry run has found, as lines of JSON; none when there are no more so far. */
-  async findings(id: string, known: KnownFindings): Promise<{ readonly lines: string[]; readonly known: KnownFindings }> {
+  async findings(
+    id: string,
+    known: KnownFindings,
+  ): Promise<{ readonly lines: string[]; readonly known: KnownFindings }> {
     const answers = [...(await this.#findings.ask({ id, known }))]
     const counts = answers.map(([node, lines]) => [node, (known[node] ?? 0) + (lines?.length ?? 0)] as const)
     return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
@@ -190,7 +196,9 @@ export class ViewJobs {
   async viewStatuses(): Promise<ReturnType<typeof viewStatus>[]> {
     const snapshot = this.#deps.metadata.current()
     const reports = await this.#reports.ask(null)
-    return allViews(snapshot).filter((view) => !isHiddenView(view)).map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
+    return allViews(snapshot)
+      .filter((view) => !isHiddenView(view))
+      .map((view) => viewStatus(snapshot, view, reports, this.#nowMs()))
   }
 
   ownReport(): NodeReport {
@@ -269,6 +277,7 @@ export class ViewJobs {
 
 function named(jobs: readonly JobStatus[], id: string): JobStatus {
   const job = jobs.find(({ job_id }) => job_id === id)
-  if (job === undefined) throw new InvalidRequestError(`There is no job ${id}: it is too old, or its view was dropped or altered`)
+  if (job === undefined)
+    throw new InvalidRequestError(`There is no job ${id}: it is too old, or its view was dropped or altered`)
   return job
 }

@@ -49,8 +49,10 @@ export class ViewRebuilds {
   /** Whether the view is outdated and can be rebuilt now. */
   isRebuilding({ id }: TableSchema): boolean {
     const { metadata } = this.#deps
-    return this.#rebuildsOf(metadata.current()).some((rebuild) => rebuild.current[0]?.id === id && isOutdated(rebuild))
-      && metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    return (
+      this.#rebuildsOf(metadata.current()).some((rebuild) => rebuild.current[0]?.id === id && isOutdated(rebuild)) &&
+      metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
+    )
   }
 
   /** Resolves with the view that has this one's name after the rebuild. Rejects with ReadTimeoutError. */

@@ -9,29 +9,54 @@ import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from 
 import type { Answers, NodeReport } from "./node-reports.ts"
 
 /** A row of system_views.view_status (docs/view-jobs.md). Times are milliseconds since 1970. */
-export function viewStatus(snapshot: Snapshot, view: TableSchema, answers: Answers<NodeReport>, nowMs: number): Record<string, string | number | null> {
+export function viewStatus(
+  snapshot: Snapshot,
+  view: TableSchema,
+  answers: Answers<NodeReport>,
+  nowMs: number,
+): Record<string, string | number | null> {
   const stored = storedViews(snapshot, view)
   const reports = [...answers.values()].flatMap((answer) => stored.flatMap(({ id }) => answer?.views[id] ?? []))
-  const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number => reports.reduce((all, report) => all + report[name], 0)
+  const sum = (name: "rows" | "bytes" | "inLog" | "held" | "dirtyBuckets"): number =>
+    reports.reduce((all, report) => all + report[name], 0)
   const { missing, ghost, stale, hiding } = sumCounts(reports.map(({ mismatches }) => mismatches))
   const { refresh } = maintenanceOf(view)
   const state = buildState(snapshot, view)
   const silent = answers.size - reports.length / stored.length
-  const oldestMs = Math.ceil(maxOf(reports.map(({ oldestAgeMs }) => oldestAgeMs), 0))
+  const oldestMs = Math.ceil(
+    maxOf(
+      reports.map(({ oldestAgeMs }) => oldestAgeMs),
+      0,
+    ),
+  )
   const refreshed = state === "built" ? refreshedAt(snapshot, view) : null
-  const isBounded = state === "built" && silent === 0 && sum("held") + sum("dirtyBuckets") === 0
-    && reports.every(({ isAgeKnown }) => isAgeKnown) && !isCatchingUp(snapshot, view)
+  const isBounded =
+    state === "built" &&
+    silent === 0 &&
+    sum("held") + sum("dirtyBuckets") === 0 &&
+    reports.every(({ isAgeKnown }) => isAgeKnown) &&
+    !isCatchingUp(snapshot, view)
   const isAsRefreshed = !isCatchingUp(snapshot, view) && !reports.some(({ hasLostFiles }) => hasLostFiles === true)
   const sinceRefreshMs = refreshed !== null && isAsRefreshed ? Math.max(0, nowMs - refreshed * 1000) : null
   const scrubbedMs = silent > 0 ? 0 : Math.floor(minOf(reports.map(({ scrubbedAtMicros }) => scrubbedAtMicros)) / 1000)
   return {
-    keyspace_name: view.keyspace, view_name: view.name, base_table_name: baseTableOf(snapshot, view)?.name ?? null,
-    state, refresh: typeof refresh === "string" ? refresh : `every ${secondsText(refresh.everySeconds)}`,
-    backlog_rows: sum("rows"), backlog_bytes: sum("bytes"), backlog_rows_in_log: sum("inLog"), dirty_ranges: sum("dirtyBuckets"),
+    keyspace_name: view.keyspace,
+    view_name: view.name,
+    base_table_name: baseTableOf(snapshot, view)?.name ?? null,
+    state,
+    refresh: typeof refresh === "string" ? refresh : `every ${secondsText(refresh.everySeconds)}`,
+    backlog_rows: sum("rows"),
+    backlog_bytes: sum("bytes"),
+    backlog_rows_in_log: sum("inLog"),
+    dirty_ranges: sum("dirtyBuckets"),
     oldest_obligation_age_ms: oldestMs,
     last_full_scrub: Math.max(scrubbedMs, snapshot.viewJobs.repairedAtMs[view.id] ?? 0) || null,
     last_refresh: refreshed === null ? null : refreshed * 1000,
-    mismatches_missing: missing, mismatches_ghost: ghost, mismatches_stale: stale, mismatches_hiding: hiding, held_entries: sum("held"),
+    mismatches_missing: missing,
+    mismatches_ghost: ghost,
+    mismatches_stale: stale,
+    mismatches_hiding: hiding,
+    held_entries: sum("held"),
     staleness_bound_ms: refreshed !== null ? sinceRefreshMs : isBounded ? oldestMs : null,
     unreachable_nodes: silent,
   }

@@ -17,24 +17,36 @@ const LONGEST_PAUSE_MS = 500
 /** Rejects with ReadTimeoutError, which says what is missing; with InvalidRequestError when the view is deferred or gets dropped. */
 export async function waitForView(
   { metadata, clock, scrubber }: Pick<ShareDeps, "metadata" | "clock" | "scrubber">,
-  reports: () => Promise<Answers<NodeReport>>, view: TableSchema, timeoutMs: number,
+  reports: () => Promise<Answers<NodeReport>>,
+  view: TableSchema,
+  timeoutMs: number,
 ): Promise<void> {
   const deadlineMs = clock.monotonicMs() + timeoutMs
   await metadata.reachedNewest()
-  const waits = storedViews(metadata.current(), view)
-    .map((each) => new ViewWait(each, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)))
+  const waits = storedViews(metadata.current(), view).map(
+    (each) => new ViewWait(each, metadata.current(), (node) => scrubber.dirty.hurry(node, each.id)),
+  )
   for (let pauseMs = FIRST_PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, LONGEST_PAUSE_MS)) {
     const answers = await reports()
     const [missing] = waits.flatMap((wait) => wait.missing(answers, metadata.current()) ?? [])
     if (missing === undefined) return
     const leftMs = deadlineMs - clock.monotonicMs()
-    if (leftMs < 1) throw new ReadTimeoutError(CONSISTENCY.all, 0, 1, false, `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`)
+    if (leftMs < 1)
+      throw new ReadTimeoutError(
+        CONSISTENCY.all,
+        0,
+        1,
+        false,
+        `Timed out waiting for ${view.keyspace}.${view.name}: ${missing}`,
+      )
     await clock.sleep(Math.min(pauseMs, leftMs))
   }
 }
 
 export function deferredError({ keyspace, name }: TableSchema): InvalidRequestError {
-  return new InvalidRequestError(`Materialized view ${keyspace}.${name} is deferred: REFRESH MATERIALIZED VIEW fills it`)
+  return new InvalidRequestError(
+    `Materialized view ${keyspace}.${name} is deferred: REFRESH MATERIALIZED VIEW fills it`,
+  )
 }
 
 class ViewWait {
@@ -57,14 +69,18 @@ class ViewWait {
   /** What is still waited for; null: nothing. */
   missing(reports: Answers<NodeReport>, snapshot: Snapshot): string | null {
     const view = snapshot.schema.tableById(this.#view.id)
-    if (view === null) throw new InvalidRequestError(`Materialized view '${this.#view.keyspace}.${this.#view.name}' doesn't exist`)
+    if (view === null)
+      throw new InvalidRequestError(`Materialized view '${this.#view.keyspace}.${this.#view.name}' doesn't exist`)
     const state = buildState(snapshot, view)
     if (state === "deferred") throw deferredError(view)
-    for (const [node, report] of reports) if (report !== null && this.#hasDelivered(node, report)) this.#delivered.add(node)
+    for (const [node, report] of reports)
+      if (report !== null && this.#hasDelivered(node, report)) this.#delivered.add(node)
     if (state === "building") return "it is being built"
     const job = snapshot.viewJobs.jobs.find((each) => each.state === "running" && this.#awaits(each))
     if (job !== undefined) return `job ${job.id} has not ended`
-    const behind = isImmediate(view) ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node)) : []
+    const behind = isImmediate(view)
+      ? ownersOf(snapshot, view.keyspace).filter((node) => !this.#delivered.has(node))
+      : []
     const isDirty = (node: number): boolean => (reports.get(node)?.views[view.id]?.dirtyBuckets ?? 0) > 0
     for (const node of behind) if (isDirty(node)) this.#hurry(node)
     const why = (node: number): string => {

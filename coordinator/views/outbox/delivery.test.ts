@@ -48,12 +48,22 @@ class Peer {
     }
     const metadata = {
       current: () => this.metadata.snapshot,
-      waitFor: (epoch: number) => (this.metadata.snapshot.epoch >= epoch ? undefined : (this.waiting ??= Promise.withResolvers<void>()).promise),
+      waitFor: (epoch: number) =>
+        this.metadata.snapshot.epoch >= epoch ? undefined : (this.waiting ??= Promise.withResolvers<void>()).promise,
     } as unknown as ClusterMetadata
     const router = new MessageRouter(network, () => this.metadata.snapshot.epoch, throwBug)
     this.messenger = new ViewMessenger({
-      voided: new VoidedTables(), waiting: new WaitingRequests(clock), incarnation, router, store: () => this.store, metadata, clock, log: (line) => this.lines.push(line), reportBug: throwBug,
-      answered: (target, batch, refused) => this.answered.push(`${target}:${batch}${refused.length === 0 ? "" : ` but ${refused.join()}`}`),
+      voided: new VoidedTables(),
+      waiting: new WaitingRequests(clock),
+      incarnation,
+      router,
+      store: () => this.store,
+      metadata,
+      clock,
+      log: (line) => this.lines.push(line),
+      reportBug: throwBug,
+      answered: (target, batch, refused) =>
+        this.answered.push(`${target}:${batch}${refused.length === 0 ? "" : ` but ${refused.join()}`}`),
     })
     router.start()
   }
@@ -64,7 +74,9 @@ class Peer {
     const writer = new MutationWriter()
     for (const row of rows) {
       writer.reset()
-      batch.bytes!.bytes(writeEntry(writer, base, view, rowView("p", row), [Buffer.from("x"), Buffer.from("p"), Buffer.from("q")]))
+      batch.bytes!.bytes(
+        writeEntry(writer, base, view, rowView("p", row), [Buffer.from("x"), Buffer.from("p"), Buffer.from("q")]),
+      )
       batch.obligations.push({} as Obligation)
     }
     return batch
@@ -177,7 +189,10 @@ describe("an answer", () => {
     }
     setting.one.send(2, 11, TWO_ROWS)
     await setting.exchange()
-    expect([setting.one.answered, setting.two.lines]).toEqual([["2:11 but 0"], ["View entry not applied: DiskError: write commitlog: EIO"]])
+    expect([setting.one.answered, setting.two.lines]).toEqual([
+      ["2:11 but 0"],
+      ["View entry not applied: DiskError: write commitlog: EIO"],
+    ])
   })
 
   test("waits for entries that the store takes later, and for the sync after them", async () => {
@@ -253,7 +268,11 @@ test("what is for a view that is dropped is acknowledged and thrown away", async
   const setting = new Setting()
   setting.one.send(2, 11)
   await setting.pass()
-  setting.two.metadata.change({ kind: "schema", expected: setting.two.metadata.snapshot.schemaEpoch, schema: schemaWith([]) })
+  setting.two.metadata.change({
+    kind: "schema",
+    expected: setting.two.metadata.snapshot.schemaEpoch,
+    schema: schemaWith([]),
+  })
   await setting.exchange()
   expect([setting.two.store.applied, setting.one.answered]).toEqual([[], ["2:11"]])
 })

@@ -75,7 +75,16 @@ export class ViewMessenger implements Delivery {
   constructor(options: ViewMessengerOptions) {
     this.#options = options
     // Without the metadata nothing can be said: no answer, and the sender asks again.
-    options.router.handle(VERB.view, afterCatchUp(options, ({ epoch }) => epoch, METADATA_WAIT_MS, (message) => this.#receive(message), () => undefined))
+    options.router.handle(
+      VERB.view,
+      afterCatchUp(
+        options,
+        ({ epoch }) => epoch,
+        METADATA_WAIT_MS,
+        (message) => this.#receive(message),
+        () => undefined,
+      ),
+    )
     options.router.handle(VERB.viewAck, (message) => this.#receiveAnswer(message))
   }
 
@@ -125,7 +134,8 @@ export class ViewMessenger implements Delivery {
 
   #take(from: number, bytes: Buffer, at: number, trace: TracePart | null): void {
     const reader = new ByteReader(bytes, at)
-    if (reader.uint8("view message version") !== VERSION) throw new CorruptionError(`expected view message version ${VERSION}`, at)
+    if (reader.uint8("view message version") !== VERSION)
+      throw new CorruptionError(`expected view message version ${VERSION}`, at)
     reader.uint8("reserved")
     const entries = reader.uint16("entries")
     const incarnation = reader.uint32("incarnation")
@@ -145,20 +155,28 @@ export class ViewMessenger implements Delivery {
     if (this.#isFenced(from, builtAtMicros)) return () => false
     const snapshot = metadata.current()
     // A TRUNCATE is at work: once it counts, entries are built of what is left.
-    if (voided.epoch !== 0) return (mutation) => !voided.has(viewIdOf(mutation)) && wasBuiltKnowing(mutation, epoch, snapshot)
+    if (voided.epoch !== 0)
+      return (mutation) => !voided.has(viewIdOf(mutation)) && wasBuiltKnowing(mutation, epoch, snapshot)
     // Nothing is newer than the epoch that both know.
     return epoch === snapshot.epoch ? () => true : (mutation) => wasBuiltKnowing(mutation, epoch, snapshot)
   }
 
   /** Applies `entries` mutations from `at` on, and tells when those that were taken are durable. */
-  #applyAll(bytes: Buffer, at: number, entries: number, accepts: (mutation: Buffer) => boolean, done: (refused: readonly number[]) => void): void {
+  #applyAll(
+    bytes: Buffer,
+    at: number,
+    entries: number,
+    accepts: (mutation: Buffer) => boolean,
+    done: (refused: readonly number[]) => void,
+  ): void {
     const store = this.#options.store()
     const { schema } = this.#options.metadata.current()
     const arrival = new Arrival(store, done)
     let from = at
     for (let index = 0; index < entries; index++) {
       const end = from + 4 <= bytes.length ? from + readUint32(bytes, from) : bytes.length + 1
-      if (end > bytes.length || end < from + KEY_AT + 4) throw new CorruptionError(`expected ${entries} view entries, found ${index}`, from)
+      if (end > bytes.length || end < from + KEY_AT + 4)
+        throw new CorruptionError(`expected ${entries} view entries, found ${index}`, from)
       const mutation = bytes.subarray(from, end)
       from = end
       if (!accepts(mutation)) arrival.refused(index)
@@ -204,7 +222,8 @@ export class ViewMessenger implements Delivery {
 
   #receiveAnswer(message: Message): void {
     const reader = new ByteReader(message.bytes, message.at)
-    if (reader.uint8("view ack version") !== VERSION) throw new CorruptionError(`expected view ack version ${VERSION}`, message.at)
+    if (reader.uint8("view ack version") !== VERSION)
+      throw new CorruptionError(`expected view ack version ${VERSION}`, message.at)
     reader.uint8("reserved")
     const count = reader.uint16("refused")
     // To an earlier start of this node: its numbers name other batches now.
@@ -249,7 +268,12 @@ class Arrival {
 
   applied(position: LogPosition): void {
     const last = this.#last
-    if (last === null || position.segment > last.segment || (position.segment === last.segment && position.offset > last.offset)) this.#last = position
+    if (
+      last === null ||
+      position.segment > last.segment ||
+      (position.segment === last.segment && position.offset > last.offset)
+    )
+      this.#last = position
   }
 
   later(applied: Promise<LogPosition>, index: number, failed: (error: unknown) => void): void {
@@ -259,10 +283,13 @@ class Arrival {
       this.#finish()
     }
     applied
-      .then((position) => this.applied(position), (error: unknown) => {
-        failed(error)
-        this.refused(index)
-      })
+      .then(
+        (position) => this.applied(position),
+        (error: unknown) => {
+          failed(error)
+          this.refused(index)
+        },
+      )
       .then(settled)
   }
 

@@ -16,7 +16,20 @@ const Q = "q"
 function obligationFor(viewKey: readonly string[]): Buffer {
   const values = viewKey.map((value) => Buffer.from(value))
   const out = new ByteWriter()
-  encodeObligation({ selfWritten: true, base: 1000, incarnation: 1, counter: 1, token: tokenOf(values[0]!), key: Buffer.from("p"), clustering: encodeClustering([Buffer.from(Q)]), view: VIEW_ID, viewKey: values }, out)
+  encodeObligation(
+    {
+      selfWritten: true,
+      base: 1000,
+      incarnation: 1,
+      counter: 1,
+      token: tokenOf(values[0]!),
+      key: Buffer.from("p"),
+      clustering: encodeClustering([Buffer.from(Q)]),
+      view: VIEW_ID,
+      viewKey: values,
+    },
+    out,
+  )
   return out.take()
 }
 
@@ -26,7 +39,12 @@ class LongWayStore extends FakeStore {
   }
 }
 
-function built(store: FakeStore, metadata: TestMetadata, obligation: Buffer, builder = new EntryBuilder(() => store)): Buffer | null {
+function built(
+  store: FakeStore,
+  metadata: TestMetadata,
+  obligation: Buffer,
+  builder = new EntryBuilder(() => store),
+): Buffer | null {
   const entry = builder.build(obligation, metadata.base, metadata.view)
   if (isPromise(entry)) throw new Error("nothing waits")
   return entry === null ? null : Buffer.from(entry)
@@ -34,8 +52,19 @@ function built(store: FakeStore, metadata: TestMetadata, obligation: Buffer, bui
 
 const row: fc.Arbitrary<Row> = fc
   .record({
-    deletion: fc.constantFrom(null, null, null, 2), marker: fc.constantFrom(null, 3, 4),
-    cells: fc.tuple(...["a", "b", "c", "u"].map(() => fc.option(fc.record({ timestamp: fc.integer({ min: 3, max: 4 }), kind: fc.constantFrom(0, 0, 1, 2), value: fc.constantFrom("x", "y", "") })))),
+    deletion: fc.constantFrom(null, null, null, 2),
+    marker: fc.constantFrom(null, 3, 4),
+    cells: fc.tuple(
+      ...["a", "b", "c", "u"].map(() =>
+        fc.option(
+          fc.record({
+            timestamp: fc.integer({ min: 3, max: 4 }),
+            kind: fc.constantFrom(0, 0, 1, 2),
+            value: fc.constantFrom("x", "y", ""),
+          }),
+        ),
+      ),
+    ),
   })
   .map(({ deletion, marker, cells }) => ({
     ...baseRow(Q, 1, {}, deletion === null ? null : deletionAt(deletion)),
@@ -43,16 +72,27 @@ const row: fc.Arbitrary<Row> = fc
     cells: cells.flatMap((cell, index) =>
       cell === null
         ? []
-        : [{
-            column: [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.u][index]!, path: null, kind: cell.kind as Row["cells"][number]["kind"], timestampHigh: 0, timestampLow: cell.timestamp,
-            ttlSeconds: cell.kind === CELL_KIND.expiring ? 9 : 0, expiresAt: cell.kind === CELL_KIND.plain ? 0 : 50, value: cell.kind === CELL_KIND.tombstone ? null : Buffer.from(cell.value),
-          }],
+        : [
+            {
+              column: [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.u][index]!,
+              path: null,
+              kind: cell.kind as Row["cells"][number]["kind"],
+              timestampHigh: 0,
+              timestampLow: cell.timestamp,
+              ttlSeconds: cell.kind === CELL_KIND.expiring ? 9 : 0,
+              expiresAt: cell.kind === CELL_KIND.plain ? 0 : 50,
+              value: cell.kind === CELL_KIND.tombstone ? null : Buffer.from(cell.value),
+            },
+          ],
     ),
   }))
   .filter(({ cells, marker, deletion }) => cells.length > 0 || marker !== null || deletion !== null)
 
 describe("an entry", () => {
-  test.each([{ keys: ["a"] as const, select: ["b", "c"] as const }, { keys: [] as const, select: ["b"] as const }])("is the same whichever way its row is read: %o", (definition) => {
+  test.each([
+    { keys: ["a"] as const, select: ["b", "c"] as const },
+    { keys: [] as const, select: ["b"] as const },
+  ])("is the same whichever way its row is read: %o", (definition) => {
     const metadata = new TestMetadata(definition)
     const reused = new Map<FakeStore, EntryBuilder>()
     const [short, long] = [new FakeStore(), new LongWayStore()]
@@ -101,7 +141,10 @@ describe("an entry", () => {
     store.reading = Promise.resolve()
     store.put("p", baseRow(Q, 5, { a: "x", b: "1" }))
     const builder = new EntryBuilder(() => store)
-    const [x, y] = await Promise.all([builder.build(obligationFor(["x", "p", Q]), metadata.base, metadata.view), builder.build(obligationFor(["y", "p", Q]), metadata.base, metadata.view)])
+    const [x, y] = await Promise.all([
+      builder.build(obligationFor(["x", "p", Q]), metadata.base, metadata.view),
+      builder.build(obligationFor(["y", "p", Q]), metadata.base, metadata.view),
+    ])
     store.reading = null
     expect(x).toEqual(built(store, metadata, obligationFor(["x", "p", Q])))
     expect(y).toEqual(built(store, metadata, obligationFor(["y", "p", Q])))

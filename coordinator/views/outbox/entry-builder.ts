@@ -15,7 +15,16 @@ import { itemSize } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
 import { writeEntry } from "../entries/entry-mutation.ts"
-import { clusteringStartOf, decodeObligation, isSameRow, keyEndOf, keyStart, tokenHighOf, tokenLowOf, viewAt } from "../entries/obligation.ts"
+import {
+  clusteringStartOf,
+  decodeObligation,
+  isSameRow,
+  keyEndOf,
+  keyStart,
+  tokenHighOf,
+  tokenLowOf,
+  viewAt,
+} from "../entries/obligation.ts"
 import { readRowView } from "../entries/read-row.ts"
 
 const FIRST_ROW_BYTES = 1024
@@ -50,7 +59,12 @@ export class EntryBuilder {
     const usual = flatViewOf(base, view)
     if (usual !== null && this.#readRow(obligation, base)) return this.#project(obligation, usual)
     const end = viewAt(obligation)
-    const row = readRowView(this.#store(), base, obligation.subarray(keyStart, keyEndOf(obligation)), obligation.subarray(clusteringStartOf(obligation), end))
+    const row = readRowView(
+      this.#store(),
+      base,
+      obligation.subarray(keyStart, keyEndOf(obligation)),
+      obligation.subarray(clusteringStartOf(obligation), end),
+    )
     if (isPromise(row)) {
       return row.then((read) => {
         const entry = this.#write(obligation, base, view, read)
@@ -83,7 +97,16 @@ export class EntryBuilder {
     writer.reset()
     const cell = this.#takeKey(obligation, view)
     this.#entries.locate(view, this.#parts, this.#key, cell)
-    this.#entries.write(writer, view, this.#parts, this.#key, cell, this.#row, tokenHighOf(obligation), tokenLowOf(obligation))
+    this.#entries.write(
+      writer,
+      view,
+      this.#parts,
+      this.#key,
+      cell,
+      this.#row,
+      tokenHighOf(obligation),
+      tokenLowOf(obligation),
+    )
     return writer.out.view()
   }
 
@@ -123,7 +146,8 @@ class RowReader implements DirectRead, DirectSink {
     murmur3Token(obligation, keyStart, this.key.length)
     this.tokenHigh = tokenHigh
     this.tokenLow = tokenLow
-    const clustering = base.clustering.length === 0 ? NO_BYTES : obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
+    const clustering =
+      base.clustering.length === 0 ? NO_BYTES : obligation.subarray(clusteringStartOf(obligation), viewAt(obligation))
     this.slices = [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
     return store.readDirect(this, this) && this.#isFound ? this.#bytes : null
   }

@@ -66,7 +66,11 @@ export class LogHolds {
   #take(position: LogPosition): SharedHold {
     let hold = this.#last
     if (hold === null || hold.segment !== position.segment || hold.users === 0) {
-      hold = this.#bySegment.get(position.segment) ?? { segment: position.segment, hold: this.#store().hold(position), users: 0 }
+      hold = this.#bySegment.get(position.segment) ?? {
+        segment: position.segment,
+        hold: this.#store().hold(position),
+        users: 0,
+      }
       this.#bySegment.set(position.segment, hold)
       this.#last = hold
     }

@@ -90,7 +90,8 @@ export class Obligation {
   /** A newer record: all owners must hear of the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that ended is not renewed: there is a new one")
-    if (this.#state === STATE.owed) for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
+    if (this.#state === STATE.owed)
+      for (const owner of this.owners) if (!this.missing.includes(owner)) this.noteEarlier(owner, this.version)
     this.bytes = bytes
     this.version = version
     this.missing = NOBODY
@@ -118,7 +119,10 @@ export class Obligation {
     this.#end(STATE.discharged)
   }
   park(): void {
-    assert(this.#state === STATE.owed && this.hold !== null && this.onDone === null, "only what is in the log, and waited for by nobody, is parked")
+    assert(
+      this.#state === STATE.owed && this.hold !== null && this.onDone === null,
+      "only what is in the log, and waited for by nobody, is parked",
+    )
     this.#end(STATE.parked)
   }
 

@@ -284,7 +284,11 @@ describe("log segments", () => {
     setting.store.sync()
     setting.add("x", { position: setting.store.append(2) })
     await setting.pass()
-    const previous = setting.metadata.change({ kind: "schema", expected: setting.metadata.snapshot.schemaEpoch, schema: schemaWith([]) })
+    const previous = setting.metadata.change({
+      kind: "schema",
+      expected: setting.metadata.snapshot.schemaEpoch,
+      schema: schemaWith([]),
+    })
     setting.outbox.metadataChanged(setting.metadata.snapshot, previous)
     setting.store.sync()
     await setting.pass(10)
@@ -311,7 +315,11 @@ describe("the metadata changes", () => {
     setting.add("x")
     setting.store.sync()
     await setting.pass(10)
-    const previous = setting.metadata.change({ kind: "schema", expected: setting.metadata.snapshot.schemaEpoch, schema: schemaWith([]) })
+    const previous = setting.metadata.change({
+      kind: "schema",
+      expected: setting.metadata.snapshot.schemaEpoch,
+      schema: schemaWith([]),
+    })
     setting.outbox.metadataChanged(setting.metadata.snapshot, previous)
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
@@ -325,7 +333,10 @@ describe("the metadata changes", () => {
     setting.take()
     setting.metadata.change({ ...nodeChange(4), kind: "node" } as ReturnType<typeof nodeChange>)
     const descriptor = setting.metadata.snapshot.nodes.get(4)!
-    const previous = setting.metadata.change({ kind: "node", node: { ...descriptor, state: "joining", tokens: ["-100", "-50", "50", "150", "9000"] } })
+    const previous = setting.metadata.change({
+      kind: "node",
+      node: { ...descriptor, state: "joining", tokens: ["-100", "-50", "50", "150", "9000"] },
+    })
     setting.alive.add(4)
     const joining = setting.metadata.snapshot.ranges("k").every(({ placement }) => placement.pending.includes(4))
     expect(joining).toBe(true)

@@ -30,7 +30,17 @@ import { BEAT_MS, type Clock, type Timer } from "../../../runtime/clock.ts"
 import { Buffer, assert } from "../../../runtime/pure.ts"
 import type { Liveness, Snapshot } from "../../cluster/cluster-metadata.ts"
 import type { Trace } from "../../requests/trace.ts"
-import { baseOf, checkObligation, isSelfWritten, keyEndOf, keyStart, nameOf, tokenHighOf, tokenLowOf, viewOf } from "../entries/obligation.ts"
+import {
+  baseOf,
+  checkObligation,
+  isSelfWritten,
+  keyEndOf,
+  keyStart,
+  nameOf,
+  tokenHighOf,
+  tokenLowOf,
+  viewOf,
+} from "../entries/obligation.ts"
 import { type Backlog, Overflow } from "./overflow.ts"
 import { LogHolds } from "./log-holds.ts"
 import { Obligation } from "./outbox-obligation.ts"
@@ -135,7 +145,9 @@ export class Outbox {
 
   /** What the slowest owner that is up has still to take. */
   get pressing(): number {
-    const queued = [...this.#queues.values()].filter(({ target }) => this.#isUp(target)).map(({ length, inFlight }) => length + inFlight)
+    const queued = [...this.#queues.values()]
+      .filter(({ target }) => this.#isUp(target))
+      .map(({ length, inFlight }) => length + inFlight)
     return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.untold
   }
 
@@ -143,7 +155,8 @@ export class Outbox {
   owedOf(base: TableId): readonly Token[] | "all" {
     if (this.#overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
     const tokens: Token[] = []
-    for (const { bytes } of this.#byName.values()) if (baseOf(bytes) === base) tokens.push(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))))
+    for (const { bytes } of this.#byName.values())
+      if (baseOf(bytes) === base) tokens.push(tokenOf(bytes.subarray(keyStart, keyEndOf(bytes))))
     return tokens
   }
 
@@ -205,14 +218,21 @@ export class Outbox {
   #makeUseOfRoom(): void {
     if (this.#overflow.size === 0 || this.#stopped || this.#load > this.#maxOpen / 2) return
     const { liveness } = this.#options
-    this.#overflow.readNext((node) => liveness.isAlive(node), (bytes, position) => this.#addAgain(bytes, position), () => this.#makeUseOfRoom())
+    this.#overflow.readNext(
+      (node) => liveness.isAlive(node),
+      (bytes, position) => this.#addAgain(bytes, position),
+      () => this.#makeUseOfRoom(),
+    )
   }
 
   /** Owners that are down cost a bounded part of the log. */
   #boundLog(): void {
     if (this.#stopped || this.size === 0 || !this.#overflow.isOverLimit(this.#holds.segments)) return
     this.#park(0)
-    this.#overflow.collapseNext((node) => this.#isUp(node), () => this.#boundLog())
+    this.#overflow.collapseNext(
+      (node) => this.#isUp(node),
+      () => this.#boundLog(),
+    )
   }
 
   /** Lets go of what waits for nobody but owners that are down, while more than `kept` are in memory. */
@@ -226,7 +246,8 @@ export class Outbox {
         if (!obligation.isOwedTo(queue.target)) continue
         const { hold, missing } = obligation
         // What a builder waits for stays: it is not in the log, or the builder would not hear of its end.
-        if (hold === null || obligation.onDone !== null || missing.some((target) => this.#isUp(target))) queue.wait(obligation)
+        if (hold === null || obligation.onDone !== null || missing.some((target) => this.#isUp(target)))
+          queue.wait(obligation)
         else {
           // First noted there: the segment is held at every moment.
           this.#overflow.park(hold.segment, missing)
@@ -241,7 +262,13 @@ export class Outbox {
   addBuilt(bytes: Buffer, onDone: () => void): void {
     const obligation = this.#upsert(nameOf(bytes), bytes)
     const before = obligation.onDone
-    obligation.onDone = before === null ? onDone : () => { before(); onDone() }
+    obligation.onDone =
+      before === null
+        ? onDone
+        : () => {
+            before()
+            onDone()
+          }
   }
 
   /** `target` has answered a batch: it has made all of it durable but the entries at `refused`, which it wants built again. */
@@ -252,7 +279,8 @@ export class Outbox {
     const { obligations, versions } = batch
     for (let index = 0; index < obligations.length; index++) {
       const obligation = obligations[index] as Obligation
-      if (obligation.version !== versions[index] && !refused.includes(index)) obligation.noteEarlier(target, versions[index] as number)
+      if (obligation.version !== versions[index] && !refused.includes(index))
+        obligation.noteEarlier(target, versions[index] as number)
       // An answer to an older entry says nothing of what the row is now.
       if (!obligation.isOwedTo(target, versions[index])) continue
       if (refused.length > 0 && refused.includes(index)) queue.waitLonger(obligation)
@@ -446,8 +474,16 @@ export class Outbox {
     const expected: (Set<Obligation> | undefined)[] = []
     for (const obligation of this.#byName.values()) {
       obligation.check()
-      if (obligation.isUnresolved) assert((listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation), "what is unresolved is listed")
-      for (const target of obligation.missing) assert((expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true, "who is missing will hear of it")
+      if (obligation.isUnresolved)
+        assert(
+          (listed ??= new Set(this.#ready.slice(this.#firstReady))).has(obligation),
+          "what is unresolved is listed",
+        )
+      for (const target of obligation.missing)
+        assert(
+          (expected[target] ??= this.#queues.get(target)?.expected())?.has(obligation) === true,
+          "who is missing will hear of it",
+        )
     }
     return this.#byName.size
   }
@@ -455,6 +491,7 @@ export class Outbox {
 
 /** Every keyspace of both has the same owners everywhere: placements say when they changed last. */
 function haveEqualOwners(next: Snapshot, previous: Snapshot): boolean {
-  for (const name of next.schema.keyspaces.keys()) if (next.placement(name, 0, 0).since !== previous.placement(name, 0, 0).since) return false
+  for (const name of next.schema.keyspaces.keys())
+    if (next.placement(name, 0, 0).since !== previous.placement(name, 0, 0).since) return false
   return true
 }

@@ -7,7 +7,8 @@ describe("more than there is room for", () => {
   test("stays in the log, whose segments are held, and is told when there is room", async () => {
     const setting = start("1", 3)
     setting.alive.clear()
-    for (const [index, a] of ["x", "u", "v", "w", "y", "z", "w"].entries()) setting.add(a, { position: setting.store.append(1 + (index >> 1)) })
+    for (const [index, a] of ["x", "u", "v", "w", "y", "z", "w"].entries())
+      setting.add(a, { position: setting.store.append(1 + (index >> 1)) })
     // Known: its newer record is taken.
     setting.add("x", { position: setting.store.append(4) })
     setting.store.sync()

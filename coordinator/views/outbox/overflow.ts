@@ -86,7 +86,11 @@ export class Overflow {
    * Reads the oldest segment that has something to tell and gives `take` its obligations with their position; does nothing while
    * one is being read. `taken` when all were and the segment's hold is let go; nothing is lost when it cannot be read now.
    */
-  readNext(isAlive: (node: number) => boolean, take: (bytes: Uint8Array, position: LogPosition) => void, taken: () => void): void {
+  readNext(
+    isAlive: (node: number) => boolean,
+    take: (bytes: Uint8Array, position: LogPosition) => void,
+    taken: () => void,
+  ): void {
     if (this.#isReading) return
     for (const [segment, passed] of this.#segments) {
       if (!passed.isUntold && !someAlive(passed.targets, isAlive)) continue
@@ -122,7 +126,11 @@ export class Overflow {
     await Promise.all([...byView].map(([view, indexes]) => this.#backlog.dirty.mark(view, bucketsAt(indexes))))
   }
 
-  async #handOn(segment: number, { isUntold }: Passed, take: (bytes: Uint8Array, position: LogPosition) => void): Promise<void> {
+  async #handOn(
+    segment: number,
+    { isUntold }: Passed,
+    take: (bytes: Uint8Array, position: LogPosition) => void,
+  ): Promise<void> {
     const position = { segment, offset: 0 }
     // Owners that are up wait for these: they are no backlog.
     if (isUntold) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
@@ -157,7 +165,13 @@ export class Overflow {
   #at(segment: number): Passed {
     let passed = this.#segments.get(segment)
     if (passed === undefined) {
-      passed = { hold: this.#store().hold({ segment, offset: 0 }), count: 0, untoldCount: 0, isUntold: false, targets: new Set() }
+      passed = {
+        hold: this.#store().hold({ segment, offset: 0 }),
+        count: 0,
+        untoldCount: 0,
+        isUntold: false,
+        targets: new Set(),
+      }
       this.#segments.set(segment, passed)
     }
     passed.count++

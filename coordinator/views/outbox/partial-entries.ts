@@ -86,7 +86,10 @@ export class PartialEntries {
     const mutations = run.entries.slice(run.entries.findLastIndex(({ version }) => version <= known) + 1)
     const [first] = mutations
     if (first === undefined || mutations.length === 1) return first?.mutation ?? null
-    const merged = mergeEntries(view, mutations.map(({ mutation }) => rowOf(mutation)))
+    const merged = mergeEntries(
+      view,
+      mutations.map(({ mutation }) => rowOf(mutation)),
+    )
     return mutationOf({ view, key: Buffer.from(mutationKey(first.mutation)) }, merged)
   }
 

@@ -98,8 +98,11 @@ export class SynchronousViews implements ViewWaits {
     if (this.#byKey.size === 0) return
     const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength)
     if (!this.#views.has(viewOf(bytes))) return
-    for (const { isCollecting, tables, awaited } of this.#byKey.get(bytes.toString("latin1", keyStart, keyEndOf(bytes))) ?? []) {
-      if (isCollecting && tables.includes(baseOf(bytes))) awaited.push({ bytes, obligation, version: obligation?.version ?? 0 })
+    for (const { isCollecting, tables, awaited } of this.#byKey.get(
+      bytes.toString("latin1", keyStart, keyEndOf(bytes)),
+    ) ?? []) {
+      if (isCollecting && tables.includes(baseOf(bytes)))
+        awaited.push({ bytes, obligation, version: obligation?.version ?? 0 })
     }
   }
 
@@ -126,7 +129,8 @@ export class SynchronousViews implements ViewWaits {
     waiter.isCollecting &&= this.#isDeleting()
     for (let last = awaited.at(-1); last !== undefined; last = awaited.at(-1)) {
       const short = this.#shortfall(last, level)
-      if (short !== null) return nowMs < waiter.deadlineMs ? undefined : end(new ViewTimeoutError(level, short.received, short.required))
+      if (short !== null)
+        return nowMs < waiter.deadlineMs ? undefined : end(new ViewTimeoutError(level, short.received, short.required))
       awaited.pop()
     }
     if (!waiter.isCollecting) end(null)
@@ -134,15 +138,23 @@ export class SynchronousViews implements ViewWaits {
   }
 
   /** Null: enough owners have the entry. */
-  #shortfall({ bytes, obligation, version }: Awaited, level: Consistency): { readonly received: number; readonly required: number } | null {
+  #shortfall(
+    { bytes, obligation, version }: Awaited,
+    level: Consistency,
+  ): { readonly received: number; readonly required: number } | null {
     const cluster = this.#cluster
     const snapshot = cluster.snapshot()
     const keyspace = snapshot.schema.tableById(viewOf(bytes))?.keyspace
     if (keyspace === undefined) return null
     const placement = snapshot.placement(keyspace, tokenHighOf(bytes), tokenLowOf(bytes))
-    const has = (node: number): boolean => (node === cluster.self && isSelfWritten(bytes)) || (obligation?.versionAt(node) ?? -1) >= version
-    const quorums = quorumsOfMove(cluster, keyspace, placement, level) ?? [ownersQuorum(cluster, placement.read, snapshot.replication(keyspace), level)]
+    const has = (node: number): boolean =>
+      (node === cluster.self && isSelfWritten(bytes)) || (obligation?.versionAt(node) ?? -1) >= version
+    const quorums = quorumsOfMove(cluster, keyspace, placement, level) ?? [
+      ownersQuorum(cluster, placement.read, snapshot.replication(keyspace), level),
+    ]
     const missed = quorums.find((owners) => !isReached(cluster, owners, level, has))
-    return missed === undefined ? null : { received: Math.min(missed.nodes.filter(has).length, missed.required - 1), required: missed.required }
+    return missed === undefined
+      ? null
+      : { received: Math.min(missed.nodes.filter(has).length, missed.required - 1), required: missed.required }
   }
 }

@@ -24,7 +24,14 @@ test("gives out what waits in the order in which it came, each once", () => {
   for (const each of [one, two, one, three]) queue.wait(each)
   new TargetQueue(3, 10).wait(one)
   expect([one.waitsFor, two.waitsFor]).toEqual([[2, 3], [2]])
-  expect([queue.isWaiting, queue.take(), queue.take(), queue.take(), queue.take(), queue.isWaiting]).toEqual([true, one, two, three, null, false])
+  expect([queue.isWaiting, queue.take(), queue.take(), queue.take(), queue.take(), queue.isWaiting]).toEqual([
+    true,
+    one,
+    two,
+    three,
+    null,
+    false,
+  ])
   expect([one.waitsFor, two.waitsFor]).toEqual([[3], []])
   queue.wait(one)
   expect([queue.take(), queue.take()]).toEqual([one, null])
@@ -78,7 +85,14 @@ test("what was refused waits from the next time on", () => {
 
 test("says of each obligation in which of its places it will be heard of, as it is now", () => {
   const queue = new TargetQueue(2, 10)
-  const [waiting, refused, read, sealed, renewed, expired] = [1, 2, 3, 4, 5, 6].map(obligation) as [Obligation, Obligation, Obligation, Obligation, Obligation, Obligation]
+  const [waiting, refused, read, sealed, renewed, expired] = [1, 2, 3, 4, 5, 6].map(obligation) as [
+    Obligation,
+    Obligation,
+    Obligation,
+    Obligation,
+    Obligation,
+    Obligation,
+  ]
   queue.wait(waiting)
   queue.waitLonger(refused)
   queue.reads(read)

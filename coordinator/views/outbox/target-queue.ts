@@ -83,7 +83,8 @@ export class TargetQueue {
     const expected = new Set(this.#refused)
     for (const obligation of this.#reading.keys()) expected.add(obligation)
     for (let at = this.#first; at < this.#waiting.length; at++) expected.add(this.#waiting[at] as Obligation)
-    const add = ({ obligations, versions }: OutboxBatch): void => obligations.forEach((obligation, at) => void (obligation.version === versions[at] && expected.add(obligation)))
+    const add = ({ obligations, versions }: OutboxBatch): void =>
+      obligations.forEach((obligation, at) => void (obligation.version === versions[at] && expected.add(obligation)))
     if (this.gathering !== null) add(this.gathering)
     for (const batch of this.#batches.values()) if (!batch.isExpired) add(batch)
     return expected

@@ -39,7 +39,12 @@ export class Setting implements Delivery {
 
   constructor(maxOpen = 100_000) {
     this.outbox = new Outbox({
-      self: 1, maxOpen, store: () => this.store, current: () => this.metadata.snapshot, clock: this.clock, delivery: this,
+      self: 1,
+      maxOpen,
+      store: () => this.store,
+      current: () => this.metadata.snapshot,
+      clock: this.clock,
+      delivery: this,
       backlog: { maxSegments: Infinity, dirty: { mark: () => Promise.resolve() }, pace: NO_PACE },
       liveness: { isAlive: (node) => this.alive.has(node) },
     })
@@ -47,11 +52,20 @@ export class Setting implements Delivery {
   }
   transmit(batch: BatchHeader, bytes: Buffer): void {
     this.batches.push(batch.entries)
-    for (let at = 0, index = 0; at < bytes.length; at += bytes.readUInt32BE(at), index++) this.#note(batch, index, bytes.subarray(at))
+    for (let at = 0, index = 0; at < bytes.length; at += bytes.readUInt32BE(at), index++)
+      this.#note(batch, index, bytes.subarray(at))
   }
 
   /** A record that says that the view key `a` must hear of row p/q. */
-  add(a: string, { selfWritten = true, p = "p", q = "q", position = this.store.append() }: { selfWritten?: boolean; p?: string; q?: string; position?: LogPosition } = {}): LogPosition {
+  add(
+    a: string,
+    {
+      selfWritten = true,
+      p = "p",
+      q = "q",
+      position = this.store.append(),
+    }: { selfWritten?: boolean; p?: string; q?: string; position?: LogPosition } = {},
+  ): LogPosition {
     const out = this.#encode(a, p, q, selfWritten)
     this.store.owed.set(position.segment, [...(this.store.owed.get(position.segment) ?? []), out.take()])
     this.outbox.add(out.take(), position)
@@ -63,7 +77,20 @@ export class Setting implements Delivery {
   #encode(a: string, p: string, q: string, selfWritten: boolean): ByteWriter {
     const out = new ByteWriter()
     const viewKey = [Buffer.from(a), Buffer.from(p), Buffer.from(q)]
-    encodeObligation({ selfWritten, view: VIEW_ID, base: 1000, incarnation: 1, counter: ++this.#counter, token: tokenOf(Buffer.from(a)), key: Buffer.from(p), clustering: encodeClustering([Buffer.from(q)]), viewKey }, out)
+    encodeObligation(
+      {
+        selfWritten,
+        view: VIEW_ID,
+        base: 1000,
+        incarnation: 1,
+        counter: ++this.#counter,
+        token: tokenOf(Buffer.from(a)),
+        key: Buffer.from(p),
+        clustering: encodeClustering([Buffer.from(q)]),
+        viewKey,
+      },
+      out,
+    )
     return out
   }
   acknowledge(sent: readonly Sent[]): void {
@@ -75,7 +102,8 @@ export class Setting implements Delivery {
   /** Answers the batches that these are in: each as a whole, or refusing these. */
   #answer(sent: readonly Sent[], refused: boolean): void {
     const batches = new Map<string, Sent[]>()
-    for (const each of sent) batches.set(`${each.target}:${each.batch}`, [...(batches.get(`${each.target}:${each.batch}`) ?? []), each])
+    for (const each of sent)
+      batches.set(`${each.target}:${each.batch}`, [...(batches.get(`${each.target}:${each.batch}`) ?? []), each])
     for (const entries of batches.values()) {
       const { target, batch } = entries[0] as Sent
       this.outbox.answered(target, batch, refused ? entries.map(({ index }) => index) : [])
@@ -97,7 +125,13 @@ export class Setting implements Delivery {
       update: () => undefined,
       item: (bytes, from, to) => {
         const cell = decodeRow(new ByteReader(bytes, from, to)).cells.find(({ column }) => column === B)
-        this.sent.push({ target, batch: number, index, key: mutationKey(mutation).toString(), b: cell?.value === undefined || cell.value === null ? null : Buffer.from(cell.value).toString() })
+        this.sent.push({
+          target,
+          batch: number,
+          index,
+          key: mutationKey(mutation).toString(),
+          b: cell?.value === undefined || cell.value === null ? null : Buffer.from(cell.value).toString(),
+        })
       },
     })
   }

@@ -20,12 +20,18 @@ export class VersionTimes {
     if (newest?.last === last) newest.atMs = atMs
     else this.#samples.push({ last, atMs })
     // The older half gets coarser; the first sample stays.
-    if (this.#samples.length > MAX_SAMPLES) this.#samples = this.#samples.filter((_, index) => index % 2 === 0 || index > MAX_SAMPLES / 2)
+    if (this.#samples.length > MAX_SAMPLES)
+      this.#samples = this.#samples.filter((_, index) => index % 2 === 0 || index > MAX_SAMPLES / 2)
   }
 
   /** `oldest`: the oldest version that is owed, if any. A known age is too high rather than too low. */
-  ageOf(oldest: number | null, isAnyInLog: boolean, nowMs: number): { readonly oldestAgeMs: number; readonly isAgeKnown: boolean } {
-    const sample = oldest === null ? undefined : (this.#samples.findLast(({ last }) => last < oldest) ?? this.#samples[0])
+  ageOf(
+    oldest: number | null,
+    isAnyInLog: boolean,
+    nowMs: number,
+  ): { readonly oldestAgeMs: number; readonly isAgeKnown: boolean } {
+    const sample =
+      oldest === null ? undefined : (this.#samples.findLast(({ last }) => last < oldest) ?? this.#samples[0])
     const sinceMs = Math.min(sample?.atMs ?? nowMs, isAnyInLog ? (this.#nothingInLogMs ?? nowMs) : nowMs)
     return { oldestAgeMs: nowMs - sinceMs, isAgeKnown: !isAnyInLog && (oldest ?? Infinity) > this.#readBackUpTo }
   }

@@ -22,7 +22,12 @@ const SYNC_TIMEOUT_MS = 10_000
 const NOTHING = Buffer.alloc(0)
 
 /** As Coordinator.read. */
-export type ReadAnywhere = (command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion) => void
+export type ReadAnywhere = (
+  command: ReadCommand,
+  consistency: Consistency,
+  sink: RowSink,
+  completion: Completion,
+) => void
 
 export interface AgreedRowsOptions {
   readonly read: ReadAnywhere
@@ -62,9 +67,12 @@ export class AgreedRows {
   /** At ALL, with repair whatever the table's options say. */
   read(command: ReadCommand, sink: RowSink): Promise<void> {
     const { table } = command
-    const repairing: TableSchema = table.options.readRepair === "NONE" ? { ...table, options: { ...table.options, readRepair: "BLOCKING" } } : table
+    const repairing: TableSchema =
+      table.options.readRepair === "NONE" ? { ...table, options: { ...table.options, readRepair: "BLOCKING" } } : table
     return new Promise((resolve, reject) => {
-      this.#options.read({ ...command, table: repairing }, CONSISTENCY.all, sink, { done: (error: RequestError | null) => (error === null ? resolve() : reject(error)) })
+      this.#options.read({ ...command, table: repairing }, CONSISTENCY.all, sink, {
+        done: (error: RequestError | null) => (error === null ? resolve() : reject(error)),
+      })
     })
   }
 
@@ -76,9 +84,15 @@ export class AgreedRows {
     const { messages, metadata } = this.#options
     const { high, low } = tokenOf(key)
     const { epoch } = metadata.current()
-    const answers = await Promise.all(metadata.current().placement(base.keyspace, high, low).write.map((node) => messages.ask(node, QUESTION.sync, NOTHING, SYNC_TIMEOUT_MS)))
+    const answers = await Promise.all(
+      metadata
+        .current()
+        .placement(base.keyspace, high, low)
+        .write.map((node) => messages.ask(node, QUESTION.sync, NOTHING, SYNC_TIMEOUT_MS)),
+    )
     // A replica that knows of a change which this node does not may have answered of other data.
-    if (answers.some((answer) => answer === null || answer.epoch !== epoch)) throw new NotAgreedError("a replica has not answered, or knows other metadata")
+    if (answers.some((answer) => answer === null || answer.epoch !== epoch))
+      throw new NotAgreedError("a replica has not answered, or knows other metadata")
   }
 }
 

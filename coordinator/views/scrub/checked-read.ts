@@ -32,25 +32,31 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
 
   get warnings(): string[] {
     if (this.#ghosts + this.#stale === 0) return []
-    return [`Rows of the view differed from ${this.#base.keyspace}.${this.#base.name}: ${this.#ghosts} left out, ${this.#stale} corrected`]
+    return [
+      `Rows of the view differed from ${this.#base.keyspace}.${this.#base.name}: ${this.#ghosts} left out, ${this.#stale} corrected`,
+    ]
   }
 
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
-    this.#checked(ownReadCommand(command), consistency).then((rows) => handOn(rows, sink)).then(
-      () => completion.done(null),
-      (error: unknown) => completion.done(clientErrorOf(error)),
-    )
+    this.#checked(ownReadCommand(command), consistency)
+      .then((rows) => handOn(rows, sink))
+      .then(
+        () => completion.done(null),
+        (error: unknown) => completion.done(clientErrorOf(error)),
+      )
   }
 
   /** Reads on until the limit is reached: to the caller, fewer rows mean that there are no more. */
   async #checked(command: ReadCommand, consistency: Consistency): Promise<FoundEntry[]> {
     const rows: FoundEntry[] = []
     const isFull = ({ key }: FoundEntry): boolean => rows.at(-command.perPartitionLimit)?.key.equals(key) === true
-    for (let { after } = command; rows.length < command.limit; ) {
+    for (let { after } = command; rows.length < command.limit;) {
       const limit = Math.min(ROWS_PER_STEP, command.limit - rows.length)
       const page = new EntryPage(command.table, "visible")
       await this.#read({ ...command, after, limit, perPartitionLimit: NO_LIMIT }, consistency, page)
-      const wanted = await Promise.all(page.entries.map((found) => this.#fromBase(found, command.nowSeconds, consistency)))
+      const wanted = await Promise.all(
+        page.entries.map((found) => this.#fromBase(found, command.nowSeconds, consistency)),
+      )
       for (const [index, found] of page.entries.entries()) {
         const entry = wanted[index] ?? null
         if (entry !== null && !isFull(found)) rows.push({ ...found, entry })
@@ -81,7 +87,9 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
 
   #read(command: ReadCommand, consistency: Consistency, sink: RowSink): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#coordinator.read(command, consistency, sink, { done: (error) => (error === null ? resolve() : reject(error)) })
+      this.#coordinator.read(command, consistency, sink, {
+        done: (error) => (error === null ? resolve() : reject(error)),
+      })
     })
   }
 }

@@ -64,7 +64,9 @@ export class DirtyScrubs {
 
   constructor(options: DirtyScrubsOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.dirty, async (payload) => Buffer.from(this.#answer(JSON.parse(payload.toString()) as Question)))
+    options.messages.answer(QUESTION.dirty, async (payload) =>
+      Buffer.from(this.#answer(JSON.parse(payload.toString()) as Question)),
+    )
     options.messages.answer(QUESTION.fence, async () => {
       const answer = Buffer.alloc(8)
       answer.writeDoubleBE(options.clock.nowMicros())
@@ -93,14 +95,17 @@ export class DirtyScrubs {
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
     const question: Question = { ticket, view, buckets: bucketsText(buckets), epoch: metadata.current().epoch }
     const payload = Buffer.from(JSON.stringify(question))
-    const outcomes = await Promise.all(nodes.map(async (node) => {
-      while (goesOn()) {
-        const state = (await messages.ask(node, QUESTION.dirty, payload, ASK_TIMEOUT_MS))?.payload.toString() ?? "open"
-        if (state !== "open") return state === "done"
-        await clock.sleep(ASK_EVERY_MS)
-      }
-      return false
-    }))
+    const outcomes = await Promise.all(
+      nodes.map(async (node) => {
+        while (goesOn()) {
+          const state =
+            (await messages.ask(node, QUESTION.dirty, payload, ASK_TIMEOUT_MS))?.payload.toString() ?? "open"
+          if (state !== "open") return state === "done"
+          await clock.sleep(ASK_EVERY_MS)
+        }
+        return false
+      }),
+    )
     return !outcomes.includes(false)
   }
 
@@ -128,11 +133,13 @@ export class DirtyScrubs {
   async #raiseFence(): Promise<boolean> {
     const { metadata, messages, views } = this.#options
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
-    const fenced = await Promise.all([...metadata.current().nodes.keys()].map(async (node) => {
-      const answer = await messages.ask(node, QUESTION.fence, Buffer.alloc(0), ASK_TIMEOUT_MS)
-      if (answer !== null) views.refuseBuiltUntil(node, answer.payload.readDoubleBE(0))
-      return answer !== null
-    }))
+    const fenced = await Promise.all(
+      [...metadata.current().nodes.keys()].map(async (node) => {
+        const answer = await messages.ask(node, QUESTION.fence, Buffer.alloc(0), ASK_TIMEOUT_MS)
+        if (answer !== null) views.refuseBuiltUntil(node, answer.payload.readDoubleBE(0))
+        return answer !== null
+      }),
+    )
     return !fenced.includes(false)
   }
 
@@ -144,7 +151,8 @@ export class DirtyScrubs {
     const base = entries.baseOf(view)
     const goesOn = (): boolean => {
       const now = metadata.current()
-      const isSame = now.move === null && now.schema.tableById(id) !== null && tableEpoch(now, base.id) <= snapshot.epoch
+      const isSame =
+        now.move === null && now.schema.tableById(id) !== null && tableEpoch(now, base.id) <= snapshot.epoch
       return isSame && !isStopped() && tickets.some(({ askedMs }) => clock.monotonicMs() - askedMs <= FORGET_MS)
     }
     const counts = noCounts()
@@ -155,7 +163,8 @@ export class DirtyScrubs {
       return goesOn()
     }
     const within = tickets.reduce((all, { buckets }) => all | buckets, 0n)
-    if (!(await scrubShare(self, snapshot, base, [view], walk, { mends: true, counts, from: null, page, within }))) return false
+    if (!(await scrubShare(self, snapshot, base, [view], walk, { mends: true, counts, from: null, page, within })))
+      return false
     while (entries.heldOf(id) > 0 && goesOn()) {
       await entries.fenceHeld(id, () => this.#raiseFence())
       await entries.replaceHeld()

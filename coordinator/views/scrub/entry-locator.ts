@@ -116,8 +116,11 @@ export class EntryLocator {
     const buckets = BigInt(request.buckets)
     const sink = new PlaceSink(view, request.skipsMasks, (place) => {
       const { high, low } = tokenOf(baseKeyOf(base, place).key)
-      return rangeContains(request.range, high, low) && (buckets & bucketOf(high)) !== 0n
-        && snapshot.placement(base.keyspace, high, low).read[0] === request.requester
+      return (
+        rangeContains(request.range, high, low) &&
+        (buckets & bucketOf(high)) !== 0n &&
+        snapshot.placement(base.keyspace, high, low).read[0] === request.requester
+      )
     })
     const { stepEntries } = this.#options
     // A step goes on through small ranges, and ends in the first one that has more than the cursor reads at once.

@@ -95,7 +95,8 @@ export class EntryScrub {
     let before = rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
     // A view will be read as of the start of its refresh: what was alive then counts.
     for (const { view, refresh } of metadata.current().viewJobs.jobs) {
-      if (refresh !== undefined && base.views.some(({ id }) => id === view)) before = Math.min(before, refresh.atSeconds)
+      if (refresh !== undefined && base.views.some(({ id }) => id === view))
+        before = Math.min(before, refresh.atSeconds)
     }
     return before
   }
@@ -230,7 +231,9 @@ export class EntryScrub {
     const { key, clustering } = baseKeyOf(base, place)
     // Where no replica tells the view anything, none need have held the row: the next refresh masks it, and busy rows get refreshed too.
     const { rows } = this.#options
-    const row = await (isImmediate(place.view) ? rows.agreed(base, key, clustering) : rows.merged(base, key, clustering))
+    const row = await (isImmediate(place.view)
+      ? rows.agreed(base, key, clustering)
+      : rows.merged(base, key, clustering))
     return row === null ? null : projectEntry(base, place.view, row, viewKeyOf(place))
   }
 
@@ -296,14 +299,26 @@ function nameOf({ view, key, clustering }: EntryPlace): string {
 }
 
 export function viewKeyOf({ view, key, clustering }: EntryPlace): readonly Buffer[] {
-  return nameOfViewKey(view, [...partitionKeyValues(view, key), ...decodeClustering(clustering).slice(0, view.clustering.length)])
+  return nameOfViewKey(view, [
+    ...partitionKeyValues(view, key),
+    ...decodeClustering(clustering).slice(0, view.clustering.length),
+  ])
 }
 
 /** Of the base row that the entry is of. */
-export function baseKeyOf(base: TableSchema, { view, key, clustering }: EntryPlace): { readonly key: Buffer; readonly clustering: Buffer } {
-  const values = [...partitionKeyValues(view, writtenPartitionKey(view, key, clustering)), ...decodeClustering(clustering)]
+export function baseKeyOf(
+  base: TableSchema,
+  { view, key, clustering }: EntryPlace,
+): { readonly key: Buffer; readonly clustering: Buffer } {
+  const values = [
+    ...partitionKeyValues(view, writtenPartitionKey(view, key, clustering)),
+    ...decodeClustering(clustering),
+  ]
   // A view with groups may hold a column twice; the last one has its exact bytes.
   const keyColumns = view.view?.keyColumns ?? []
   const valueOf = ({ id }: { readonly id: ColumnId }): Buffer => values[keyColumns.lastIndexOf(id)] as Buffer
-  return { key: serializePartitionKey(base.partitionKey.map(valueOf)), clustering: encodeClustering(base.clustering.map(valueOf)) }
+  return {
+    key: serializePartitionKey(base.partitionKey.map(valueOf)),
+    clustering: encodeClustering(base.clustering.map(valueOf)),
+  }
 }

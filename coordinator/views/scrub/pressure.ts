@@ -66,7 +66,10 @@ export class ViewPressure {
     const own = pending() / maxPending
     if (own > THROTTLE_FROM) this.#tell(own)
     this.#heard = this.#heard.filter(({ atMs }) => clock.monotonicMs() - atMs < HEARD_FOR_MS)
-    this.#level = maxOf(this.#heard.map(({ level }) => level), own)
+    this.#level = maxOf(
+      this.#heard.map(({ level }) => level),
+      own,
+    )
     this.isOn = this.#level > THROTTLE_FROM
   }
 
@@ -76,7 +79,9 @@ export class ViewPressure {
     if (table === undefined || !this.isOn) return 0
     if (this.#level >= 1) {
       this.refused++
-      throw new OverloadedError(`Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are refused until views catch up`)
+      throw new OverloadedError(
+        `Too many pending materialized view updates: writes to ${table.keyspace}.${table.name} are refused until views catch up`,
+      )
     }
     this.throttled++
     return LONGEST_DELAY_MS * ((this.#level - THROTTLE_FROM) / (1 - THROTTLE_FROM)) ** 2
@@ -90,6 +95,7 @@ export class ViewPressure {
     const { self, metadata, messages } = this.#options
     const payload = Buffer.alloc(4)
     payload.writeFloatBE(level)
-    for (const node of metadata.current().nodes.keys()) if (node !== self) void messages.ask(node, QUESTION.pressure, payload, HEARD_FOR_MS)
+    for (const node of metadata.current().nodes.keys())
+      if (node !== self) void messages.ask(node, QUESTION.pressure, payload, HEARD_FOR_MS)
   }
 }

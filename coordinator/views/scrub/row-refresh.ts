@@ -98,7 +98,7 @@ export class RefreshRound {
    * REQUIRES: this node is the first replica of the range, which lies behind those of earlier calls.
    */
   async walk(range: TokenRange, order: RefreshOrder): Promise<boolean> {
-    for (let left: TokenRange | null = range; left !== null; ) {
+    for (let left: TokenRange | null = range; left !== null;) {
       const isCovered = this.#window !== null && compareTokens(left.start, this.#window.range.end) < 0
       if (!isCovered && !(await this.#locate(left.start, order))) return false
       const window = this.#window as LocationWindow
@@ -130,11 +130,15 @@ export class RefreshRound {
   }
 
   async #walkWithin(window: LocationWindow, range: TokenRange, order: RefreshOrder): Promise<boolean> {
-    for (let from: ReadPosition | null = null; ; ) {
+    for (let from: ReadPosition | null = null; ;) {
       const start: ReadPosition | null = from
       const page = await this.#inTurn(async () => {
         const read = await this.#options.walk.readPage(this.#base, range, start)
-        await this.#move(window, read.rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })), order)
+        await this.#move(
+          window,
+          read.rows.map((row) => ({ key: row.key, clustering: row.row.clustering, row })),
+          order,
+        )
         return read
       })
       const { end } = page
@@ -150,7 +154,10 @@ export class RefreshRound {
 
   /** Rows that the scan passed without seeing them: a partition or range deletion covers them, or they were purged. */
   async #moveUnscanned(
-    window: LocationWindow, range: TokenRange, isPassed: (token: Token) => boolean, order: RefreshOrder,
+    window: LocationWindow,
+    range: TokenRange,
+    isPassed: (token: Token) => boolean,
+    order: RefreshOrder,
   ): Promise<boolean> {
     for (;;) {
       const untaken = window.untaken(isPassed, UNSCANNED_PER_PAGE)
@@ -189,7 +196,10 @@ export class RefreshRound {
     await walk.impose(shown, counts)
     // A row keeps its old key until it has the new one. The next round comes back to this page.
     if (counts.unsure > unsureBefore) return
-    await walk.impose(wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)), counts)
+    await walk.impose(
+      wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)),
+      counts,
+    )
   }
 
   /** What the row makes at its own view key, and at the keys where it has entries. */

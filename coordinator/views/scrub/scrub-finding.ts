@@ -14,10 +14,17 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { type Checked, type EntryPlace, viewKeyOf } from "./entry-scrub.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
 
-export function findingText(place: EntryPlace, { entry, wanted }: Checked, mismatch: Mismatch, replica: string): string {
+export function findingText(
+  place: EntryPlace,
+  { entry, wanted }: Checked,
+  mismatch: Mismatch,
+  replica: string,
+): string {
   const { view } = place
   const values = viewKeyOf(place)
-  const key = [...view.partitionKey, ...view.clustering].map(({ name, type }, index) => `${jsonName(name)}: ${jsonText(type, values[index] ?? null)}`).join(", ")
+  const key = [...view.partitionKey, ...view.clustering]
+    .map(({ name, type }, index) => `${jsonName(name)}: ${jsonText(type, values[index] ?? null)}`)
+    .join(", ")
   const writetimes = `"writetimes": {"view": ${writetimeOf(entry)}, "base": ${writetimeOf(wanted)}}`
   const rows = `"view": ${rowText(view, entry)}, "base": ${rowText(view, wanted)}`
   return `{"mismatch": "${mismatch}", "replica": ${JSON.stringify(replica)}, "key": {${key}}, ${rows}, ${writetimes}}`
@@ -40,12 +47,19 @@ function rowText(view: TableSchema, entry: Row | null): string {
     const cells = entry.cells.filter((cell) => cell.column === id)
     const only = cells.find(({ path }) => path === null)
     // Of a collection its elements' times say enough.
-    const value = only === undefined ? null : jsonText(type, only.kind === CELL_KIND.tombstone || only.value === null ? null : Buffer.from(only.value))
-    return cells.length === 0 ? null : `${jsonName(name)}: {${value === null ? `"elements": ${cells.length}` : `"value": ${value}`}, "writetime": ${newest(cells)}}`
+    const value =
+      only === undefined
+        ? null
+        : jsonText(type, only.kind === CELL_KIND.tombstone || only.value === null ? null : Buffer.from(only.value))
+    return cells.length === 0
+      ? null
+      : `${jsonName(name)}: {${value === null ? `"elements": ${cells.length}` : `"value": ${value}`}, "writetime": ${newest(cells)}}`
   })
   return `{${texts.filter((text) => text !== null).join(", ")}}`
 }
 
 function newest(cells: readonly Pick<Cell, "timestampHigh" | "timestampLow">[]): bigint {
-  return cells.map(({ timestampHigh, timestampLow }) => toBigInt(timestampHigh, timestampLow)).reduce((a, b) => (a > b ? a : b))
+  return cells
+    .map(({ timestampHigh, timestampLow }) => toBigInt(timestampHigh, timestampLow))
+    .reduce((a, b) => (a > b ? a : b))
 }

@@ -24,7 +24,16 @@ import { Buffer } from "../../../runtime/pure.ts"
 import { type Message, type MessageRouter, VERB } from "../../requests/messages.ts"
 
 export const QUESTION = {
-  sync: 1, compare: 2, owes: 4, report: 5, findings: 6, written: 7, pressure: 8, dirty: 9, locate: 10, fence: 11,
+  sync: 1,
+  compare: 2,
+  owes: 4,
+  report: 5,
+  findings: 6,
+  written: 7,
+  pressure: 8,
+  dirty: 9,
+  locate: 10,
+  fence: 11,
   hurry: 12,
 } as const
 export type Question = (typeof QUESTION)[keyof typeof QUESTION]
@@ -52,7 +61,13 @@ export class ScrubMessages {
   #lastRequest: number
 
   /** `first`: differs from start to start, so that nobody answers what an earlier process asked. */
-  constructor(router: MessageRouter, clock: Clock, epoch: () => number, first: number, failed: (error: unknown) => void) {
+  constructor(
+    router: MessageRouter,
+    clock: Clock,
+    epoch: () => number,
+    first: number,
+    failed: (error: unknown) => void,
+  ) {
     this.#router = router
     this.#clock = clock
     this.#epoch = epoch

@@ -32,17 +32,30 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
   for (const { id, keyspace, name } of views) {
     if (snapshot.replication(keyspace).readers !== null) return `replicas of ${keyspace} are being made`
     const builds = snapshot.viewBuilds.get(id)
-    if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS")) return `${keyspace}.${name} is being built`
+    if ([...snapshot.nodes.values()].some(({ node, tokens }) => tokens.length > 0 && builds?.get(node) !== "SUCCESS"))
+      return `${keyspace}.${name} is being built`
   }
   return null
 }
 
 /** False: told to stop. Rejects with a RequestError when a replica does not answer. REQUIRES: no obstacle. */
-export async function scrubShare(self: number, snapshot: Snapshot, base: TableSchema, views: readonly TableSchema[], walk: ScrubWalk, order: PassOrder): Promise<boolean> {
+export async function scrubShare(
+  self: number,
+  snapshot: Snapshot,
+  base: TableSchema,
+  views: readonly TableSchema[],
+  walk: ScrubWalk,
+  order: PassOrder,
+): Promise<boolean> {
   const { mends, counts, from, giveWay, within = ALL_BUCKETS } = order
-  const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) => partsWithin(range, within))
+  const ofBase = rangesOf(snapshot, base.keyspace, (owners) => owners[0] === self).flatMap((range) =>
+    partsWithin(range, within),
+  )
   const walks = [
-    ...views.map((view) => ({ ranges: rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self)), run: walk.fromView.bind(walk, view) })),
+    ...views.map((view) => ({
+      ranges: rangesOf(snapshot, view.keyspace, (owners) => owners.includes(self)),
+      run: walk.fromView.bind(walk, view),
+    })),
     { ranges: ofBase, run: walk.fromBase.bind(walk, base, views) },
   ]
   for (const [number, { ranges, run }] of walks.entries()) {
@@ -50,17 +63,32 @@ export async function scrubShare(self: number, snapshot: Snapshot, base: TableSc
     for (const range of ranges) {
       const left = from !== null && number === from.walk ? restOf(range, from.token) : range
       if (left === null) continue
-      if (!(await run(left, { mends, counts, within, giveWay, page: (token, rows) => order.page({ walk: number, token }, rows) }))) return false
+      if (
+        !(await run(left, {
+          mends,
+          counts,
+          within,
+          giveWay,
+          page: (token, rows) => order.page({ walk: number, token }, rows),
+        }))
+      )
+        return false
     }
   }
   return true
 }
 
 /** Ascending; none wraps around. */
-export function rangesOf(snapshot: Snapshot, keyspace: string, isOurs: (owners: readonly number[]) => boolean): TokenRange[] {
+export function rangesOf(
+  snapshot: Snapshot,
+  keyspace: string,
+  isOurs: (owners: readonly number[]) => boolean,
+): TokenRange[] {
   return snapshot
     .ranges(keyspace)
     .filter(({ placement }) => isOurs(placement.read))
-    .flatMap(({ startHigh, startLow, endHigh, endLow }) => unwrap({ start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }))
+    .flatMap(({ startHigh, startLow, endHigh, endLow }) =>
+      unwrap({ start: { high: startHigh, low: startLow }, end: { high: endHigh, low: endLow } }),
+    )
     .toSorted((a, b) => compareTokens(a.start, b.start))
 }

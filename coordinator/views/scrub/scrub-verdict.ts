@@ -24,7 +24,8 @@ export type Verdict = "right" | "behind" | "ahead"
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
   const seen = seenPart(view, entry, purgeable)
   const wantedPart = seenPart(view, wanted, purgeable)
-  if (seen === null && wantedPart === null) return entry !== null && hides(view, entry, wanted, purgeable) ? "ahead" : "right"
+  if (seen === null && wantedPart === null)
+    return entry !== null && hides(view, entry, wanted, purgeable) ? "ahead" : "right"
   if (seen !== null && wantedPart !== null && isSame(seen, wantedPart)) return "right"
   if (wanted === null) return "ahead"
   const merged = entry === null ? wanted : mergeEntries(view, [entry, wanted])
@@ -45,13 +46,23 @@ function seenPart(view: TableSchema, entry: Row | null, purgeable: number): Row 
   if (entry === null || !isWitnessed(view, entry)) return null
   const { contextColumns, witness, newKeys } = viewShape(view)
   const isGone = ({ kind, expiresAt }: Cell): boolean => kind !== CELL_KIND.plain && expiresAt < purgeable
-  if (entry.cells.some((cell) => cell.path === null && contextColumns.includes(cell.column) && isGone(cell))) return null
-  const marker = entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeable ? null : entry.marker
+  if (entry.cells.some((cell) => cell.path === null && contextColumns.includes(cell.column) && isGone(cell)))
+    return null
+  const marker =
+    entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeable ? null : entry.marker
   const deletion = isOld(entry.deletion, purgeable) ? null : entry.deletion
   // The witness has the newest timestamp of what was there: of what is gone, too.
   const cells = entry.cells.filter((cell) => cell.column !== witness && !isGone(cell))
   const mayLive = newKeys.length > 0 || marker !== null || cells.some(({ kind }) => kind !== CELL_KIND.tombstone)
-  return mayLive ? { ...entry, marker, deletion, complexDeletions: entry.complexDeletions.filter((item) => !isOld(item.deletion, purgeable)), cells } : null
+  return mayLive
+    ? {
+        ...entry,
+        marker,
+        deletion,
+        complexDeletions: entry.complexDeletions.filter((item) => !isOld(item.deletion, purgeable)),
+        cells,
+      }
+    : null
 }
 
 function isOld(deletion: Deletion | null, purgeable: number): boolean {
@@ -73,11 +84,16 @@ function bytesOf(row: Row): Buffer {
 function hides(view: TableSchema, mask: Row, wanted: Row | null, purgeable: number): boolean {
   const { contextColumns } = viewShape(view)
   const known = wanted?.deletion ?? null
-  if (!isOld(mask.deletion, purgeable) && !removes(known, mask.deletion?.timestampHigh ?? 0, mask.deletion?.timestampLow ?? 0)) return true
+  if (
+    !isOld(mask.deletion, purgeable) &&
+    !removes(known, mask.deletion?.timestampHigh ?? 0, mask.deletion?.timestampLow ?? 0)
+  )
+    return true
   return mask.cells.some((cell) => {
     if (!contextColumns.includes(cell.column) || removes(known, cell.timestampHigh, cell.timestampLow)) return false
     const wantedCell = wanted?.cells.find(({ column }) => column === cell.column)
-    if (wantedCell !== undefined) return compareCells(cell, wantedCell) > 0 && !(cell.kind !== CELL_KIND.plain && cell.expiresAt < purgeable)
+    if (wantedCell !== undefined)
+      return compareCells(cell, wantedCell) > 0 && !(cell.kind !== CELL_KIND.plain && cell.expiresAt < purgeable)
     return cell.kind !== CELL_KIND.plain && cell.expiresAt >= purgeable
   })
 }

@@ -57,7 +57,14 @@ export interface ScrubCounts {
 }
 
 export function noCounts(): ScrubCounts {
-  return { checked: 0, mended: 0, held: 0, unsure: 0, mismatches: { missing: 0, ghost: 0, stale: 0, hiding: 0 }, findings: [] }
+  return {
+    checked: 0,
+    mended: 0,
+    held: 0,
+    unsure: 0,
+    mismatches: { missing: 0, ghost: 0, stale: 0, hiding: 0 },
+    findings: [],
+  }
 }
 
 export function addCounts(to: ScrubCounts, { checked, mended, held, unsure, mismatches, findings }: ScrubCounts): void {
@@ -121,7 +128,9 @@ export class ScrubWalk {
 
   constructor(options: ScrubWalkOptions) {
     this.#options = options
-    options.messages.answer(QUESTION.compare, async (payload) => Buffer.from(JSON.stringify(await this.#compare(payload))))
+    options.messages.answer(QUESTION.compare, async (payload) =>
+      Buffer.from(JSON.stringify(await this.#compare(payload))),
+    )
   }
 
   /** Wrong entries of an immediate view that were mended or held here since the start. */
@@ -137,7 +146,10 @@ export class ScrubWalk {
       for (;;) {
         found.entries = []
         const isMore = await cursor.next(Math.max(this.#options.sizes.scrubPageRows, order.concurrency ?? 0), found)
-        await this.#settle(await filterAtOnce(found.entries, order.concurrency, (entry) => this.#isSuspect(entry, order)), order)
+        await this.#settle(
+          await filterAtOnce(found.entries, order.concurrency, (entry) => this.#isSuspect(entry, order)),
+          order,
+        )
         if (!(await order.page(found.token ?? range.end, found.entries.length))) return false
         if (!isMore) return true
       }
@@ -163,7 +175,9 @@ export class ScrubWalk {
 
   /** The careful look, again and again for those entries that a message under way may explain. */
   async #settle(
-    suspects: readonly FoundEntry[], order: Pick<WalkOrder, "mends" | "counts" | "concurrency">, isGiven = false,
+    suspects: readonly FoundEntry[],
+    order: Pick<WalkOrder, "mends" | "counts" | "concurrency">,
+    isGiven = false,
   ): Promise<void> {
     const { entries, sleep } = this.#options
     const earlier = new Map<EntryPlace, string>()
@@ -185,7 +199,8 @@ export class ScrubWalk {
         const isAsBefore = earlier.get(place) === finding
         earlier.set(place, finding)
         // The same difference before and after a moment at which nobody owed anything is none that a message will end.
-        const isCertain = outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
+        const isCertain =
+          outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
         if (isCertain) this.#count(place, outcome, finding, order.counts)
         else if (pauseMs === undefined) order.counts.unsure++
         return !isCertain
@@ -198,7 +213,12 @@ export class ScrubWalk {
 
   #findingOf(place: EntryPlace, checked: Checked): string {
     const { entries, self, current } = this.#options
-    const mismatch = mismatchOf(place.view, checked.entry, checked.wanted, entries.purgeableBefore(entries.baseOf(place.view)))
+    const mismatch = mismatchOf(
+      place.view,
+      checked.entry,
+      checked.wanted,
+      entries.purgeableBefore(entries.baseOf(place.view)),
+    )
     return findingText(place, checked, mismatch, current().nodes.get(self)?.nativeAddress ?? "")
   }
 
@@ -215,13 +235,20 @@ export class ScrubWalk {
 
   async #isAllDelivered(): Promise<boolean> {
     const { messages, current } = this.#options
-    const answers = await Promise.all([...current().nodes.keys()].map((node) => messages.ask(node, QUESTION.owes, Buffer.alloc(0), OWES_TIMEOUT_MS)))
+    const answers = await Promise.all(
+      [...current().nodes.keys()].map((node) => messages.ask(node, QUESTION.owes, Buffer.alloc(0), OWES_TIMEOUT_MS)),
+    )
     return answers.every((answer) => answer?.payload[0] === 0)
   }
 
   /** Rows of the base table, for these of its views. Rejects with a RequestError when a replica does not answer. */
-  async fromBase(base: TableSchema, views: readonly TableSchema[], range: TokenRange, order: WalkOrder): Promise<boolean> {
-    for (let from: ReadPosition | null = null; ; ) {
+  async fromBase(
+    base: TableSchema,
+    views: readonly TableSchema[],
+    range: TokenRange,
+    order: WalkOrder,
+  ): Promise<boolean> {
+    for (let from: ReadPosition | null = null; ;) {
       const page: BasePage = await this.readPage(base, range, from)
       from = page.end
       await this.#askOwners(base, views, page.rows, order)
@@ -232,7 +259,10 @@ export class ScrubWalk {
 
   /** The next rows of the range, merged from all replicas. Rejects with a RequestError when one does not answer. */
   async readPage(base: TableSchema, range: TokenRange, from: ReadPosition | null): Promise<BasePage> {
-    const { rows, sizes: { scrubPageRows: limit, scrubPageBytes: pageBytes } } = this.#options
+    const {
+      rows,
+      sizes: { scrubPageRows: limit, scrubPageBytes: pageBytes },
+    } = this.#options
     const found: RowView[] = []
     const options = { table: base, nowSeconds: rows.nowSeconds, range, limit, pageBytes }
     const page = new ScanPage(options, from, new RowViewSink(base, (row) => found.push(row)))
@@ -240,7 +270,12 @@ export class ScrubWalk {
     return { rows: found, end: page.end }
   }
 
-  async #askOwners(base: TableSchema, views: readonly TableSchema[], rows: readonly RowView[], order: WalkOrder): Promise<void> {
+  async #askOwners(
+    base: TableSchema,
+    views: readonly TableSchema[],
+    rows: readonly RowView[],
+    order: WalkOrder,
+  ): Promise<void> {
     const { mends, counts, wants, only } = order
     const wanted: FoundEntry[] = []
     for (const row of rows) {
@@ -272,14 +307,16 @@ export class ScrubWalk {
         byOwner.set(owner, entries)
       }
     }
-    await Promise.all([...byOwner].map(async ([owner, entries]) => {
-      for (const part of inMessages(entries, this.#options.sizes.scrubPageBytes)) {
-        const payload = Buffer.concat([flags, ...part])
-        const answer = await this.#options.messages.ask(owner, QUESTION.compare, payload, COMPARE_TIMEOUT_MS)
-        if (answer === null) counts.unsure += part.length
-        else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
-      }
-    }))
+    await Promise.all(
+      [...byOwner].map(async ([owner, entries]) => {
+        for (const part of inMessages(entries, this.#options.sizes.scrubPageBytes)) {
+          const payload = Buffer.concat([flags, ...part])
+          const answer = await this.#options.messages.ask(owner, QUESTION.compare, payload, COMPARE_TIMEOUT_MS)
+          if (answer === null) counts.unsure += part.length
+          else addCounts(counts, JSON.parse(answer.payload.toString()) as ScrubCounts)
+        }
+      }),
+    )
   }
 
   /** Unless they are given, the entries of the question are only a reason to look: none of them is applied. */
@@ -287,7 +324,9 @@ export class ScrubWalk {
     const counts = noCounts()
     const wanted: FoundEntry[] = []
     for (let at = 1; at < payload.length; at += payload.readUInt32BE(at)) {
-      const found = entryOf(payload.subarray(at, at + payload.readUInt32BE(at)), (id) => this.#options.current().schema.tableById(id))
+      const found = entryOf(payload.subarray(at, at + payload.readUInt32BE(at)), (id) =>
+        this.#options.current().schema.tableById(id),
+      )
       if (found === null) counts.unsure++
       else wanted.push(found)
     }
@@ -308,7 +347,10 @@ export class ScrubWalk {
 
 /** The entry or mask that the base row makes at the view key. */
 export function projectedAt(
-  base: TableSchema, view: TableSchema, row: RowView, viewKey: readonly Buffer[],
+  base: TableSchema,
+  view: TableSchema,
+  row: RowView,
+  viewKey: readonly Buffer[],
 ): FoundEntry {
   const entry = projectEntry(base, view, row, viewKey)
   return { view, key: viewPartitionKey(view, viewKey), clustering: Buffer.from(entry.clustering), entry }
@@ -345,14 +387,19 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
 
 /** The items that pass a test of which several run at once. When one fails, no more are begun. */
 export async function filterAtOnce<T>(
-  items: readonly T[], atOnce: number | undefined, passes: (item: T) => Promise<boolean>,
+  items: readonly T[],
+  atOnce: number | undefined,
+  passes: (item: T) => Promise<boolean>,
 ): Promise<T[]> {
   const waiting = [...items]
   const passed: T[] = []
   const worker = async (): Promise<void> => {
-    for (let item = waiting.shift(); item !== undefined; item = waiting.shift()) if (await passes(item)) passed.push(item)
+    for (let item = waiting.shift(); item !== undefined; item = waiting.shift())
+      if (await passes(item)) passed.push(item)
   }
-  await Promise.all(Array.from({ length: Math.min(atOnce ?? AT_ONCE, items.length) }, worker)).finally(() => (waiting.length = 0))
+  await Promise.all(Array.from({ length: Math.min(atOnce ?? AT_ONCE, items.length) }, worker)).finally(
+    () => (waiting.length = 0),
+  )
   return passed
 }
 

@@ -107,22 +107,42 @@ export class Scrubber {
   constructor(options: ScrubberOptions) {
     this.#options = options
     const { self, metadata, clock, router, store, voided, sizes = DEFAULT_SIZES } = options
-    const messages = new ScrubMessages(router, clock, () => metadata.current().epoch, options.incarnation * 0x10000, (error) => this.#failed(error))
+    const messages = new ScrubMessages(
+      router,
+      clock,
+      () => metadata.current().epoch,
+      options.incarnation * 0x10000,
+      (error) => this.#failed(error),
+    )
     this.messages = messages
     const rows = new AgreedRows({ read: options.read, messages, metadata, clock })
     const foundAhead = (place: EntryPlace): void => this.#markDirty(place)
     this.entries = new EntryScrub({ store, rows, metadata, voided, clock, foundAhead })
     this.walk = new ScrubWalk({
-      self, store, current: () => metadata.current(), rows, entries: this.entries, messages, sizes,
+      self,
+      store,
+      current: () => metadata.current(),
+      rows,
+      entries: this.entries,
+      messages,
+      sizes,
       sleep: (ms) => clock.sleep(ms),
     })
     const locator = new EntryLocator({ ...options, messages, stepEntries: sizes.refreshStepEntries })
     this.refresh = new RowRefresh({
-      rows, locator, walk: this.walk, windowBytes: sizes.refreshWindowBytes,
+      rows,
+      locator,
+      walk: this.walk,
+      windowBytes: sizes.refreshWindowBytes,
       failedRows: options.views.failedRows,
     })
     this.dirty = new DirtyScrubs({
-      ...options, messages, entries: this.entries, walk: this.walk, failed: (error) => this.#failed(error), isStopped: () => this.#isStopped,
+      ...options,
+      messages,
+      entries: this.entries,
+      walk: this.walk,
+      failed: (error) => this.#failed(error),
+      isStopped: () => this.#isStopped,
     })
     this.#records = new Map(Object.entries(options.file.read()))
     messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
@@ -168,7 +188,9 @@ export class Scrubber {
 
   async #look(): Promise<void> {
     const { keyspaces } = this.#options.metadata.current().schema
-    const bases = [...keyspaces.values()].flatMap(({ tables }) => [...tables.values()]).filter(({ immediateViews }) => immediateViews.length > 0)
+    const bases = [...keyspaces.values()]
+      .flatMap(({ tables }) => [...tables.values()])
+      .filter(({ immediateViews }) => immediateViews.length > 0)
     for (const { id } of bases) {
       if (this.#isStopped) return
       try {
@@ -193,7 +215,8 @@ export class Scrubber {
     const counts = noCounts()
     const { place: from } = this.#record(base)
     // A pass that is paused ends for now: other tables wait for their turn.
-    const goesOn = (): boolean => !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
+    const goesOn = (): boolean =>
+      !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
     const page = async (place: PassPlace, rows: number): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
       pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
@@ -204,12 +227,25 @@ export class Scrubber {
     }
     // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
     const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
-    if (!(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, { mends: true, counts, from, giveWay, page }))) return
+    if (
+      !(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, {
+        mends: true,
+        counts,
+        from,
+        giveWay,
+        page,
+      }))
+    )
+      return
     // A pass that went on from somewhere, or could not compare everything, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
     this.#paces.delete(id)
     this.#tell(base, counts)
-    await this.#note(base, { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches }, true)
+    await this.#note(
+      base,
+      { place: null, endedAtMicros: this.#options.clock.nowMicros(), mismatches: counts.mismatches },
+      true,
+    )
   }
 
   /** Held entries are in memory alone, and are let go when a message reaches them. The mark outlasts both. */
@@ -232,15 +268,21 @@ export class Scrubber {
     this.#records.set(String(base.id), record)
     if (!isOver && clock.monotonicMs() - this.#savedMs < SAVE_MS) return
     this.#savedMs = clock.monotonicMs()
-    for (const id of this.#records.keys()) if (metadata.current().schema.tableById(Number(id)) === null) this.#records.delete(id)
+    for (const id of this.#records.keys())
+      if (metadata.current().schema.tableById(Number(id)) === null) this.#records.delete(id)
     // Without it a restart begins from an earlier place.
     await file.write(Object.fromEntries(this.#records)).catch((error: unknown) => this.#failed(error))
   }
 
   #tell(base: TableSchema, { mended, held, mismatches }: ScrubCounts): void {
     if (mended + held === 0) return
-    const found = Object.entries(mismatches).filter(([, count]) => count > 0).map(([kind, count]) => `${count} ${kind}`).join(", ")
-    this.#options.log(`Views of ${base.keyspace}.${base.name} differed from it: ${found}; ${mended} mended, ${held} to be replaced`)
+    const found = Object.entries(mismatches)
+      .filter(([, count]) => count > 0)
+      .map(([kind, count]) => `${count} ${kind}`)
+      .join(", ")
+    this.#options.log(
+      `Views of ${base.keyspace}.${base.name} differed from it: ${found}; ${mended} mended, ${held} to be replaced`,
+    )
   }
 
   /** What cannot be done now is done later: a replica is down, a disk refuses. */

@@ -45,7 +45,9 @@ export class Checkpoints<T> {
   }
 
   #write(): Promise<void> {
-    this.#writing = this.#writing.then(() => this.#file.write(this.#byJob)).catch((error: unknown) => this.#failed(error))
+    this.#writing = this.#writing
+      .then(() => this.#file.write(this.#byJob))
+      .catch((error: unknown) => this.#failed(error))
     return this.#writing
   }
 

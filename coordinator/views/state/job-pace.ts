@@ -29,7 +29,11 @@ export class JobPace {
   #restedMs: number
 
   /** `defaultRate`: rows a second unless the metadata says otherwise; 0: no limit. */
-  constructor(id: string, { metadata, clock }: { readonly metadata: ClusterMetadata; readonly clock: Clock }, defaultRate = 0) {
+  constructor(
+    id: string,
+    { metadata, clock }: { readonly metadata: ClusterMetadata; readonly clock: Clock },
+    defaultRate = 0,
+  ) {
     this.#id = id
     this.#metadata = metadata
     this.#clock = clock
@@ -53,7 +57,8 @@ export class JobPace {
     const atMs = this.#clock.monotonicMs()
     if (fraction < this.#fraction) this.#samples = []
     this.#fraction = fraction
-    if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) >= WINDOW_MS) this.#samples = [...this.#samples.slice(-1), { fraction, atMs }]
+    if (atMs - (this.#samples.at(-1)?.atMs ?? -Infinity) >= WINDOW_MS)
+      this.#samples = [...this.#samples.slice(-1), { fraction, atMs }]
   }
 
   /** Waits until `rows` more are within the rate, and while the job is paused. Resolves with `goesOn`, at once when that is false. */

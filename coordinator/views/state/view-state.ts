@@ -7,7 +7,8 @@ import { tableEpoch } from "../../requests/mutation-tables.ts"
 
 export function allViews({ schema }: Snapshot): TableSchema[] {
   const all: TableSchema[] = []
-  for (const { tables } of schema.keyspaces.values()) for (const { views } of tables.values()) for (const view of views) all.push(view)
+  for (const { tables } of schema.keyspaces.values())
+    for (const { views } of tables.values()) for (const view of views) all.push(view)
   return all
 }
 
@@ -25,7 +26,9 @@ export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchem
 export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
   const isBuiltOn = (node: number): boolean => buildStatus({ viewBuilds }, view, node) === "SUCCESS"
-  const isBuilt = [...nodes.values()].every(({ node, state, tokens }) => state === "joining" || tokens.length === 0 || isBuiltOn(node))
+  const isBuilt = [...nodes.values()].every(
+    ({ node, state, tokens }) => state === "joining" || tokens.length === 0 || isBuiltOn(node),
+  )
   return isBuilt ? "built" : "building"
 }
 
@@ -38,7 +41,9 @@ export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number |
 /** Since `epoch` nothing has changed that a scrub of the table's views stands on: definitions, truncations, owners. */
 export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch): boolean {
   // A change of a view is one of its base table, too.
-  return snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
+  return (
+    snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
+  )
 }
 
 /** The repair that brings the view what it has missed (JobOrder.isCatchUp) has not ended. */
