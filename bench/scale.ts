@@ -1,4 +1,4 @@
-// A node, or its storage engine, at sizes that this machine may have no disk for (docs/scale.md).
+// A node, or its storage engine, at sizes that this machine may have no disk for (docs/reference/scale.md).
 //
 //   npm run bench -- scale [--only huge,tables,schema,wide] [--gigabytes 500] [--tables 10000] [--rows 100000] [--partition-gigabytes 10]
 //

@@ -18,8 +18,8 @@ test("ranges of one commit grow together, others stay apart", () => {
   expect(tableOf(ledger)).toContain("| all | 40 | 10 | 1 |")
 })
 
-test("docs/testing.md shows what the ledger holds", () => {
-  expect(readFileSync(new URL("../docs/testing.md", import.meta.url), "utf8")).toContain(
+test("docs/internals/testing.md shows what the ledger holds", () => {
+  expect(readFileSync(new URL("../docs/internals/testing.md", import.meta.url), "utf8")).toContain(
     `<!-- seeds -->\n${tableOf(readLedger())}<!-- /seeds -->`,
   )
 })

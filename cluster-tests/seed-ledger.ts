@@ -1,7 +1,7 @@
 // Which seeds of which simulated workload were run at which commit, added up over all runs of `npm run test:long`.
 //
 // seeds.json: { workload: [{ from, to, commit, failed }] }, the newest last. `commit` ends with + when the tree had changes.
-// docs/testing.md has a table of it between two marks, written along.
+// docs/internals/testing.md has a table of it between two marks, written along.
 import { execFileSync } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { fileURLToPath } from "node:url"
@@ -17,7 +17,7 @@ export interface SeedRange {
 export type SeedLedger = Readonly<Record<string, readonly SeedRange[]>>
 
 const LEDGER = fileURLToPath(new URL("seeds.json", import.meta.url))
-const TESTING = fileURLToPath(new URL("../docs/testing.md", import.meta.url))
+const TESTING = fileURLToPath(new URL("../docs/internals/testing.md", import.meta.url))
 const TABLE = /(<!-- seeds -->\n)[^]*?(<!-- \/seeds -->)/
 
 export function readLedger(): SeedLedger {

@@ -150,7 +150,7 @@ export interface StoreEvents {
   failed?(error: Error): void
   /**
    * The tokens of partitions of the table with rows about which some view is still owed something: from these nothing is
-   * purged (F2 of docs/views.md). "all": from the whole table. Asked of tables with views only; not to answer means "all".
+   * purged (F2 of docs/internals/views.md). "all": from the whole table. Asked of tables with views only; not to answer means "all".
    */
   owed?(table: TableId): readonly Token[] | "all"
   /**
@@ -199,7 +199,7 @@ export interface RowReplacement {
   readonly mutation: Buffer | null
 }
 
-/** What a scrub of views asks of storage (docs/views.md, section 6). */
+/** What a scrub of views asks of storage (docs/internals/views.md, section 6). */
 export interface ScrubStore {
   /** Opened before the row is read. */
   watch(view: TableId, key: Buffer, clustering: Buffer): RowWatch

@@ -1,4 +1,4 @@
-// The laws of docs/reconcile.md, by their numbers.
+// The laws of docs/internals/reconcile.md, by their numbers.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"

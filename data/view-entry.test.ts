@@ -1,4 +1,4 @@
-// The rules of docs/views.md on real rows: the golden vectors in every order of mutations, law L1 against a model of the
+// The rules of docs/internals/views.md on real rows: the golden vectors in every order of mutations, law L1 against a model of the
 // merge in plain objects, and visibility against the query recomputed from the base row.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"

@@ -1,5 +1,5 @@
 // View entries: what a base replica tells a view about one row, how entries merge, and when readers see them. Sections 1-3
-// of docs/views.md say why; this file is those rules on real rows.
+// of docs/internals/views.md say why; this file is those rules on real rows.
 //
 // An entry is a row of the view's table:
 //   deletion        D, the strongest deletion over the base row

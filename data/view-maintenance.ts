@@ -1,4 +1,4 @@
-// When a view is brought up to date (docs/view-refresh.md): questions about the options that say so.
+// When a view is brought up to date (docs/reference/view-refresh.md): questions about the options that say so.
 import type { ViewDescriptor, ViewMaintenance } from "./schema.ts"
 
 /** A table, resolved or not. */

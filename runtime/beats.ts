@@ -1,7 +1,7 @@
 // What a process does again and again, on one timer: `Clock.every` of all clocks.
 //
 // Each callback is due at the multiples of its period in the time of day. So those of 200, 1,000 and 5,000 ms wake the process together, and
-// the heartbeats of its peers come while its caches are warm: waking is most of what an idle node costs (docs/performance.md). The time of day
+// the heartbeats of its peers come while its caches are warm: waking is most of what an idle node costs (docs/reference/performance.md). The time of day
 // is looked at once, so that setting it moves no beat. Beats that were missed are not made up for.
 import { type Clock, RESTING_BEAT_MS, type Timer } from "./clock.ts"
 

@@ -1,4 +1,4 @@
-// A cluster that talks TLS to clients and between its nodes, with a secret, as docs/security.md sets it up.
+// A cluster that talks TLS to clients and between its nodes, with a secret, as docs/operations/security.md sets it up.
 import { readFileSync, writeFileSync } from "node:fs"
 import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"

@@ -1,4 +1,4 @@
-// The activity log of real nodes, as docs/activity.md turns it on and asks for it.
+// The activity log of real nodes, as docs/reference/activity.md turns it on and asks for it.
 import { types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { FIRST_ADDRESS, startCluster } from "./cluster.ts"

@@ -12,7 +12,14 @@ import { type Foreground, inForeground } from "../processes/foreground.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
-const PAGES = ["getting-started", "coming-from-cassandra", "deployment", "backup", "change-data-capture", "security"]
+const PAGES = [
+  "guides/getting-started",
+  "guides/coming-from-cassandra",
+  "operations/deployment",
+  "operations/backup",
+  "reference/change-data-capture",
+  "operations/security",
+]
 
 beforeAll(installPython, 300_000)
 

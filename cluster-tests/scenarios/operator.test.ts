@@ -25,7 +25,7 @@ test("a failure lists the operations, and the command that is printed replays it
 
 test.each(OPERATOR_BUGS)("$name still has its place in the code and in the table", (bug) => {
   for (const file of filesOf(bug)) expect(planted(bug, read(file), file)).not.toBe(read(file))
-  expect(read("docs/testing.md")).toContain(`\`${bug.name}\``)
+  expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
 })
 
 test.each([

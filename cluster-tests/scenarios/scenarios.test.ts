@@ -32,7 +32,7 @@ test.each(STORE_BUGS)("planted: $name turns $scenario red", async ({ name, scena
 
 test.each([...STORE_BUGS, ...VIEW_FLAWS])("$name still has its place in the code and in the table", (bug) => {
   expect(planted(bug, read(bug.file))).not.toBe(read(bug.file))
-  expect(read("docs/testing.md")).toContain(`\`${bug.name}\``)
+  expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
 })
 
 test("a user's workload that fails is minimised, and the command that is printed replays it", async () => {

@@ -1,4 +1,4 @@
-// Jobs on views through CQL and the admin port (docs/view-jobs.md): what they find, what they leave alone, and how they are steered.
+// Jobs on views through CQL and the admin port (docs/operations/view-jobs.md): what they find, what they leave alone, and how they are steered.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { AgreedRows, NotAgreedError } from "../../coordinator/views/scrub/agreed-row.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"

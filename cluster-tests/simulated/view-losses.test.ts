@@ -1,5 +1,5 @@
 // Small histories of what nodes lose: processes, power, log segments, a base table's data. Each is a way in which a view once
-// went wrong, here or in the model behind docs/views.md.
+// went wrong, here or in the model behind docs/internals/views.md.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"

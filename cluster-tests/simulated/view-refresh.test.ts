@@ -1,4 +1,4 @@
-// Views that are brought up to date on demand or by a schedule (docs/view-refresh.md).
+// Views that are brought up to date on demand or by a schedule (docs/reference/view-refresh.md).
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

@@ -1,4 +1,4 @@
-// Views that were made wrong on purpose, and what a scrub makes of them (docs/views.md, section 6): every node's own part of every view is
+// Views that were made wrong on purpose, and what a scrub makes of them (docs/internals/views.md, section 6): every node's own part of every view is
 // compared with the base, as a reader at ONE may meet it.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"

@@ -3,7 +3,7 @@
 //   a table    so many owners that one of them is in every quorum of the configured factor, overall and in each data
 //              centre, however few owners are left; among them all that are up and give the range up, so that what
 //              they alone have is not lost either
-//   a view     one owner: what others know beside that is still owed, and so to this node as well (docs/views.md, section 8)
+//   a view     one owner: what others know beside that is still owed, and so to this node as well (docs/internals/views.md, section 8)
 //   rebuild    all other owners that are up, and at least as many as for a table
 //
 // An owner that is down is waited for as long as it takes, since it may have the last copy of a write. Only an operator gives it up.

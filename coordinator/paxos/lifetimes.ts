@@ -1,4 +1,4 @@
-// How long Paxos state counts (docs/lifetimes.md).
+// How long Paxos state counts (docs/internals/lifetimes.md).
 //
 // An update has the timestamp of the ballot under which it was first proposed. A plain DELETE may cover it right
 // after, and that tombstone may be purged gc_grace_seconds later. So the age of an update always counts from that

@@ -37,7 +37,7 @@ export interface LoggedSession {
   reported(from: NodeId, report: TraceReport): void
 }
 
-/** The fields are described in docs/activity.md. */
+/** The fields are described in docs/reference/activity.md. */
 export interface ActivityEntry {
   readonly sequence: number
   readonly startedAtMicros: number

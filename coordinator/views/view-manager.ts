@@ -174,7 +174,7 @@ export class ViewManager {
 
   /**
    * StoreEvents.owed. While a view is being built everything is owed to it, and before `start` nobody knows what is (F2 of
-   * docs/views.md).
+   * docs/internals/views.md).
    */
   owed(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options

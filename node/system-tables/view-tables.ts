@@ -1,4 +1,4 @@
-// system_views.view_status and system_views.view_jobs (docs/view-jobs.md). Unlike their neighbours they tell of the whole cluster.
+// system_views.view_status and system_views.view_jobs (docs/operations/view-jobs.md). Unlike their neighbours they tell of the whole cluster.
 import type { SystemTableDefinition } from "./system-table.ts"
 import { BIGINT, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP } from "./system-types.ts"
 

@@ -6,7 +6,7 @@
 // that has not joined, or a member that asks one question (requestByAddress). The incarnation grows with every start of a node.
 // Clusters of one name are told apart by their id, which is empty for a node that has not joined. Address and port are where this
 // node wants to be dialled.
-// Two nodes talk when each one's version is at least the other's oldest: see "Releases side by side" in docs/formats.md.
+// Two nodes talk when each one's version is at least the other's oldest: see "Releases side by side" in docs/internals/formats.md.
 // A side that refuses closes the connection with code REFUSED and the reason as text.
 import msgpack from "msgpack-lite"
 import { utf8Prefix } from "../bounded-text.ts"

@@ -1,4 +1,4 @@
-// Vector graphs by USearch, each in a worker thread of its own (usearch-worker.ts). The package is optional: docs/vectors.md.
+// Vector graphs by USearch, each in a worker thread of its own (usearch-worker.ts). The package is optional: docs/reference/vectors.md.
 import { createRequire } from "node:module"
 import { Worker } from "node:worker_threads"
 import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"

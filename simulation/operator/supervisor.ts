@@ -1,4 +1,4 @@
-// The operator's routine, as docs/recovery.md describes it: it repeats commands until they take effect, restarts nodes
+// The operator's routine, as docs/operations/recovery.md describes it: it repeats commands until they take effect, restarts nodes
 // that have ended, and answers each refusal. Operations only state what is wanted; `attend` works towards it.
 //
 //   what it sees                                  what it does

@@ -1,4 +1,4 @@
-// The language of scenario files: a step a line. docs/scenarios.md is its reference.
+// The language of scenario files: a step a line. docs/guides/scenarios.md is its reference.
 //
 //   cluster nodes=3 copies=3
 //   CREATE TABLE ks.t (k int PRIMARY KEY, v int)

@@ -1,4 +1,4 @@
-// Lets a write to a large row reach the table's views without a read of that row (docs/views.md, 4.4).
+// Lets a write to a large row reach the table's views without a read of that row (docs/internals/views.md, 4.4).
 //
 // A write is an addition when it has no deletion of a row and no cell of any view's context. It cannot move the row
 // in a view, so the view needs only the row's deletion and context cells together with the write's own cells. For large

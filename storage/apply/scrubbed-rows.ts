@@ -1,4 +1,4 @@
-// Rows of views as a scrub looks at them and mends them (docs/views.md, section 6).
+// Rows of views as a scrub looks at them and mends them (docs/internals/views.md, section 6).
 //
 // An entry of which the base knows something newer is mended by merging, like by any message. One that says what no base replica
 // ever will is not: whatever is merged into it, that stays. It is taken out of the SSTables, and another one written in its place:

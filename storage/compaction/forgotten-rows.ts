@@ -1,4 +1,4 @@
-// Rows that a compaction leaves out because they say what is not so: a scrub has others for their place (docs/views.md, section 6).
+// Rows that a compaction leaves out because they say what is not so: a scrub has others for their place (docs/internals/views.md, section 6).
 import type { Buffer } from "../../runtime/pure.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"

@@ -1,4 +1,4 @@
-// The fences that purging keeps for views (section 7 of docs/views.md), on a store: F2, nothing goes about which a view is
+// The fences that purging keeps for views (section 7 of docs/internals/views.md), on a store: F2, nothing goes about which a view is
 // still owed something; F3, a view waits until messages that left before are too old; F6, late writes are marked.
 import { describe, expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"

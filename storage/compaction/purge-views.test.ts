@@ -1,4 +1,4 @@
-// Purging and views (section 7 of docs/views.md), on the real rules for rows and entries: two base replicas, two view
+// Purging and views (section 7 of docs/internals/views.md), on the real rules for rows and entries: two base replicas, two view
 // replicas, messages that are late, doubled and out of order, and purges wherever the fences F2, F3 and F4 allow them. In the
 // end the views show what the base table says, now and later. With a fence taken away some history must go wrong, or the
 // test could not see it.

@@ -1,6 +1,6 @@
 // Decides, while SSTables are merged, what of a partition may be left out for good.
 //
-// 1. It died before `gcBefore`: gc_grace_seconds ago, so that every replica has heard of it (F4 of docs/views.md).
+// 1. It died before `gcBefore`: gc_grace_seconds ago, so that every replica has heard of it (F4 of docs/internals/views.md).
 // 2. It is older than anything that the partition may have outside the compaction, in other SSTables (Bloom filter, lowest
 //    timestamp) and in memtables: what it shadows must not come back. This bound is worked out once for a partition, and
 //    only when something in it is dead.

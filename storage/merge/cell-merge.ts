@@ -1,5 +1,5 @@
 // Merges the fragments of one row cell by cell, from bytes to bytes, without an object for row or cell: what a row costs that lies
-// in two places. It gives what data/reconcile.ts gives (laws M1-M11 of docs/reconcile.md), byte for byte, for the rows
+// in two places. It gives what data/reconcile.ts gives (laws M1-M11 of docs/internals/reconcile.md), byte for byte, for the rows
 // that are nearly all: with a marker and cells of every kind, and no deletion of their own. It says when it cannot.
 //
 // 1. A cursor stands on the next cell of each fragment. Cells are sorted by column, then path, in all of them.

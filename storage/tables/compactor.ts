@@ -6,7 +6,7 @@
 //    SSTables lowest (Luo and Carey, "On Performance Stability in LSM-based Storage Systems", 2019: the greedy scheduler).
 // 2. What may be purged is settled at the start (purge-fence.ts) and looked at again before the result counts:
 //    - A write older than what was purged has come meanwhile: it would come out of the purged tombstone's shadow.
-//    - A view is owed something about a purged row (F2 of docs/views.md). That is waited for, for a while.
+//    - A view is owed something about a purged row (F2 of docs/internals/views.md). That is waited for, for a while.
 //    Then the result is thrown away, and the table is compacted without purging for a while.
 // 3. The manifest names the outputs instead of the inputs in one atomic change; only then the inputs are removed. A crash
 //    before it leaves the inputs live and the outputs orphans, which the next start removes; after it the other way round.

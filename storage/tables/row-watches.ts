@@ -1,4 +1,4 @@
-// Watches of rows of a view: whether anything has reached a row since somebody looked at it (docs/views.md, section 6). What has
+// Watches of rows of a view: whether anything has reached a row since somebody looked at it (docs/internals/views.md, section 6). What has
 // changed nothing counts as well, and so does a purge: a comparison of contents would take a row that went and came back for one that
 // was never touched.
 import type { Buffer } from "../../runtime/pure.ts"

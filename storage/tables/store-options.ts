@@ -3,7 +3,7 @@ import type { PartitionMeasures } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { CommitLogSync } from "../log/commit-log.ts"
 
-/** What follows from a disk under the commit log that fails: see docs/operations.md. What ends the process or its service is up to the owner. */
+/** What follows from a disk under the commit log that fails: see docs/operations/operations.md. What ends the process or its service is up to the owner. */
 export type CommitFailurePolicy = "stop" | "stop_commit" | "ignore" | "die"
 /** What follows from a data file that cannot be read or written. */
 export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "ignore" | "die"

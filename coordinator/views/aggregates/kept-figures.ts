@@ -1,4 +1,4 @@
-// A replica's figures of all groups that have been read (docs/aggregates.md). They are in memory, within a budget, and follow each
+// A replica's figures of all groups that have been read (docs/reference/aggregates.md). They are in memory, within a budget, and follow each
 // write to an entry in the turn in which it is applied. Whatever cannot be followed drops the spans that it may have changed.
 import { prefixOf } from "../../../cql/select/select-groups.ts"
 import type { RowSink } from "../../../data/local-store.ts"

@@ -1,4 +1,4 @@
-// The next step in the rebuild of the views that follow outdated rules (docs/view-rebuilds.md). Pure.
+// The next step in the rebuild of the views that follow outdated rules (docs/operations/view-rebuilds.md). Pure.
 //
 //   the view                 its copies                            step
 //   stores the right rows    a successor                           drop the successor

@@ -8,7 +8,7 @@ import { sumCounts } from "../../cluster/view-jobs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from "../state/view-state.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
 
-/** A row of system_views.view_status (docs/view-jobs.md). Times are milliseconds since 1970. */
+/** A row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since 1970. */
 export function viewStatus(
   snapshot: Snapshot,
   view: TableSchema,

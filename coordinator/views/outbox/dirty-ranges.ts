@@ -1,4 +1,4 @@
-// Where a view may differ from its base table although no obligation says so (docs/views.md, section 5). By view, a set of buckets
+// Where a view may differ from its base table although no obligation says so (docs/internals/views.md, section 5). By view, a set of buckets
 // of the base's tokens, so that the file has 2 KiB a view at most. The states of a bucket:
 //
 //   clean    obligations say all that is owed

@@ -1,4 +1,4 @@
-// The outbox with a store, a network and owners that do only what the test says. Rule numbers are those of docs/views.md.
+// The outbox with a store, a network and owners that do only what the test says. Rule numbers are those of docs/internals/views.md.
 import { describe, expect, test } from "vitest"
 import { tokenOf } from "../../../data/token.ts"
 import { Buffer } from "../../../runtime/pure.ts"

@@ -1,4 +1,4 @@
-// Entries that hold only what a write added to a large row, with the row's context (docs/views.md, 4.4). An owner that
+// Entries that hold only what a write added to a large row, with the row's context (docs/internals/views.md, 4.4). An owner that
 // has acknowledged all earlier versions of an obligation is sent these, and the base row is not read.
 //
 // They are in memory alone, and may be dropped at any time: the whole entry is sent then.

@@ -1,4 +1,4 @@
-// Views with synchronous_updates (docs/views.md, 4.7): a base replica acknowledges a client's write only when, for each view key that it
+// Views with synchronous_updates (docs/internals/views.md, 4.7): a base replica acknowledges a client's write only when, for each view key that it
 // touches, as many owners have the entry as the write's consistency level asks for.
 //
 // 1. Before the write is applied, a waiter is put under its partition key. It collects the obligations that arise for that key.

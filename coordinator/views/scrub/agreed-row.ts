@@ -1,4 +1,4 @@
-// A row of a base table on which all of its replicas agree. Only such a row may tell a view anything (docs/views.md, section 0): a merge of
+// A row of a base table on which all of its replicas agree. Only such a row may tell a view anything (docs/internals/views.md, section 0): a merge of
 // several answers was perhaps never the row of any of them, and nobody would hide it later.
 //
 // A read at ALL repairs who is behind, and waits for that. Two of them with the same result, one behind the other, show that each replica

@@ -1,4 +1,4 @@
-// Looks at one entry of this node's part of a view, and mends it (docs/views.md, section 6). In this order:
+// Looks at one entry of this node's part of a view, and mends it (docs/internals/views.md, section 6). In this order:
 //
 // 1. The entry is watched, then read; then the base row, from all of its replicas (agreed-row.ts). The other way round the entry
 //    could know of a write that the base was not asked about, and lose it.

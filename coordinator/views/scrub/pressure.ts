@@ -1,4 +1,4 @@
-// Back pressure from views on their base tables (docs/view-jobs.md). A node's level is what it owes to owners that are up, as a part of
+// Back pressure from views on their base tables (docs/operations/view-jobs.md). A node's level is what it owes to owners that are up, as a part of
 // the bound. While that is high it tells the others, and every coordinator goes by the highest level that it has heard of lately:
 //
 //   below a tenth   nothing happens

@@ -1,4 +1,4 @@
-// Brings a view that is not immediate up to date, one base row at a time (docs/view-refresh.md).
+// Brings a view that is not immediate up to date, one base row at a time (docs/reference/view-refresh.md).
 //
 // No write tells such a view anything, so entries cannot be compared one by one: a row that moves between two
 // comparisons would end up at both of its keys or at neither. Instead the first replica of a row does all its work:

@@ -1,4 +1,4 @@
-// What a scrub makes of an entry, given the one that the base replicas agree on (docs/views.md, section 6). Pure.
+// What a scrub makes of an entry, given the one that the base replicas agree on (docs/internals/views.md, section 6). Pure.
 //
 //   right     readers see the same of both, now and later
 //   behind    merging the wanted entry into it mends it, as the message that it lacks would have

@@ -1,4 +1,4 @@
-// One node's share of a scrub: two walks (docs/views.md, section 6).
+// One node's share of a scrub: two walks (docs/internals/views.md, section 6).
 //
 //   from the view   every entry that lies here is compared with its base row: ghosts, and rows that are stale
 //   from the base   every row of the ranges of which this node is the first replica; the owners of its view key are asked whether they

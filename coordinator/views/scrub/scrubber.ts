@@ -1,4 +1,4 @@
-// Compares views with their base tables, always and at a low rate, and mends what differs (docs/views.md, section 6). Each node does its
+// Compares views with their base tables, always and at a low rate, and mends what differs (docs/internals/views.md, section 6). Each node does its
 // share: scrub-pass.ts.
 //
 // 1. A base table with views is gone through when something was written to it or to its views since the last whole pass began, or a node came
