@@ -1,5 +1,6 @@
-// The running states of COUNT, SUM, AVG, MIN and MAX. Nothing is rounded or wrapped before the result is asked for, so the result
-// does not depend on the order of the rows, and the states of disjoint sets of rows can be added and subtracted.
+// Accumulators: the running states of the aggregates COUNT, SUM, AVG, MIN and MAX. No value is rounded or wrapped until
+// the result is computed. The result therefore does not depend on row order, and the states of disjoint sets of rows
+// can be added and subtracted, which aggregate views rely on.
 import { type ByteReader, type ByteWriter, lastingCopy, readInt32 } from "../../data/bytes.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
@@ -18,20 +19,24 @@ import {
 } from "../values/numbers.ts"
 
 type Values = readonly (Uint8Array | null)[]
-/** 1: rows are added. -1: rows that were added before are taken out. */
+/** The direction of a merge: 1 adds rows, and -1 removes rows that were added earlier. */
 export type Sign = 1 | -1
 
+/** An aggregate state that can also be merged and serialized, so that nodes can exchange partial aggregates. */
 export interface Accumulator extends AggregateState {
-  /** Adds or takes out the rows of another state of the same function. False: the result is unknown now, and the state useless. */
+  /**
+   * Adds or removes the rows of another state of the same function. Returns false if the result can no longer be
+   * determined (for example, the minimum was removed); the caller must then discard this state.
+   */
   merge(other: this, sign: Sign): boolean
   write(out: ByteWriter): void
-  /** REQUIRES: a new state. Throws CorruptionError. */
+  /** Loads a state that `write` serialized. Throws CorruptionError. REQUIRES: this state is newly created. */
   read(reader: ByteReader): void
-  /** Memory that it holds beyond a small object. An estimate. */
+  /** An estimate of the memory that this state holds beyond one small object. */
   readonly extraBytes?: number
 }
 
-/** 64 bits. REQUIRES: a safe integer that is not negative. */
+/** Writes a count as 64 bits. REQUIRES: `count` is a non-negative safe integer. */
 export function writeCount(count: number, out: ByteWriter): void {
   out.uint32(Math.floor(count / 2 ** 32))
   out.uint32(count % 2 ** 32)
@@ -40,6 +45,7 @@ export function readCount(reader: ByteReader): number {
   return reader.uint32("count") * 2 ** 32 + reader.uint32("count")
 }
 
+/** COUNT(*) if `ofRows` is true; otherwise COUNT(x), which skips nulls. */
 export class Count implements Accumulator {
   readonly #ofRows: boolean
   #count = 0
@@ -70,12 +76,15 @@ export class Count implements Accumulator {
   }
 }
 
-/** MIN or MAX. Between equal values with different bytes (1.5 and 1.50) the lesser bytes win. */
+/**
+ * MIN or MAX. If two values compare equal but are serialized differently (1.5 and 1.50), the one whose bytes sort first
+ * wins, so that the result does not depend on row order.
+ */
 export class Extreme implements Accumulator {
   readonly #compare: ValueComparator
   readonly #direction: number
   #best: Uint8Array | null = null
-  /** Rows that have the best value. When the last one is taken out, the next best is unknown. */
+  /** The number of rows that have the best value. Once the last of them is removed, the next best value is unknown. */
   #holders = 0
 
   constructor(name: "min" | "max", compare: ValueComparator) {
@@ -94,7 +103,10 @@ export class Extreme implements Accumulator {
     if (this.#isNewBest(other.#best, sign * other.#holders)) this.#best = other.#best
     return this.#holders > 0
   }
-  /** Counts the holders of the value, if none is better. */
+  /**
+   * Returns whether `value` beats the current best value. Also updates the holder count: `holders` replaces it if
+   * `value` is better, and is added to it on a tie.
+   */
   #isNewBest(value: Uint8Array, holders: number): boolean {
     const best = this.#best
     const order =
@@ -121,7 +133,7 @@ export class Extreme implements Accumulator {
   }
 }
 
-/** What SUM and AVG of all types share. Null and empty values do not count. */
+/** The base class of SUM and AVG for all numeric types. Null and empty values are skipped. */
 abstract class Sum implements Accumulator {
   readonly #isAverage: boolean
   #count = 0
@@ -129,7 +141,7 @@ abstract class Sum implements Accumulator {
   constructor(isAverage: boolean) {
     this.#isAverage = isAverage
   }
-  /** What the sum is divided by at the end. */
+  /** The divisor of the final sum: the number of values for AVG, and 1 for SUM. */
   protected get divisor(): number {
     return this.#isAverage ? Math.max(this.#count, 1) : 1
   }
@@ -157,7 +169,10 @@ abstract class Sum implements Accumulator {
   }
 }
 
-/** Wraps around in its type at the end, which gives what Cassandra gets by wrapping at each step. */
+/**
+ * SUM or AVG of an integer type. The result wraps to the type's range only at the end, which gives the same sum as
+ * Cassandra's wrapping at each step.
+ */
 export class IntegerSum extends Sum {
   readonly #name: IntegerName
   #sum = 0n
@@ -167,7 +182,7 @@ export class IntegerSum extends Sum {
     this.#name = name
   }
   protected addValue(value: Uint8Array): void {
-    // `decodeInteger` goes by way of a hexadecimal string: int and bigint are spared that.
+    // Fast path for int and bigint: `decodeInteger` is slower, because it goes through a hexadecimal string.
     if (value.length === 4) this.#sum += BigInt(readInt32(value, 0))
     else if (value.length === 8) this.#sum += (BigInt(readInt32(value, 0)) << 32n) + BigInt(readInt32(value, 4) >>> 0)
     else this.#sum += decodeInteger(value)
@@ -195,12 +210,12 @@ export class IntegerSum extends Sum {
 
 const DOUBLE = new DataView(new ArrayBuffer(8))
 
-/** Finite values are added exactly, as `digits` × 2^`exponent`. */
+/** SUM or AVG of floats or doubles. Finite values are summed exactly, as `digits` × 2^`exponent`. */
 export class FloatingSum extends Sum {
   readonly #name: "float" | "double"
   #digits = 0n
   #exponent = 0
-  /** Positive and negative infinities. NaN counts as one of each, which is what they add up to. */
+  /** The counts of positive and negative infinities. A NaN counts as one of each, since their sum is NaN. */
   #above = 0
   #below = 0
 
@@ -239,7 +254,7 @@ export class FloatingSum extends Sum {
     if (this.#above > 0) return encodeFloating(this.#name, this.#below > 0 ? Number.NaN : Infinity)
     if (this.#below > 0) return encodeFloating(this.#name, -Infinity)
     const sum = nearestDouble(this.#digits, this.#exponent)
-    // An average fits where its sum does not.
+    // The average may fit in a double even though the sum overflows. In that case, divide before rounding.
     return encodeFloating(
       this.#name,
       Number.isFinite(sum) ? sum / this.divisor : nearestDouble(this.#digits / BigInt(this.divisor), this.#exponent),
@@ -266,7 +281,10 @@ export class FloatingSum extends Sum {
   }
 }
 
-/** A sum has the greatest scale of its values. Each scale is summed apart, so that a scale leaves with its last value. */
+/**
+ * SUM or AVG of decimals. A sum has the largest scale among its values. Values are summed separately per scale, so that
+ * a scale stops affecting the result once its last value is removed.
+ */
 export class DecimalSum extends Sum {
   readonly #scales = new Map<number, { unscaled: bigint; count: number }>()
 
@@ -290,7 +308,7 @@ export class DecimalSum extends Sum {
   }
   compute(): Uint8Array {
     let sum: Decimal = { unscaled: 0n, scale: 0 }
-    // The greatest scale first: whether scales are too far apart must not depend on the order of the rows either.
+    // Add the largest scale first, so that the error for scales that are too far apart does not depend on row order.
     for (const [scale, { unscaled }] of [...this.#scales].toSorted(([a], [b]) => b - a))
       sum = addDecimals(sum, { scale, unscaled })
     return encodeDecimal({ scale: sum.scale, unscaled: divideHalfEven(sum.unscaled, BigInt(this.divisor)) })
@@ -316,10 +334,14 @@ export class DecimalSum extends Sum {
   }
 }
 
-/** `digits` × 2^`exponent`, rounded half to even. REQUIRES: an exponent of at least -1074, so that subnormal results are exact. */
+/**
+ * Returns the double nearest to `digits` × 2^`exponent`, rounding half to even. REQUIRES: `exponent` is at least -1074,
+ * so that subnormal results are exact.
+ */
 function nearestDouble(digits: bigint, exponent: number): number {
   if (digits < 0n) return -nearestDouble(-digits, exponent)
-  // Number() rounds well but overflows. It gets the first 64 bits or so; the last of them tells whether anything was cut off.
+  // Number() rounds correctly but can overflow, so pass it only the top 64 bits or so. The lowest of them is a sticky
+  // bit, which is set if any non-zero bits were dropped.
   const cut = BigInt(Math.max(0, 4 * digits.toString(16).length - 64))
   const kept = digits >> cut
   return Number(kept << cut === digits ? kept : kept | 1n) * 2 ** (exponent + Number(cut))

@@ -1,4 +1,5 @@
-// COUNT, MIN, MAX, SUM and AVG. Nulls do not count. An average is of the argument's type. How they add up: accumulators.ts.
+// The native aggregate functions: COUNT, MIN, MAX, SUM and AVG. They skip nulls, and an average has the type of its
+// argument. Their running states are in accumulators.ts.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ValueComparator } from "../../data/types/operations.ts"
 import { Count, DecimalSum, Extreme, FloatingSum, IntegerSum } from "./accumulators.ts"
@@ -11,7 +12,7 @@ function numericState(name: NumericName, average: boolean): AggregateState {
   return new IntegerSum(name, average)
 }
 
-/** COUNT(*): what the parser turns into a function without arguments. */
+/** COUNT(*), which the parser turns into a call without arguments. */
 export const COUNT_ROWS: AggregateFunction = {
   kind: "aggregate",
   name: "count",

@@ -1,6 +1,7 @@
-// + - * / % of numbers. The type of the result is the wider of the two: whole numbers by size (they wrap around), a
-// floating one with a 64-bit one gives double, varint with a floating one gives decimal. Fixed-size whole numbers become
-// decimals by way of a double, as in Cassandra, which shows in the scale: 2 is 2.0.
+// The operators + - * / % on numbers. The result has the wider of the two operand types. Integer types are ordered by
+// size and wrap on overflow. A floating-point type with a 64-bit type gives double, and a floating-point type with
+// varint gives decimal. As in Cassandra, a fixed-size integer is converted to decimal through a double, which is
+// visible in the scale: 2 becomes 2.0.
 import type { Buffer } from "../../runtime/pure.ts"
 import { FunctionFailureError } from "../errors.ts"
 import {
@@ -24,7 +25,7 @@ import { javaNumber } from "../values/value-text.ts"
 export type ArithmeticOperator = "+" | "-" | "*" | "/" | "%"
 
 const BY_SIZE: readonly IntegerName[] = ["tinyint", "smallint", "int", "bigint", "varint"]
-/** Digits behind the point that a quotient of decimals has at least before trailing zeros are dropped, and at most. */
+/** The minimum and maximum scale of a decimal quotient, before trailing zeros are stripped. */
 const MIN_QUOTIENT_SCALE = 32
 const MAX_QUOTIENT_SCALE = 1000
 
@@ -47,7 +48,7 @@ const FUNCTION_NAMES: Readonly<Record<ArithmeticOperator, string>> = {
   "%": "_modulo",
 }
 
-/** What an operation on values of these types answers when it cannot be done. */
+/** Builds the error for a failed operation, such as a division by zero, on operands of the given types. */
 export function operationFailure(
   operator: ArithmeticOperator,
   leftType: string,
@@ -62,7 +63,10 @@ export function operationFailure(
   )
 }
 
-/** `left` and `right` are serialised and not null or empty. Throws FunctionFailureError for a division by zero. */
+/**
+ * Applies an operator to two serialized numbers, neither of which may be null or empty. Throws FunctionFailureError for
+ * a division by zero.
+ */
 export function calculate(
   operator: ArithmeticOperator,
   left: Buffer,
@@ -148,7 +152,10 @@ function decimal(operator: ArithmeticOperator, a: Decimal, b: Decimal, fail: (ca
   }
 }
 
-/** As java.math.BigDecimal has it: what is left of `a` without the whole part of a / b, which keeps no zeros that it does not need. REQUIRES: `b` is not zero. */
+/**
+ * The remainder as java.math.BigDecimal computes it: a - q × b, where q is the integer part of a / b without
+ * unnecessary trailing zeros. The scale of q determines the scale of the result. REQUIRES: `b` is not zero.
+ */
 function remainder(a: Decimal, b: Decimal): Decimal {
   const scale = Math.max(a.scale, b.scale)
   const [left, right] = [rescale(a, scale), rescale(b, scale)]
@@ -163,17 +170,17 @@ function remainder(a: Decimal, b: Decimal): Decimal {
 function quotient(a: Decimal, b: Decimal): Decimal {
   const leadingZeros = Math.max(0, precisionOf(b) - b.scale - (precisionOf(a) - a.scale))
   const scale = Math.min(MAX_QUOTIENT_SCALE, Math.max(MIN_QUOTIENT_SCALE + leadingZeros, a.scale, b.scale))
-  // a / b at this scale, one digit more for rounding half up.
+  // Compute a / b with one digit beyond the target scale, in order to round half up.
   const digits = rescale(a, scale + 1 + b.scale) / b.unscaled
   const half = digits < 0n ? -5n : 5n
   return stripZeros({ unscaled: (digits + half) / 10n, scale })
 }
 
-/** `least`: a scale below which zeros stay. */
+/** Strips trailing zeros, without letting the scale fall below `minScale`. */
 function stripZeros(value: Decimal, least = -Infinity): Decimal {
   let { unscaled, scale } = value
   if (unscaled === 0n) return { unscaled, scale: 0 }
-  // Many at once first: a number of a million zeros would take a million divisions.
+  // Strip in large steps first. Otherwise a number with a million trailing zeros would take a million divisions.
   let step = 1
   while (scale - 2 * step >= least && unscaled % 10n ** BigInt(2 * step) === 0n) step *= 2
   for (; step >= 1; step /= 2) {

@@ -1,11 +1,11 @@
-// <type>_as_blob and blob_as_<type>: the bytes of a value, and bytes as a value.
+// The functions <type>_as_blob and blob_as_<type>, which convert between a value and its serialized bytes.
 import { Buffer } from "../../runtime/pure.ts"
 import type { NativeTypeName } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { type Overload, type ScalarFunction, native } from "./function.ts"
 
 const BLOB = native("blob")
-/** By the name in the function; varchar is text under another name. */
+/** Pairs of a type name as it appears in the function name and the type it stands for. varchar is an alias of text. */
 const NAMES: readonly (readonly [string, NativeTypeName])[] = [
   ["ascii", "ascii"],
   ["bigint", "bigint"],
@@ -29,7 +29,7 @@ const NAMES: readonly (readonly [string, NativeTypeName])[] = [
   ["varint", "varint"],
 ]
 
-/** `isValid` says whether bytes are a serialised value of the type. */
+/** Returns the blob conversion functions by name. `isValid` checks whether bytes are a serialized value of a type. */
 export function blobFunctions(
   isValid: (type: NativeTypeName, bytes: Uint8Array) => boolean,
 ): [string, readonly Overload[]][] {

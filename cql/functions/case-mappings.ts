@@ -1,9 +1,10 @@
-// The case mappings of Unicode 17.0 that turn one code point into one other.
+// The Unicode 17.0 case mappings that map one code point to exactly one other, for lower() and upper().
 //
-// INVARIANT: these tables never change. Keys of views are computed with them, and nodes that run different versions of
+// INVARIANT: these tables never change. View keys are computed with them, and nodes that run different versions of
 // Node.js must compute the same keys.
 //
-// A run is first:last:step:distance, in hexadecimal: every step-th code point from first to last moves by the distance.
+// Each run is first:last:step:distance, in hexadecimal. Every step-th code point from first to last maps to itself plus
+// the distance.
 
 export const LOWER_CASE_RUNS = `
   41:5a:1:20 c0:d6:1:20 d8:de:1:20 100:12e:2:1 132:136:2:1 139:147:2:1 14a:176:2:1 178:178:1:-79 179:17d:2:1 181:181:1:d2

@@ -1,4 +1,4 @@
-// CAST(x AS t): which types can be cast to which, and how. Numbers are cut to whole ones and wrap around as Java's do.
+// CAST(x AS t): the allowed casts and their conversions. Casts to integer types truncate and wrap as Java's do.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -22,10 +22,13 @@ import { nativeText } from "../values/value-text.ts"
 
 type Convert = (value: Buffer) => Buffer
 
-/** Throws InvalidRequestError, which names the operand, when there is no such cast. */
+/**
+ * Returns the function that casts `from` to `to`. If there is no such cast, throws an InvalidRequestError that names
+ * `operand`.
+ */
 export function castFunction(from: CqlType, to: CqlType, operand: string): ScalarFunction {
   const name = `castas${typeName(to)}`
-  // The bytes stay as they are, and an empty text is a text.
+  // These casts leave the bytes unchanged. They avoid `scalar`, which would turn an empty string into null.
   if (typeName(from) === typeName(to) || (typeName(from) === "ascii" && typeName(to) === "text")) {
     return {
       kind: "scalar",
@@ -59,7 +62,10 @@ function numeric(from: NumericName, to: NumericName): Convert {
     isInteger(from) ? encodeInteger(to, decodeInteger(value)) : encodeInteger(to, saturated(from, to, value))
 }
 
-/** Java casts a floating number beyond the type's range to its nearest end. A varint is made by way of a bigint. */
+/**
+ * Converts a non-integer number to an integer. As in Java, a float or double that is out of range is clamped to the
+ * nearest bound. A cast to varint goes through a 64-bit integer.
+ */
 function saturated(from: NumericName, to: NumericName, value: Buffer): bigint {
   if (from === "decimal") return BigInt.asIntN(64, decimalToInteger(decodeAsDecimal(from, value)))
   const number = decodeAsNumber(from, value)

@@ -1,4 +1,5 @@
-// map_keys, map_values, collection_count and the aggregates over the elements of one collection.
+// The collection functions: map_keys, map_values, collection_count, and collection_min, _max, _sum and _avg, which
+// aggregate the elements of one collection.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, unpackNullable } from "../../data/types/collections.ts"
@@ -8,10 +9,13 @@ import { InvalidRequestError } from "../errors.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** Finds the aggregate of a name for elements of a type. */
+/** Looks up an aggregate function by name and element type. Returns null if there is none. */
 export type FindAggregate = (name: string, element: CqlType, site: FunctionSite) => AggregateFunction | null
 
-/** `wanted`: what the argument must be. */
+/**
+ * Defines a function of one collection argument. `build` returns null for an unsupported type, and `wanted` describes
+ * the supported types in the resulting error message.
+ */
 function ofCollection(
   name: string,
   wanted: string,

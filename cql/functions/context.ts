@@ -1,17 +1,23 @@
 import type { ScriptHost } from "../scripts/script-host.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 
-/** What functions need of the outside world: given by whoever compiles statements, so that a run can be repeated from its seed. */
+/**
+ * The environment of CQL functions: the clock, randomness and node settings. The code that compiles statements injects
+ * it, so that a simulation can be replayed from its seed.
+ */
 export interface FunctionContext {
   /** Microseconds since 1970. */
   nowMicros(): number
   randomBytes(count: number): Buffer
-  /** Columns may be masked (dynamic_data_masking_enabled). Absent: no. */
+  /** Whether column masks are enabled (dynamic_data_masking_enabled). Defaults to false. */
   readonly hasColumnMasks?: boolean
-  /** Views may have what Cassandra refuses: several new key columns, conditions on any column (materialized_view_extensions_enabled). Absent: no. */
+  /**
+   * Whether views may use features that Cassandra rejects, such as several new key columns or conditions on any column
+   * (materialized_view_extensions_enabled). Defaults to false.
+   */
   readonly hasViewExtensions?: boolean
-  /** Runs the bodies of user-defined functions. Absent: they are disabled. */
+  /** Runs the bodies of user-defined functions. If absent, user-defined functions are disabled. */
   readonly scripts?: ScriptHost
-  /** How many rows a SELECT reads at once. Absent: DEFAULT_SIZES. */
+  /** Limits on how many rows a SELECT reads at a time. Defaults to DEFAULT_SIZES. */
   readonly sizes?: InternalSizes
 }

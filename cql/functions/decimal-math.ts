@@ -1,21 +1,23 @@
-// exp, log and log10 of decimals to as many digits as Cassandra gives: 32, or as many as the argument has. Numbers are
-// whole ones that count units of 10^-digits; some digits more than asked for are carried, so that the last is right.
+// exp, log and log10 of decimals, with the precision that Cassandra gives: 32 digits, or the argument's precision if
+// that is higher. The computation uses fixed-point integers in units of 10^-digits, with guard digits so that the last
+// digit of the result is correct.
 //
-// What is bad about it: results of more than MOST_DIGITS digits are cut, where Cassandra takes minutes for them.
+// Drawback: precision is capped at MAX_DIGITS. Cassandra computes longer results, but takes minutes to do so.
 import { InvalidRequestError } from "../errors.ts"
 import { type Decimal, powerOfTen } from "../values/numbers.ts"
 
 const LEAST_DIGITS = 32
 const MOST_DIGITS = 1000
-/** Carried beyond the result's. */
+/** Extra digits that are computed beyond the precision of the result. */
 const GUARD_DIGITS = 12
-/** The exponent of a result is a scale. */
+/** The exponent of a result becomes its scale, which is a 32-bit integer. */
 const MOST_EXPONENT = 2n ** 31n
 
 export function decimalExp(value: Decimal): Decimal {
   if (value.unscaled === 0n) return { unscaled: 1n, scale: 0 }
   const precision = precisionFor(value)
-  // e^x = 10^k * e^(x - k ln 10); the digits of k are lost from those of the rest.
+  // Reduce the argument with e^x = 10^k * e^(x - k ln 10). The subtraction cancels as many digits as k has (up to 11),
+  // so that many extra digits are computed.
   if (digitsOf(value.unscaled) - value.scale > 11) throw tooLarge()
   const digits = precision + GUARD_DIGITS + 11
   const fixed = toFixed(value, digits)
@@ -30,7 +32,10 @@ export function decimalLog(value: Decimal): Decimal {
   return logTo(value, precisionFor(value))
 }
 
-/** The quotient of two logarithms, as Cassandra has it: log10(1000) is 3.000..., and log10(10) is 1. */
+/**
+ * Computes log10 as a quotient of two natural logarithms, as Cassandra does. As a result, log10(1000) is 3.000...,
+ * while log10(10) is 1.
+ */
 export function decimalLog10(value: Decimal): Decimal {
   if (value.unscaled <= 0n) throw new InvalidRequestError("Log10 of number zero or less")
   const precision = precisionFor(value)
@@ -42,7 +47,7 @@ export function decimalLog10(value: Decimal): Decimal {
   const shifted = log.unscaled * powerOfTen(shift)
   const quotient = { unscaled: shifted / ten.unscaled, scale: least + shift }
   if (shifted % ten.unscaled !== 0n) return rounded(rounded(quotient, precision + 2), precision)
-  // An exact one has no zeros that it does not need.
+  // The quotient is exact, so strip its unnecessary trailing zeros.
   while (quotient.scale > least && quotient.unscaled % 10n === 0n) {
     quotient.unscaled /= 10n
     quotient.scale--
@@ -62,11 +67,12 @@ function digitsOf(value: bigint): number {
   return (value < 0n ? -value : value).toString().length
 }
 
-/** REQUIRES: above zero. */
+/** Returns the natural logarithm with `precision` significant digits. REQUIRES: `value` is positive. */
 function logTo(value: Decimal, precision: number): Decimal {
   const size = digitsOf(value.unscaled)
   if (value.unscaled === powerOfTen(size - 1) && value.scale === size - 1) return { unscaled: 0n, scale: 0 }
-  // m * 10^exponent with m in [1, 10). A logarithm near zero has leading zeros, as many as the argument has digits at most.
+  // Write the value as m * 10^exponent with m in [1, 10). A logarithm near zero has leading zeros, at most as many as
+  // the argument has digits, and needs that many extra digits.
   const exponent = size - 1 - value.scale
   const digits = precision + GUARD_DIGITS + (exponent === 0 || exponent === -1 ? Math.min(size, MOST_DIGITS) : 0)
   const mantissa = toFixed({ unscaled: value.unscaled, scale: size - 1 }, digits)
@@ -76,7 +82,7 @@ function logTo(value: Decimal, precision: number): Decimal {
   )
 }
 
-/** Half to even at so many digits; zeros stay. */
+/** Rounds half to even to `precision` significant digits, keeping trailing zeros. */
 function rounded({ unscaled, scale }: Decimal, precision: number): Decimal {
   const excess = digitsOf(unscaled) - precision
   if (excess <= 0) return { unscaled, scale }
@@ -85,21 +91,24 @@ function rounded({ unscaled, scale }: Decimal, precision: number): Decimal {
   const twice = 2n * (rest < 0n ? -rest : rest)
   const isUp = twice > unit || (twice === unit && whole % 2n !== 0n)
   const result = { unscaled: isUp ? whole + (unscaled < 0n ? -1n : 1n) : whole, scale: scale - excess }
-  // 9.99... has become 10.0...
+  // Rounding up can add a digit (9.99... becomes 10.0...), in which case round again.
   return digitsOf(result.unscaled) > precision ? rounded(result, precision) : result
 }
 
-/** Units of 10^-digits; what is smaller is cut. */
+/** Converts to a fixed-point integer in units of 10^-digits, truncating any further digits. */
 function toFixed({ unscaled, scale }: Decimal, digits: number): bigint {
   const shift = digits - scale
   if (shift >= 0) return unscaled * powerOfTen(shift)
   return -shift > digitsOf(unscaled) ? 0n : unscaled / powerOfTen(-shift)
 }
 
-/** Of a number between -4 and 4: the series, after halving until it ends soon. */
+/**
+ * Returns e^value for a fixed-point value between -4 and 4. Halves the argument until the Taylor series converges
+ * quickly, then squares the sum as many times.
+ */
 function fixedExp(value: bigint, digits: number): bigint {
   const halvings = 8n
-  // Each squaring doubles the error.
+  // Use extra digits, because each squaring doubles the error.
   const extra = powerOfTen(6)
   const one = powerOfTen(digits) * extra
   const small = (value * extra) >> halvings
@@ -112,7 +121,10 @@ function fixedExp(value: bigint, digits: number): bigint {
   return sum / extra
 }
 
-/** Of a number in [1, 10]: y + 2 (v - e^y) / (v + e^y) has three times as many right digits as y. */
+/**
+ * Returns the natural logarithm of a fixed-point value v in [1, 10], by Halley's method: y + 2 (v - e^y) / (v + e^y)
+ * has three times as many correct digits as y.
+ */
 function fixedLog(value: bigint, digits: number): bigint {
   const one = powerOfTen(digits)
   const start = Math.log(Number((value * 10n ** 17n) / one) / 1e17)

@@ -1,5 +1,6 @@
-// Points in time and durations: months and days move along the calendar (UTC, proleptic Gregorian), the rest is milliseconds.
-// Times are 64-bit numbers, which no double holds: BigInts, but where the calendar counts days.
+// Arithmetic on timestamps and durations. Months and days follow the calendar (UTC, proleptic Gregorian), and the rest
+// of a duration is added as milliseconds. Timestamps have 64 bits, too many for a double, so they are BigInts except in
+// calendar calculations, which count days.
 import type { DurationValue } from "../../data/types/operations.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { daysFromDate, daysInMonth } from "../values/civil-days.ts"
@@ -11,7 +12,10 @@ const NANOSECONDS_PER_DAY = 86_400_000_000_000n
 /** The calendar repeats after 400 years. */
 const MONTHS_OF_CYCLE = 4800
 
-/** `sign` -1 goes back. A day that the month reached does not have becomes its last. */
+/**
+ * Adds a duration to a timestamp, or subtracts it if `sign` is -1. If the resulting month is too short for the day of
+ * the month, its last day is used.
+ */
 export function addDuration(ms: bigint, { months, days, nanoseconds }: DurationValue, sign: 1 | -1): bigint {
   return addMonths(ms, sign * months) + BigInt(sign) * (BigInt(days) * MS_PER_DAY + nanoseconds / NANOSECONDS_PER_MS)
 }
@@ -28,7 +32,7 @@ function addMonths(ms: bigint, months: number): bigint {
   )
 }
 
-/** The last point `from` + n durations that is not after `ms`. Throws InvalidRequestError. */
+/** Returns the latest time of the form `from` + n × `duration` that is not after `ms`. Throws InvalidRequestError. */
 export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bigint {
   if (from > ms) throw new InvalidRequestError("The floor function starting time is greater than the provided time")
   refuseNegative(duration)
@@ -40,10 +44,11 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   let count = Math.trunc(((at.year - start.year) * 12 + at.month - start.month) / months)
   let whole = addMonths(from, count * months)
   const back = (steps: number): bigint => addMonths(whole, -steps * months) + BigInt(count - steps) * step
-  // Step by step, as Cassandra goes back, while a short month may still cut the day: it stays cut.
+  // Cassandra goes back one duration at a time, and once a short month has clamped the day of the month, the day stays
+  // clamped. Take single steps too, for as long as clamping can still occur.
   for (let left = start.day > 28 ? MONTHS_OF_CYCLE : 0; left > 0 && step > 0n && back(0) > ms; left--, count--)
     whole = addMonths(whole, -months)
-  // The rest by halves: there may be billions.
+  // Find the remaining steps by binary search, since there may be billions of them.
   let [least, most] = [0, step === 0n ? 0 : count]
   while (least < most) {
     const middle = Math.floor((least + most) / 2)
@@ -54,7 +59,7 @@ export function floorTime(ms: bigint, duration: DurationValue, from: bigint): bi
   return floor > from ? floor : from
 }
 
-/** A time of day, in nanoseconds. Throws InvalidRequestError. */
+/** Rounds a time of day, in nanoseconds, down to a multiple of `duration`. Throws InvalidRequestError. */
 export function floorTimeOfDay(nanoseconds: bigint, duration: DurationValue): bigint {
   refuseNegative(duration)
   if (duration.months !== 0 || duration.days !== 0 || duration.nanoseconds > NANOSECONDS_PER_DAY) {
@@ -63,7 +68,7 @@ export function floorTimeOfDay(nanoseconds: bigint, duration: DurationValue): bi
   return duration.nanoseconds === 0n ? nanoseconds : nanoseconds - (nanoseconds % duration.nanoseconds)
 }
 
-/** Throws InvalidRequestError when a date cannot be cut to the duration. */
+/** Throws InvalidRequestError unless the duration is a whole number of days, as floor() on a date requires. */
 export function checkDayPrecision(duration: DurationValue): void {
   if (duration.nanoseconds % NANOSECONDS_PER_DAY === 0n) return
   throw new InvalidRequestError(
@@ -71,7 +76,9 @@ export function checkDayPrecision(duration: DurationValue): void {
   )
 }
 
-/** Throws InvalidRequestError when a timestamp cannot be cut to the duration. */
+/**
+ * Throws InvalidRequestError unless the duration is a whole number of milliseconds, as floor() on a timestamp requires.
+ */
 export function checkMillisecondPrecision(duration: DurationValue): void {
   if (duration.nanoseconds % NANOSECONDS_PER_MS === 0n) return
   throw new InvalidRequestError(

@@ -1,7 +1,8 @@
-// exp, log and log10 of doubles with the last digit right. Math.exp and its siblings may be one step off, and Java's are not: a
-// sum that Cassandra shows would end in another digit here.
+// exp, log and log10 of doubles, correct to the last digit. Math.exp, Math.log and Math.log10 can be off by one unit in
+// the last place where Java's versions are not, so their results would differ from Cassandra's in the last digit.
 //
-// Works with pairs of doubles, high and low, whose sum has twice the digits of one: what rounding loses is kept in the low one.
+// This file uses double-double arithmetic. A number is a pair of doubles, high and low, whose sum has twice the
+// precision of one double; the low part holds the rounding error of the high part.
 interface Pair {
   readonly high: number
   readonly low: number
@@ -10,7 +11,7 @@ interface Pair {
 const LN_2: Pair = { high: 0.6931471805599453, low: 2.3190468138462996e-17 }
 const ONE_BY_LN_10: Pair = { high: 0.4342944819032518, low: 1.098319650216765e-17 }
 const SPLITTER = 2 ** 27 + 1
-/** Halvings of the argument before the series, undone by squaring. */
+/** How many times the argument is halved before the Taylor series is summed. Squaring undoes each halving. */
 const HALVINGS = 9
 const TERMS = 8
 
@@ -19,7 +20,7 @@ export function exactExp(value: number): number {
   if (!Number.isFinite(about) || about < 2 ** -1000) return about
   const exponent = Math.round(value / LN_2.high)
   const { high, low } = expMinusOne(plus({ high: value, low: 0 }, times({ high: -exponent, low: 0 }, LN_2)))
-  // In two steps: 2^1024 is no double, the result may be one.
+  // Scale in two steps, because 2^1024 overflows a double even when the result does not.
   const half = exponent >> 1
   return plus({ high: 1, low: 0 }, { high, low }).high * 2 ** half * 2 ** (exponent - half)
 }
@@ -32,19 +33,19 @@ export function exactLog10(value: number): number {
   return value > 0 && Number.isFinite(value) ? times(logOf(value), ONE_BY_LN_10).high : Math.log10(value)
 }
 
-/** REQUIRES: above zero. */
+/** Returns the natural logarithm. REQUIRES: `value` is positive. */
 function logOf(value: number): Pair {
   const exponent = Math.round(Math.log2(value))
   const half = exponent >> 1
   const mantissa = value * 2 ** -half * 2 ** (half - exponent)
-  // m = e^y (1 + d), and d is too small for its square to count.
+  // Refine the estimate y = Math.log(m). With m = e^y (1 + d), ln m = y + d, since the square of d is negligible.
   const about = Math.log(mantissa)
   const inverse = expMinusOne({ high: -about, low: 0 })
   const rest = plus({ high: mantissa - 1, low: 0 }, times({ high: mantissa, low: 0 }, inverse))
   return plus(times({ high: exponent, low: 0 }, LN_2), plus({ high: about, low: 0 }, rest))
 }
 
-/** REQUIRES: between -0.4 and 0.4. */
+/** Returns e^value - 1. REQUIRES: `value` is between -0.4 and 0.4. */
 function expMinusOne(value: Pair): Pair {
   const small = { high: value.high / 2 ** HALVINGS, low: value.low / 2 ** HALVINGS }
   let sum: Pair = { high: 1, low: 0 }
@@ -74,13 +75,19 @@ function over(a: Pair, divisor: number): Pair {
   return normal(quotient, (a.high - back - lostInProduct(quotient, divisor, back) + a.low) / divisor)
 }
 
-/** REQUIRES: the low one is much smaller. */
+/**
+ * Normalizes a pair, so that `high` is the rounded sum and `low` its rounding error. REQUIRES: `low` is much smaller
+ * than `high`.
+ */
 function normal(high: number, low: number): Pair {
   const sum = high + low
   return { high: sum, low: low - (sum - high) }
 }
 
-/** Dekker's: each factor in two halves, whose products are exact. */
+/**
+ * Returns the rounding error of `product` = a × b. Dekker's algorithm splits each factor into two halves, whose
+ * products are exact.
+ */
 function lostInProduct(a: number, b: number, product: number): number {
   const [aScaled, bScaled] = [a * SPLITTER, b * SPLITTER]
   const [aHigh, bHigh] = [aScaled - (aScaled - a), bScaled - (bScaled - b)]

@@ -1,4 +1,5 @@
-// What a CQL function is: native ones are of the keyspace `system`, the others of the user's (user-functions.ts).
+// The types that describe a CQL function. Native functions belong to the keyspace `system`, and user-defined functions
+// (user-functions.ts) to a user keyspace.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -6,78 +7,94 @@ import type { FunctionContext } from "./context.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
 export interface FunctionName {
-  /** Null: not qualified. */
+  /** Null if the name is unqualified. */
   readonly keyspace: string | null
-  /** As written, lower case unless quoted. */
+  /** The name as written, in lower case unless it was quoted. */
   readonly name: string
 }
 
-/** A function of one row's values, chosen for its argument types. */
+/** One overload of a scalar function, which computes a value from the values of a single row. */
 export interface ScalarFunction {
   readonly kind: "scalar"
-  /** Absent: `system`. */
+  /** Defaults to `system`. */
   readonly keyspace?: string
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** The type that a result column of this function is described as. Absent: `returnType`. */
+  /** The type that result metadata reports for a column computed by this function. Defaults to `returnType`. */
   readonly shownType?: CqlType | undefined
-  /** Equal arguments give equal results: false for now(), uuid() and their like. */
+  /** Whether equal arguments always give equal results. False for functions such as now() and uuid(). */
   readonly deterministic: boolean
-  /** Arguments are serialised values or null; so is the result. Throws InvalidRequestError. Keeps no reference to the arguments, but may return one. */
+  /**
+   * Calls the function. The arguments and the result are serialized values or null. Throws InvalidRequestError. The
+   * function keeps no reference to its arguments, but may return one of them.
+   */
   execute(args: readonly (Uint8Array | null)[], context: FunctionContext): Uint8Array | null
-  /** Throws InvalidRequestError for an argument that it never takes: called once for one that no row decides, whether there are rows or not. Absent: takes all. */
+  /**
+   * Throws InvalidRequestError for an argument value that is never valid. It is called once for each argument that does
+   * not depend on the row, so that the error is raised even if the query finds no rows. If absent, all values are
+   * accepted.
+   */
   checkArgument?(index: number, value: Uint8Array | null): void
 }
 
 /** The running state of one aggregate over one group of rows. */
 export interface AggregateState {
-  /** Called once a row. The arguments are valid during the call only. */
+  /** Adds one row. The argument buffers are valid only during the call. */
   add(args: readonly (Uint8Array | null)[]): void
-  /** The value over all rows added. */
+  /** Returns the aggregate of all rows added so far. */
   compute(): Uint8Array | null
-  /** Back to no rows. */
+  /** Returns to the initial state, without any rows. */
   reset(): void
 }
 
 export interface AggregateFunction {
   readonly kind: "aggregate"
-  /** Absent: `system`. */
+  /** Defaults to `system`. */
   readonly keyspace?: string
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** See ScalarFunction. */
+  /** The type that result metadata reports for a column computed by this function. Defaults to `returnType`. */
   readonly shownType?: CqlType | undefined
   newState(): AggregateState
 }
 
 export type CqlFunction = ScalarFunction | AggregateFunction
 
-/** What is known of an argument before the function is chosen. */
+/** An argument of a call, as overload resolution sees it. */
 export interface FunctionArgument {
-  /** Can the argument be passed for a parameter of this type? `weak`: yes, but another type may fit better (literals, bind variables). */
+  /**
+   * Tests whether the argument can be passed for a parameter of this type. `weak` means that it can, but another type
+   * may fit better, as with literals and bind variables.
+   */
   test(type: CqlType): "exact" | "weak" | "none"
-  /** As messages print it. */
+  /** The argument as error messages print it. */
   readonly text: string
-  /** The argument's own type, when it has one: columns, casts, other functions. */
+  /** The argument's own type, if it has one. Columns, casts and function calls do. */
   readonly type: CqlType | null
 }
 
-/** What a function may depend on beside its arguments. */
+/** The call site: everything besides the arguments that overload resolution may depend on. */
 export interface FunctionSite {
-  /** The table of the statement: token() takes its partition key. */
+  /** The table of the statement. token() takes its argument types from the table's partition key. */
   readonly table: TableSchema | null
-  /** The type of the place that gets the result; null in a selection. */
+  /** The type of the column or parameter that receives the result. Null in the selection clause. */
   readonly receiver: CqlType | null
-  /** The user's functions of a name; unqualified names are looked up in the keyspace of the statement. Absent: there are none. */
+  /**
+   * Looks up user-defined functions by name. An unqualified name is looked up in the keyspace of the statement. If
+   * absent, there are no user-defined functions.
+   */
   readonly userFunctions?: (name: FunctionName) => readonly CqlFunction[]
 }
 
-/** One function of a name, or a family of them: returns the member for these arguments, null when there is none. */
+/**
+ * Either a function with a fixed signature, or a factory that builds one for the given arguments and returns null if
+ * they do not fit.
+ */
 export type Overload = CqlFunction | ((args: readonly FunctionArgument[], site: FunctionSite) => CqlFunction | null)
 
-/** As messages and result columns name it. */
+/** Returns the keyspace-qualified name, as used in error messages and result column names. */
 export function qualifiedName(found: CqlFunction): string {
   return `${found.keyspace ?? "system"}.${found.name}`
 }
@@ -88,7 +105,7 @@ export function native(name: NativeTypeName): CqlType {
 
 type Execute = ScalarFunction["execute"]
 
-/** A scalar function of native types that is null as soon as one argument is null or empty. */
+/** Defines a deterministic scalar function of native types that returns null if any argument is null or empty. */
 export function scalar(
   name: string,
   argumentTypes: readonly CqlType[],

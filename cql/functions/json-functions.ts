@@ -9,10 +9,10 @@ import { isNullOrEmpty } from "./user-functions.ts"
 import { jsonText } from "../values/value-text.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** Each call around a call doubles the backslashes. */
+/** Limits the argument of to_json(). Each nested call doubles the backslashes, so the output can grow exponentially. */
 const MAX_ARGUMENT_BYTES = 16 << 20
 
-/** to_json(): any value as JSON text; null is the text null. */
+/** to_json() converts any value to JSON text. A null value becomes the text "null". */
 function toJson(name: string): Overload {
   return (args): ScalarFunction | null => {
     const [argument] = args
@@ -22,7 +22,7 @@ function toJson(name: string): Overload {
       throw new InvalidRequestError(
         `Cannot infer type of argument ${argument.text} in call to function system.${name}(any): use type casts to disambiguate`,
       )
-    // Without bytes they are values without fields.
+    // An empty tuple or UDT is a value without fields, not a null.
     const hasFields = type.kind === "udt" || type.kind === "tuple"
     return {
       kind: "scalar",
@@ -41,7 +41,7 @@ function toJson(name: string): Overload {
   }
 }
 
-/** from_json(): a value of whatever type the place has that gets it. */
+/** from_json() parses JSON text into a value of the receiver's type. */
 function fromJson(name: string): Overload {
   return (args, { receiver }): ScalarFunction => {
     if (receiver === null)
@@ -55,7 +55,7 @@ function fromJson(name: string): Overload {
       )
     }
     return {
-      // A timestamp may be "now".
+      // The function is not deterministic, because a timestamp may be given as "now".
       kind: "scalar",
       name,
       argumentTypes: [native("text")],

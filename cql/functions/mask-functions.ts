@@ -1,5 +1,5 @@
-// Functions that hide values: mask_null, mask_default, mask_replace, mask_inner, mask_outer and mask_hash. They are called
-// like any other, and may be attached to columns (terms/masks.ts).
+// The data masking functions: mask_null, mask_default, mask_replace, mask_inner, mask_outer and mask_hash. They can be
+// called like any other function, or attached to columns (terms/masks.ts).
 import { Buffer, digest } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
@@ -16,7 +16,10 @@ const DEFAULT_HASH = "SHA-256"
 const MAX_MASK_SIZE = 16 * 1024 * 1024
 const STRING_MASK = Buffer.from("****")
 const NOTHING = Buffer.alloc(0)
-/** What the type cannot say: half a character, when the other half is masked, or padding that is no ASCII. */
+/**
+ * Characters that a type cannot encode, which are replaced with "?": half of a surrogate pair whose other half was
+ * masked, or non-ASCII padding in an ascii value.
+ */
 const UNENCODABLE = { text: /\p{Surrogate}/gu, ascii: /\P{ASCII}/gu }
 
 type Execute = ScalarFunction["execute"]
@@ -25,7 +28,10 @@ function mask(name: string, argumentTypes: readonly CqlType[], returnType: CqlTy
   return { kind: "scalar", name, argumentTypes, returnType, deterministic: true, execute }
 }
 
-/** The first argument's type. Throws InvalidRequestError when there is no such call. */
+/**
+ * Returns the type of the first argument. Throws InvalidRequestError if that type is unknown, or if the number of
+ * arguments is not one of `counts`.
+ */
 function maskedType(
   name: string,
   parameters: string,
@@ -75,7 +81,10 @@ const maskHash: Overload = (args) => {
   }
 }
 
-/** `hidesInner`: what lies between the two ends is masked, not they. */
+/**
+ * Defines mask_inner, which masks the middle of a string, if `hidesInner` is true; otherwise mask_outer, which masks
+ * both ends.
+ */
 function maskPart(name: string, hidesInner: boolean): Overload {
   const parameters = "[text|varchar|ascii], int, int, [text]"
   return (args) => {
@@ -99,7 +108,7 @@ function maskPart(name: string, hidesInner: boolean): Overload {
       const pad = padOf(padding)
       if (value === null || value === undefined) return null
       const text = asBuffer(value).toString()
-      // Wraps around as Java's int does.
+      // The `| 0` makes the index overflow as Java's int does.
       const [first, last] = [count(begin), (text.length - 1 - count(end)) | 0]
       const shown = Array.from({ length: text.length }, (_, index) =>
         (index >= first && index <= last) === hidesInner ? pad : text[index],
@@ -117,7 +126,7 @@ function requireType(name: string, argument: FunctionArgument, type: CqlType): v
   )
 }
 
-/** Null is none. */
+/** Decodes an int argument. Null or empty counts as 0. */
 function count(bytes: Uint8Array | null | undefined): number {
   return bytes === null || bytes === undefined || bytes.length === 0 ? 0 : asBuffer(bytes).readInt32BE(0)
 }
@@ -142,7 +151,7 @@ const NATIVE_MASKS: Partial<Record<NativeTypeName, Buffer>> = {
   decimal: Buffer.alloc(5),
   duration: Buffer.alloc(3),
   date: Buffer.from("80000000", "hex"),
-  // The least timeuuid of the epoch.
+  // The smallest timeuuid at the Unix epoch.
   timeuuid: Buffer.from("138140001dd211b28080808080808080", "hex"),
 }
 
@@ -165,7 +174,8 @@ function defaultMask(type: CqlType): Buffer {
 
 function maskedVector(element: CqlType, dimension: number): Buffer {
   const mask = defaultMask(element)
-  // A column may be declared for more than any request can bring; the mask of all that would be made here.
+  // A vector column can be declared larger than any request could fill. Without this limit, its whole mask would be
+  // allocated here.
   if ((mask.length + 1) * dimension > MAX_MASK_SIZE)
     throw new InvalidRequestError(`A vector of ${dimension} elements is too large to be masked`)
   return packVector(element, new Array<Buffer>(dimension).fill(mask))

@@ -1,5 +1,5 @@
-// abs, exp, log, log10 and round of every numeric type; the result is of the argument's type. Whole numbers of
-// a fixed size go through double and are cut, as Java's casts do.
+// abs, exp, log, log10 and round for every numeric type. The result has the type of the argument. For fixed-size
+// integers, exp, log and log10 are computed as doubles and then truncated, as by a Java cast.
 import type { Buffer } from "../../runtime/pure.ts"
 import { decimalExp, decimalLog, decimalLog10 } from "./decimal-math.ts"
 import { exactExp, exactLog, exactLog10 } from "./exact-math.ts"
@@ -24,7 +24,10 @@ import {
 type OneNumber = (value: number) => number
 type OneDecimal = (value: Decimal) => Decimal
 
-/** Types without bounds get all digits; the others go through double. */
+/**
+ * Defines exp, log or log10 for one type. decimal and varint use the arbitrary-precision `exact`, and the other types
+ * use `compute` on a double.
+ */
 function transcendental(name: string, type: NumericName, compute: OneNumber, exact: OneDecimal): Overload {
   return scalar(name, [native(type)], native(type), ([value]) => {
     const bytes = value as Buffer
@@ -36,7 +39,10 @@ function transcendental(name: string, type: NumericName, compute: OneNumber, exa
   })
 }
 
-/** Java's cast of a double: NaN is 0, and what is beyond the type's range becomes its nearest end; narrow types go through int. */
+/**
+ * Casts a double to an integer as Java does: NaN becomes 0, and an out-of-range value is clamped to the nearest bound.
+ * Types narrower than int are clamped to the range of int.
+ */
 function saturated(type: IntegerName, value: number): bigint {
   if (Number.isNaN(value)) return 0n
   const max = type === "bigint" || type === "counter" ? 2n ** 63n - 1n : 2n ** 31n - 1n
@@ -58,12 +64,17 @@ function absolute(type: NumericName): Overload {
   })
 }
 
-/** Java rounds floating numbers to whole ones of as many bits: there is no larger one, no -0, and NaN is 0. */
+/**
+ * Rounds like Java's Math.round, which returns an integer of the same width. The result is therefore clamped to
+ * `bound`, is never -0, and is 0 for NaN.
+ */
 function roundFloating(value: number, bound: number): number {
   return Number.isNaN(value) ? 0 : Math.min(Math.max(Math.round(value), -bound), bound) + 0
 }
 
-/** Half away from zero for decimals, half up for floating numbers, as Java's. */
+/**
+ * Defines round() for one type. As in Java, decimals round half away from zero, and floats and doubles round half up.
+ */
 function round(type: NumericName): Overload {
   return scalar("round", [native(type)], native(type), ([value]) => {
     const bytes = value as Buffer

@@ -1,5 +1,5 @@
-// What an operator does with operands of two types: arithmetic of numbers, strings put together, and points in time moved by
-// a duration.
+// Resolves a binary operator for two operand types: numeric arithmetic, string concatenation, or adding a duration to a
+// timestamp or date (or subtracting it).
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
@@ -15,13 +15,16 @@ const NANOSECONDS_PER_MS = 1_000_000n
 
 export interface Operation {
   readonly type: CqlType
-  /** Of strings: an empty one is a value like others. */
+  /** True for string concatenation, where an empty operand is an ordinary value. */
   readonly takesEmpty?: boolean
-  /** Operands are serialised and not null, nor empty where they must not be. Throws RequestErrors. */
+  /**
+   * Computes the result from serialized operands, which must not be null, nor empty unless `takesEmpty` is set. Throws
+   * RequestError.
+   */
   calculate(left: Buffer, right: Buffer): Buffer
 }
 
-/** Null when there is no such operation. */
+/** Returns the operation for these operand types, or null if there is none. */
 export function findOperation(operator: ArithmeticOperator, left: CqlType, right: CqlType): Operation | null {
   const leftNumber = numericName(left)
   const rightNumber = numericName(right)

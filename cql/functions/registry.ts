@@ -1,5 +1,6 @@
-// Finds the function that a call means: by name, then by what is known of the arguments, as Cassandra's FunctionResolver
-// does. Native functions come first; an unqualified name means the user's functions of the statement's keyspace as well.
+// The registry of native functions, and overload resolution. A call is resolved by name and then by argument types, as
+// in Cassandra's FunctionResolver. Native functions are tried first. An unqualified name also matches the user-defined
+// functions in the statement's keyspace.
 import { pushAll } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -46,7 +47,10 @@ const BASIC: ReadonlyMap<string, readonly Overload[]> = new Map<string, readonly
   ...aggregateFunctions(compareValues),
 ])
 
-/** min, max, sum and avg as functions of one collection are the aggregates over its elements. */
+/**
+ * All of Cassandra's native functions: BASIC plus the collection functions. collection_min, _max, _sum and _avg look up
+ * the corresponding aggregate in BASIC and apply it to the elements.
+ */
 const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, readonly Overload[]>([
   ...BASIC,
   ...collectionFunctions((name, element, site) => {
@@ -65,7 +69,10 @@ const FUNCTIONS: ReadonlyMap<string, readonly Overload[]> = new Map<string, read
   }),
 ])
 
-/** Not Cassandra's. Its users have often made their own under these names, and theirs come first. */
+/**
+ * Native functions that Cassandra lacks. Cassandra users often define their own functions under these names, so a
+ * user-defined function of the same name takes precedence.
+ */
 const ADDITIONS: ReadonlyMap<string, readonly Overload[]> = new Map(textFunctions())
 
 export function isNative(name: string): boolean {
@@ -81,12 +88,15 @@ export function isFunctionName(name: FunctionName): boolean {
   return (name.keyspace === null || name.keyspace === "system") && FUNCTIONS.has(name.name)
 }
 
-/** Whether functions of the name are made for the arguments they get: what such a call returns may fit better elsewhere. */
+/**
+ * Whether a function of this name is built by a factory from its argument types. A call of such a function is at best a
+ * weak match for a parameter, because its result type is not fixed.
+ */
 export function isFamily(name: FunctionName): boolean {
   return isFunctionName(name) && (FUNCTIONS.get(name.name) ?? []).some((overload) => typeof overload === "function")
 }
 
-/** Whether a function of this name may give another value each time: now(), uuid() and their like. */
+/** Whether a function of this name may return a different value on each call, as now() and uuid() do. */
 export function mayChange(name: FunctionName): boolean {
   return (
     isFunctionName(name) &&
@@ -96,7 +106,10 @@ export function mayChange(name: FunctionName): boolean {
   )
 }
 
-/** Null: no function has this name. Throws InvalidRequestError when none of the name takes these arguments, or several do. */
+/**
+ * Resolves a call to one function. Returns null if no function has this name. Throws InvalidRequestError if no overload
+ * accepts the arguments, or if the call is ambiguous.
+ */
 export function resolveFunction(
   name: FunctionName,
   args: readonly FunctionArgument[],

@@ -1,4 +1,5 @@
-// lower() and upper(), which Cassandra lacks. They map code point by code point, whatever the language: ß stays ß.
+// lower() and upper(), which Cassandra lacks. They map each code point to one code point, regardless of locale, so ß
+// stays ß.
 import { Buffer } from "../../runtime/pure.ts"
 import { LOWER_CASE_RUNS, UPPER_CASE_RUNS } from "./case-mappings.ts"
 import { type Overload, type ScalarFunction, native } from "./function.ts"

@@ -1,8 +1,11 @@
-// Functions of dates and times: now() and its relatives, and conversions between timeuuid, timestamp and date.
+// The date and time functions: now(), the current_* functions, floor(), and conversions between timeuuid, timestamp and
+// date.
 //
-// A timeuuid holds 60 bits of 100-nanosecond steps since 1582-10-15 in the order low 32, middle 16, high 12; a timestamp
-// is milliseconds since 1970; a date is days since 1970 plus 2^31. Steps fit no double: where lists are written they are kept
-// as milliseconds and the rest below a millisecond, elsewhere as BigInts, which timestamps of any size want too.
+// A timeuuid holds a 60-bit count of 100-nanosecond steps since 1582-10-15, stored in the order low 32, middle 16, high
+// 12 bits. A timestamp is milliseconds since 1970. A date is days since 1970, plus 2^31.
+//
+// A step count does not fit in a double. The code that list writes use keeps it as milliseconds plus a sub-millisecond
+// remainder. The other code uses BigInts, which arbitrary timestamps need anyway.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
@@ -27,7 +30,8 @@ const DATE_EPOCH = 0x80000000
 
 /** Writes the time part of a timeuuid (its first 8 bytes, version 1) for `ms` since 1970 and `steps` of 100 ns. */
 export function writeTimeUuidTime(out: Buffer, at: number, ms: number, steps: number): void {
-  // (ms * 10^4 + steps) as 60 bits: the product needs more than 53, so it is built from the low 32 bits and the rest.
+  // The 60-bit value ms * 10^4 + steps exceeds a double's 53 bits, so compute its low 32 bits and its high bits
+  // separately.
   const total = ms + GREGORIAN_TO_UNIX_MS
   const high = Math.floor(total / 0x100000000)
   const low = (total % 0x100000000) * STEPS_PER_MS + steps
@@ -38,18 +42,21 @@ export function writeTimeUuidTime(out: Buffer, at: number, ms: number, steps: nu
   out.writeUInt16BE(0x1000 | ((highBits >>> 16) & 0x0fff), at + 6)
 }
 
-/** Milliseconds since 1970 of a timeuuid. */
+/** Returns the time of a timeuuid in milliseconds since 1970. */
 export function timeUuidMs(uuid: Buffer): number {
   const highBits = ((uuid.readUInt16BE(6) & 0x0fff) << 16) | uuid.readUInt16BE(4)
   // Divide the 60-bit number by 10^4 in two steps that stay exact.
   const quotient = Math.floor(highBits / STEPS_PER_MS)
   const rest = (highBits % STEPS_PER_MS) * 0x100000000 + uuid.readUInt32BE(0)
   const ms = quotient * 0x100000000 + Math.floor(rest / STEPS_PER_MS) - GREGORIAN_TO_UNIX_MS
-  // Before 1970 parts of a millisecond are cut towards it, as Cassandra's are; parts of a microsecond do not count.
+  // As in Cassandra, a time before 1970 is truncated towards 1970, ignoring fractions of a microsecond.
   return ms < 0 && rest % STEPS_PER_MS >= 10 ? ms + 1 : ms
 }
 
-/** A version 1 UUID of now with random clock sequence and node (multicast bit set, as no network card has). */
+/**
+ * Returns a version 1 UUID for the current time, with a random clock sequence and node. The multicast bit is set, so
+ * the node cannot equal a real MAC address.
+ */
 export function newTimeUuid(context: FunctionContext): Buffer {
   const uuid = Buffer.allocUnsafe(16)
   const micros = context.nowMicros()
@@ -74,7 +81,8 @@ export function decodeMs(bytes: Buffer): bigint {
 }
 export function encodeDate(ms: bigint): Buffer {
   const out = Buffer.allocUnsafe(4)
-  // Towards the epoch, as Cassandra counts them: an afternoon of 1969-12-31 is of the day after. Parts of a second do not count.
+  // Truncate towards the epoch, as Cassandra does: the afternoon of 1969-12-31 becomes 1970-01-01. Fractions of a
+  // second are ignored.
   const days = Number((ms < 0n ? ms - 999n : ms) / BigInt(MS_PER_DAY)) + DATE_EPOCH
   if (days < 0 || days > 0xffffffff)
     throw new InvalidRequestError(`Cannot convert ${ms} ms since epoch to a date: out of range`)
@@ -108,8 +116,9 @@ function current(
 const nowMs = (context: FunctionContext): bigint => BigInt(Math.floor(context.nowMicros() / 1000))
 
 /**
- * The lowest or highest timeuuid of a millisecond. Times that 60 bits of steps cannot hold (before 1582, after 5236) give what
- * Cassandra makes of them: the steps in 64 bits, whose highest four run into the version.
+ * Defines min_timeuuid or max_timeuuid: the lowest or highest timeuuid of a millisecond. For times outside the 60-bit
+ * range (before 1582 or after 5236), the result matches Cassandra's: the steps are computed in 64 bits, and the top
+ * four spill into the version field.
  */
 function boundary(name: string, steps: bigint, fill: number): ScalarFunction {
   return scalar(name, [TIMESTAMP], TIMEUUID, ([time]) => {
@@ -125,7 +134,7 @@ function boundary(name: string, steps: bigint, fill: number): ScalarFunction {
   })
 }
 
-/** As a timestamp has it. */
+/** Returns the time of a timeuuid as a timestamp value. */
 const uuidMs = (uuid: Buffer): bigint => BigInt(timeUuidMs(uuid))
 
 type Family = (name: string) => readonly ScalarFunction[]
@@ -144,7 +153,10 @@ const toUnixTimestamp: Family = (name) => [
   scalar(name, [DATE], BIGINT, ([date]) => encodeMs(decodeDateMs(date as Buffer))),
 ]
 
-/** Cuts to the last point that is whole durations after a start, the epoch unless told. */
+/**
+ * The overloads of floor(), which rounds a time down to a whole number of durations after a start time. The start
+ * defaults to the epoch.
+ */
 function floorFunctions(): ScalarFunction[] {
   const ofTime = (type: CqlType, decode: (value: Buffer) => bigint): ScalarFunction[] => {
     const floor = ([time, duration, start]: readonly Buffer[]): Buffer => {
@@ -175,7 +187,7 @@ function floorFunctions(): ScalarFunction[] {
   ]
 }
 
-/** By name; the names of Cassandra 5.0 and, without underscores, those of before. */
+/** Returns the time functions by name, under both their Cassandra 5.0 names and the older names without underscores. */
 export function timeFunctions(): [string, readonly Overload[]][] {
   const both = (name: string, family: Family): [string, readonly Overload[]][] => {
     const legacy = name.replaceAll("_", "")

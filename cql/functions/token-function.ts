@@ -6,7 +6,10 @@ import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite, ScalarFunction } from "./function.ts"
 import { native } from "./function.ts"
 
-/** token(): the partitioner's token of a partition key of the statement's table; without a table, of a key made of the arguments. */
+/**
+ * token() returns the Murmur3 token of a partition key. The argument types are those of the partition key of the
+ * statement's table or, if there is no table, the arguments' own types.
+ */
 export function tokenFunction(given: readonly FunctionArgument[], site: FunctionSite): ScalarFunction | null {
   const table = site.table
   const argumentTypes = (table?.partitionKey ?? given).map(({ type }) => type)

@@ -1,5 +1,6 @@
-// User-defined functions and aggregates as the rest of the language calls them. A body is loaded when it is called for the
-// first time; what it throws becomes a FunctionFailure with the function's name and types.
+// Wraps user-defined functions and aggregates as CqlFunctions, so that they are called like native ones. A body is
+// compiled on its first call. An exception from the body becomes a FunctionFailureError with the function's name and
+// argument types.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceSchema } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -12,7 +13,7 @@ import type { AggregateFunction, AggregateState, CqlFunction, ScalarFunction } f
 export const DISABLED =
   "User-defined functions are disabled in cassandra.yaml - set user_defined_functions_enabled=true to enable"
 
-/** The functions and aggregates of this name. */
+/** Returns the user-defined functions and aggregates of this name in the keyspace. */
 export function userFunctionsOf(
   keyspace: KeyspaceSchema | null,
   name: string,
@@ -27,7 +28,7 @@ export function userFunctionsOf(
   ]
 }
 
-/** By name and types of the arguments; frozen or not makes no difference. */
+/** Finds a function or aggregate by name and argument types, ignoring whether types are frozen. */
 export function findFunction<T extends FunctionDescriptor | AggregateDescriptor>(
   functions: readonly T[],
   name: string,
@@ -37,7 +38,7 @@ export function findFunction<T extends FunctionDescriptor | AggregateDescriptor>
   return functions.find((each) => each.name === name && signatureOf(each.argumentTypes) === wanted) ?? null
 }
 
-/** Types of arguments as text, which tells the functions of a name apart. */
+/** Formats argument types as text. The text identifies an overload among the functions of one name. */
 export function signatureOf(types: readonly CqlType[]): string {
   return types.map(typeName).join(", ")
 }
@@ -66,7 +67,7 @@ const LEGACY_TIMEUUID: CqlType = {
   custom: { className: "org.apache.cassandra.db.marshal.LegacyTimeUUIDType" },
 }
 
-/** Cassandra describes the timeuuid that a Java function returns as a custom type, which drivers read as bytes. */
+/** Cassandra reports a timeuuid returned by a Java function as a custom type, which drivers read as bytes. */
 function shownTypeOf({ language, returnType }: FunctionDescriptor): CqlType | undefined {
   const isTimeUuid = returnType.kind === "native" && returnType.name === "timeuuid"
   return language === "java" && isTimeUuid ? LEGACY_TIMEUUID : undefined
@@ -92,14 +93,14 @@ function failure(
   { name, argumentTypes, returnType }: FunctionDescriptor,
   { message }: ScriptError,
 ): FunctionFailureError {
-  // Cassandra says what the body threw and nothing else, but names the function that took too long.
+  // Cassandra's message names the function for a timeout. Otherwise it contains only the exception that the body threw.
   const text = message.startsWith("ran longer")
     ? `User defined function ${keyspace}.${name} : (${signatureOf(argumentTypes)}) -> ${typeName(returnType)} ${message}`
     : message
   return new FunctionFailureError(keyspace, name, argumentTypes.map(typeName), text)
 }
 
-/** Types whose empty values are values. */
+/** The types for which an empty value is an ordinary value, rather than equivalent to null. */
 const EMPTY_VALUES: ReadonlySet<string> = new Set(["ascii", "blob", "text"])
 
 export function isNullOrEmpty(type: CqlType, value: Uint8Array | null): boolean {
@@ -130,7 +131,7 @@ function aggregateFunction(
     return {
       add(args) {
         const all = [state, ...args]
-        // A state function that takes no null leaves the state as it is.
+        // If the state function is RETURNS NULL ON NULL INPUT, a null input leaves the state unchanged.
         if (!skips(all)) state = next.execute(all, context)
       },
       compute: () => (final === null ? state : final.execute([state], context)),

@@ -1,4 +1,5 @@
-// similarity_cosine, similarity_euclidean and similarity_dot_product of two vectors of floats: 1 is as near as can be.
+// similarity_cosine, similarity_euclidean and similarity_dot_product of two float vectors. A result of 1 means most
+// similar.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -26,7 +27,10 @@ const SIMILARITIES: Readonly<Record<string, Similarity>> = {
   similarity_dot_product: (a, b) => (1 + dot(a, b)) / 2,
 }
 
-/** The vector type that an argument names; a list literal is whatever the other argument is. */
+/**
+ * Returns the type of the first argument that is known to be a float vector. A list literal has no type of its own and
+ * takes that of the other argument.
+ */
 function vectorType(args: readonly FunctionArgument[]): CqlType | null {
   for (const { type } of args)
     if (type !== null && type.kind === "vector" && type.element.kind === "native" && type.element.name === "float")

@@ -1,5 +1,6 @@
-// Which of a class's methods a call means, and its code: first those that take the arguments as they are, then with boxes,
-// then those that take any number (Java Language Specification 15.12.2); of several the one that takes the least.
+// Resolves a Java method or constructor call to an overload and generates its JavaScript. Resolution follows the three
+// phases of the Java Language Specification 15.12.2: without boxing, with boxing, and with varargs. If several
+// overloads apply, the most specific one wins.
 import type { Member } from "./class-table.ts"
 import { commonType } from "./class-table.ts"
 import { type ClassType, type JavaType, OBJECT, boxed, isReference, substitute, typeText, upper } from "./java-type.ts"
@@ -13,13 +14,17 @@ interface Candidate {
 interface Choice extends Candidate {
   readonly parameters: readonly JavaType[]
   readonly bindings: ReadonlyMap<string, JavaType>
-  /** The last parameter takes the rest of the arguments. */
+  /** True for a varargs call, in which the last parameter collects the remaining arguments. */
   readonly isSpread: boolean
 }
 
 type Phase = "strict" | "loose" | "variable"
 
-/** `receiver`: null for a static method and a constructor. `expected`: what the result is assigned to, if that is known. */
+/**
+ * Translates a call of the method `name` of `owner`; the name "new" means a constructor. `receiver` is null for a
+ * static method or a constructor. `expected` is the type that the result is assigned to, if known, and is used for type
+ * inference.
+ */
 export function call(
   owner: ClassType,
   name: string,
@@ -81,7 +86,7 @@ function fittingChoice(
   const count = member.parameters.length
   if (isSpread ? !member.isVariable || args.length < count - 1 : args.length !== count) return null
   const bindings = classes().bindings(owner)
-  // A method's own parameters hide those of its class.
+  // A method's own type parameters shadow those of its class.
   for (const name of member.typeParameters) bindings.delete(name)
   const wanted = (index: number): JavaType => {
     const parameter = member.parameters[Math.min(index, count - 1)] as JavaType
@@ -95,7 +100,11 @@ function fittingChoice(
   return { member, owner, parameters: member.parameters.map((type) => substitute(type, bindings)), bindings, isSpread }
 }
 
-/** Binds what the parameter's type leaves open to what the argument has in that place. `isTarget`: the other way round, and only what is still open. */
+/**
+ * Infers type variables by binding each variable in `parameter` to the type at the same position in `given`. With
+ * `isTarget`, `parameter` is the return type and `given` is the assignment target: subtyping is then checked in the
+ * opposite direction, and only unbound variables are bound.
+ */
 function infer(parameter: JavaType, given: JavaType, bindings: Map<string, JavaType>, isTarget = false): void {
   if (parameter.kind === "variable") {
     const before = bindings.get(parameter.name)
@@ -164,7 +173,7 @@ function refuse(
   )
 }
 
-/** A constant of a class, such as Integer.MAX_VALUE. Null: it has none of that name. */
+/** Translates a static field such as Integer.MAX_VALUE. Returns null if the class has no field of that name. */
 export function staticField(owner: ClassType, name: string): Value | null {
   const found = classes()
     .membersOf(owner, name)

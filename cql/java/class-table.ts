@@ -1,11 +1,12 @@
-// The classes that bodies may use: their supertypes and members, read from declarations that look like Java's own.
+// The Java classes that a UDF body may use, with their supertypes and members, parsed from Java-like declarations:
 //
 //   class java.util.List<E> : Collection<E>
-//     E get(int)                              an instance method that the sandbox's object has under the same name
-//     boolean isEmpty() = $0.size() === 0     one that is this JavaScript: $0 the object, $1 .. the arguments, each once and in order
+//     E get(int)                              an instance method that the runtime object has under the same name
+//     boolean isEmpty() = $0.size() === 0     a JavaScript template: $0 is the object, $1... the arguments, each once,
+//                                             in order
 //     static <T> List<T> of(T...) = J.listOf($1)
 //     new (int) = new J.ArrayList()
-//     static int MAX_VALUE = 2147483647       no parentheses: a field
+//     static int MAX_VALUE = 2147483647       a field, since it has no parentheses
 import { assert } from "../../runtime/pure.ts"
 import {
   type ClassType,
@@ -27,10 +28,10 @@ export interface Member {
   readonly name: string
   readonly isStatic: boolean
   readonly isField: boolean
-  /** Of the method itself; those of its class are bound by the object. */
+  /** The method's own type parameters. Those of its class are bound by the receiver's type. */
   readonly typeParameters: readonly string[]
   readonly parameters: readonly JavaType[]
-  /** The last parameter takes any number of arguments. */
+  /** True for a varargs method, whose last parameter takes any number of arguments. */
   readonly isVariable: boolean
   readonly returns: JavaType
   readonly template: string
@@ -43,14 +44,17 @@ export interface JavaClass {
   readonly members: readonly Member[]
 }
 
-/** Packages whose classes need no package in front, as in the class that Cassandra puts around a body. */
+/**
+ * Matches the classes that can be named without a package. These are the imports of the class that Cassandra generates
+ * around a UDF body.
+ */
 const IMPORTED = /^(?:java\.lang\.|java\.util\.)[A-Z]|^java\.nio\.ByteBuffer$|\.(?:UDTValue|TupleValue|UDFContext)$/
 
 export class ClassTable {
   readonly #classes = new Map<string, JavaClass>()
   readonly #bySimpleName = new Map<string, string>()
 
-  /** REQUIRES: every class is declared once, in whatever order. */
+  /** REQUIRES: every class is declared exactly once. The order does not matter. */
   constructor(declarations: string) {
     const blocks = declarations.split(/^(?=class )/m).filter((block) => block.startsWith("class "))
     const heads = blocks.map((block) => {
@@ -78,13 +82,16 @@ export class ClassTable {
     }
   }
 
-  /** By full name, or by the simple name of a class that is imported. */
+  /** Finds a class by its fully qualified name, or by its simple name if it is imported. */
   find(name: string): JavaClass | null {
     const full = this.#bySimpleName.get(name)
     return this.#classes.get(full !== undefined && IMPORTED.test(full) ? full : name) ?? null
   }
 
-  /** The class's type as seen from a subclass: ArrayList<Integer> as Collection is Collection<Integer>. Null: it is none. */
+  /**
+   * Returns `type` viewed as its supertype `name`: ArrayList<Integer> as Collection is Collection<Integer>. Returns
+   * null if `name` is not a supertype.
+   */
   asSupertype(type: ClassType, name: string): ClassType | null {
     if (type.name === name) return type
     for (const parent of this.supertypesOf(type)) {
@@ -102,7 +109,7 @@ export class ClassTable {
     )
   }
 
-  /** Members of that name; those of the class itself first. */
+  /** Returns the members with this name. The class's own members come before inherited ones. */
   membersOf(type: ClassType, name: string): { readonly member: Member; readonly owner: ClassType }[] {
     const found = this.#classes.get(type.name)
     const own = (found?.members ?? [])
@@ -119,7 +126,7 @@ export class ClassTable {
     return found === undefined ? new Map() : bindingsOf(found, type)
   }
 
-  /** Full names of all classes whose objects are of this one. */
+  /** Returns the fully qualified names of this class and all its subclasses. */
   subclassesOf(name: string): string[] {
     return [...this.#classes.keys()].filter(
       (each) => name === OBJECT.name || this.asSupertype(classType(each), name) !== null,
@@ -138,7 +145,8 @@ export class ClassTable {
       )
     if (from.kind !== "class" || to.kind !== "class") return sameType(from, to)
     const found = this.asSupertype(from, to.name)
-    // Raw types go both ways, with a warning of the compiler's that nobody sees.
+    // A raw type converts to and from any parameterization. Java gives only an unchecked warning, which the user never
+    // sees.
     return (
       found !== null &&
       (found.args.length === 0 ||
@@ -147,7 +155,7 @@ export class ClassTable {
     )
   }
 
-  /** May a value of the one type turn out to be of the other? */
+  /** Whether a cast compiles, that is, whether a value of type `from` could be a `to` at run time. */
   isCastable(from: JavaType, to: JavaType): boolean {
     if (this.isSubtype(from, to) || this.isSubtype(to, from)) return true
     const names = [from, to].map((type) => (type.kind === "class" ? type.name : null))
@@ -195,7 +203,7 @@ function bindingsOf({ parameters }: JavaClass, type: ClassType): Map<string, Jav
   return new Map(parameters.map((name, index) => [name, upper(type.args[index] ?? OBJECT)]))
 }
 
-/** At the commas that are not within angle brackets. */
+/** Splits a list of types at the commas outside angle brackets. */
 export function splitTypes(text: string): string[] {
   const parts: string[] = []
   let depth = 0
@@ -212,7 +220,7 @@ export function splitTypes(text: string): string[] {
   return parts.filter((part) => part !== "")
 }
 
-/** A type's text; or the name that is not known. */
+/** Parses a type. If it contains a name that `resolve` does not know, returns that name instead. */
 export function parseType(text: string, resolve: (name: string) => JavaType | null): JavaType | string {
   const bare = text.trim()
   if (bare === "void") return VOID
@@ -238,7 +246,9 @@ export function parseType(text: string, resolve: (name: string) => JavaType | nu
   return unknown === undefined ? classType(found.name, args as JavaType[]) : unknown
 }
 
-/** The type that both are, for the value of a condition or of several arguments. */
+/**
+ * Returns a common supertype, for the branches of a conditional expression or for arguments that share a type variable.
+ */
 export function commonType(table: ClassTable, a: JavaType, b: JavaType): JavaType {
   const [left, right] = [boxed(a), boxed(b)]
   if (left.kind === "null") return right

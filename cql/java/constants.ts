@@ -1,5 +1,5 @@
-// Values that are known when a body is translated: literals, and what operators make of them. Held as at run time: a long is
-// a bigint, a char its code.
+// Java compile-time constants: literal parsing and constant folding. Constants use the run-time representation, in
+// which a long is a bigint and a char is its character code.
 import type { JavaType, PrimitiveName } from "./java-type.ts"
 import { primitiveOf } from "./java-type.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
@@ -21,7 +21,10 @@ export function unescaped(node: JavaNode): string {
     })
 }
 
-/** `isNegative`: a minus stands before it, without which the least value could not be written. */
+/**
+ * Parses an int or long literal. `isNegative` means that a minus sign precedes it; the minimum value of a type is in
+ * range only with that sign.
+ */
 export function integerLiteral(
   node: JavaNode,
   isNegative: boolean,
@@ -63,7 +66,7 @@ const SMALL: Readonly<Partial<Record<PrimitiveName, readonly [number, number]>>>
   int: [-(2 ** 31), 2 ** 31 - 1],
 }
 
-/** May a constant of type int or smaller be assigned to the smaller type without a cast? */
+/** Whether a constant of type int or narrower can be assigned to `type` without a cast. */
 export function fits(value: Constant, type: PrimitiveName): boolean {
   const range = SMALL[type]
   return range !== undefined && typeof value === "number" && value >= range[0] && value <= range[1]
@@ -72,7 +75,7 @@ export function fits(value: Constant, type: PrimitiveName): boolean {
 export function convertConstant(value: Constant, to: PrimitiveName): Constant {
   if (typeof value === "boolean" || typeof value === "string") return value
   if (to === "double") return Number(value)
-  // A bigint of more than 53 bits would be rounded twice; such constants are left to run time by their caller.
+  // A bigint of more than 53 bits would be rounded twice here, so the caller converts such constants at run time.
   if (to === "float") return Math.fround(Number(value))
   const whole = typeof value === "bigint" ? value : truncated(value, to === "long" ? 64 : 32)
   if (to === "long") return whole
@@ -87,7 +90,10 @@ function truncated(value: number, bits: number): bigint {
   return value <= Number(least) ? least : BigInt(Math.trunc(value))
 }
 
-/** The result of a comparison or of an operation in the type that both sides have been converted to. Undefined: left to run time. */
+/**
+ * Evaluates a binary operator on constants that have already been converted to `type`. Returns undefined if the
+ * operation must be left to run time, as for a division by zero.
+ */
 export function fold(operator: string, type: PrimitiveName, left: Constant, right: Constant): Constant | undefined {
   switch (operator) {
     case "==":
@@ -152,7 +158,10 @@ function foldFloating(operator: string, type: PrimitiveName, a: number, b: numbe
   return result !== undefined && type === "float" ? Math.fround(result) : result
 }
 
-/** How a constant reads in a text; undefined: as the run time says. */
+/**
+ * Converts a constant to a string for concatenation. Returns undefined for float and double, which are formatted at run
+ * time.
+ */
 export function constantText(type: JavaType, value: Constant): string | undefined {
   const name = primitiveOf(type)
   if (name === "float" || name === "double") return undefined

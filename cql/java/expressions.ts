@@ -1,7 +1,8 @@
-// Expressions: from the syntax tree to values (values.ts), innermost first.
+// Translates Java expressions from the syntax tree into typed JavaScript fragments (`Value` in values.ts), innermost
+// first.
 //
-// `expected` is the type that the place wants, where it is known: new ArrayList<>() and Collections.emptyList() take their
-// arguments from it.
+// `expected` is the target type, where it is known. Expressions such as new ArrayList<>() and Collections.emptyList()
+// infer their type arguments from it.
 import { call, staticField } from "./calls.ts"
 import { commonType, parseType } from "./class-table.ts"
 import { constantCode, floatingLiteral, integerLiteral, unescaped } from "./constants.ts"
@@ -23,7 +24,9 @@ import type { Local, Scope } from "./scope.ts"
 import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
 import { type Value, assigned, box, cast, classes, constantValue, someCode, toPrimitive } from "./values.ts"
 
-/** What the parser knows and functions do not have, by the node's name. */
+/**
+ * Java constructs that the parser accepts but UDFs do not support, by node name, with their names for error messages.
+ */
 const REFUSED: Readonly<Record<string, string>> = {
   LambdaExpression: "A lambda expression",
   MethodReference: "A method reference",
@@ -44,7 +47,7 @@ export function refuseNode(node: JavaNode): never {
   throw new JavaError(node, `${words} is not available in functions`)
 }
 
-/** The type that a node writes down. */
+/** Resolves the type that a syntax node names. */
 export function typeOf(node: JavaNode): JavaType {
   const found = parseType(node.text.replaceAll(/\/\*[\s\S]*?\*\/|\/\/.*/g, ""), (name) => {
     const known = classes().find(name)
@@ -122,7 +125,10 @@ export class Expressions {
     return assigned(this.value(node), BOOLEAN, node)
   }
 
-  /** What an initializer gives: also { 1, 2 }, which only stands there. */
+  /**
+   * Translates a variable initializer. This includes array initializers such as { 1, 2 }, which are not valid as
+   * expressions.
+   */
   initial(node: JavaNode, type: JavaType): Value {
     if (node.name !== "ArrayInitializer") return assigned(this.value(node, type), type, node)
     if (type.kind !== "array") throw new JavaError(node, "Array constants can only be used in initializers")
@@ -153,7 +159,7 @@ export class Expressions {
   #binary(node: JavaNode): Value {
     const [left, operator, right] = partsOf(node) as [JavaNode, JavaNode, JavaNode]
     const first = this.value(left)
-    // What the right side of && and || assigns may not have happened.
+    // The right operand of && or || may be skipped, so its assignments do not count as definite assignments.
     const before = operator.name === "LogicOp" ? new Set(this.scope.assigned) : null
     const second = this.value(right)
     if (before !== null) this.scope.assigned = before
@@ -194,7 +200,7 @@ export class Expressions {
   #cast(node: JavaNode): Value {
     const [target, operand, more] = partsOf(node) as [JavaNode, JavaNode, JavaNode | undefined]
     if (more !== undefined) return refuseNode(node)
-    // (A) - b is a difference when A is a variable, which the parser cannot know.
+    // The parser reads (A) - b as a cast, but it is a subtraction if A is a variable.
     const local = this.scope.find(target.text)
     if (local !== null && operand.name === "UnaryExpression")
       return binary(child(operand, 0).text, read(local), this.value(child(operand, 1)), node)
@@ -234,7 +240,7 @@ export class Expressions {
     return { type: local.type, code: `(${local.code} = ${value.code})` }
   }
 
-  /** i++ and the like. `isUsed`: somebody wants the value. */
+  /** Translates ++ and --. `isUsed` is false if the value of the expression is discarded. */
   update(node: JavaNode, isUsed: boolean): Value {
     const [first, second] = partsOf(node) as [JavaNode, JavaNode]
     const [operator, target] = first.name === "UpdateOp" ? [first, second] : [second, first]
@@ -247,7 +253,10 @@ export class Expressions {
     )
   }
 
-  /** Reads, works, converts back without asking, writes. `isOld`: what was there before is the value. */
+  /**
+   * Translates a compound assignment: reads the target, applies the operator, implicitly casts the result back to the
+   * target's type, and stores it. With `isOld`, the expression yields the previous value, as i++ does.
+   */
   #compound(
     target: JavaNode,
     operator: string,
@@ -332,7 +341,7 @@ export class Expressions {
     throw new JavaError(node, `${name} cannot be resolved or is not a field`)
   }
 
-  /** The class that a name means when no variable has it. */
+  /** Resolves a name as a class. Returns null if there is no such class, or if a variable shadows it. */
   #classNamed(node: JavaNode): ClassType | null {
     if (
       !/^[\w$]+(?:\s*\.\s*[\w$]+)*$/.test(node.text) ||

@@ -1,6 +1,7 @@
-// Java's types, as far as bodies of functions need them, and what may stand for what.
+// A model of Java's types and their conversions, as far as UDF bodies need them.
 //
-// Class names are full names. A wildcard stands only where a type argument does: `? extends T`, and `?` for `? extends Object`.
+// Class names are fully qualified. A wildcard appears only as a type argument: `? extends T`, or `?` for `? extends
+// Object`.
 import { assert } from "../../runtime/pure.ts"
 
 export type PrimitiveName = "boolean" | "byte" | "short" | "char" | "int" | "long" | "float" | "double"
@@ -17,7 +18,7 @@ export type JavaType =
 export interface ClassType {
   readonly kind: "class"
   readonly name: string
-  /** None: a class without parameters, or a raw type. */
+  /** The type arguments. Empty for a non-generic class or a raw type. */
   readonly args: readonly JavaType[]
 }
 
@@ -65,7 +66,7 @@ const UNBOXED = new Map<string, PrimitiveName>(PRIMITIVES.map((name) => [BOXES[n
 export const boxName = (name: PrimitiveName): string => BOXES[name]
 export const boxed = (type: JavaType): JavaType => (type.kind === "primitive" ? classType(BOXES[type.name]) : type)
 
-/** The primitive type that an expression of this type has the value of, or null. */
+/** Returns the primitive type of a primitive or a boxed primitive, and null for any other type. */
 export function primitiveOf(type: JavaType): PrimitiveName | null {
   if (type.kind === "primitive") return type.name
   return type.kind === "class" ? (UNBOXED.get(type.name) ?? null) : null
@@ -74,7 +75,7 @@ export function primitiveOf(type: JavaType): PrimitiveName | null {
 export const isReference = (type: JavaType): boolean => type.kind !== "primitive" && type.kind !== "void"
 export const isString = (type: JavaType): boolean => type.kind === "class" && type.name === STRING.name
 
-/** Up to which primitive types may be widened without saying so. */
+/** The widening primitive conversions: the types that each primitive type converts to without a cast. */
 const WIDER: Readonly<Record<PrimitiveName, readonly PrimitiveName[]>> = {
   boolean: [],
   byte: ["short", "int", "long", "float", "double"],
@@ -87,7 +88,10 @@ const WIDER: Readonly<Record<PrimitiveName, readonly PrimitiveName[]>> = {
 }
 export const widens = (from: PrimitiveName, to: PrimitiveName): boolean => from === to || WIDER[from].includes(to)
 
-/** The type in which two numbers are worked on; of one number, given twice. */
+/**
+ * Binary numeric promotion: the type in which an operator combines two numbers. For unary promotion, pass the same type
+ * twice.
+ */
 export function promoted(left: PrimitiveName, right: PrimitiveName): PrimitiveName {
   for (const name of ["double", "float", "long"] as const) if (left === name || right === name) return name
   return "int"
@@ -106,7 +110,9 @@ export function sameType(a: JavaType, b: JavaType): boolean {
   return !("name" in a && "name" in b) || a.name === b.name
 }
 
-/** Names of java.lang, java.util and what a function's class imports are said without their package, as the compiler says them. */
+/**
+ * Formats a type for a compiler error message. Classes are printed without their package, as the Java compiler does.
+ */
 export function typeText(type: JavaType): string {
   switch (type.kind) {
     case "primitive":
@@ -125,7 +131,10 @@ export function typeText(type: JavaType): string {
 
 export const simpleName = (name: string): string => name.replace(/^(?:[a-z]\w*\.)+/, "")
 
-/** A type as the virtual machine names it in messages: without arguments; only Object and String without their package. */
+/**
+ * Formats a type as the JVM does in exception messages: without type arguments, and fully qualified except for Object
+ * and String.
+ */
 export function erasedText(type: JavaType): string {
   if (type.kind === "array") return `${erasedText(type.element)}[]`
   if (type.kind === "class")
@@ -155,5 +164,8 @@ export function substitute(type: JavaType, bindings: ReadonlyMap<string, JavaTyp
   }
 }
 
-/** What a value of a type argument is read as. */
+/**
+ * Returns the upper bound of a wildcard, which is the type that its values are read as. Other types are returned
+ * unchanged.
+ */
 export const upper = (type: JavaType): JavaType => (type.kind === "wildcard" ? type.bound : type)

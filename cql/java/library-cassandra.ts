@@ -1,6 +1,10 @@
-// java.math, java.nio, java.net and Cassandra's own classes for the class table (its header says how to read this).
+// Declarations of the java.math, java.nio, java.net and Cassandra classes that UDF bodies may use. The header of
+// class-table.ts explains the syntax.
 
-/** What UDTValue and TupleValue have a getter and a setter for: name, type, what a getter gives for null. */
+/**
+ * The typed getters and setters of UDTValue and TupleValue: the method name suffix, the Java type, and the value that a
+ * primitive getter returns for null.
+ */
 const ACCESSORS: readonly (readonly [string, string, string])[] = [
   ["Bool", "boolean", "false"],
   ["Byte", "byte", "0"],

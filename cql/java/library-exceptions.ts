@@ -1,4 +1,4 @@
-// Exceptions by name, each with its parent.
+// The exception classes that UDF bodies may use, each mapped to its superclass.
 export const EXCEPTIONS: Readonly<Record<string, string>> = {
   "java.lang.Throwable": "java.lang.Object",
   "java.lang.Error": "java.lang.Throwable",
@@ -35,7 +35,9 @@ export const EXCEPTIONS: Readonly<Record<string, string>> = {
     "org.apache.cassandra.cql3.functions.types.exceptions.DriverException",
 }
 
-/** Whoever throws one of these says so or catches it. */
+/**
+ * The roots of the unchecked exceptions. Any other exception is checked, so a body that throws it must also catch it.
+ */
 export const UNCHECKED: readonly string[] = ["java.lang.RuntimeException", "java.lang.Error"]
 
 const CONSTRUCTORS = (name: string): string =>
@@ -46,7 +48,7 @@ const CONSTRUCTORS = (name: string): string =>
     `  new (Throwable) = J.causedBy("${name}", $1)`,
   ].join("\n")
 
-/** Declarations for the class table. */
+/** The exception classes as declarations for the class table (class-table.ts). */
 export const EXCEPTION_CLASSES = Object.entries(EXCEPTIONS)
   .map(([name, parent]) => {
     const members =

@@ -1,4 +1,4 @@
-// java.lang for the class table (its header says how to read this).
+// Declarations of the java.lang classes that UDF bodies may use. The header of class-table.ts explains the syntax.
 import type { PrimitiveName } from "./java-type.ts"
 
 interface Range {
@@ -6,7 +6,7 @@ interface Range {
   readonly most: string
 }
 
-/** Byte, Short, Integer and Long have the same members. */
+/** Declares Byte, Short, Integer or Long, which have mostly the same members. */
 function wholeBox(name: string, type: PrimitiveName, { least, most }: Range, more: string): string {
   const parse = `parse${name === "Integer" ? "Int" : name}`
   return `
@@ -102,7 +102,7 @@ const NUMBERS = [
   ),
 ].join("")
 
-/** Math.max and others, once for each type that arithmetic has. */
+/** Declares one overload per arithmetic type (int, long, float, double), for methods such as Math.max. */
 const perNumber = (line: (type: string, round: string) => string): string =>
   ["int", "long", "float", "double"].map((type) => line(type, type === "float" ? "Math.fround" : "")).join("\n")
 const perExact = (type: "int" | "long"): string => {

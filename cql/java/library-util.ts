@@ -1,4 +1,4 @@
-// java.util for the class table (its header says how to read this).
+// Declarations of the java.util classes that UDF bodies may use. The header of class-table.ts explains the syntax.
 
 const MAP_KINDS = ["HashMap", "LinkedHashMap"] as const
 const SET_KINDS = [
@@ -25,7 +25,10 @@ class java.util.${name}<E>${parent === "" ? " : Set<E>" : parent}
 `,
 ).join("")
 
-/** What Arrays has for each type of element. */
+/**
+ * Declares one overload of an Arrays method per element type. `text` is the JavaScript function that formats an
+ * element.
+ */
 const perElement = (line: (type: string, text: string) => string): string =>
   [
     ["boolean", "String"],

@@ -1,4 +1,4 @@
-// Operators of Java: on numbers in the type that both sides are promoted to, on text, on boolean, on references.
+// Translates Java's unary and binary operators on numbers (after numeric promotion), strings, booleans and references.
 import { constantText, constantCode, fold } from "./constants.ts"
 import {
   BOOLEAN,
@@ -20,7 +20,10 @@ import { type Value, classes, constantValue, toPrimitive, unboxed } from "./valu
 const ARITHMETIC = new Set(["+", "-", "*", "/", "%"])
 const BITS = new Set(["&", "|", "^"])
 const SHIFTS = new Set(["<<", ">>", ">>>"])
-/** Java's limit for constants. Longer texts are made at run time, where memory is bounded. */
+/**
+ * Java's length limit for string constants. Longer strings are concatenated at run time, where the sandbox bounds
+ * memory.
+ */
 const MAX_CONSTANT_LENGTH = 65_535
 const COMPARISONS = new Set(["<", "<=", ">", ">="])
 
@@ -64,7 +67,10 @@ function arithmetic(operator: string, type: PrimitiveName, a: string, b: string)
   return operator === "*" ? `imul(${a}, ${b})` : `(${a} ${operator} ${b} | 0)`
 }
 
-/** The type is that of the left side alone; of the right side only the last 5 or 6 bits count. */
+/**
+ * Translates a shift. The result type depends only on the left operand, and only the low 5 (int) or 6 (long) bits of
+ * the right operand are used.
+ */
 function shift(operator: string, left: Value, right: Value): Value {
   const name = primitiveOf(left.type) as PrimitiveName
   const type = promoted(name, name)
@@ -92,7 +98,7 @@ function logical(operator: string, left: Value, right: Value): Value {
       : fold(operator, "boolean", left.constant, right.constant)
   if (folded !== undefined) return constantValue(BOOLEAN, folded)
   const code = `(${left.code} ${operator} ${right.code})`
-  // Both sides of & and | are worked out, and JavaScript makes a number of them.
+  // &, | and ^ evaluate both operands, as in Java, but JavaScript returns a number, so convert it back to a boolean.
   return { type: BOOLEAN, code: BITS.has(operator) ? `(${code} !== 0)` : code, isSome: true }
 }
 
@@ -116,7 +122,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
   const isNullTest = left.type.kind === "null" || right.type.kind === "null"
   if (typeof left.constant === "string" && typeof right.constant === "string")
     return constantValue(BOOLEAN, (left.constant === right.constant) === (operator === "=="))
-  // Java asks whether two texts are one object, which a text here cannot tell.
+  // In Java, == compares strings by identity. JavaScript strings have no identity, so the comparison is rejected.
   if (!isNullTest && mayBeText(left.type) && mayBeText(right.type))
     throw new JavaError(at, `${operator} between texts is not available in functions: use equals`)
   return { type: BOOLEAN, code: `(${left.code} ${operator}= ${right.code})`, isSome: true }
@@ -124,7 +130,7 @@ function equality(operator: string, left: Value, right: Value, at: JavaNode): Va
 
 const mayBeText = (type: JavaType): boolean => classes().isCastable(type, STRING)
 
-/** Texts are appended without parentheses between them: long chains stay flat. */
+/** Translates string concatenation. A chain is emitted without nested parentheses, so that long chains stay flat. */
 function concatenated(left: Value, right: Value, at: JavaNode): Value {
   if (left.type.kind === "void" || right.type.kind === "void") return undefinedFor("+", left, right, at)
   const [a, b] = [left, right].map((value) =>
@@ -163,7 +169,7 @@ export function unary(operator: string, operand: Value, at: JavaNode): Value {
   const value = toPrimitive(operand, type)
   if (operator === "+") return value
   const isFloating = type === "float" || type === "double"
-  // The negative of 0.0 is -0.0, which 0.0 - 0.0 is not.
+  // Negate directly instead of subtracting from zero, because -(0.0) is -0.0 while 0.0 - 0.0 is 0.0.
   if (isFloating)
     return value.constant === undefined
       ? { type: value.type, code: `(-${value.code})`, isSome: true }
@@ -172,7 +178,10 @@ export function unary(operator: string, operand: Value, at: JavaNode): Value {
   return operator === "~" ? binary("^", value, one, at) : binary("-", one, value, at)
 }
 
-/** The type of cond ? a : b where both are values of numbers or boolean; null: it is that of references. */
+/**
+ * Returns the primitive type of `cond ? a : b` for numeric or boolean operands. Returns null if the expression has a
+ * reference type.
+ */
 export function conditionalType(a: Value, b: Value): JavaType | null {
   const [left, right] = [primitiveOf(a.type), primitiveOf(b.type)]
   if (left === null || right === null) return null

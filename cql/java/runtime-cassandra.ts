@@ -1,8 +1,9 @@
-// Last part of what Java bodies stand on in the sandbox: the classes that stand for CQL's own types, and the two ways
-// between values and their wires (../scripts/wire.ts). Here a shape is [name of the type, more shapes ..], see shapes.ts.
+// The last part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: the classes that represent CQL
+// types, and the conversions between Java objects and wire values, the form in which values cross the sandbox boundary
+// (../scripts/wire.ts). A shape describes a CQL type as [type name, nested shapes...]; see shapes.ts.
 //
-// A user type's or a tuple's value holds wires: what a getter gives is read anew each time, and what a setter takes is
-// written down at once, so that changing a list later changes neither.
+// A UDT or tuple value stores its fields as wire values. A getter decodes a new object on each call and a setter
+// encodes its argument immediately, so changing a list afterwards does not change the UDT or tuple.
 export const CASSANDRA_RUNTIME = String.raw`
 const two = (value) => String(value).padStart(2, "0")
 const DAYS = ["Sun", "Mon", "Tue", "Wed", "Thu", "Fri", "Sat"]

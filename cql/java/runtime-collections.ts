@@ -1,7 +1,8 @@
-// Third part of what Java bodies stand on in the sandbox: lists, sets, maps.
+// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: lists, sets and maps.
 //
-// The order in which a HashMap gives its entries can be seen in results, so it has Java's buckets: the same hashes, the same
-// sizes, the same order within a bucket. (Java turns a bucket of eight and more into a tree, which may change that order.)
+// The iteration order of a HashMap is visible in results, so this one reproduces Java's buckets: the same hashes, table
+// sizes and order within a bucket. One difference remains: Java turns a bucket of eight or more entries into a tree,
+// which may change their order.
 export const COLLECTIONS_RUNTIME = String.raw`
 const unsupported = () => fail("java.lang.UnsupportedOperationException", null)
 const noElement = (message = null) => fail("java.util.NoSuchElementException", message)

@@ -1,4 +1,4 @@
-// Fourth part of what Java bodies stand on in the sandbox: BigInteger and BigDecimal.
+// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: BigInteger and BigDecimal.
 export const DECIMALS_RUNTIME = String.raw`
 const arithmetic = (message) => fail("java.lang.ArithmeticException", message)
 const size = (value) => value < 0n ? -value : value

@@ -1,5 +1,6 @@
-// Java's regular expressions for bodies in the sandbox: written anew as JavaScript's, piece by piece. What has no counterpart
-// (possessive quantifiers, sets within sets, flags anywhere but in front) is refused rather than read otherwise.
+// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: regular expressions. A Java pattern is
+// translated token by token into a JavaScript one. Constructs without an equivalent (possessive quantifiers, nested
+// character classes, flags anywhere but at the start) are rejected, so that they cannot silently match differently.
 export const PATTERNS_RUNTIME = String.raw`
 const BLANKS = " \\t\\n\\x0B\\f\\r"
 const LINE_ENDS = "\\n\\r\\x85\\u2028\\u2029"

@@ -1,4 +1,5 @@
-// Second part of what Java bodies stand on in the sandbox: String, StringBuilder, parsing and formatting of numbers.
+// Part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: String, StringBuilder, and number
+// parsing and formatting.
 export const TEXT_RUNTIME = String.raw`
 const textIndex = (message) => fail("java.lang.StringIndexOutOfBoundsException", message)
 J.charAt = (text, index) => { const code = text.charCodeAt(index); return Number.isNaN(code) ? textIndex("String index out of range: " + index) : code }

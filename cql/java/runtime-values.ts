@@ -1,12 +1,13 @@
-// First part of what Java bodies stand on in the sandbox (runtime.ts): exceptions, numbers, boxes, and what every object can.
+// The first part of the Java runtime (runtime.ts), as JavaScript source for the sandbox: exceptions, numbers, boxed
+// primitives, and the methods of Object.
 //
-// A value is held as
-//   boolean, Boolean, String, null     JavaScript's own
-//   byte, short, char, int             a number; a char is its code
-//   float, double                      a number; after each operation a float is rounded
+// Java values are represented as follows:
+//   boolean, Boolean, String, null     the corresponding JavaScript value
+//   byte, short, char, int             a number; a char is its character code
+//   float, double                      a number; a float is rounded after each operation
 //   long                               a bigint
-//   Byte, Short, Character, Integer, Long, Float, Double      an object with the value as `v`, so that == between them is Java's
-//   every other class                  an object of a class in here, with `javaName`, equals, hashCode, toString
+//   Byte, Short, Character, Integer, Long, Float, Double      an object with the value in `v`, so == works as in Java
+//   every other class                  an instance of a runtime class with `javaName`, equals, hashCode, toString
 export const VALUES_RUNTIME = String.raw`
 class Thrown {
   constructor(javaName, message = null, cause = null) { this.javaName = javaName; this.message = message; this.cause = cause }

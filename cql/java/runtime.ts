@@ -1,5 +1,6 @@
-// What Java bodies stand on in the sandbox: a JavaScript text that gives `make`, which wraps a body for the host. `J` is what
-// translated code calls; bodies cannot name it, nor reach anything else that translate.ts does not write down.
+// The runtime library for Java UDF bodies, as JavaScript source that is evaluated in the sandbox. It evaluates to
+// `make`, which wraps a translated body so that the host can call it. Translated code calls the helpers on the object
+// `J`. A Java body cannot refer to `J`, or reach anything else that translate.ts does not emit.
 import { CASSANDRA_RUNTIME } from "./runtime-cassandra.ts"
 import { COLLECTIONS_RUNTIME } from "./runtime-collections.ts"
 import { DECIMALS_RUNTIME } from "./runtime-decimals.ts"

@@ -1,5 +1,8 @@
-// The local variables of a body while it is translated. Each gets a name of its own in JavaScript and is declared at the top
-// of the function, since Java lets a later case of a switch use what an earlier one has declared.
+// Tracks the local variables of a Java body during translation. Each variable gets a unique JavaScript name and is
+// declared at the top of the function, because Java lets a later switch case use a variable that an earlier case
+// declared.
+//
+// The scope also numbers JVM local variable slots, because NullPointerException messages name a variable by its slot.
 import { type JavaType, typeText } from "./java-type.ts"
 import type { Constant } from "./constants.ts"
 import { JavaError, type JavaNode } from "./syntax.ts"
@@ -8,22 +11,22 @@ export interface Local {
   readonly name: string
   readonly type: JavaType
   readonly code: string
-  /** As messages about null name it: the machine code has no names. */
+  /** The variable's name in a NullPointerException message, such as "<local4>". Bytecode has no variable names. */
   readonly origin: string | undefined
   readonly isFinal: boolean
-  /** Of a final variable that is made with one. */
+  /** The value of a final variable that is initialized with a constant. */
   readonly constant: Constant | undefined
-  /** It holds what a catch clause caught, which may be thrown again. */
+  /** True for the parameter of a catch clause, which may be rethrown. */
   readonly isCaught: boolean
 }
 
 export class Scope {
   readonly #blocks: Map<string, Local>[] = [new Map()]
   readonly #slots: number[] = []
-  /** Names that are read somewhere; the compiler gives no slot to others. */
+  /** The names that the body reads. The Java compiler allocates no slot for a variable that is never read. */
   readonly #read: ReadonlySet<string>
   readonly declared: string[] = []
-  /** Those that have a value for certain, where the translation has come to. */
+  /** The variables that are definitely assigned at the current point of the translation. */
   assigned = new Set<Local>()
   #slot = 1
 
@@ -41,7 +44,7 @@ export class Scope {
     this.#slot = this.#slots.pop() as number
   }
 
-  /** Slots that the compiler takes for itself, as a loop over a collection does. */
+  /** Skips slots that the Java compiler uses for hidden variables, for example in an enhanced for loop. */
   reserve(slots: number): void {
     this.#slot += slots
   }
@@ -65,7 +68,7 @@ export class Scope {
     )
   }
 
-  /** A field of the class around the body, which local variables may hide. */
+  /** Declares a field of the class that surrounds the body. Local variables may shadow it. */
   field(name: string, type: JavaType): Local {
     return this.#add(
       { name, type, code: name, origin: `"this.${name}"`, isFinal: true, constant: undefined, isCaught: false },
@@ -88,7 +91,7 @@ export class Scope {
     )
   }
 
-  /** A variable of the translation's own. */
+  /** Allocates a JavaScript variable and returns its name. */
   temporary(): string {
     const code = `v${this.declared.length}`
     this.declared.push(code)
@@ -102,7 +105,7 @@ export class Scope {
   }
 }
 
-/** Variables that have a value whichever way was taken. */
+/** Returns the variables that are definitely assigned on every one of the given paths. */
 export function common(ways: readonly ReadonlySet<Local>[]): Set<Local> {
   const [first, ...others] = ways
   return new Set([...(first ?? [])].filter((local) => others.every((way) => way.has(local))))

@@ -1,5 +1,5 @@
-// CQL's types as bodies see them: as types of Java's, and as shapes, which tell the sandbox (runtime-cassandra.ts) how to
-// read and write their values.
+// Maps CQL types to the Java types that a UDF body sees, and to shapes. A shape is a JSON description of a CQL type,
+// [type name, nested shapes...], from which the sandbox (runtime-cassandra.ts) decodes and encodes values.
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { type JavaType, type PrimitiveName, boxName, classType, primitive } from "./java-type.ts"
 
@@ -31,7 +31,10 @@ const CLASSES: Readonly<Partial<Record<NativeTypeName, string>>> = {
   duration: `${TYPES}.Duration`,
 }
 
-/** `isPrimitive`: the value is never null, and Cassandra hands it over without a box. */
+/**
+ * Returns the Java type for a CQL type. `isPrimitive` means that the value is never null, so Cassandra passes it
+ * unboxed.
+ */
 export function javaTypeOf(type: CqlType, isPrimitive: boolean): JavaType {
   const inner = (element: CqlType): JavaType =>
     element.kind === "native" && element.name === "timeuuid" ? classType("java.util.UUID") : javaTypeOf(element, false)
@@ -39,7 +42,7 @@ export function javaTypeOf(type: CqlType, isPrimitive: boolean): JavaType {
     case "native": {
       const name = PRIMITIVE[type.name]
       if (name !== undefined) return isPrimitive ? primitive(name) : classType(boxName(name))
-      // Cassandra 5.0 gives the bytes of a timeuuid that is an argument itself.
+      // Cassandra 5.0 passes a top-level timeuuid as a ByteBuffer. Inside a collection it is a UUID.
       return classType(type.name === "timeuuid" ? "java.nio.ByteBuffer" : (CLASSES[type.name] as string))
     }
     case "list":
@@ -78,7 +81,7 @@ export function javaShapeOf(type: CqlType): JavaShape {
   }
 }
 
-/** The user types within these types, by name. */
+/** Returns the shapes of all UDTs that occur in these types, by name. */
 export function userTypesIn(types: readonly CqlType[]): Record<string, JavaShape> {
   const found: Record<string, JavaShape> = {}
   const look = (type: CqlType): void => {

@@ -1,8 +1,9 @@
-// Statements: each becomes one of JavaScript's, and says whether what follows it can be reached.
+// Translates Java statements to JavaScript, while checking reachability and definite assignment (Java Language
+// Specification 14.22 and 16).
 //
-// INVARIANT: `#isReached` holds before each statement that is translated, for Java refuses any other. Along with it goes
-// `scope.assigned`, the variables that have a value for certain (Java Language Specification 14.22 and 16; a variable that
-// the right side of && assigns counts as not assigned, where Java sometimes knows better).
+// INVARIANT: `#isReached` is true before each translated statement, because Java rejects unreachable code.
+// `scope.assigned` holds the variables that are definitely assigned at that point. The analysis is stricter than Java's
+// in one case: an assignment in the right operand of && never counts.
 import { pushAll } from "../../data/arrays.ts"
 import { UNCHECKED } from "./library-exceptions.ts"
 import { commonType } from "./class-table.ts"
@@ -24,20 +25,21 @@ import { type Local, type Scope, common } from "./scope.ts"
 import { JavaError, type JavaNode, child, partOf, partsOf } from "./syntax.ts"
 import { type Value, assigned, classes, constantValue, someCode, unboxed } from "./values.ts"
 
-/** Where a break or continue goes, and what holds there. */
+/** A statement that a break or continue can target, and the jumps to it that were found so far. */
 interface Jump {
   readonly label: string | null
   readonly isLoop: boolean
   readonly isSwitch: boolean
-  /** Variables with a value at each break; none: nothing breaks out of it. */
+  /** The definitely assigned variables at each break. Empty if no break targets this statement. */
   readonly breaks: Set<Local>[]
   isContinued: boolean
 }
 
+/** A translated loop, switch or labelled statement, with the jumps that target it. */
 interface Left {
   readonly code: string
   readonly jump: Jump
-  /** The label, where the code has one. */
+  /** The JavaScript label to put before the code, or "" if there is none. */
   readonly prefix: string
 }
 
@@ -53,7 +55,7 @@ export class Statements {
   readonly #expressions: Expressions
   readonly #returns: JavaType
   readonly #jumps: Jump[] = []
-  /** Types that enclosing try statements catch. */
+  /** The exception types that the enclosing try statements catch. */
   readonly #caught: JavaType[] = []
   #isReached = true
   #label: string | null = null
@@ -64,7 +66,7 @@ export class Statements {
     this.#returns = returns
   }
 
-  /** The code of a whole body. */
+  /** Translates a whole function body. */
   body(program: JavaNode): string {
     const code = this.#all(program.children)
     if (this.#isReached)
@@ -175,7 +177,7 @@ export class Statements {
     { node, isFinal }: { readonly node: JavaNode; readonly isFinal: boolean },
   ): string {
     if (type === VOID) throw new JavaError(node, `void is an invalid type for the variable ${name}`)
-    // The initializer is looked at first: a variable is not seen in its own.
+    // Translate the initializer before declaring the variable, so that the initializer cannot refer to it.
     const value = initializer === null ? null : this.#expressions.initial(initializer, type)
     const constant = isFinal && (type.kind === "primitive" || typeText(type) === "String") ? value?.constant : undefined
     const local = this.#scope.declare(name, type, node, { isFinal, ...(constant === undefined ? {} : { constant }) })
@@ -184,7 +186,10 @@ export class Statements {
     return `${local.code} = ${value.code};`
   }
 
-  /** Runs two ways of going on from the same place; afterwards a variable has a value when it has one both ways. */
+  /**
+   * Translates two alternative branches. Afterwards a variable is definitely assigned if every branch that completes
+   * normally assigns it.
+   */
   #either(first: () => string, second: () => string): [string, string] {
     const before = new Set(this.#scope.assigned)
     const a = first()
@@ -214,7 +219,7 @@ export class Statements {
     return `if (${condition.code}) { ${a} }${ifFalse === undefined ? "" : ` else { ${b} }`}`
   }
 
-  /** Translates what a break may leave, and says whether one does. */
+  /** Translates a statement that a break can exit, and records the jumps that target it. */
   #leavable(
     more: Pick<Jump, "isLoop" | "isSwitch">,
     translate: () => string,
@@ -522,6 +527,9 @@ export class Statements {
 }
 
 const THROWABLE = classType("java.lang.Throwable")
-/** Labels may be words of JavaScript's, or have letters that it does not take. */
+/**
+ * Returns a safe JavaScript label. A Java label may be a reserved word in JavaScript, or contain characters that it
+ * does not allow.
+ */
 const nameOf = (label: string): string =>
   `label_${label.replaceAll(/[^A-Za-z0-9]/gu, (character) => `$${character.codePointAt(0)}_`)}`

@@ -1,19 +1,19 @@
-// The syntax tree of a body, as plain nodes: what the parser gives without comments, and its errors as a JavaError.
+// Parses a Java UDF body into a tree of plain nodes, without comments. Parse errors are thrown as JavaError.
 import { assert } from "../../runtime/pure.ts"
 
 export interface JavaNode {
   readonly name: string
   readonly text: string
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number
-  /** With punctuation and keywords, which are nodes named after themselves. */
+  /** Includes punctuation and keywords, as nodes whose name is their text. */
   readonly children: readonly JavaNode[]
 }
 
-/** What @lezer/java exports as `parser`. */
+/** The part of the `parser` export of @lezer/java that is used here. */
 export interface JavaParser {
   parse(text: string): { cursor(): SyntaxCursor }
-  /** `strict`: throws at the first error, where it would look for a way to go on. */
+  /** With `strict`, the parser throws at the first error instead of trying to recover. */
   configure(options: { readonly strict: boolean }): JavaParser
   startParse(text: string): { advance(): object | null; readonly parsedPos: number }
 }
@@ -26,7 +26,7 @@ interface SyntaxCursor {
   parent(): boolean
 }
 
-/** A body that is no Java, or not of the part that is translated. */
+/** A compile error: the body is not valid Java, or is outside the supported subset. */
 export class JavaError extends Error {
   override readonly name = "JavaError"
   readonly line: number
@@ -38,11 +38,14 @@ export class JavaError extends Error {
 
 const ERROR = "\u26a0"
 const COMMENTS = new Set(["LineComment", "BlockComment"])
-/** Deeper than anyone writes, and well within the stack of the translator. */
+/** The nesting limit. It is deeper than real code, and shallow enough not to overflow the translator's stack. */
 const MAX_DEPTH = 400
-/** Java has room for 65,535 bytes of code in a method. */
+/** The length limit in characters. Java itself allows at most 65,535 bytes of bytecode in a method. */
 const MAX_LENGTH = 100_000
-/** To go on behind an error takes the parser up to a millisecond for each character: it sees as much as tells what is wrong. */
+/**
+ * How many characters after a syntax error are parsed. Error recovery takes up to a millisecond per character, so the
+ * parser gets only enough text to identify the error.
+ */
 const SEEN_BEHIND_ERROR = 100
 const MAX_EXPLAINED = 10_000
 
@@ -79,12 +82,13 @@ export function parseBody(body: string, parser: JavaParser): JavaNode {
     return { name, text: text.slice(from, to), line, children }
   }
   const root = read(0)
-  // What stood behind the part that was read was wrong as well.
+  // The strict parse failed, but the recovering parse of the truncated text found no error node. Report the error
+  // anyway.
   if (errorAt < Infinity) throw syntaxError(lineOf(errorAt), token)
   return root
 }
 
-/** Where the parser cannot go on; Infinity: nowhere. */
+/** Returns the offset of the first syntax error, or Infinity if there is none. */
 function firstError(text: string, parser: JavaParser): number {
   const run = parser.configure({ strict: true }).startParse(text)
   try {
@@ -106,8 +110,8 @@ function syntaxError(line: number, text: string): JavaError {
 }
 
 /**
- * The parser takes the end of Map<K, List<V>> for a shift: the brackets are set apart, as nobody wrote a shift there. What is never closed is
- * one token to its end, so that nothing is looked at twice.
+ * Inserts spaces between closing angle brackets, because the parser reads the end of Map<K, List<V>> as a shift
+ * operator. An unterminated string or comment is matched as one token up to its end, so that no text is scanned twice.
  */
 function withoutJoinedBrackets(body: string): string {
   if (!body.includes(">>")) return body
@@ -126,7 +130,7 @@ function withoutJoinedBrackets(body: string): string {
   )
 }
 
-/** Children that are more than punctuation. */
+/** Returns the children that are not punctuation. */
 export const partsOf = (node: JavaNode): readonly JavaNode[] =>
   node.children.filter(({ name }) => /^[A-Za-z]/.test(name))
 

@@ -1,12 +1,14 @@
-// Bodies of functions in Java, as JavaScript for the sandbox.
+// Translates the body of a Java UDF into JavaScript that runs in the sandbox.
 //
 // 1. syntax.ts parses the body.
-// 2. statements.ts and expressions.ts walk the tree once. Every expression gets its type in Java, for + is four things, 7 / 2
-//    is 3, and an int goes round after 2147483647; methods come from the class table (class-table.ts and the library-*.ts).
-// 3. What comes out calls the runtime (runtime.ts), which the sandbox loads with the first function in Java.
+// 2. statements.ts and expressions.ts walk the tree once and give every expression its Java type. The generated code
+//    depends on the types: + has four meanings, 7 / 2 is 3, and an int wraps after 2147483647. Methods are looked up in
+//    the class table (class-table.ts and library-*.ts).
+// 3. The generated code calls the runtime (runtime.ts), which the sandbox loads with the first Java function.
 //
-// Whatever has no translation is refused by name, as the compiler refuses what is no Java: nothing is left to find out at run
-// time but exceptions. INVARIANT: of the body's own text only constants reach the code, and those as JSON.
+// An unsupported construct is rejected at translation time with an error that names it, just like invalid Java, so the
+// only run-time failures are exceptions. INVARIANT: constants are the only text of the body that reaches the generated
+// code, and they are escaped as JSON.
 import type { CqlType } from "../../data/cql-type.ts"
 import { type ClassType, classType } from "./java-type.ts"
 import { Scope } from "./scope.ts"
@@ -24,7 +26,9 @@ export interface JavaFunction {
 
 const CONTEXT: ClassType = classType("org.apache.cassandra.cql3.functions.UDFContext")
 
-/** A function expression that takes the runtime, the context and the arguments. Throws JavaError. */
+/**
+ * Returns a JavaScript function expression that takes the runtime, the UDF context and the arguments. Throws JavaError.
+ */
 export function translateJava(
   { argumentNames, argumentTypes, returnType, calledOnNullInput, body }: JavaFunction,
   parser: JavaParser,
@@ -39,11 +43,11 @@ export function translateJava(
   const code = new Statements(scope, javaTypeOf(returnType, !calledOnNullInput)).body(program)
   const variables = scope.declared.length === 0 ? "" : `var ${scope.declared.join(", ")};`
   const parameters = ["J", "udfContext", ...argumentNames.map((_, index) => `p${index}`)]
-  // Two functions that arithmetic calls again and again are found faster as variables.
+  // Arithmetic calls Math.imul and Math.fround very often, and variables are faster to look up than properties.
   return `((imul, fround) => function (${parameters.join(", ")}) { "use strict"; ${variables}\n${code}\n})(Math.imul, Math.fround)`
 }
 
-/** What the runtime's `make` is told about a function, as JSON. */
+/** Describes a function's signature as JSON, for the runtime's `make`. */
 export function describeFunction(
   { argumentNames, argumentTypes, returnType, calledOnNullInput }: JavaFunction,
   isEncoded: boolean,
@@ -58,7 +62,10 @@ export function describeFunction(
   })
 }
 
-/** Names whose values somebody wants: x = 1 and x++; alone are no use of x. */
+/**
+ * Returns the names of the variables that the body reads. The statements `x = 1;` and `x++;` do not count as reads of
+ * x.
+ */
 function namesRead(program: JavaNode): ReadonlySet<string> {
   const names = new Set<string>()
   const visit = (node: JavaNode): void => {

@@ -1,6 +1,8 @@
-// An expression that is translated: its type in Java, its code in JavaScript, and how it becomes another type.
+// A `Value` is a translated Java expression: its Java type and its JavaScript code. This file also implements Java's
+// conversions between types (boxing, unboxing, assignment and casts).
 //
-// INVARIANT: the code of a value stands by itself wherever an operand may: a name, a call, a literal, or in parentheses.
+// INVARIANT: the code of a value can be used as an operand as it is. It is a name, a call, a literal, or in
+// parentheses.
 import { ClassTable } from "./class-table.ts"
 import { CASSANDRA_LIBRARY } from "./library-cassandra.ts"
 import { EXCEPTION_CLASSES } from "./library-exceptions.ts"
@@ -26,14 +28,17 @@ export interface Value {
   readonly type: JavaType
   readonly code: string
   readonly constant?: Constant
-  /** As the virtual machine names it when it turns out to be null: "<parameter1>", the return value of "java.util.Map.get(Object)". */
+  /**
+   * How a NullPointerException message of the JVM names this value, for example "<parameter1>" or the return value of
+   * "java.util.Map.get(Object)".
+   */
   readonly origin?: string
-  /** It is never null, and nothing has to look. */
+  /** True if the value is known to be non-null, so that no null check is needed. */
   readonly isSome?: boolean
 }
 
 let table: ClassTable | null = null
-/** Read at the first use. */
+/** Returns the class table, which is parsed on first use. */
 export function classes(): ClassTable {
   table ??= new ClassTable(EXCEPTION_CLASSES + LANG_LIBRARY + UTIL_LIBRARY + CASSANDRA_LIBRARY)
   return table
@@ -46,7 +51,10 @@ export const constantValue = (type: JavaType, constant: Constant): Value => ({
   isSome: true,
 })
 
-/** The value's code, which throws Java's exception when it is null. */
+/**
+ * Returns the value's code, wrapped in a check that throws a NullPointerException with the message `what` if it is
+ * null.
+ */
 export function someCode({ code, origin, isSome }: Value, what: string): string {
   if (isSome === true) return code
   return `J.some(${code}, ${JSON.stringify(what + (origin === undefined ? "" : ` because ${origin} is null`))})`
@@ -72,7 +80,7 @@ export function castPrimitive(code: string, from: PrimitiveName, to: PrimitiveNa
   }
 }
 
-/** REQUIRES: both are numbers, or both boolean. */
+/** Unboxes the value and converts it to a primitive type. REQUIRES: both types are numeric, or both are boolean. */
 export function toPrimitive(value: Value, to: PrimitiveName): Value {
   const plain = unboxed(value)
   const from = primitiveOf(plain.type) as PrimitiveName
@@ -100,7 +108,10 @@ export function box(value: Value): Value {
   }
 }
 
-/** May the value be assigned to a variable of this type? `isStrict`: without boxes, as the first search for a method wants it. */
+/**
+ * Whether the value can be assigned to a variable of this type. `isStrict` disallows boxing and unboxing, as in the
+ * first phase of overload resolution.
+ */
 export function isAssignable(value: Value, to: JavaType, isStrict = false): boolean {
   const { type: from, constant } = value
   if (from.kind === "void" || to.kind === "void") return false
@@ -118,7 +129,9 @@ export function isAssignable(value: Value, to: JavaType, isStrict = false): bool
   return !isStrict && name !== null && widens(name, to.name)
 }
 
-/** As an assignment, a return and an argument convert it. */
+/**
+ * Converts a value as Java does for an assignment, a return value or an argument. Throws JavaError on a type mismatch.
+ */
 export function assigned(value: Value, to: JavaType, at: JavaNode, isArgument = false): Value {
   const { type: from, constant } = value
   if (
@@ -138,7 +151,7 @@ export function assigned(value: Value, to: JavaType, at: JavaNode, isArgument = 
   return box(target === null ? value : toPrimitive(value, target))
 }
 
-/** A cast that is written down. */
+/** Translates an explicit cast. */
 export function cast(value: Value, to: JavaType, at: JavaNode): Value {
   const refuse = (): never => {
     throw new JavaError(at, `Cannot cast from ${typeText(value.type)} to ${typeText(to)}`)
@@ -166,6 +179,6 @@ export function cast(value: Value, to: JavaType, at: JavaNode): Value {
   }
 }
 
-/** "java.util.Map.get(Object)", as messages about null name a method. */
+/** Formats a method as a NullPointerException message names it, for example "java.util.Map.get(Object)". */
 export const methodText = (owner: JavaType, name: string, parameters: readonly JavaType[]): string =>
   `"${erasedText(owner)}.${name}(${parameters.map(erasedText).join(", ")})"`

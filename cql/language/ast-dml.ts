@@ -1,10 +1,10 @@
-// Statements that read and write data.
+// Syntax tree types for the statements that read and write data.
 import type { ComparisonOperator, Condition, Relation } from "./ast-relations.ts"
 import type { Selectable, Term } from "./ast-terms.ts"
 
-/** Names are already folded to lower case unless they were quoted. */
+/** An optionally qualified table name. Names are already folded to lower case unless they were quoted. */
 export interface TableName {
-  /** Null: the session's keyspace. */
+  /** Null means the session's keyspace. */
   readonly keyspace: string | null
   readonly name: string
 }
@@ -20,45 +20,49 @@ export interface SelectStatement {
   readonly kind: "select"
   readonly json: boolean
   readonly distinct: boolean
-  /** Null: `*`. */
+  /** Null for `SELECT *`. */
   readonly selectors: readonly Selector[] | null
   readonly table: TableName
   readonly where: readonly Relation[]
-  /** Columns, or functions of columns. */
+  /** The GROUP BY terms: columns, or functions of columns. */
   readonly groupBy: readonly Selectable[]
-  /** Absent: no HAVING. */
+  /** The HAVING conditions, if there are any. */
   readonly having?: readonly GroupCondition[]
-  /** Set by query rewrite, not by the parser: WHERE names one group of a view, which has a row also when it is empty. */
+  /**
+   * Set by query rewrite, not by the parser. The WHERE clause selects one group of an aggregate view, and the query
+   * returns one row even if that group is empty.
+   */
   readonly isTotal?: boolean
   /**
-   * Set by query rewrite: the expressions of the view's definition stand for the query's own, and fail as those would.
+   * Set by query rewrite. The expressions in the view's definition replace the query's own, and must raise the same
+   * errors as those would.
    */
   readonly isRewritten?: true
   readonly orderBy: readonly Ordering[]
   readonly perPartitionLimit: Term | null
   readonly limit: Term | null
   readonly allowFiltering: boolean
-  /** WITH CHECK: rows of a view are compared with its base table. */
+  /** True for WITH CHECK, which compares the rows of a view with its base table. */
   readonly isChecked?: true
 }
 
-/** One condition of HAVING. It holds when it does for any of the values: IN is = with several. */
+/** One condition of HAVING. It holds if it holds for any of `values`, so IN is represented as = with several values. */
 export interface GroupCondition {
   readonly operand: Selectable
   readonly operator: ComparisonOperator
   readonly values: readonly Term[]
-  /** As written. */
+  /** The condition's text as written. */
   readonly text: string
 }
 
 export interface Ordering {
   readonly column: string
   readonly descending: boolean
-  /** Non-null: `ORDER BY column ANN OF vector`. */
+  /** The vector of `ORDER BY column ANN OF vector`. Null for an ordinary ordering. */
   readonly ann: Term | null
 }
 
-/** USING; null what is not given. */
+/** The USING clause. An option that is not given is null. */
 export interface UsingClause {
   readonly timestamp: Term | null
   readonly timeToLive: Term | null
@@ -76,9 +80,9 @@ export interface InsertStatement {
 export interface InsertJsonStatement {
   readonly kind: "insertJson"
   readonly table: TableName
-  /** A string constant or a marker. */
+  /** A string constant or a bind marker. */
   readonly json: Term
-  /** DEFAULT UNSET: columns that are not named keep their values. */
+  /** True for DEFAULT UNSET, with which columns that the JSON omits keep their values. */
   readonly defaultUnset: boolean
   readonly ifNotExists: boolean
   readonly using: UsingClause
@@ -115,9 +119,9 @@ export type DeleteTarget =
 export interface DeleteStatement {
   readonly kind: "delete"
   readonly table: TableName
-  /** Empty: whole rows. */
+  /** The columns, elements or fields to delete. If empty, whole rows are deleted. */
   readonly targets: readonly DeleteTarget[]
-  /** Only a timestamp. */
+  /** DELETE accepts only a timestamp, so `timeToLive` is always null. */
   readonly using: UsingClause
   readonly where: readonly Relation[]
   readonly ifExists: boolean
@@ -143,13 +147,13 @@ export interface UseStatement {
   readonly keyspace: string
 }
 
-/** WAIT FOR VIEW; REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. */
+/** WAIT FOR VIEW, or REPAIR, PRUNE or REFRESH MATERIALIZED VIEW. */
 export interface ViewJobStatement {
   readonly kind: "viewJob"
   readonly action: "wait" | "repair" | "prune" | "refresh"
   readonly view: TableName
   readonly where: readonly Relation[]
-  /** Behind USING, as written. */
+  /** The options of the USING clause, as written. */
   readonly limits: { readonly timeout?: string; readonly concurrency?: string; readonly rate?: string }
   readonly isComplete: boolean
   readonly isDryRun: boolean

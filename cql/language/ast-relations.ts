@@ -1,9 +1,9 @@
-// The relations of a WHERE clause and the conditions of IF.
+// Syntax tree types for the relations of a WHERE clause and the conditions of an IF clause.
 import type { Term } from "./ast-terms.ts"
 
 export type ComparisonOperator = "=" | "<" | "<=" | ">" | ">=" | "!="
 
-/** What stands after IN: a list of terms, or one marker that holds the whole list. */
+/** The right-hand side of IN: a list of terms, or one bind marker for the whole list. */
 export type InValues =
   | { readonly kind: "values"; readonly values: readonly Term[] }
   | { readonly kind: "marker"; readonly marker: Term }
@@ -53,7 +53,7 @@ export interface QualifiedIndexName {
   readonly name: string
 }
 
-/** What an IF condition looks at: a column, `c[k]` or `c.field`. */
+/** The left-hand side of an IF condition: a column, `c[k]` or `c.field`. */
 export type ConditionTarget =
   | { readonly kind: "column" }
   | { readonly kind: "element"; readonly key: Term }

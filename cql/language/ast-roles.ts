@@ -1,4 +1,4 @@
-// Statements about roles, users, permissions and identities.
+// Syntax tree types for the statements that manage roles, users, permissions and identities.
 import type { Permission } from "../../data/roles.ts"
 import type { TypeNode } from "./ast-terms.ts"
 
@@ -8,9 +8,9 @@ export interface RoleOptions {
   readonly superuser: boolean | null
   readonly login: boolean | null
   readonly options: readonly { readonly key: string; readonly value: string }[] | null
-  /** ACCESS TO: null not given, "all", or names. */
+  /** The ACCESS TO clause: "all" or a list of data centers. Null if it is not given. */
   readonly dataCenters: "all" | readonly string[] | null
-  /** ACCESS FROM. */
+  /** The ACCESS FROM clause: "all" or a list of CIDR groups. Null if it is not given. */
   readonly cidrGroups: "all" | readonly string[] | null
 }
 
@@ -50,7 +50,7 @@ export type Resource =
   | { readonly kind: "allTables"; readonly keyspace: string }
   | { readonly kind: "allRoles" }
   | { readonly kind: "role"; readonly role: string }
-  /** `keyspace` null: of all keyspaces. */
+  /** A null `keyspace` means the functions of all keyspaces. */
   | { readonly kind: "allFunctions"; readonly keyspace: string | null }
   | {
       readonly kind: "function"
@@ -63,7 +63,7 @@ export type Resource =
 
 export interface GrantPermissionsStatement {
   readonly kind: "grantPermissions" | "revokePermissions"
-  /** Null: ALL. */
+  /** Null for ALL PERMISSIONS. */
   readonly permissions: readonly Permission[] | null
   readonly resource: Resource
   readonly grantee: string
@@ -86,9 +86,9 @@ export interface ListUsersStatement {
 export interface IdentityStatement {
   readonly kind: "addIdentity" | "dropIdentity"
   readonly identity: string
-  /** ADD IDENTITY ... TO ROLE; null for DROP. */
+  /** The role of ADD IDENTITY ... TO ROLE. Null for DROP IDENTITY. */
   readonly role: string | null
-  /** IF NOT EXISTS or IF EXISTS. */
+  /** True for IF NOT EXISTS or IF EXISTS. */
   readonly conditional: boolean
 }
 

@@ -1,15 +1,16 @@
-// Statements that define keyspaces, tables, types, indexes, views, functions and triggers, and DESCRIBE.
+// Syntax tree types for DESCRIBE and for the statements that define keyspaces, tables, types, indexes, views, functions
+// and triggers.
 import type { GroupCondition, Selector, TableName } from "./ast-dml.ts"
 import type { Relation } from "./ast-relations.ts"
 import type { FunctionName, Selectable, Term, TypeNode } from "./ast-terms.ts"
 
-/** A property of WITH. The parser refuses a property that is given twice. */
+/** One property of a WITH clause. The parser rejects duplicate properties. */
 export interface Property {
   readonly name: string
   readonly value: PropertyValue
 }
 export type PropertyValue =
-  /** A constant or an unreserved keyword as text: strings without quotes, everything else as written. */
+  /** A constant or an unreserved keyword. A string has its quotes removed; anything else is kept as written. */
   | { readonly kind: "text"; readonly text: string }
   | { readonly kind: "map"; readonly entries: readonly { readonly key: string; readonly value: string }[] }
 
@@ -31,7 +32,7 @@ export interface DropKeyspaceStatement {
   readonly ifExists: boolean
 }
 
-/** MASKED WITH; `function` null: DEFAULT. */
+/** The MASKED WITH clause. `function` is null for MASKED WITH DEFAULT. */
 export interface ColumnMask {
   readonly function: FunctionName | null
   readonly arguments: readonly Term[]
@@ -40,7 +41,7 @@ export interface ColumnDefinition {
   readonly name: string
   readonly type: TypeNode
   readonly static: boolean
-  /** PRIMARY KEY behind the column. */
+  /** True if the column definition itself ends in PRIMARY KEY. */
   readonly primaryKey: boolean
   readonly mask: ColumnMask | null
 }
@@ -58,7 +59,10 @@ export interface CreateTableStatement {
   readonly table: TableName
   readonly ifNotExists: boolean
   readonly columns: readonly ColumnDefinition[]
-  /** Every PRIMARY KEY clause of its own; none when a column carries it. More than one is an error of the statement. */
+  /**
+   * The separate PRIMARY KEY (...) clauses. Empty if the key is declared on a column. The parser accepts several, but
+   * such a statement is invalid.
+   */
   readonly primaryKeys: readonly PrimaryKeyDefinition[]
   readonly clusteringOrder: readonly ClusteringOrder[]
   readonly compactStorage: boolean
@@ -67,7 +71,7 @@ export interface CreateTableStatement {
 
 export type TableAlteration =
   | { readonly kind: "add"; readonly ifNotExists: boolean; readonly columns: readonly ColumnDefinition[] }
-  /** `usingTimestamp`: decimal text of microseconds, or null. */
+  /** `usingTimestamp` is the USING TIMESTAMP value in microseconds, as decimal text, or null if it is not given. */
   | {
       readonly kind: "drop"
       readonly ifExists: boolean
@@ -80,7 +84,7 @@ export type TableAlteration =
       readonly columns: readonly { readonly from: string; readonly to: string }[]
     }
   | { readonly kind: "alterType"; readonly column: string; readonly type: TypeNode }
-  /** `mask` null: DROP MASKED. */
+  /** `mask` is null for DROP MASKED. */
   | { readonly kind: "mask"; readonly ifExists: boolean; readonly column: string; readonly mask: ColumnMask | null }
   | { readonly kind: "dropCompactStorage" }
   | { readonly kind: "options"; readonly properties: readonly Property[] }
@@ -97,32 +101,35 @@ export interface DropTableStatement {
   readonly ifExists: boolean
 }
 
-/** Stands between table and column in the names of a join's ON, WHERE, PRIMARY KEY and CLUSTERING ORDER. No column has it in its name. */
+/**
+ * Separates the table from the column in a qualified column name, in the ON, WHERE, PRIMARY KEY and CLUSTERING ORDER
+ * clauses of a join view. No column name contains this character.
+ */
 export const QUALIFIER_MARK = "\u0000"
 
 export interface JoinClause {
-  /** LEFT JOIN. */
+  /** True for LEFT JOIN. */
   readonly isOuter: boolean
   readonly leftAlias: string | null
   readonly table: TableName
   readonly rightAlias: string | null
-  /** Columns that are to be equal. */
+  /** The pairs of columns that the ON clause requires to be equal. */
   readonly on: readonly (readonly [string, string])[]
 }
 export interface CreateViewStatement {
   readonly kind: "createView"
   readonly view: TableName
   readonly ifNotExists: boolean
-  /** Null: `*`. */
+  /** Null for `SELECT *`. */
   readonly selectors: readonly Selector[] | null
   readonly baseTable: TableName
   readonly join?: JoinClause
   readonly where: readonly Relation[]
-  /** Empty: the view has a row for each row of its table. */
+  /** The GROUP BY terms. Empty if the view has no GROUP BY clause. */
   readonly groupBy: readonly Selectable[]
-  /** Absent: no HAVING. */
+  /** The HAVING conditions, if there are any. */
   readonly having?: readonly GroupCondition[]
-  /** Without columns only if left out, which GROUP BY and aggregates allow. */
+  /** Has no columns if the clause was omitted, which is allowed only with GROUP BY or aggregates. */
   readonly primaryKey: PrimaryKeyDefinition
   readonly clusteringOrder: readonly ClusteringOrder[]
   readonly compactStorage: boolean
@@ -170,7 +177,7 @@ export interface DropTypeStatement {
 }
 
 export interface IndexTarget {
-  /** How the column is indexed: `c` is `simple`; KEYS(c), VALUES(c), ENTRIES(c), FULL(c). */
+  /** How the column is indexed: `simple` for a plain `c`, or else KEYS(c), VALUES(c), ENTRIES(c) or FULL(c). */
   readonly kind: "simple" | "keys" | "values" | "entries" | "full"
   readonly column: string
 }
@@ -178,11 +185,11 @@ export interface CreateIndexStatement {
   readonly kind: "createIndex"
   readonly custom: boolean
   readonly ifNotExists: boolean
-  /** Null: a name is made from the table and the column. */
+  /** Null if the statement gives no name. One is then derived from the table and the column. */
   readonly index: TableName | null
   readonly table: TableName
   readonly targets: readonly IndexTarget[]
-  /** USING 'class'. */
+  /** The class named by USING 'class', if any. */
   readonly className: string | null
   readonly properties: readonly Property[]
 }
@@ -207,7 +214,7 @@ export interface DropFunctionStatement {
   readonly kind: "dropFunction"
   readonly function: FunctionName
   readonly ifExists: boolean
-  /** Null: no list was given. */
+  /** Null if the statement has no argument list. */
   readonly argumentTypes: readonly TypeNode[] | null
 }
 export interface CreateAggregateStatement {
@@ -244,16 +251,16 @@ export interface DropTriggerStatement {
 
 export type DescribeTarget =
   | { readonly kind: "cluster" }
-  /** `full`: DESCRIBE FULL SCHEMA, the system keyspaces too. */
+  /** `full` is true for DESCRIBE FULL SCHEMA, which includes the system keyspaces. */
   | { readonly kind: "schema"; readonly full: boolean }
   | { readonly kind: "keyspaces" }
   | { readonly kind: "tables" }
   | { readonly kind: "types" }
   | { readonly kind: "functions" }
   | { readonly kind: "aggregates" }
-  /** `keyspace` null: the session's; `only`: without what is in it. */
+  /** A null `keyspace` means the session's keyspace. `only` leaves out the keyspace's contents. */
   | { readonly kind: "keyspace"; readonly keyspace: string | null; readonly only: boolean }
-  /** `any`: DESCRIBE [ks.]name, whatever has that name. */
+  /** `any` is DESCRIBE [ks.]name, which describes an object of any kind with that name. */
   | {
       readonly kind: "table" | "index" | "view" | "type" | "function" | "aggregate" | "any"
       readonly keyspace: string | null

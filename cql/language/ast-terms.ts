@@ -1,10 +1,11 @@
-// Terms and selectables: the expressions of CQL. Plain data discriminated by `kind`, never changed once it is made.
+// Syntax tree types for CQL expressions: terms and selectables. Nodes are immutable plain data, discriminated by
+// `kind`.
 //
-// A Term stands where a value is written (VALUES, WHERE, SET, LIMIT); it never names a column. A Selectable stands in a
-// SELECT clause; it has all the nodes of a Term and those that read columns. The composite nodes are therefore generic
-// in what they are made of, and every Term is a Selectable.
+// A Term appears where a value is expected (VALUES, WHERE, SET, LIMIT) and never refers to a column. A Selectable
+// appears in a SELECT clause; it can be any kind of Term node, or a node that reads a column. Composite nodes are
+// therefore generic in the type of their children, and every Term is a Selectable.
 
-/** A type as it is written; user types are not looked up yet. */
+/** A type as written. User-defined types are not yet resolved. */
 export type TypeNode =
   | { readonly kind: "native"; readonly name: string }
   | { readonly kind: "list"; readonly element: TypeNode }
@@ -17,13 +18,16 @@ export type TypeNode =
   /** A quoted class name. */
   | { readonly kind: "custom"; readonly className: string }
 
-/** How a constant was written; Cassandra's names in its messages are these in upper case. */
+/** The lexical type of a constant. Cassandra's error messages use these names in upper case. */
 export type ConstantType = "string" | "integer" | "float" | "boolean" | "duration" | "uuid" | "hex"
 
 export interface Constant {
   readonly kind: "constant"
   readonly type: ConstantType
-  /** Strings without quotes and with doubled quotes resolved; everything else as written (a sign included), `0x` of hex too. */
+  /**
+   * A string has its quotes removed and doubled quotes unescaped. Any other constant is kept as written, including a
+   * sign or a `0x` prefix.
+   */
   readonly text: string
 }
 export interface NullTerm {
@@ -31,13 +35,13 @@ export interface NullTerm {
 }
 export interface BindMarker {
   readonly kind: "marker"
-  /** Position among all markers of the statement, from 0. A name that occurs twice is two markers. */
+  /** The zero-based position among the statement's bind markers. A name that occurs twice counts as two markers. */
   readonly index: number
   /** Null for `?`. */
   readonly name: string | null
 }
 
-/** `keyspace` null: a native function, or one of the session's keyspace. */
+/** A function name. A null `keyspace` means a native function or a function in the session's keyspace. */
 export interface FunctionName {
   readonly keyspace: string | null
   readonly name: string
@@ -53,7 +57,10 @@ export interface SetNode<E> {
   readonly kind: "set"
   readonly elements: readonly E[]
 }
-/** `{k: v}`; `{}` too, which may also be an empty set or user type. In a Selectable, keys that are columns may be the fields of a user type. */
+/**
+ * `{k: v}`. `{}` is also parsed as a map, although it may be an empty set or UDT. In a Selectable, keys that were
+ * parsed as columns may be the field names of a UDT.
+ */
 export interface MapNode<E> {
   readonly kind: "map"
   readonly entries: readonly MapEntryNode<E>[]
@@ -62,12 +69,12 @@ export interface MapEntryNode<E> {
   readonly key: E
   readonly value: E
 }
-/** `{field: v}`. Terms only; see MapNode. */
+/** `{field: v}`: a UDT literal. It occurs only in Terms; in a Selectable the same syntax is parsed as a MapNode. */
 export interface UserTypeNode<E> {
   readonly kind: "udt"
   readonly fields: readonly { readonly name: string; readonly value: E }[]
 }
-/** `(a, b)`. With one element possibly only parentheses: its context tells. */
+/** `(a, b)`. With a single element it may be just a parenthesized expression, depending on the context. */
 export interface TupleNode<E> {
   readonly kind: "tuple"
   readonly elements: readonly E[]
@@ -95,7 +102,7 @@ export interface ArithmeticNode<E> {
   readonly left: E
   readonly right: E
 }
-/** `-a`, where `a` is not a number (that is a Constant with a sign). */
+/** `-a`, where `a` is not a numeric literal. A negative literal is a Constant with a sign. */
 export interface NegationNode<E> {
   readonly kind: "negation"
   readonly operand: E
@@ -142,7 +149,7 @@ export interface ElementNode {
   readonly operand: Selectable
   readonly key: Term
 }
-/** `a[from..to]`; null is open. */
+/** `a[from..to]`. An omitted bound is null. */
 export interface SliceNode {
   readonly kind: "slice"
   readonly operand: Selectable

@@ -1,4 +1,5 @@
-// Every CQL statement as parsed: plain data discriminated by `kind`, never changed once it is made; nothing is looked up in a schema yet.
+// The syntax tree of any CQL statement. Nodes are immutable plain data, discriminated by `kind`. Names are not yet
+// resolved against a schema.
 import type {
   BatchStatement,
   ModificationStatement,

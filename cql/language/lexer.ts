@@ -1,9 +1,9 @@
-// Cuts CQL text into tokens.
+// The CQL lexer, which splits a statement into tokens.
 //
-// Words, numbers, UUIDs and durations all start alike, so each is tried from the most particular form on: UUID, duration,
-// hexadecimal, float, integer, word. A minus sign is never part of a number here: the parser joins them, which makes
-// `a -1` a subtraction and `LIMIT -1` a negative number. Unquoted words are folded to lower case. Comments (`--`, `//`,
-// `/* */`) and white space make no tokens.
+// Words, numbers, UUIDs and durations can begin with the same characters, so the forms are tried from most to least
+// specific: UUID, duration, hexadecimal, float, integer, word. A minus sign is never part of a number token. The parser
+// combines the two, so that `a -1` is a subtraction while `LIMIT -1` has a negative number. Unquoted words are folded
+// to lower case. Comments (`--`, `//`, `/* */`) and white space produce no tokens.
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import { durationEnd } from "./duration-syntax.ts"
 import { position } from "./syntax-error.ts"
@@ -15,7 +15,7 @@ const DIGIT = 4
 const HEX = 8
 const UNDERSCORE = 16
 const UPPER = 32
-/** A symbol whatever follows it. */
+/** A character that is always a complete symbol, whatever follows it. */
 const PUNCTUATION = 64
 const WORD = LETTER | DIGIT | UNDERSCORE
 const CLASSES = characterClasses()
@@ -38,15 +38,18 @@ function classOf(code: number): number {
   return code < 128 ? (CLASSES[code] as number) : 0
 }
 
-/** The one-character symbols by code; "" where there is none. Those of two characters start with one of them, but `!=`. */
+/**
+ * The one-character symbols, indexed by character code, with "" for other characters. Every two-character symbol except
+ * `!=` begins with one of them.
+ */
 const SYMBOLS: string[] = Array.from({ length: 128 }, (_, code) =>
   "()[]{},;:?.=<>+-*/%".includes(String.fromCharCode(code)) ? String.fromCharCode(code) : "",
 )
 const TWO_CHARACTERS = new Set(["<=", ">=", "!=", "+=", "-=", ".."])
 
 /**
- * A token takes a microsecond or two until its statement is answered, and others wait meanwhile. The longest list that
- * Cassandra's older formats hold has a quarter of this.
+ * Limits how long one statement can block other requests, since each token takes a microsecond or two to process. The
+ * longest list that Cassandra's older formats can hold needs a quarter of this many tokens.
  */
 const MOST_TOKENS = 500_000
 
@@ -60,7 +63,7 @@ const NEWLINE = 10
 const RETURN = 13
 const DOT = 46
 
-/** Throws SyntaxError, and InvalidRequestError when there is too much. */
+/** Splits a statement into tokens. Throws SyntaxError, or InvalidRequestError if there are more than MAX_TOKENS. */
 export function tokenize(source: string): Tokens {
   return new Lexer(source).run()
 }
@@ -137,7 +140,7 @@ class Lexer {
       if (durationStop > end) return this.#push(TOKEN.duration, source.slice(start, durationStop), start, durationStop)
     }
     const integerEnd = end
-    // In `1..2` both points are the range symbol; in `1...2` the first ends the number.
+    // In `1..2` both dots form the range symbol. In `1...2` the first dot belongs to the number.
     const isRange = this.#codeAt(end + 1) === DOT && this.#codeAt(end + 2) !== DOT
     if (this.#codeAt(end) === DOT && !isRange) end = this.#skipDigits(end + 1)
     end = this.#skipExponent(end)
@@ -169,7 +172,10 @@ class Lexer {
     return true
   }
 
-  /** 0 behind the end: once `charCodeAt` has been asked for that, V8 no longer inlines it. */
+  /**
+   * Returns 0 past the end of the text. The explicit check is for speed: V8 stops inlining `charCodeAt` after an
+   * out-of-range call.
+   */
   #codeAt(at: number): number {
     return at < this.#source.length ? this.#source.charCodeAt(at) : 0
   }
@@ -177,7 +183,7 @@ class Lexer {
     return classOf(this.#codeAt(at))
   }
 
-  /** A string or quoted name; its quote is doubled inside. */
+  /** Reads a string or a quoted identifier, in which the quote character is escaped by doubling it. */
   #quoted(start: number, quote: number, kind: TokenKind): number {
     const source = this.#source
     const mark = String.fromCharCode(quote)
@@ -232,7 +238,10 @@ class Lexer {
   }
 }
 
-/** A floating constant is both a double and a decimal, whose scale has 32 bits. The words are those of Java's BigDecimal. */
+/**
+ * Rejects a float literal whose exponent is out of range. A literal must be valid both as a double and as a decimal,
+ * whose scale has 32 bits. The messages are those of Java's BigDecimal.
+ */
 function checkExponent(source: string, text: string): void {
   const double = Number(text)
   if (double !== Infinity && double !== 0) return

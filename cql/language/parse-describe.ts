@@ -3,7 +3,7 @@ import { TOKEN } from "./tokens.ts"
 import { parseFunctionName, parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-/** Behind DESCRIBE or DESC. */
+/** Parses the rest of a statement after DESCRIBE or DESC. */
 export function parseDescribe(stream: TokenStream): DescribeStatement {
   const target = parseTarget(stream)
   const withInternals = stream.takeWord("with")
@@ -11,7 +11,7 @@ export function parseDescribe(stream: TokenStream): DescribeStatement {
   return { kind: "describe", target, withInternals }
 }
 
-/** A word is one of DESCRIBE's own when nothing that belongs to a name follows it. */
+/** Consumes a DESCRIBE keyword such as TABLES, unless a dot follows it, which makes it a keyspace name. */
 function takeListWord(stream: TokenStream, word: string): boolean {
   return !stream.isSymbol(".", 1) && stream.takeWord(word)
 }

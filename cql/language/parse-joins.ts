@@ -1,14 +1,17 @@
-// JOIN in the definition of a view, and what to write in the place of the SQL that views do not have.
+// Parses JOIN in a view definition, and suggests alternatives for SQL features that views do not support.
 import { SyntaxError } from "../errors.ts"
 import { type CreateViewStatement, QUALIFIER_MARK } from "./ast-schema.ts"
 import { parseQualifiedName, parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
-/** They may follow the name of a table, and are no aliases unless they stand behind AS. */
+/** Keywords that may follow a table name. They are read as an alias only after AS. */
 const JOIN_WORDS = ["join", "inner", "left", "right", "cross", "natural", "outer"]
 
-/** Behind FROM: `s` alone, or `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND ...]`. */
+/**
+ * Parses what follows FROM: either `s` alone, or `s [[AS] a] [INNER | LEFT [OUTER]] JOIN t [[AS] b] ON a.x = b.y [AND
+ * ...]`.
+ */
 export function parseFrom(stream: TokenStream): Pick<CreateViewStatement, "baseTable" | "join"> {
   const start = stream.at
   const baseTable = parseQualifiedName(stream, "table")
@@ -36,13 +39,16 @@ function takeAlias(stream: TokenStream): string | null {
   return hasAlias ? stream.identifier() : null
 }
 
-/** `column` or `table.column`. */
+/** Parses `column` or `table.column`. The latter is returned with QUALIFIER_MARK in place of the dot. */
 export function parseQualifiedColumn(stream: TokenStream): string {
   const name = stream.identifier()
   return stream.takeSymbol(".") ? name + QUALIFIER_MARK + stream.identifier() : name
 }
 
-/** The first that fits a statement's words and symbols, which are separated by blanks. */
+/**
+ * Advice for unsupported SQL. Each pattern is matched against the statement's words and symbols, joined by spaces, and
+ * the first match wins.
+ */
 const ADVICE: readonly (readonly [RegExp, string])[] = [
   [
     /\( select /,
@@ -62,7 +68,10 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
   ],
 ]
 
-/** The error of a view definition that begins at token `start`, with advice if it has SQL that views lack. Moves the stream. */
+/**
+ * Appends advice to the syntax error of a view definition that uses unsupported SQL. The definition begins at token
+ * `start`. Moves the stream to its end.
+ */
 export function withAdvice(error: SyntaxError, stream: TokenStream, start: number): SyntaxError {
   let words = " "
   for (stream.reset(start); stream.kind() !== TOKEN.end; stream.next()) {

@@ -1,4 +1,4 @@
-// INSERT, UPDATE, DELETE, BATCH and TRUNCATE.
+// Parses INSERT, UPDATE, DELETE, BATCH and TRUNCATE.
 import { SyntaxError } from "../errors.ts"
 import type {
   Assignment,
@@ -22,7 +22,7 @@ import type { TokenStream } from "./token-stream.ts"
 
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
-/** Behind INSERT. */
+/** Parses the rest of a statement after INSERT. */
 export function parseInsert(stream: TokenStream): InsertStatement | InsertJsonStatement {
   stream.expectWord("into")
   const table = parseTableName(stream)
@@ -64,7 +64,7 @@ export function takeIfExists(stream: TokenStream): boolean {
   return true
 }
 
-/** USING TIMESTAMP t AND TTL t, if it is there. */
+/** Parses an optional USING TIMESTAMP t AND TTL t clause. */
 function parseUsing(stream: TokenStream): UsingClause {
   let timestamp = null
   let timeToLive = null
@@ -78,7 +78,7 @@ function parseUsing(stream: TokenStream): UsingClause {
   return { timestamp, timeToLive }
 }
 
-/** Behind UPDATE. */
+/** Parses the rest of a statement after UPDATE. */
 export function parseUpdate(stream: TokenStream): UpdateStatement {
   const table = parseTableName(stream)
   const using = parseUsing(stream)
@@ -92,7 +92,7 @@ export function parseUpdate(stream: TokenStream): UpdateStatement {
 
 function parseIf(stream: TokenStream): { ifExists: boolean; conditions: Condition[] } {
   if (!stream.takeWord("if")) return { ifExists: false, conditions: [] }
-  // EXISTS may be a column: then an operator follows.
+  // `exists` may also be a column name, in which case an operator follows it.
   if (
     stream.isWord("exists") &&
     (stream.kind(1) === TOKEN.end || stream.isSymbol(";", 1) || stream.kind(1) === TOKEN.word)
@@ -120,7 +120,7 @@ function parseAssignment(stream: TokenStream): Assignment {
   return { kind: "setField", column, field, value: parseTerm(stream) }
 }
 
-/** Behind `c =`. */
+/** Parses the rest of an assignment after `c =`. */
 function parseNormalAssignment(stream: TokenStream, column: string): Assignment {
   if (stream.isIdentifier() && (stream.isSymbol("+", 1) || stream.isSymbol("-", 1))) {
     const operand = stream.next()
@@ -136,7 +136,10 @@ function parseNormalAssignment(stream: TokenStream, column: string): Assignment 
   return { kind: "prepend", column, value }
 }
 
-/** A column may be set twice only element by element or field by field. */
+/**
+ * Rejects conflicting assignments. A column may appear twice only if neither assignment replaces it as a whole, and a
+ * UDT only with different fields.
+ */
 function checkCompatible(assignments: readonly Assignment[]): void {
   const first = new Map<string, Assignment>()
   for (const assignment of assignments) {
@@ -153,7 +156,7 @@ function areCompatible(a: Assignment, b: Assignment): boolean {
   return a.kind !== "set" && b.kind !== "set"
 }
 
-/** Behind DELETE. */
+/** Parses the rest of a statement after DELETE. */
 export function parseDelete(stream: TokenStream): DeleteStatement {
   if (!stream.isWord("from") && !stream.isIdentifier()) throw stream.mismatch("K_FROM")
   const targets = stream.isWord("from") ? [] : stream.list(parseDeleteTarget)
@@ -181,7 +184,7 @@ function parseDeleteTarget(stream: TokenStream): DeleteTarget {
   return { kind: "column", column }
 }
 
-/** Behind BEGIN. */
+/** Parses the rest of a batch after BEGIN. */
 export function parseBatch(stream: TokenStream): BatchStatement {
   const type = stream.takeWord("unlogged") ? "UNLOGGED" : stream.takeWord("counter") ? "COUNTER" : "LOGGED"
   stream.expectWord("batch")
@@ -202,7 +205,7 @@ function parseModification(stream: TokenStream): ModificationStatement {
   throw stream.mismatch("K_APPLY")
 }
 
-/** Behind TRUNCATE. */
+/** Parses the rest of a statement after TRUNCATE. */
 export function parseTruncate(stream: TokenStream): TruncateStatement {
   if (stream.isWord("table") || stream.isWord("columnfamily")) stream.next()
   return { kind: "truncate", table: parseTableName(stream) }

@@ -1,11 +1,11 @@
-// WITH name = value AND ...: properties of keyspaces, tables, views and indexes.
+// Parses WITH name = value AND ..., the properties of keyspaces, tables, views and indexes.
 import { SyntaxError } from "../errors.ts"
 import type { Property, PropertyValue } from "./ast-schema.ts"
 import { parseLeaf, negate } from "./parse-terms.ts"
 import { UNRESERVED_KEYWORDS } from "./reserved-words.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-/** Behind WITH: properties joined by AND. */
+/** Parses the properties after WITH, which are joined by AND. */
 export function parseProperties(stream: TokenStream): Property[] {
   const properties: Property[] = []
   do addProperty(properties, parseProperty(stream))
@@ -13,7 +13,7 @@ export function parseProperties(stream: TokenStream): Property[] {
   return properties
 }
 
-/** Refuses a property that is there already. */
+/** Appends a property. Throws SyntaxError if it is already in the list. */
 export function addProperty(properties: Property[], property: Property): void {
   if (properties.some(({ name }) => name === property.name))
     throw new SyntaxError(`Multiple definitions for property '${property.name}'`)
@@ -34,7 +34,7 @@ function parsePropertyValue(stream: TokenStream, start: number): PropertyValue {
   return { kind: "text", text: stream.next() }
 }
 
-/** `{'key': 'value', ...}`: constants as text. */
+/** Parses a map of constants, `{'key': 'value', ...}`, and returns them as text. */
 export function parseTextMap(stream: TokenStream): { key: string; value: string }[] {
   stream.expectSymbol("{")
   const entries = stream.listUntil("}", (inner) => {

@@ -1,11 +1,13 @@
-// WHERE and IF.
+// Parses WHERE and IF clauses.
 import type { ComparisonOperator, Condition, ConditionTarget, InValues, Relation } from "./ast-relations.ts"
 import type { Term } from "./ast-terms.ts"
 import { parseMarker, parseTerm } from "./parse-terms.ts"
 import { parseQualifiedName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-/** Behind WHERE: relations joined by AND. `parseName`: of the column that a relation begins with. */
+/**
+ * Parses the relations after WHERE, which are joined by AND. `parseName` parses the column name that begins a relation.
+ */
 export function parseWhere(stream: TokenStream, parseName = parseColumn): Relation[] {
   const relations = [parseRelation(stream, parseName)]
   while (stream.takeWord("and")) relations.push(parseRelation(stream, parseName))
@@ -55,7 +57,7 @@ function parseCustomIndex(stream: TokenStream): Relation {
 
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
-/** `(a, b) = ...`, `(a, b) IN ...`, or a relation in parentheses. */
+/** Parses `(a, b) = ...`, `(a, b) IN ...`, or a relation in parentheses. */
 function parseParenthesised(stream: TokenStream, parseName: typeof parseColumn): Relation {
   const isColumns = stream.isIdentifier(1) && (stream.isSymbol(",", 2) || stream.isSymbol(")", 2))
   stream.next()
@@ -81,7 +83,7 @@ function parseTupleOrMarker(stream: TokenStream): Term {
   return { kind: "tuple", elements }
 }
 
-/** Behind IN: `(a, b)` or one marker for the whole list. */
+/** Parses what follows IN: `(a, b)`, or one bind marker for the whole list. */
 function parseInValues(stream: TokenStream, parse: (stream: TokenStream) => Term, start?: number): InValues {
   const marker = parseMarker(stream)
   if (marker !== null) return { kind: "marker", marker }
@@ -91,14 +93,14 @@ function parseInValues(stream: TokenStream, parse: (stream: TokenStream) => Term
 
 const OPERATORS: ReadonlySet<string> = new Set<ComparisonOperator>(["=", "<", "<=", ">", ">=", "!="])
 
-/** `start`: the token at which the relation begins. */
+/** Parses a comparison operator. `start` is the first token of the relation, which is used in the error message. */
 export function parseOperator(stream: TokenStream, start?: number): ComparisonOperator {
   const text = stream.text()
   if (!stream.isSymbol(text) || !OPERATORS.has(text)) throw stream.noAlternative(start)
   return stream.next() as ComparisonOperator
 }
 
-/** Behind IF: conditions joined by AND. */
+/** Parses the conditions after IF, which are joined by AND. */
 export function parseConditions(stream: TokenStream): Condition[] {
   const conditions = [parseCondition(stream)]
   while (stream.takeWord("and")) conditions.push(parseCondition(stream))
@@ -109,7 +111,7 @@ function parseCondition(stream: TokenStream): Condition {
   const column = stream.identifier()
   const target = parseTarget(stream)
   if (stream.takeWord("in")) return { kind: "in", column, target, values: parseInValues(stream, parseTerm) }
-  // Elements and fields are only compared.
+  // CONTAINS applies only to a whole column, not to an element or a field.
   if (target.kind === "column" && stream.takeWord("contains"))
     return { kind: "contains", column, target, key: stream.takeWord("key"), value: parseTerm(stream) }
   return { kind: "comparison", column, target, operator: parseOperator(stream), value: parseTerm(stream) }

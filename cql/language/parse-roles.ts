@@ -1,4 +1,5 @@
-// CREATE, ALTER, DROP, GRANT, REVOKE and LIST of roles, users and permissions; identities.
+// Parses CREATE, ALTER, DROP, GRANT, REVOKE and LIST for roles, users and permissions, as well as ADD and DROP
+// IDENTITY.
 import type { Permission } from "../../data/roles.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
@@ -35,12 +36,12 @@ const noOptions = (): Mutable<RoleOptions> => ({
   cidrGroups: null,
 })
 
-/** A role's name: a word, a quoted name or a string. */
+/** Parses a role name, which is an identifier, a quoted identifier or a string. */
 function parseRoleName(stream: TokenStream): string {
   return stream.kind() === TOKEN.string ? stream.next() : stream.nameOf("role")
 }
 
-/** Behind CREATE ROLE. */
+/** Parses the rest of a statement after CREATE ROLE. */
 export function parseCreateRole(stream: TokenStream): CreateRoleStatement {
   const ifNotExists = takeIfNotExists(stream)
   const role = parseRoleName(stream)
@@ -52,12 +53,12 @@ export function parseCreateRole(stream: TokenStream): CreateRoleStatement {
     options: { ...options, login: options.login ?? false, superuser: options.superuser ?? false },
   }
 }
-/** Behind ALTER ROLE. */
+/** Parses the rest of a statement after ALTER ROLE. */
 export function parseAlterRole(stream: TokenStream): AlterRoleStatement {
   const ifExists = takeIfExists(stream)
   return { kind: "alterRole", role: parseRoleName(stream), ifExists, options: parseRoleOptions(stream) }
 }
-/** Behind CREATE USER: a role that may log in. */
+/** Parses the rest of a statement after CREATE USER. A user is a role that may log in. */
 export function parseCreateUser(stream: TokenStream): CreateRoleStatement {
   const ifNotExists = takeIfNotExists(stream)
   const role = parseRoleName(stream)
@@ -69,12 +70,12 @@ export function parseCreateUser(stream: TokenStream): CreateRoleStatement {
     options: { ...options, login: true, superuser: options.superuser ?? false },
   }
 }
-/** Behind ALTER USER. */
+/** Parses the rest of a statement after ALTER USER. */
 export function parseAlterUser(stream: TokenStream): AlterRoleStatement {
   const ifExists = takeIfExists(stream)
   return { kind: "alterRole", role: parseRoleName(stream), ifExists, options: parseUserOptions(stream) }
 }
-/** Behind DROP ROLE or DROP USER. */
+/** Parses the rest of a statement after DROP ROLE or DROP USER. */
 export function parseDropRole(stream: TokenStream): DropRoleStatement {
   const ifExists = takeIfExists(stream)
   return { kind: "dropRole", role: parseRoleName(stream), ifExists }
@@ -92,7 +93,7 @@ function parseUserOptions(stream: TokenStream): RoleOptions {
   return options
 }
 
-/** WITH, if it is there. */
+/** Parses an optional WITH clause. */
 function parseRoleOptions(stream: TokenStream): RoleOptions {
   const options = noOptions()
   if (!stream.takeWord("with")) return options
@@ -141,7 +142,7 @@ function setOption<K extends keyof RoleOptions>(options: Mutable<RoleOptions>, n
   options[name] = value
 }
 
-/** `ALL word` or `word {'a', 'b'}`. */
+/** Parses `ALL word` or `word {'a', 'b'}`. */
 function parseNames(stream: TokenStream, word: string): "all" | string[] {
   const all = stream.takeWord("all")
   stream.expectWord(word)
@@ -165,7 +166,10 @@ const PERMISSIONS: ReadonlySet<string> = new Set<Permission>([
   "SELECT_MASKED",
 ])
 
-/** Behind GRANT or REVOKE: permissions ON a resource, or a role; then TO or FROM a role. */
+/**
+ * Parses the rest of a statement after GRANT or REVOKE: either permissions ON a resource or a role name, followed by TO
+ * or FROM and the grantee.
+ */
 export function parseGrant(
   stream: TokenStream,
   revoke: boolean,
@@ -185,7 +189,7 @@ export function parseGrant(
   return { kind: revoke ? "revokePermissions" : "grantPermissions", permissions, resource, grantee }
 }
 
-/** Of several permissions one is enough. */
+/** Throws SyntaxError unless at least one of the permissions applies to this type of resource. */
 function checkApplicable(permissions: readonly Permission[] | null, resource: Resource): void {
   const [type, applicable] = APPLICABLE_PERMISSIONS[resource.kind]
   if (permissions !== null && !permissions.some((permission) => applicable.includes(permission))) {
@@ -197,7 +201,7 @@ function startsPermissions(stream: TokenStream): boolean {
   return stream.isWord("all") || (stream.kind() === TOKEN.word && PERMISSIONS.has(stream.text().toUpperCase()))
 }
 
-/** Null: ALL. */
+/** Parses a list of permissions. Returns null for ALL. */
 function parsePermissions(stream: TokenStream): Permission[] | null {
   if (stream.takeWord("all")) {
     stream.takeWord("permissions")
@@ -245,7 +249,7 @@ function parseAllResource(stream: TokenStream): Resource {
   return { kind: tables ? "allTables" : "allFunctions", keyspace: stream.nameOf("keyspace") }
 }
 
-/** Behind LIST. */
+/** Parses the rest of a statement after LIST. */
 export function parseList(stream: TokenStream): ListPermissionsStatement | ListRolesStatement | ListUsersStatement {
   if (stream.takeWord("users")) return { kind: "listUsers" }
   if (stream.takeWord("roles")) {
@@ -258,7 +262,7 @@ export function parseList(stream: TokenStream): ListPermissionsStatement | ListR
   return { kind: "listPermissions", permissions, resource, grantee, recursive: !stream.takeWord("norecursive") }
 }
 
-/** Behind ADD IDENTITY. */
+/** Parses the rest of a statement after ADD IDENTITY. */
 export function parseAddIdentity(stream: TokenStream): IdentityStatement {
   const conditional = takeIfNotExists(stream)
   const identity = stream.string()
@@ -266,7 +270,7 @@ export function parseAddIdentity(stream: TokenStream): IdentityStatement {
   stream.expectWord("role")
   return { kind: "addIdentity", identity, role: parseRoleName(stream), conditional }
 }
-/** Behind DROP IDENTITY. */
+/** Parses the rest of a statement after DROP IDENTITY. */
 export function parseDropIdentity(stream: TokenStream): IdentityStatement {
   const conditional = takeIfExists(stream)
   return { kind: "dropIdentity", identity: stream.string(), role: null, conditional }

@@ -60,7 +60,10 @@ export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"
   return { having }
 }
 
-/** JSON and DISTINCT are also names of columns: they are words of the statement wherever selectors follow, as in `JSON -n` and `JSON [a, b]`. */
+/**
+ * JSON and DISTINCT are also names of columns: they are words of the statement wherever selectors follow, as in `JSON
+ * -n` and `JSON [a, b]`.
+ */
 function takeModifier(stream: TokenStream, word: string): boolean {
   if (!stream.isWord(word) || stream.isWord("from", 1) || stream.isWord("as", 1)) return false
   const isOperand = stream.isSymbol(",", 1) || stream.isSymbol(".", 1) || stream.isSymbol("+", 1) || isSlice(stream, 1)

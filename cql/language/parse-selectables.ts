@@ -1,4 +1,5 @@
-// The SELECT clause: what is selected, with arithmetic, element and field access. The grammar of terms with columns in it.
+// The SELECT clause: what is selected, with arithmetic, element and field access. The grammar of terms with columns in
+// it.
 import type { Selector } from "./ast-dml.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"

@@ -1,5 +1,6 @@
-// A script cut into its statements: at semicolons, but not those in texts, names, bodies of functions and comments, nor those between
-// BEGIN BATCH and APPLY BATCH. What is not closed goes on to the end. Commands of cqlsh's own end with their line.
+// A script cut into its statements: at semicolons, but not those in texts, names, bodies of functions and comments, nor
+// those between BEGIN BATCH and APPLY BATCH. What is not closed goes on to the end. Commands of cqlsh's own end with
+// their line.
 
 const PIECE =
   /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g

@@ -1,6 +1,6 @@
 // The text of syntax errors, in the form Cassandra's parser gives it: position, what was found, what was expected, and
-// the statement around it with a token in brackets: the offending one, or that at which the parser had to decide between
-// ways none of which goes on.
+// the statement around it with a token in brackets: the offending one, or that at which the parser had to decide
+// between ways none of which goes on.
 import { SyntaxError } from "../errors.ts"
 import { TOKEN, type Tokens, tokenAt } from "./tokens.ts"
 
@@ -15,7 +15,10 @@ export function position(source: string, at: number): string {
   return `line ${line}:${at - lineStart}`
 }
 
-/** An error at token `index`: `problem` gets the token as messages quote it. `decision`: the token in brackets. The end has no place. */
+/**
+ * An error at token `index`: `problem` gets the token as messages quote it. `decision`: the token in brackets. The end
+ * has no place.
+ */
 export function syntaxError(
   tokens: Tokens,
   index: number,

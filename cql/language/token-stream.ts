@@ -162,7 +162,9 @@ export class TokenStream {
     this.#depth--
   }
 
-  /** Before each further link of a chain: an operand behind an operator, a field or an element of what stands before it. */
+  /**
+   * Before each further link of a chain: an operand behind an operator, a field or an element of what stands before it.
+   */
   link(): void {
     this.#totalLinks++
     if (++this.#links > MOST_LINKS) throw this.#tooDeep(`at most ${MOST_LINKS} operators may follow each other`)

@@ -17,7 +17,9 @@ export type TokenKind = (typeof TOKEN)[keyof typeof TOKEN]
 
 export interface Token {
   readonly kind: TokenKind
-  /** Words in lower case, quoted names and strings unescaped, symbols as themselves, literals as written; "" at the end. */
+  /**
+   * Words in lower case, quoted names and strings unescaped, symbols as themselves, literals as written; "" at the end.
+   */
   readonly text: string
   /** It is written as `source[start, end)`. */
   readonly start: number

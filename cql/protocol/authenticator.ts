@@ -1,4 +1,5 @@
-// How clients log in: after STARTUP the server names an authenticator, the client answers with a token, once or until it is right.
+// How clients log in: after STARTUP the server names an authenticator, the client answers with a token, once or until
+// it is right.
 //
 //   PasswordAuthenticator    [authorisation id] 0 name 0 password    SASL's PLAIN (RFC 4616); the first part is ignored
 import type { Buffer } from "../../runtime/pure.ts"

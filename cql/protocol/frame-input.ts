@@ -1,11 +1,11 @@
 // Cuts what arrives on one connection into frames.
 //
-// How it works: whole units (frames in v3 and v4 and before STARTUP; segments in v5) are handed on where they lie in the
-// chunk that was read. A unit whose end has not come yet is gathered in a buffer of its own and handed on from there;
-// the rest of the chunk is again read in place. So bytes are copied only at the edges of reads.
+// How it works: whole units (frames in v3 and v4 and before STARTUP; segments in v5) are handed on where they lie in
+// the chunk that was read. A unit whose end has not come yet is gathered in a buffer of its own and handed on from
+// there; the rest of the chunk is again read in place. So bytes are copied only at the edges of reads.
 //
-// INVARIANTS: frames come out in the order they came in. Gathering grows with what has arrived, never with what a header
-// promises. While the sink is stopped nothing comes out: what was read already is held until `resume`.
+// INVARIANTS: frames come out in the order they came in. Gathering grows with what has arrived, never with what a
+// header promises. While the sink is stopped nothing comes out: what was read already is held until `resume`.
 //
 // It knows nothing of opcodes. Too large frames are read over and reported, with whatever follows them intact.
 import { Buffer } from "../../runtime/pure.ts"

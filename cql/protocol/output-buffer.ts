@@ -1,18 +1,24 @@
 // What is to be sent to one client, gathered until the end of an event: one write to the socket instead of one per
 // answer, which is worth about ten times (a socket wake-up costs more than a request).
 //
-// In v3 and v4 the bytes are handed to the socket where they were written. Mostly the kernel takes them at once and the slab
-// is used again from its front (new slabs for answers of 20 KiB cost a fifth of their time, in page faults and in giving
-// them back). While some are on their way later answers go behind them, and into a new slab when there is no room. In v5
-// bytes are copied into segments and the slab is always used again.
+// In v3 and v4 the bytes are handed to the socket where they were written. Mostly the kernel takes them at once and the
+// slab is used again from its front (new slabs for answers of 20 KiB cost a fifth of their time, in page faults and in
+// giving them back). While some are on their way later answers go behind them, and into a new slab when there is no
+// room. In v5 bytes are copied into segments and the slab is always used again.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { encodeSegments } from "./segment.ts"
 
 const SMALLEST_SLAB = 4 * 1024
-/** Twice what the server lets gather: answers of 20 KiB then grow no buffer, which took a seventh of the time of a slice. */
+/**
+ * Twice what the server lets gather: answers of 20 KiB then grow no buffer, which took a seventh of the time of a
+ * slice.
+ */
 const LARGEST_SLAB = 128 * 1024
-/** After so many small writes in a row the slab is exchanged for a smaller one: many connections are idle most of the time. */
+/**
+ * After so many small writes in a row the slab is exchanged for a smaller one: many connections are idle most of the
+ * time.
+ */
 const SMALL_WRITES = 64
 
 export class OutputBuffer {

@@ -95,7 +95,9 @@ export function writeResultMetadata(
   }
 }
 
-/** The same in parts, for whoever appends rows himself: everything in front of them. Returns where their number belongs. */
+/**
+ * The same in parts, for whoever appends rows himself: everything in front of them. Returns where their number belongs.
+ */
 export function beginRows(
   out: ByteWriter,
   version: number,

@@ -79,7 +79,10 @@ export class SegmentDecoder {
     this.#headerSize = (compressed ? 5 : 3) + CRC24_SIZE
   }
 
-  /** The size of the segment that starts at `at`; 0 when `bytes[at, end)` is too short to know. Throws FatalProtocolError. */
+  /**
+   * The size of the segment that starts at `at`; 0 when `bytes[at, end)` is too short to know. Throws
+   * FatalProtocolError.
+   */
   size(bytes: Buffer, at: number, end: number): number {
     if (end - at < this.#headerSize) return 0
     const crcAt = at + this.#headerSize - CRC24_SIZE

@@ -10,16 +10,18 @@
 //   2. Requests are decoded where they lie and given to the handler, whose answers may come at once or later, in any
 //      order; each carries its request's stream id.
 //   3. Answers are gathered and written once: at the end of the read that brought the requests, or, when they come
-//      later or acknowledge writes, at the end of that turn of the event loop. `beforeWrite` is called before every write.
+//      later or acknowledge writes, at the end of that turn of the event loop. `beforeWrite` is called before every
+//      write.
 //
 // Back pressure: reading stops when the requests in flight exceed a number or a total size, or when the client does not
-// read its answers; it starts again at half of that. Frames that were read already wait in FrameInput. Requests in flight by then are
-// still answered; when too much waits for the client, or for all of them, large answers are refused as overload. When the requests of
-// all connections together take too much, new ones are refused: drivers take another node.
+// read its answers; it starts again at half of that. Frames that were read already wait in FrameInput. Requests in
+// flight by then are still answered; when too much waits for the client, or for all of them, large answers are refused
+// as overload. When the requests of all connections together take too much, new ones are refused: drivers take another
+// node.
 //
-// Errors: what cannot be trusted any further (an unknown version or opcode, a damaged segment) is told and the connection
-// ends. A request that is broken in itself, or breaks something here, is answered with an error, and the next one is read. Other
-// connections never notice. An answer to a request whose connection has gone is dropped.
+// Errors: what cannot be trusted any further (an unknown version or opcode, a damaged segment) is told and the
+// connection ends. A request that is broken in itself, or breaks something here, is answered with an error, and the
+// next one is read. Other connections never notice. An answer to a request whose connection has gone is dropped.
 import { type ReportBug, SharedStateError, kindOfError, ofSharedState } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
@@ -149,8 +151,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#context.closed(this)
   }
 
-  // Many clients that each send most of a large request would take all memory. Whoever adds to too much is let go: the request
-  // has not come, so that nothing of it was done.
+  // Many clients that each send most of a large request would take all memory. Whoever adds to too much is let go: the
+  // request has not come, so that nothing of it was done.
   #countGathered(): void {
     const { gatheredBytes } = this.#input
     const more = gatheredBytes - this.#gatheredBytes
@@ -208,7 +210,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.sendError(version, stream, new InvalidRequestError(message))
   }
 
-  /** An eighth beyond the bound is for connections that ask for little: one client's flood must not get all others refused. */
+  /**
+   * An eighth beyond the bound is for connections that ask for little: one client's flood must not get all others
+   * refused.
+   */
   #mayUseReserve(): boolean {
     const { totalBytes, maxTotalBytes } = this.#context
     return (
@@ -365,7 +370,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.endFrame()
   }
 
-  // Answers to writes wait for the end of the turn, so that all connections read in it share one write to the commit log:
+  // Answers to writes wait for the end of the turn, so that all connections read in it share one write to the commit
+  // log:
   // with one request per read that is half of what the request costs.
   #flushOrWait(): void {
     if (this.#output.pending === 0 || !this.#context.hasUnwritten()) this.#flush()
@@ -406,7 +412,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.session.takesAnswers = !this.#closed
   }
 
-  /** What came cannot be trusted any further; or something broke outside of any request, and then neither can this connection. */
+  /**
+   * What came cannot be trusted any further; or something broke outside of any request, and then neither can this
+   * connection.
+   */
   #fail(error: unknown): void {
     if (!(error instanceof FatalProtocolError)) {
       if (kindOfError(error) === "sharedState") throw error

@@ -17,11 +17,13 @@ export interface ProtocolServerOptions {
   /** Calls `fn` once at the end of this turn of the event loop (Clock.atTurnEnd). */
   readonly atTurnEnd: (fn: () => void) => void
   /**
-   * Called before every write to a socket: what was acknowledged must be with the operating system first. When it throws, other than
-   * for a bug, the answers are not sent and the connection ends.
+   * Called before every write to a socket: what was acknowledged must be with the operating system first. When it
+   * throws, other than for a bug, the answers are not sent and the connection ends.
    */
   readonly beforeWrite: () => void
-  /** Whether `beforeWrite` has something to do; then answers wait for the end of the turn and share it. Default: never. */
+  /**
+   * Whether `beforeWrite` has something to do; then answers wait for the end of the turn and share it. Default: never.
+   */
   readonly hasUnwritten?: () => boolean
   readonly reportBug: ReportBug
   /** Default: nobody logs in. */
@@ -43,9 +45,15 @@ export interface ProtocolServerOptions {
   readonly maxTotalBytes?: number
   /** Answers are written before the end of the event when so much has gathered; default 64 KiB. */
   readonly earlyFlushBytes?: number
-  /** Of requests that have not come whole, on all connections; whoever sends more of one is disconnected. Default 512 MiB. */
+  /**
+   * Of requests that have not come whole, on all connections; whoever sends more of one is disconnected. Default 512
+   * MiB.
+   */
   readonly maxGatheredBytes?: number
-  /** What may wait for one client that does not read; large answers beyond are refused. Default 64 MiB; all clients together: eight times that. */
+  /**
+   * What may wait for one client that does not read; large answers beyond are refused. Default 64 MiB; all clients
+   * together: eight times that.
+   */
   readonly maxUnsentBytes?: number
 }
 
@@ -60,7 +68,10 @@ export interface ProtocolServer {
   readonly errors: ReadonlyMap<ErrorCode, number>
   /** Tells the clients that registered for such events. */
   broadcast(event: ServerEvent): void
-  /** Called at a steady rate. Closes connections that have not logged in after some calls, and those that were idle for `idleCalls`. */
+  /**
+   * Called at a steady rate. Closes connections that have not logged in after some calls, and those that were idle for
+   * `idleCalls`.
+   */
   endSilent(idleCalls?: number): void
   /** While clients are held no request is read, also not of new connections; those in flight are answered. */
   hold(isHeld: boolean): void
@@ -68,7 +79,10 @@ export interface ProtocolServer {
   readonly hasRequests: boolean
   /** Refuses new connections. */
   stopAccepting(): void
-  /** Refuses new connections, takes no more requests, answers those in flight, ends the connections; resolves when all answers are on their way. */
+  /**
+   * Refuses new connections, takes no more requests, answers those in flight, ends the connections; resolves when all
+   * answers are on their way.
+   */
   drain(): Promise<void>
   /** Closes everything at once. */
   destroy(): void

@@ -1,5 +1,5 @@
-// Frames as annotated hexdumps: every field on a line of its own, with its offset, its bytes and what they mean. Written
-// against the specification and not with the codecs of this folder, so that a golden file is a second opinion.
+// Frames as annotated hexdumps: every field on a line of its own, with its offset, its bytes and what they mean.
+// Written against the specification and not with the codecs of this folder, so that a golden file is a second opinion.
 import { assert, Buffer } from "../../runtime/pure.ts"
 
 const BYTES_PER_LINE = 12

@@ -114,7 +114,10 @@ function writeCustom(out: ByteWriter, type: CqlType): void {
   writeString(out, className(type))
 }
 
-/** Cassandra's class, with those of its parameters. `isWithin`: within a tuple or something frozen, which say nothing of what is frozen in them, since all is. */
+/**
+ * Cassandra's class, with those of its parameters. `isWithin`: within a tuple or something frozen, which say nothing of
+ * what is frozen in them, since all is.
+ */
 export function className(type: CqlType, isWithin = false): string {
   const inner = (part: CqlType): string => className(part, isWithin || ("frozen" in type && type.frozen))
   const frozen = (isFrozen: boolean, name: string): string =>

@@ -5,7 +5,8 @@
 //    of a long text in a long text.
 // 3. Freezes every built-in object, so that a body can keep nothing from one call to the next. Properties that programs
 //    like to set on their own objects (toString, name, message) stay settable there.
-// 4. Gives `Decimal` to bodies, and to the host a function `make(argumentShapes, returnShape, body)` that wraps the body:
+// 4. Gives `Decimal` to bodies, and to the host a function `make(argumentShapes, returnShape, body)` that wraps the
+//    body:
 //    values come in as plain wires (wire.ts) and leave as such, or as a TypeError that says what was wrong.
 export const PRELUDE = String.raw`(() => {
 "use strict"

@@ -48,7 +48,9 @@ export interface SandboxDeps extends BudgetDeps {
 
 interface World {
   readonly context: QuickJSContext
-  /** What wraps a body for the host, by language: the prelude's function, and that of Java's runtime once it is needed. */
+  /**
+   * What wraps a body for the host, by language: the prelude's function, and that of Java's runtime once it is needed.
+   */
   readonly make: Map<ScriptLanguage, QuickJSHandle>
   /** The loaded functions. They are held here so that nothing keeps the memory of a discarded world alive. */
   readonly handles: Map<LoadedScript, QuickJSHandle>

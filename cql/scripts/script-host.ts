@@ -36,7 +36,10 @@ export interface ScriptLimits {
 /** A function takes microseconds; while it computes, its node answers nobody else. */
 export const DEFAULT_SCRIPT_LIMITS: ScriptLimits = { failTimeoutMs: 200, memoryBytes: 64 * 1024 * 1024 }
 
-/** A body that its language does not know, that threw, took too long or too much, or returned what is no value of its type. */
+/**
+ * A body that its language does not know, that threw, took too long or too much, or returned what is no value of its
+ * type.
+ */
 export class ScriptError extends Error {
   override readonly name = "ScriptError"
 }

@@ -1,5 +1,6 @@
-// How values cross the border of a sandbox. A *shape* tells the sandbox's side (prelude.ts) what a type looks like there;
-// a *wire* is a value as JSON can hold it. docs/reference/functions.md has the table of what a body sees and may return.
+// How values cross the border of a sandbox. A *shape* tells the sandbox's side (prelude.ts) what a type looks like
+// there; a *wire* is a value as JSON can hold it. docs/reference/functions.md has the table of what a body sees and may
+// return.
 //
 //   type                           shape        wire
 //   boolean                        boolean      true, false
