@@ -1,8 +1,8 @@
-// How far a view is built, as readers need it: a join is built when both of its sides are.
+// The build status of a view as reads see it. A join view counts as built only when both of its sides are built.
 import type { TableSchema } from "../../data/schema.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 
-/** Null: the node has not begun. */
+/** The status of the view's build on `node`, or null if that node has not started the build. */
 export function buildStatus(
   { viewBuilds }: Pick<Snapshot, "viewBuilds">,
   { id, view }: TableSchema,

@@ -1,5 +1,5 @@
-// Begins each build that this node has not done: of views, of indexes. Looks at every snapshot of the cluster for those that
-// are new in it.
+// Starts the view or index builds that this node has not completed. It checks every new metadata snapshot for tables
+// that need a build.
 import type { TableId } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
@@ -7,9 +7,9 @@ import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.
 export interface BuildWatchOptions {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
-  /** The tables that are built, done or not. */
+  /** The ids of all tables that require a build, whether or not it has finished. */
   builds(snapshot: Snapshot): Iterable<TableId>
-  /** Builds one; called once for each. */
+  /** Builds one table. Called once per table, unless `BuildWatch.forget` is called for it. */
   run(table: TableId): Promise<void>
 }
 
@@ -32,7 +32,7 @@ export class BuildWatch {
     this.#unsubscribe?.()
   }
 
-  /** The table is gone: one that takes its place is built anew. */
+  /** Forgets that the table's build was started, so that a later snapshot that needs the build starts it again. */
   forget(table: TableId): void {
     this.#begun.delete(table)
   }

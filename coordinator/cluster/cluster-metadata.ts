@@ -1,4 +1,5 @@
-// The one replicated log of schema and topology, as the coordinator sees it. `node/` implements it.
+// The coordinator's interface to cluster metadata: a single Raft-replicated log that holds the schema, topology, roles
+// and view jobs. An epoch is a position in that log. The implementation is in `node/metadata/`.
 import type { Maybe } from "../../runtime/pure.ts"
 import type { RolesDescriptor, RolesPatch } from "../../data/roles.ts"
 import type { Epoch, Schema, SchemaDescriptor } from "../../data/schema.ts"
@@ -8,31 +9,38 @@ import type { Replication, ReplicationOptions } from "./replication.ts"
 import type { SchemaPatch } from "./schema-patch.ts"
 import type { JobStep, ViewJobsState } from "./view-jobs.ts"
 
-/** One entry of the metadata log. */
+/** One entry of the metadata log. Serialized as JSON; property names and kinds are part of the format. */
 export type Change =
-  /** Replaces the schema; `owner`: the role that may do everything with what is new in it. Refused with StaleSchemaError when the schema has changed since `expected` (Snapshot.schemaEpoch): derive it again. */
+  /**
+   * Replaces the schema. The role `owner` is granted all permissions on the objects that the change creates. The change
+   * is rejected with StaleSchemaError if `Snapshot.schemaEpoch` is no longer `expected`; the caller must then derive it
+   * again from the current schema.
+   */
   | { readonly kind: "schema"; readonly expected: Epoch; readonly schema: SchemaDescriptor; readonly owner?: string }
-  /** What a schema change is in the log. */
+  /** A schema change as the log stores it: only the difference from the schema at epoch `expected`. */
   | { readonly kind: "schemaPatch"; readonly expected: Epoch; readonly patch: SchemaPatch; readonly owner?: string }
-  /** Adds a node, or alters it; refused when its number is another host's. */
+  /** Adds or updates a node. Rejected if its node id belongs to another host. */
   | { readonly kind: "node"; readonly node: NodeDescriptor }
-  /** A member is reached elsewhere now. Nothing else is taken from the descriptor. */
+  /** Updates a member's addresses and ports. The other fields of the descriptor are ignored. */
   | { readonly kind: "addresses"; readonly node: NodeDescriptor }
   | { readonly kind: "remove"; readonly node: number }
   | MoveChange
-  /** A table's data before this entry is void. */
+  /** Truncates a table: all data written at an earlier epoch is discarded. */
   | { readonly kind: "truncate"; readonly table: number }
-  /** Refused with StaleSchemaError when roles have changed since `expected` (Snapshot.rolesEpoch). */
+  /** Changes roles. Rejected with StaleSchemaError if `Snapshot.rolesEpoch` is no longer `expected`. */
   | { readonly kind: "roles"; readonly expected: Epoch; readonly patch: RolesPatch }
   | ({ readonly kind: "viewJob" } & JobStep)
-  /** A node has built a view. */
+  /** Records that a node has started or finished building a view or an index. */
   | { readonly kind: "viewBuild"; readonly view: number; readonly node: number; readonly status: "STARTED" | "SUCCESS" }
 
-/** The change does not fit the state that it came to. Nothing has changed. */
+/** The change was rejected because it conflicts with the current metadata state. Nothing has changed. */
 export class StaleSchemaError extends Error {
   override readonly name = "StaleSchemaError"
 }
-/** There is no majority to order changes, or an epoch did not arrive in time. A change that was proposed is not made, and will not be. */
+/**
+ * No majority is available to commit changes, or an awaited epoch did not arrive in time. If a proposal fails with this
+ * error, the change has not been applied and never will be.
+ */
 export class MetadataUnavailableError extends Error {
   override readonly name = "MetadataUnavailableError"
 }
@@ -45,24 +53,29 @@ export interface Snapshot {
   readonly schemaEpoch: Epoch
   readonly schema: Schema
   readonly schemaDescriptor: SchemaDescriptor
-  /** Always the same object until roles change. */
+  /** The object keeps its identity until roles change, so callers may compare it by reference. */
   readonly roles: RolesDescriptor
   readonly rolesEpoch: Epoch
   readonly nodes: ReadonlyMap<number, NodeDescriptor>
-  /** Null: nothing moves. */
+  /** The range movement in progress, or null if there is none. */
   readonly move: Move | null
-  /** By keyspace: its options before the ALTER KEYSPACE whose data is moving. */
+  /** The previous replication options of each keyspace whose data is still moving after an ALTER KEYSPACE. */
   readonly formerReplications: ReadonlyMap<string, ReplicationOptions>
-  /** View table id to the status of each node. */
+  /** The build status on each node, by the table id of the view or index and then by node id. */
   readonly viewBuilds: ReadonlyMap<number, ReadonlyMap<number, "STARTED" | "SUCCESS">>
   readonly viewJobs: ViewJobsState
-  /** Of the last change of ownership anywhere. */
+  /** Epoch of the last change of token ownership anywhere in the cluster. */
   readonly ringEpoch: Epoch
-  /** Throws nothing; an unknown keyspace has no replicas. Cheap: a binary search, no allocation. */
+  /**
+   * The replicas of a token. Never throws; an unknown keyspace has no replicas. Costs one binary search and no
+   * allocation.
+   */
   placement(keyspace: string, tokenHigh: number, tokenLow: number): Placement
-  /** How many replicas the keyspace is to have; an unknown keyspace is local. */
+  /** The keyspace's configured replication. An unknown keyspace is treated as LocalStrategy. */
   replication(keyspace: string): Replication
-  /** Writes stamped with an earlier epoch are void. 0: never truncated. */
+  /**
+   * Epoch of the table's last truncation, or 0 if there was none. Writes stamped with an earlier epoch are discarded.
+   */
   truncationEpoch(table: number): Epoch
   /** Every range of the ring in token order with its placement. */
   ranges(keyspace: string): readonly {
@@ -76,26 +89,41 @@ export interface Snapshot {
 
 export type Unsubscribe = () => void
 
+/** Reads the replicated cluster metadata on this node, and proposes changes to it. */
 export interface ClusterMetadata {
-  /** Resolves with the entry's epoch once it is committed and applied here. Rejects with StaleSchemaError or MetadataUnavailableError. */
+  /**
+   * Resolves with the entry's epoch once it is committed and applied here. Rejects with StaleSchemaError or
+   * MetadataUnavailableError.
+   */
   propose(change: Change): Promise<Epoch>
   current(): Snapshot
-  /** Returns at once when `current().epoch >= epoch`; rejects with MetadataUnavailableError at the deadline. */
+  /**
+   * Waits until this node has applied `epoch`. Returns synchronously if it already has, and rejects with
+   * MetadataUnavailableError at the deadline.
+   */
   waitFor(epoch: Epoch, deadlineMs: number): Maybe<void>
   /** Resolves true once every node that is up has applied `epoch`, false at the deadline. */
   waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean>
-  /** Clients may have been told of a change that this node has not heard of: what they ask must wait for `reachedNewest`. Cheap. */
+  /**
+   * Whether this node's metadata lease has expired, so that a client may already know of a schema change that this node
+   * has not applied. If so, requests must wait for `catchUpToLatest`. Cheap enough to call for every request.
+   */
   isInDoubt(nowMs: number): boolean
-  /** True when this node has applied all that was committed before the call; false when nobody could be asked, or its disk refuses. */
+  /**
+   * Waits until this node has applied every entry that was committed before the call, and returns true. Returns false
+   * if the latest epoch could not be obtained from other nodes, or if the local disk cannot store the entries.
+   */
   reachedNewest(): Maybe<boolean>
-  /** The last epoch that the node is known to have applied; 0: nothing is known. */
+  /** The last epoch that the node is known to have applied, or 0 if that is unknown. */
   appliedEpoch(node: number): Epoch
-  /** A member that is not known to have reached a FEATURE_LEVEL, or null. Members that are lost do not count. */
+  /**
+   * A member that is not known to have reached the given FEATURE_LEVEL, or null. Members marked as lost are ignored.
+   */
   outdatedMember(level: number): NodeDescriptor | null
   subscribe(fn: (snapshot: Snapshot, previous: Snapshot) => void): Unsubscribe
 }
 
-/** Who seems to be up. The coordinator itself always is. */
+/** The failure detector's view of which nodes are up. The coordinator always counts itself as up. */
 export interface Liveness {
   isAlive(node: number): boolean
 }

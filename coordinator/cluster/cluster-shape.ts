@@ -1,7 +1,10 @@
 import type { ClusterShape } from "../../cql/plan.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 
-/** What keyspace statements look at: the nodes that own tokens or are about to, by data centre. */
+/**
+ * Counts the nodes and racks of each data centre, including nodes that are joining. CREATE and ALTER KEYSPACE check
+ * replication options against these counts.
+ */
 export function clusterShape(snapshot: Snapshot): ClusterShape {
   const dataCenters = new Map<string, { nodes: number; readonly names: Set<string> }>()
   for (const { dataCenter, rack, state } of snapshot.nodes.values()) {

@@ -1,4 +1,5 @@
-// The current snapshot with what every request asks of it.
+// The cluster as seen from this node: the current metadata snapshot, liveness, and the data centre and consistency
+// level lookups that requests need. It is unrelated to materialized views.
 import type { Consistency } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness, Snapshot } from "./cluster-metadata.ts"
@@ -9,7 +10,7 @@ export class ClusterView {
   readonly self: NodeId
   readonly #metadata: ClusterMetadata
   readonly #liveness: Liveness
-  /** The snapshot that `#dataCenter` is of. */
+  /** The snapshot from which `#dataCenter` was cached. */
   #seen: Snapshot | null = null
   #dataCenter = ""
 
@@ -32,32 +33,36 @@ export class ClusterView {
   dataCenterOf(node: NodeId): string {
     return this.snapshot().nodes.get(node)?.dataCenter ?? ""
   }
-  /** "address" of a node, for failures and traces. */
+  /** The node's listen address, for error responses and traces. Empty if the node is unknown. */
   addressOf(node: NodeId): string {
     return this.snapshot().nodes.get(node)?.listenAddress ?? ""
   }
   /**
-   * Null when of every range of the keyspace a quorum of the replicas is among `nodes`: then no quorum read misses what these know.
-   * Else what is needed and what there is of the first range that falls short.
+   * Checks that, for every range of the keyspace, a quorum of the read replicas satisfies `isAmong`. Returns null if
+   * so; every quorum read then includes at least one such node. Otherwise returns the counts of the first range that
+   * falls short.
    */
   quorumMissing(
     keyspace: string,
     isAmong: (node: NodeId) => boolean,
   ): { readonly required: number; readonly found: number } | null {
     for (const { placement } of this.snapshot().ranges(keyspace)) {
-      // Of those there are: a new cluster may have fewer nodes than replicas.
+      // The quorum is of the actual replicas, since a new cluster may have fewer nodes than the replication factor.
       const required = quorum(placement.read.length)
       const found = placement.read.filter(isAmong).length
       if (found < required) return { required, found }
     }
     return null
   }
-  /** The node's answer counts at this level. */
+  /** Whether the node's response counts towards the consistency level. */
   counts(node: NodeId, consistency: Consistency): boolean {
     return !isDataCenterLocal(consistency) || this.isInOwnDataCenter(node)
   }
 
-  /** The options that reads go by. */
+  /**
+   * The replication that applies to reads. After ALTER KEYSPACE, that is the previous one until the data has been
+   * streamed.
+   */
   readReplication(keyspace: string): Replication {
     const replication = this.snapshot().replication(keyspace)
     return replication.readers ?? replication
@@ -69,7 +74,9 @@ export class ClusterView {
   requiredForRead(keyspace: string, consistency: Consistency): number {
     return this.blockFor(consistency, this.readReplication(keyspace))
   }
-  /** Where nothing moves; else see writes/moving-ranges.ts. */
+  /**
+   * The acknowledgements that a write needs when no range is moving. For moving ranges, see writes/moving-ranges.ts.
+   */
   requiredForWrite(keyspace: string, consistency: Consistency): number {
     return this.blockFor(consistency, this.snapshot().replication(keyspace))
   }

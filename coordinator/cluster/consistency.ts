@@ -1,8 +1,9 @@
-// What a consistency level asks for: how many acknowledgements, and of which replicas.
-// The numbers come from the keyspace's configured replication, not from the nodes there are, as in Cassandra's
-// ConsistencyLevel: on one node a keyspace with factor 3 cannot reach QUORUM.
+// Consistency levels: how many acknowledgements each level requires, and from which replicas. As in Cassandra's
+// ConsistencyLevel, the counts come from the keyspace's configured replication factor and not from the number of nodes,
+// so a keyspace with factor 3 cannot reach QUORUM on a single node.
 //
-// SERIAL and LOCAL_SERIAL reads are quorum reads: they promise to see finished conditional updates, which write quorums.
+// SERIAL and LOCAL_SERIAL reads count as quorum reads. They must see every completed conditional update, and such an
+// update is written to a quorum.
 import { CONSISTENCY, type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import { type Replication, factorOf } from "./replication.ts"
 
@@ -38,12 +39,12 @@ export function quorum(factor: number): number {
   return (factor >>> 1) + 1
 }
 
-/** EACH_QUORUM: the acknowledgements that each data centre needs. */
+/** The acknowledgements that EACH_QUORUM requires from each data centre. */
 export function quorumsByDataCenter(replication: Replication): Map<string, number> {
   return new Map([...replication.dataCenters].map(([dataCenter, factor]) => [dataCenter, quorum(factor)]))
 }
 
-/** Only replicas of the coordinator's own data centre count. */
+/** Whether only replicas in the coordinator's own data centre count towards the level. */
 export function isDataCenterLocal(consistency: Consistency): boolean {
   return (
     consistency === CONSISTENCY.localOne ||
@@ -57,13 +58,13 @@ export function isEachQuorum(consistency: Consistency, replication: Replication)
   return consistency === CONSISTENCY.eachQuorum && replication.kind === "networkTopology"
 }
 
-/** Throws InvalidRequestError with Cassandra's words. */
+/** Throws InvalidRequestError, with Cassandra's message, if the level is not valid for reads. */
 export function validateForRead(consistency: Consistency): void {
   if (consistency === CONSISTENCY.any)
     throw new InvalidRequestError("ANY ConsistencyLevel is only supported for writes")
 }
 
-/** Throws InvalidRequestError with Cassandra's words. */
+/** Throws InvalidRequestError, with Cassandra's message, if the level is not valid for unconditional writes. */
 export function validateForWrite(consistency: Consistency): void {
   if (consistency === CONSISTENCY.serial || consistency === CONSISTENCY.localSerial) {
     throw new InvalidRequestError("You must use conditional updates for serializable writes")
@@ -74,20 +75,24 @@ export function isSerial(consistency: Consistency): boolean {
   return consistency === CONSISTENCY.serial || consistency === CONSISTENCY.localSerial
 }
 
-/** Throws InvalidRequestError with Cassandra's words. */
+/** Throws InvalidRequestError, with Cassandra's message, if the level is not valid for counter updates. */
 export function validateForCounters(consistency: Consistency, table: string): void {
   if (consistency === CONSISTENCY.any)
     throw new InvalidRequestError(`Consistency level ANY is not yet supported for counter table ${table}`)
   if (isSerial(consistency)) throw new InvalidRequestError("Counter operations are inherently non-serializable")
 }
 
-/** The level at which a conditional update is decided. Throws InvalidRequestError with Cassandra's words. */
+/**
+ * Validates the serial consistency level of a conditional update. Throws InvalidRequestError with Cassandra's message.
+ */
 export function validateForCas(consistency: Consistency): void {
   if (!isSerial(consistency))
     throw new InvalidRequestError("Invalid consistency for conditional update. Must be one of SERIAL or LOCAL_SERIAL")
 }
 
-/** The level at which its write must be kept. Throws InvalidRequestError with Cassandra's words. */
+/**
+ * Validates the commit consistency level of a conditional update. Throws InvalidRequestError with Cassandra's message.
+ */
 export function validateForCasCommit(consistency: Consistency): void {
   if (!isSerial(consistency)) return
   throw new InvalidRequestError(
@@ -101,8 +106,9 @@ export function outsideQuorum(factor: number): number {
 }
 
 /**
- * Whether more of a range's replicas may lack a quorum write than its new replication options allow. That can be so
- * although no replica changes, if there are fewer nodes than the former factor. `dataCenters`: that of each replica.
+ * Whether a quorum under the `next` replication could miss a write that a quorum acknowledged under the `former` one.
+ * This can happen even if the range keeps the same replicas, when there are fewer nodes than the former factor.
+ * `dataCenters` holds the data centre of each replica of the range.
  */
 export function weakensQuorums(former: Replication, next: Replication, dataCenters: readonly string[]): boolean {
   const weakens = (replicas: number, from: number, to: number): boolean =>

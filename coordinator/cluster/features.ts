@@ -1,4 +1,4 @@
-// Feature levels tell releases apart during a rolling upgrade. Nodes send theirs in every heartbeat. A metadata change
+// Feature levels distinguish releases during a rolling upgrade. Nodes send theirs in every heartbeat. A metadata change
 // that an older release would misread is proposed only when every member has reached the level that introduced it.
 import type { NodeDescriptor } from "../../data/topology.ts"
 
@@ -14,7 +14,7 @@ export const FEATURE_LEVEL = {
 /** The level of this release. */
 export const OWN_FEATURE_LEVEL: number = FEATURE_LEVEL.viewRules
 
-/** The refusal of `what` while `member` runs an older release. */
+/** The error message for rejecting the operation `what` because the given member runs an older release. */
 export function outdatedMessage({ listenAddress, listenPort }: NodeDescriptor, what: string): string {
   return `${what} requires every node to be upgraded: ${listenAddress}:${listenPort} last ran an older release`
 }

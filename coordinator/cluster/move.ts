@@ -1,64 +1,71 @@
-// Ownership that changes hands, as plain data: what a move is, and how it goes on. The rules are in moves.ts.
+// The data types of a move (a range movement: a change of token ownership) and of the metadata changes that advance it.
+// The state machine is in moves.ts. The types are serialized as JSON in the metadata log; property names and kinds are
+// part of the format.
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { ReplicationOptions } from "./replication.ts"
 
 /**
- * join: a node comes, with data to be sent to it. replace: it comes in the place of one that is dead. leave: a node goes and is there to hand over.
- * remove: it is dead. replication: ALTER KEYSPACE has given a keyspace more replicas, or fewer, or others.
- * tokens: a member gets other tokens, or its first ones.
+ * The cause of a move:
+ * - join: a new node bootstraps.
+ * - replace: a new node takes over the tokens of a dead one.
+ * - leave: a live node is decommissioned.
+ * - remove: a dead node is removed.
+ * - replication: ALTER KEYSPACE has changed a keyspace's replicas.
+ * - tokens: a member gets different tokens, or its first ones.
  */
 export type MoveKind = "join" | "replace" | "leave" | "remove" | "replication" | "tokens"
 
+/** The state of the range movement in progress. */
 export interface Move {
-  /** Of its beginning: names it. */
+  /** The epoch at which the move started. It identifies the move. */
   readonly epoch: Epoch
   readonly kind: MoveKind
-  /** Who comes or goes; 0: nobody. */
+  /** The node that joins, leaves or changes its tokens, or 0 for a replication move. */
   readonly node: number
-  /** Whose place it takes; 0: nobody's. */
+  /** The dead node that `node` replaces, or 0 if there is none. */
   readonly replaced: number
   readonly step: "copy" | "switch" | "clean"
-  /** Since when. */
+  /** The epoch at which the current step started. */
   readonly since: Epoch
-  /** Who is done with the step. */
+  /** The nodes that have finished the current step. */
   readonly done: readonly number[]
   /** Set by `abortMove`: the old owners stay, and the clean step removes what was streamed. */
   readonly isAborted?: true
-  /** By node: why its work on this step keeps failing. */
+  /** The reason why a node's work on the current step keeps failing, by node id. */
   readonly failures?: Readonly<Record<string, string>>
   /** Nodes that take a snapshot before they clean up. Absent if a member runs an older release. */
   readonly dropped?: DroppedReplicas
 }
 
-/** By keyspace: the nodes that ALTER KEYSPACE has taken ranges from. */
+/** The nodes that lost ranges through ALTER KEYSPACE, by keyspace name. */
 export type DroppedReplicas = Readonly<Record<string, readonly number[]>>
 
 export type MoveChange =
   | {
       readonly kind: "beginMove"
       readonly move: Pick<Move, "kind" | "node" | "replaced">
-      /** Who comes, or what it is to be. */ readonly descriptor: NodeDescriptor | null
+      /** The new node, or the member with its new tokens. */ readonly descriptor: NodeDescriptor | null
     }
-  /** The node is done with the step. */
+  /** Records that a node has finished the step. */
   | { readonly kind: "stepDone"; readonly move: Epoch; readonly step: Move["step"]; readonly node: number }
-  /** On to what comes after `from`. */
+  /** Advances the move to the step after `from`. */
   | { readonly kind: "nextStep"; readonly move: Epoch; readonly from: Move["step"]; readonly dropped?: DroppedReplicas }
-  /** See NodeDescriptor.lost. */
+  /** Marks a dead node as permanently lost, so that no step waits for it. See `NodeDescriptor.lost`. */
   | { readonly kind: "giveUp"; readonly node: number; readonly fate: NonNullable<NodeDescriptor["lost"]> }
-  /** Back to the old owners. Only while copying. */
+  /** Cancels the move and keeps the old owners. Only allowed during the copy step. */
   | { readonly kind: "abandonMove"; readonly move: Epoch }
   // The kinds below, and `dropped` above, require FEATURE_LEVEL.operations.
-  /** As `abandonMove`, for every kind of move: it also takes back ALTER KEYSPACE and removenode. */
+  /** Like `abandonMove`, but for every kind of move: it also reverts ALTER KEYSPACE and removenode. */
   | { readonly kind: "abortMove"; readonly move: Epoch }
-  /** A new node takes a dead one's place as a part of the replication move that is copying. */
+  /** Replaces a dead node with a new one as part of a replication move that is in its copy step. */
   | {
       readonly kind: "replaceInMove"
       readonly move: Epoch
       readonly replaced: number
       readonly descriptor: NodeDescriptor
     }
-  /** See Move.failures. `reason` null: the node makes progress again. */
+  /** Sets the node's entry in `Move.failures`. A null `reason` clears it, because the node is making progress again. */
   | {
       readonly kind: "stepFailed"
       readonly move: Epoch
@@ -67,11 +74,14 @@ export type MoveChange =
       readonly reason: string | null
     }
 
-/** What of the metadata state a move changes. */
+/** The part of the metadata state that a move changes. */
 export interface Ownership {
   readonly move: Move | null
-  /** Ascending by number. */
+  /** The members, sorted by node id. */
   readonly nodes: readonly NodeDescriptor[]
-  /** By keyspace: the options whose replicas are read, where ALTER KEYSPACE has changed them and data still moves. Absent in older files. */
+  /**
+   * The previous replication options of each keyspace whose data is still moving after an ALTER KEYSPACE. Reads use
+   * them until the switch step. Absent in files written by older releases.
+   */
   readonly readReplications?: Readonly<Record<string, ReplicationOptions>>
 }

@@ -1,23 +1,29 @@
-// Ownership that changes hands, as the metadata log has it. One move at a time:
+// The state machine for moves (range movements), as pure functions that apply entries of the metadata log. Only one
+// move runs at a time, in three steps:
 //
-//   step      writes go to        reads go to   what ends it
-//   copy      owners old and new  old owners    every new owner has copied what it lacked (coordinator/moves/)
-//   switch    owners old and new  new owners    a quorum of the old and of the new owners of each range know of it
-//   clean     new owners          new owners    whoever owns less than before has removed the rest
+//   step      writes go to        reads go to   the step ends when
+//   copy      old and new owners  old owners    every new owner has streamed its missing data (coordinator/moves/)
+//   switch    old and new owners  new owners    quorums of each range's old and new owners have applied the switch
+//   clean     new owners          new owners    every node has removed the data of the ranges that it lost
 //
-// A write needs the acknowledgements of its level from the old and from the new owners each (writes/moving-ranges.ts), so that a read of either
-// finds it. Nobody may own a range again before it has removed what it had of it: rows that were deleted meanwhile would be back.
+// A write must meet its consistency level among the old owners and among the new owners (writes/moving-ranges.ts), so
+// that a read from either set finds it. A node must not regain a range before it has removed its stale copy of that
+// range, because rows that were deleted in the meantime would be resurrected.
 //
-// A move can be aborted while it copies: the old owners have every acknowledged write, so it goes straight to the clean
-// step with them. The switch is the point of no return.
+// A move can be aborted during the copy step. The old owners have every acknowledged write, so the move keeps them and
+// goes straight to the clean step. The switch is the point of no return.
 //
-// What moves is said by the states of nodes (joining, leaving), by their next tokens, and by keyspaces that are read by other options than they have.
+// The moving ranges are not stored. They follow from the node states (joining, leaving), from the nodes' `nextTokens`,
+// and from the previous replication options in `readReplications`.
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { type Snapshot, StaleSchemaError } from "./cluster-metadata.ts"
 import type { DroppedReplicas, Move, MoveChange, Ownership } from "./move.ts"
 
-/** Throws StaleSchemaError, and then nothing has changed. The caller sets the epochs. */
+/**
+ * Returns the fields of `state` that the change updates. Throws StaleSchemaError if the change does not fit the state.
+ * The caller sets the state's `epoch` and `ringEpoch`.
+ */
 export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): Partial<Ownership> {
   if (change.kind === "beginMove") return begin(state, change, epoch)
   if (change.kind === "giveUp") return giveUp(state, change, epoch)
@@ -48,7 +54,10 @@ export function applyMove(state: Ownership, change: MoveChange, epoch: Epoch): P
   }
 }
 
-/** Moves that an earlier release began say so by their kind alone. */
+/**
+ * Whether the node is permanently gone: it is not a member, or it is dead and is to be removed or replaced. A move
+ * started by an older release does not set `lost`, so the kind of the move is checked too.
+ */
 export function isLost({ nodes, move }: Pick<Snapshot, "nodes" | "move">, node: number): boolean {
   const member = nodes.get(node)
   return (
@@ -86,13 +95,13 @@ function begin(
       throw new StaleSchemaError("a token is taken")
     if (kind !== "tokens") nodes.push({ ...descriptor, state: "joining", epoch })
   }
-  // This move takes over the cleanup of one that has not ended, and with it the snapshots that are due.
+  // This move takes over the cleanup of an unfinished one, including the snapshots that the cleanup must take first.
   const dropped = state.move?.dropped
   const begun = { ...beginning(move, epoch), ...(dropped === undefined ? {} : { dropped }) }
   return { move: begun, nodes: nodes.sort((a, b) => a.node - b.node) }
 }
 
-/** The copy begins again, since the future owners have changed. */
+/** Adds a replacement node to a replication move. The copy step restarts, since the future owners have changed. */
 function replaceInMove(
   state: Ownership,
   move: Move,
@@ -115,12 +124,16 @@ function replaceInMove(
   return { move: beginning(move, epoch), nodes: nodes.sort((a, b) => a.node - b.node) }
 }
 
-/** Before live nodes give ranges up: these could go to one that is lost. Throws StaleSchemaError. */
+/**
+ * Throws StaleSchemaError if any member is marked as lost. Called before live nodes give up ranges, because those
+ * ranges could be assigned to the lost node.
+ */
 export function checkNobodyLost({ nodes }: Ownership): void {
   const lost = nodes.find((node) => node.lost !== undefined)
   if (lost !== undefined) throw new StaleSchemaError(`${lost.listenAddress} is yet to be removed or replaced`)
 }
 
+/** Marks a node as lost, and restarts or abandons the move in progress if its copy step depends on that node. */
 function giveUp(
   state: Ownership,
   { node: number, fate }: MoveChange & { kind: "giveUp" },
@@ -135,22 +148,26 @@ function giveUp(
   if (move.kind === "replication" && nodes.some(({ node, state: own }) => node === number && own === "joining")) {
     return { nodes: nodes.filter(({ node }) => node !== number), move: beginning(move, epoch) }
   }
-  // Nobody waits for the lost one's copy any more, so no live owner may give a range up to it.
+  // The move no longer waits for the lost node to stream, so that node must not take over ranges from live owners.
   if (move.kind === "replication") return { nodes: marked({ state: "leaving" }), move: beginning(move, epoch) }
   const isPointless =
     move.kind === "leave" || move.kind === "tokens" || (move.kind !== "remove" && move.node === number)
   return isPointless ? abandon({ move, nodes }, move, epoch) : { nodes }
 }
 
+/** The move at the start of its copy step, with no progress and no failures. */
 export function beginning(move: Pick<Move, "kind" | "node" | "replaced" | "failures">, epoch: Epoch): Move {
   const { failures: _, ...kept } = move
   return { ...kept, epoch, step: "copy", since: epoch, done: [] }
 }
 
 /**
- * No node may gain a range before it has cleaned up. Two kinds of new node are the only ones to gain anything, and need
- * not wait for that. One takes a dead node's place on the same rack, so that a whole rack can be replaced node by node.
- * The other joins after an abort or while a cleanup fails, so that a full disk does not block adding capacity.
+ * Whether a new move may start. `dead` is the node to be replaced, if any, and `newNode` is the joining node, if any.
+ *
+ * No node may gain a range before it has cleaned up, so a move normally waits for the previous one to end. Two kinds of
+ * move give ranges only to the new node, and may therefore start during the clean step:
+ * - Replacing a dead node on the same rack, so that a whole rack can be replaced node by node.
+ * - Joining after an abort or while cleanup is failing, so that a full disk does not block adding capacity.
  */
 export function mayBegin({ move }: Ownership, dead: NodeDescriptor | undefined, heir: NodeDescriptor | null): boolean {
   if (move === null) return true
@@ -166,7 +183,7 @@ function atStep({ failures: _, ...move }: Move, step: Move["step"], since: Epoch
 function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplicas | undefined): Partial<Ownership> {
   if (move.step === "copy") return { move: atStep(move, "switch", since) }
   if (move.step === "clean") return { move: null }
-  // The old owners own nothing more.
+  // The switch is over: leaving nodes are removed, and joining nodes and new tokens become final.
   const nodes = state.nodes
     .filter((node) => node.state !== "leaving")
     .map(({ nextTokens, ...node }): NodeDescriptor => ({ ...node, state: "normal", tokens: nextTokens ?? node.tokens }))
@@ -174,13 +191,15 @@ function next(state: Ownership, move: Move, since: Epoch, dropped: DroppedReplic
   return { move: cleaning, nodes, readReplications: {} }
 }
 
-/** What was copied in vain is removed: it gets no deletions any more. */
+/**
+ * Keeps the old owners and goes to the clean step. The streamed data must be removed, as it receives no more deletions.
+ */
 function abandon(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
   if (move.kind === "replication") throw new StaleSchemaError("a replication move is taken back by abortMove")
   return { move: atStep(move, "clean", since), nodes: formerOwners(state) }
 }
 
-/** The caller restores the replication options of the schema. */
+/** Like `abandon`, but for every kind of move. The caller restores the replication options in the schema. */
 function abort(state: Ownership, move: Move, since: Epoch): Partial<Ownership> {
   // A node whose removal is aborted stays lost, since no move has waited for it. The leader must not remove it again.
   const nodes = formerOwners(state).map((node): NodeDescriptor =>

@@ -1,19 +1,22 @@
-// The token ring: which nodes hold a token. Built once per snapshot, asked once per request.
+// The token ring, which maps a token to its replicas. It is built once per metadata snapshot and queried once per
+// request.
 //
-// 1. A node owns a number of tokens; each token ends the range that starts after the token before it.
-// 2. Two rings are laid over each other: today's (normal and leaving nodes), which is read, and tomorrow's (normal and
-//    joining nodes). Replicas of tomorrow that are none today are pending: they get every write and are not read. A write
-//    needs the acknowledgements of its level from either ring, so that a read of either finds it; one answer counts for both.
-//    Where ALTER KEYSPACE has changed a factor, today's ring has the replicas there were before. Once tomorrow's owners have the data they
-//    are read, and those of today get writes for a while yet (moves.ts).
-// 3. For each keyspace the replicas of every range are computed in advance; keyspaces with equal options share them.
+// 1. A node owns several tokens. Each token ends the range that starts after the previous token.
+// 2. There are two rings: the current one (normal and leaving nodes) and the future one (normal and joining nodes).
+//    Reads use the current ring. A replica that is only on the future ring is pending: it receives every write but is
+//    not read. A write must meet its consistency level on both rings, so that a read from either finds it; a replica
+//    that is on both counts for both. After ALTER KEYSPACE, the current ring uses the previous replication options. In
+//    the switch step of a move, reads use the future ring, and the current owners still receive writes (moves.ts).
+// 3. The replicas of every range are precomputed for each keyspace, and keyspaces with equal options share the result.
 //    A lookup is one binary search over two typed arrays and allocates nothing.
 //
-// SimpleStrategy takes the next nodes round the ring. NetworkTopologyStrategy takes for each data centre the next nodes
-// on racks not seen yet, and repeats a rack only when there are fewer racks than replicas (Cassandra's rule).
+// SimpleStrategy takes the next nodes clockwise on the ring. NetworkTopologyStrategy takes, for each data centre, the
+// next nodes on racks not seen yet, and repeats a rack only when there are fewer racks than replicas (Cassandra's
+// rule).
 //
-// `since` is kept for the ring as a whole and for each keyspace's options, not for each range: a change of topology
-// makes coordinators that are behind ask again also where nothing moved. That costs one round trip each.
+// `Placement.since` is the epoch of the last change to the whole ring or to the keyspace's options; it is not tracked
+// per range. After a topology change, a coordinator with older metadata therefore has to retry even for ranges that did
+// not move, which costs one round trip.
 import type { Epoch } from "../../data/schema.ts"
 import { compareInt64 } from "../../data/timestamp.ts"
 import { parseToken } from "../../data/token.ts"
@@ -22,9 +25,9 @@ import { assert } from "../../runtime/pure.ts"
 import { weakensQuorums } from "./consistency.ts"
 import { LOCAL_REPLICATION, type Replication } from "./replication.ts"
 
-/** The placement of keyspaces that every node keeps for itself (LocalStrategy, virtual): compare by identity. */
+/** The placement of keyspaces that are local to each node (LocalStrategy and virtual). Compare it by identity. */
 export const LOCAL_PLACEMENT: Placement = { read: [], write: [], pending: [], next: [], since: 0 }
-/** No such keyspace, or no node yet. */
+/** The placement when the keyspace does not exist or the ring has no nodes yet. */
 export const NO_PLACEMENT: Placement = { read: [], write: [], pending: [], next: [], since: 0 }
 
 export interface PlacedRange {
@@ -41,27 +44,30 @@ interface KeyspaceRing {
   readonly high: Int32Array
   readonly low: Uint32Array
   readonly placements: readonly Placement[]
-  /** Of all tokens alike, as on a node by itself: then nothing is searched. */
+  /** The placement if all tokens have the same one, as on a single node. Lookups then skip the search. */
   readonly only: Placement | null
 }
 
+/** A token, as its high and low 32 bits, and the node that owns it. */
 interface Owned {
   readonly high: number
   readonly low: number
   readonly node: NodeDescriptor
-  /** On today's ring, and on tomorrow's. */
+  /** Whether the token is on the current ring (`isNow`) and on the future ring (`isLater`). */
   readonly isNow: boolean
   readonly isLater: boolean
 }
 
+/** The precomputed replicas of every token range of every keyspace. Immutable. */
 export class TokenRing {
   readonly #rings = new Map<string, KeyspaceRing>()
-  /** The same, by all that a ring is made from but the nodes. */
+  /** The same rings, keyed by all of their inputs except the nodes, so that equal rings are built only once. */
   readonly #shared = new Map<string, KeyspaceRing>()
 
   /**
-   * `replications`: by keyspace. `ringEpoch`: of the last change of any node's tokens, state or place. `isSwitched`: tomorrow's owners are read.
-   * `ofSameNodes`: an earlier one, whose rings are taken over where they fit.
+   * `replications` is keyed by keyspace name. `ringEpoch` is the epoch of the last change to any node's tokens, state,
+   * data centre or rack. `isSwitched` means that reads use the future owners. `ofSameNodes` is an earlier TokenRing
+   * with the same nodes, whose rings are reused where their other inputs match.
    */
   constructor(
     nodes: Iterable<NodeDescriptor>,
@@ -95,7 +101,7 @@ export class TokenRing {
     const { high, low, placements } = ring
     const count = placements.length
     if (count === 0) return NO_PLACEMENT
-    // The first token that is not below the one asked for.
+    // Find the first ring token that is greater than or equal to the requested one.
     let from = 0
     let to = count
     while (from < to) {
@@ -145,7 +151,7 @@ function sortedTokens(nodes: Iterable<NodeDescriptor>): Owned[] {
       })
     }
   }
-  // Two nodes with one token cannot be told apart by the ring; the node's number decides, on every node alike.
+  // If two nodes have the same token, the node id breaks the tie, so that all nodes compute the same order.
   return owned.sort((a, b) => compareInt64(a.high, a.low, b.high, b.low) || a.node.node - b.node.node)
 }
 
@@ -156,7 +162,7 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
   const moving = readers !== null || now.length !== owned.length || later.length !== owned.length
   const placements: Placement[] = []
   const interned = new Map<string, Placement>()
-  // Two nodes have the same tokens while one takes the other's place.
+  // Remove duplicates: a replacement node has the same tokens as the node that it replaces.
   const tokens = owned.filter(
     ({ high, low }, index) => owned[index - 1]?.high !== high || owned[index - 1]?.low !== low,
   )
@@ -168,7 +174,7 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
     const name = `${read.join()}/${owners.join()}`
     let placement = interned.get(name)
     if (placement === undefined) {
-      // One array for both says at a glance that nothing moves.
+      // If the range is not moving, `next` is the same array as `read`, so that callers can compare them by identity.
       const next = others.length === 0 && owners.length === read.length ? read : owners
       placement = { read, write: others.length === 0 ? read : [...read, ...others], pending, next, since }
       interned.set(name, placement)
@@ -176,8 +182,8 @@ function buildRing(owned: readonly Owned[], replication: Replication, since: Epo
     placements.push(placement)
   }
   const [first = null] = interned.size === 1 ? placements : []
-  // Where there are as few nodes as before, the replicas are the same: the new number counts at once, unless
-  // its smaller quorums could miss a write.
+  // If ALTER KEYSPACE changes no replica set, as in a cluster with few nodes, the new factor applies to reads
+  // immediately, unless its smaller quorums could miss a write.
   if (readers !== null && !isSwitched && placements.every(({ read, next }) => next === read)) {
     const dataCenters = new Map(owned.map(({ node }) => [node.node, node.dataCenter]))
     const isWeakened = [...interned.values()].some(({ read }) =>
@@ -226,7 +232,10 @@ class SimpleWalk {
 
 class NetworkTopologyWalk {
   readonly replicas: number[] = []
-  /** By data centre: replicas still to be found, racks that may yet be used again, racks that have one. */
+  /**
+   * For each data centre that still needs replicas: how many are missing, how many times a rack may still be repeated,
+   * and the racks that already have a replica.
+   */
   readonly #left = new Map<string, { missing: number; repeats: number; racks: Set<string> }>()
 
   constructor(ring: readonly Owned[], replication: Replication) {

@@ -1,7 +1,7 @@
 import { int64Text } from "../../data/timestamp.ts"
 import type { Snapshot } from "./cluster-metadata.ts"
 
-/** For DESCRIBE CLUSTER: the token that ends each range, as decimal text, to its replicas' addresses. */
+/** Maps the end token of each range, in decimal, to the addresses of its replicas. Used by DESCRIBE CLUSTER. */
 export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string, readonly string[]> {
   const ownership = new Map<string, readonly string[]>()
   for (const { endHigh, endLow, placement } of snapshot.ranges(keyspace)) {
@@ -14,7 +14,7 @@ export function rangeOwnership(snapshot: Snapshot, keyspace: string): Map<string
   return ownership
 }
 
-/** The nodes that get writes of some range of the keyspace. */
+/** The nodes that receive writes for at least one range of the keyspace. */
 export function ownersOf(snapshot: Snapshot, keyspace: string): number[] {
   return [...new Set(snapshot.ranges(keyspace).flatMap(({ placement }) => placement.write))]
 }

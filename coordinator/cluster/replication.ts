@@ -1,19 +1,20 @@
-// A keyspace's replication options, parsed once per snapshot: how many replicas there are to be, by data centre.
+// A keyspace's replication options (strategy and replication factors), parsed once per metadata snapshot.
 import type { Epoch } from "../../data/schema.ts"
 
 export type ReplicationKind = "local" | "simple" | "networkTopology"
 
 export interface Replication {
   readonly kind: ReplicationKind
-  /** Replicas in all. The configured number: a smaller cluster has fewer, and cannot reach ALL. */
+  /** The configured total number of replicas. A smaller cluster has fewer actual replicas, and cannot reach ALL. */
   readonly factor: number
   /** Replicas by data centre; empty unless NetworkTopologyStrategy. */
   readonly dataCenters: ReadonlyMap<string, number>
-  /** Epoch of the last change of these options, 0 for keyspaces that every release brings along. */
+  /** Epoch of the last change of these options, or 0 for the built-in system keyspaces. */
   readonly since: Epoch
   /**
-   * The options whose replicas are read after ALTER KEYSPACE: new ones take writes, but lack what was written before, and of fewer ones
-   * each may lack what the others know. Null: the same.
+   * The replication that reads use while data moves after an ALTER KEYSPACE, or null if reads use this one. Reads
+   * cannot switch immediately: added replicas lack the earlier writes, and after a reduction the remaining replicas may
+   * lack writes that only the dropped ones have.
    */
   readonly readers: Replication | null
 }
@@ -26,10 +27,13 @@ export const LOCAL_REPLICATION: Replication = {
   readers: null,
 }
 
-/** As in system_schema.keyspaces. */
+/** The replication map as stored in system_schema.keyspaces. */
 export type ReplicationOptions = Readonly<Record<string, string>>
 
-/** REQUIRES: options as in system_schema.keyspaces, checked when the keyspace was made. An unknown class counts as local. */
+/**
+ * Parses a replication map. An unknown strategy class is treated as LocalStrategy.
+ * REQUIRES: the options were validated when the keyspace was created or altered.
+ */
 export function parseReplication(
   options: ReplicationOptions,
   since: Epoch,
@@ -58,7 +62,9 @@ export function parseReplication(
   return { kind: "networkTopology", factor, dataCenters, since, readers }
 }
 
-/** Configured replicas in one data centre; SimpleStrategy knows no data centres, so that all count as one's own. */
+/**
+ * The configured replicas in one data centre. SimpleStrategy ignores data centres, so its whole factor counts as local.
+ */
 export function factorOf(replication: Replication, dataCenter: string): number {
   return replication.kind === "networkTopology" ? (replication.dataCenters.get(dataCenter) ?? 0) : replication.factor
 }

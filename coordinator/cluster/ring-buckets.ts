@@ -1,5 +1,6 @@
-// The ring cut into 4,096 equal buckets by the top bits of a token. A set of them is a bigint with one bit for each, so that it has
-// a fixed size however many tokens were added, and union and difference are single operators.
+// Divides the token ring into 4,096 equal buckets by the top 12 bits of a token. A set of buckets is a bigint with one
+// bit per bucket, so its size is bounded however many tokens are added, and union and difference are bitwise
+// operations.
 import { MIN_TOKEN, commonRange } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 
@@ -9,12 +10,12 @@ export const BUCKET_COUNT = 4096
 export const ALL_BUCKETS: Buckets = (1n << BigInt(BUCKET_COUNT)) - 1n
 const SHIFT = 20
 
-/** From 0 to BUCKET_COUNT - 1, in token order. */
+/** The bucket that holds a token, from 0 to BUCKET_COUNT - 1 in token order. */
 export function bucketIndex(tokenHigh: number): number {
   return (tokenHigh >> SHIFT) + BUCKET_COUNT / 2
 }
 
-/** The set of the one bucket that holds the token. */
+/** The set that contains only the token's bucket. */
 export function bucketOf(tokenHigh: number): Buckets {
   return 1n << BigInt(bucketIndex(tokenHigh))
 }
@@ -31,7 +32,7 @@ export function bucketsTouching({ start, end }: TokenRange): Buckets {
   return (2n << BigInt(bucketIndex(end.high))) - (1n << BigInt(first))
 }
 
-/** For files and messages; `BigInt` reads it. */
+/** Formats the set as hexadecimal text for files and messages. `BigInt(text)` parses it. */
 export function bucketsText(buckets: Buckets): string {
   return `0x${buckets.toString(16)}`
 }

@@ -1,4 +1,4 @@
-// Cuts a range read into pieces that each have one set of replicas, in token order.
+// Splits a range read into subranges (pieces) that each have one set of replicas, in token order.
 import { compareInt64 } from "../../data/timestamp.ts"
 import { MAX_TOKEN, MIN_TOKEN, compareTokens, equalTokens, unwrap } from "../../data/token.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -12,8 +12,9 @@ export interface RingPiece {
 }
 
 /**
- * REQUIRES: a command for a range. `ring`: every range of the ring in token order. Neighbours with the same live
- * replicas become one piece; what lies before `after` is left out.
+ * Splits the command's token range at the boundaries of `ring`, which lists all ranges in token order. Adjacent ranges
+ * with the same live replicas are merged. Pieces before the paging position `after` are omitted.
+ * REQUIRES: the command targets a token range.
  */
 export function ringPieces(
   command: Pick<ReadCommand, "target" | "after">,
@@ -29,7 +30,7 @@ export function ringPieces(
       const start = later(part.start, placed.range.start)
       const end = earlier(part.end, placed.range.end)
       if (compareTokens(start, end) >= 0) continue
-      // The partition that was seen last may have more rows, and others may share its token.
+      // Keep the piece that contains `after`: that partition may have more rows, and others may share its token.
       if (after !== null && compareInt64(after.token.high, after.token.low, end.high, end.low) > 0) continue
       const live = placed.placement.read
         .filter(isAlive)
@@ -45,7 +46,7 @@ export function ringPieces(
   return pieces
 }
 
-/** The ring's ranges without the one that wraps around, ascending. */
+/** The ring's ranges in ascending order, with the range that wraps around split in two. */
 function flattened(ring: readonly PlacedRange[]): RingPiece[] {
   const pieces: RingPiece[] = []
   let last: RingPiece | null = null

@@ -1,12 +1,13 @@
-// Brings the local store after the schema: new tables are known to it before anything can name them, and a table that was
-// truncated is empty from the entry on. Called first by whoever owns the store, so that later subscribers find it done.
+// Keeps the local store in step with the schema. The store learns of a new table before any request can name it, and a
+// truncated table is empty from the epoch of its TRUNCATE onwards. `followSchema` must be the first subscriber to the
+// metadata, so that later subscribers find the store up to date.
 import { pushAll } from "../../data/arrays.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot, Unsubscribe } from "./cluster-metadata.ts"
 import type { VoidedTables } from "./voided-tables.ts"
 
-/** Every table of the snapshot that is stored, the system's and those of indexes included. */
+/** Every table of the snapshot that has local storage, including system tables and the hidden tables of indexes. */
 export function storedTables(snapshot: Snapshot): TableSchema[] {
   const tables: TableSchema[] = []
   for (const keyspace of snapshot.schema.keyspaces.values()) {
@@ -17,8 +18,10 @@ export function storedTables(snapshot: Snapshot): TableSchema[] {
 }
 
 /**
- * Throws away what `next` truncates, and then makes `next` durable. Tables and their views lose their data one after the other: a node that
- * dies between them does it again at its next start, since `next` is committed. From the first on until the epoch counts nobody writes to them.
+ * Truncates the tables that were truncated between `previous` and `next`, and then calls `persist` to make `next`
+ * durable. A table and its views are not truncated atomically, but a node that crashes in between repeats the
+ * truncation at its next start, since `next` is committed. `barrier` holds writes to these tables until the new epoch
+ * is applied.
  */
 export async function truncateFirst(
   store: LocalStore,
@@ -27,7 +30,7 @@ export async function truncateFirst(
   previous: Snapshot,
   persist: () => Promise<void>,
 ): Promise<void> {
-  // One that is new in `next` has nothing to lose.
+  // A table that is new in `next` has no data to discard.
   const tables = storedTables(next).filter(
     ({ id }) => previous.schema.tableById(id) !== null && next.truncationEpoch(id) > previous.truncationEpoch(id),
   )
@@ -35,16 +38,17 @@ export async function truncateFirst(
   const ids = tables.map(({ id }) => id)
   voided.begin(next.epoch, ids)
   try {
-    // All at once: a write between the truncations of a table and of its view would be in one of them.
+    // Start all truncations together. A write between those of a table and its view would survive in only one.
     await Promise.all(ids.map((id) => store.truncate(id)))
     await persist()
   } catch (error) {
-    // Until it is tried again writes go on. They were made before it, and will be void.
+    // Let writes continue until the retry. They precede the TRUNCATE, so the retry discards them.
     voided.interrupt()
     throw error
   }
 }
 
+/** Updates the store's tables at every schema change, and lifts the truncation barrier once a new epoch is applied. */
 export function followSchema(metadata: ClusterMetadata, store: LocalStore, voided: VoidedTables): Unsubscribe {
   return metadata.subscribe((next, previous) => {
     if (next.schema !== previous.schema) store.setTables(storedTables(next))

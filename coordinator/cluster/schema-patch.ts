@@ -1,8 +1,12 @@
-// What differs between two schemas: what an entry of the metadata log carries, instead of the whole schema with every change.
+// Computes and applies the difference between two schemas, so that an entry of the metadata log need not carry the
+// whole schema.
 import type { KeyspaceDescriptor, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 
-/** In the order of the new schema. A name, or an id, alone: as before. */
+/**
+ * Lists the keyspaces and tables of the new schema in order. An unchanged keyspace is given by its name alone, and an
+ * unchanged table by its id. Serialized as JSON; property names are part of the format.
+ */
 export interface SchemaPatch {
   readonly nextTableId: TableId
   readonly keyspaces: readonly (string | KeyspacePatch)[]
@@ -34,7 +38,7 @@ function isSame(a: unknown, b: unknown): boolean {
   return a === b || JSON.stringify(a) === JSON.stringify(b)
 }
 
-/** REQUIRES: `before` is what the patch was made from. */
+/** Applies a patch. REQUIRES: `before` is the schema from which the patch was computed. */
 export function patchSchema(before: SchemaDescriptor, { nextTableId, keyspaces }: SchemaPatch): SchemaDescriptor {
   return { nextTableId, keyspaces: keyspaces.map((patch) => patchKeyspace(before, patch)) }
 }

@@ -1,5 +1,6 @@
-// The cluster's state as plain data, how a change alters it, and the snapshot that code asks. Pure: all nodes apply the same
-// entries of the metadata log in the same order and hold equal states.
+// The cluster metadata state machine: the state as plain data, `applyChange` to apply one log entry to it, and
+// `buildSnapshot` to turn it into the Snapshot that the rest of the code queries. The functions are pure, so nodes that
+// apply the same entries of the metadata log in the same order hold equal states.
 import { evaluatorOf } from "../../cql/select/computation.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type {
@@ -32,42 +33,48 @@ import {
   viewsOf,
 } from "./view-jobs.ts"
 
-/** JSON: what the metadata log's snapshot file and a follower's catch-up carry. */
+/**
+ * The complete cluster metadata at one epoch. It is stored in the metadata state file and sent to followers that need
+ * to catch up. Serialized as JSON; property names, including those of nested types, are part of the format.
+ */
 export interface MetadataState extends Ownership {
   readonly clusterName: string
-  /** Tells clusters of one name apart. */
+  /** Distinguishes clusters that have the same name. */
   readonly clusterId: string
   readonly epoch: Epoch
   readonly schemaEpoch: Epoch
-  /** Of the last change of any node's tokens, state or place: of ownership. */
+  /** Epoch of the last change of token ownership: of any node's tokens, state, data centre or rack. */
   readonly ringEpoch: Epoch
   readonly schema: SchemaDescriptor
-  /** Of each keyspace's replication options. */
+  /** Epoch of the last change of each keyspace's replication options, by keyspace name. */
   readonly replicationEpochs: Readonly<Record<string, Epoch>>
-  /** The highest number that any node has had. */
+  /** The highest node id that has ever been assigned. */
   readonly lastNode: number
   readonly viewBuilds: readonly ViewBuild[]
-  /** Absent: there never was one. */
+  /** Absent if the cluster has never had any view job state. */
   readonly viewJobs?: ViewJobsState
-  /** Of tables that are not in the schema descriptor (system_traces, ...): table id in decimal to epoch. */
+  /** Truncation epochs of tables that are not in the schema descriptor, such as those of system_traces, by table id. */
   readonly systemTruncations: Readonly<Record<string, Epoch>>
-  /** Of the metadata log's entry at `epoch`, and who votes on the next ones. */
+  /** The Raft term of the log entry at `epoch`. `voters` are the nodes that vote on the following entries. */
   readonly term: number
   readonly voters: readonly number[]
-  /** By node: what became of its latest proposals, so that one that comes twice counts once. */
+  /** The outcomes of each node's latest proposals, by node id, so that a resent proposal is applied only once. */
   readonly proposers: Readonly<Record<string, Proposer>>
-  /** Absent: nobody has ever had to log in. */
+  /** Absent if authentication has never been enabled. */
   readonly roles?: RolesDescriptor
-  /** Of the last change of roles. */
+  /** Epoch of the last change of roles. */
   readonly rolesEpoch?: Epoch
 }
 
+/** The state for deduplicating the proposals of one node, which numbers them consecutively. */
 export interface Proposer {
-  /** The start of the node that numbers them. */
+  /** Identifies the process that numbered the proposals. It increases with every restart of the node. */
   readonly run: number
-  /** Those below are settled for the proposer, too. */
+  /** The proposer no longer waits for proposals below this number, so their outcomes have been dropped. */
   readonly open: number
-  /** By number: the epoch at which it was made; 0: refused; -1: given up. */
+  /**
+   * The outcome by proposal number: the epoch at which it was applied, 0 if it was rejected, or -1 if it was withdrawn.
+   */
   readonly outcomes: Readonly<Record<string, number>>
 }
 
@@ -97,16 +104,16 @@ export function emptyState(clusterName: string, clusterId = ""): MetadataState {
   }
 }
 
-/** The state after one more entry of the log. Throws StaleSchemaError, and then nothing has changed. */
+/** Returns the state after one more log entry. Throws StaleSchemaError if the change does not fit the state. */
 export function applyChange(state: MetadataState, change: Change): MetadataState {
   return withViewsFollowed(state, applyAlone(state, change))
 }
 
-/** What follows for builds and jobs when views, their builds or the nodes have changed. */
+/** Updates view builds and view jobs after a change to the schema, the builds or the nodes. */
 function withViewsFollowed(before: MetadataState, after: MetadataState): MetadataState {
   if (after.schema === before.schema && after.viewBuilds === before.viewBuilds) return after
   const views = viewsOf(after.schema)
-  // A node may report a build that was cancelled meanwhile.
+  // Drop the builds of deferred views, since a node may report a build that has been cancelled in the meantime.
   const state = {
     ...after,
     viewBuilds: after.viewBuilds.filter(({ view }) => views.get(view)?.view?.maintenance?.isDeferred !== true),
@@ -129,7 +136,7 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
     case "schema":
       return withOwner(state, applySchema(state, change.expected, change.schema, epoch), change.owner)
     case "schemaPatch":
-      // Before it is patched: a patch fits only what it was made from.
+      // Check the epoch first, because a patch only applies to the schema from which it was computed.
       checkSchemaEpoch(state, change.expected)
       return withOwner(
         state,
@@ -180,14 +187,14 @@ function applyAlone(state: MetadataState, change: Change): MetadataState {
       }
     }
     default:
-      // To pass over it would leave this node with another state than the others.
+      // Skipping an unknown change would make this node's state diverge from that of the other nodes.
       throw new Error(
         `the metadata change "${(change satisfies never as Change).kind}" is of a newer release: upgrade this node`,
       )
   }
 }
 
-/** The schema as it is without the replication changes whose data is still moving. */
+/** Reverts the ALTER KEYSPACE changes whose data is still moving, and returns the updated fields of the state. */
 function formerReplication(state: MetadataState, epoch: Epoch): Partial<MetadataState> {
   const former = new Map(Object.entries(state.readReplications ?? {}))
   if (former.size === 0) return {}
@@ -199,7 +206,10 @@ function formerReplication(state: MetadataState, epoch: Epoch): Partial<Metadata
   return { schema, schemaEpoch: epoch, replicationEpochs: replicationEpochs(state, schema, epoch) }
 }
 
-/** A view that is built stays so when a node comes: the move brings it the entries. */
+/**
+ * The build statuses after a change of membership. A new node inherits SUCCESS for every view that is fully built,
+ * because the move streams the view's entries to it.
+ */
 function buildsOfMembers(state: MetadataState, members: readonly number[]): ViewBuild[] {
   const built = [...viewsOf(state.schema).keys()].filter((view) => isBuilt(view, state))
   const newcomers = members.filter((member) => !state.nodes.some(({ node }) => node === member))
@@ -233,7 +243,8 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
     tables: keyspace.tables.map(stamp),
   }))
   const isMove = movesData(state, schema)
-  // Who has copied already would lack the rest, and who cleans up would remove what it is to own again.
+  // Replication cannot change during a move. A node that has finished streaming would lack its additional ranges, and a
+  // node that is cleaning up would remove data that it is about to own again.
   if (isMove && state.move !== null) throw new StaleSchemaError("ownership is moving")
   if (isMove) checkNobodyLost(state)
   const ids = new Set(
@@ -253,7 +264,10 @@ function applySchema(state: MetadataState, expected: Epoch, schema: SchemaDescri
   }
 }
 
-/** Tables that are new or different, and tables whose set of views is: a write to those must meet replicas that know it. */
+/**
+ * The tables that need a new epoch: those that are new or altered, and base tables whose views have changed. A replica
+ * must have applied that epoch before it accepts a write to such a table.
+ */
 function touchedTables(before: ReadonlyMap<TableId, TableDescriptor>, schema: SchemaDescriptor): Set<TableId> {
   const touched = new Set<TableId>()
   const left = new Map(before)
@@ -270,7 +284,7 @@ function touchedTables(before: ReadonlyMap<TableId, TableDescriptor>, schema: Sc
   return touched
 }
 
-/** What makes two descriptors of a table equal: all but the epochs, which are stamped here. */
+/** The descriptor as a string for comparison, without the epochs, which `applySchema` assigns. */
 function content(table: TableDescriptor): string {
   return JSON.stringify({ ...table, epoch: 0, truncationEpoch: 0 })
 }
@@ -285,7 +299,7 @@ function replicationEpochs(state: MetadataState, schema: SchemaDescriptor, epoch
   return epochs
 }
 
-/** By keyspace the options that it is read by until a move has brought its data to the replicas of now. */
+/** The previous replication options of each altered keyspace, which reads use until a move has streamed its data. */
 function readReplications(state: MetadataState, schema: SchemaDescriptor): Record<string, ReplicationOptions> {
   const readers: Record<string, ReplicationOptions> = {}
   for (const { name, replication } of schema.keyspaces) {
@@ -298,7 +312,7 @@ function readReplications(state: MetadataState, schema: SchemaDescriptor): Recor
   return readers
 }
 
-/** Whether data of a keyspace gets other owners. */
+/** Whether the new schema changes the replication of a keyspace that has tables, and so requires a move. */
 function movesData({ schema: { keyspaces } }: MetadataState, schema: SchemaDescriptor): boolean {
   return keyspaces.some(({ name, tables, replication }) => {
     const next = schema.keyspaces.find((keyspace) => keyspace.name === name)
@@ -309,7 +323,7 @@ function movesData({ schema: { keyspaces } }: MetadataState, schema: SchemaDescr
 function applyNode(state: MetadataState, given: NodeDescriptor, epoch: Epoch): MetadataState {
   const node = { ...given, epoch }
   const old = state.nodes.find((other) => other.node === node.node)
-  // Two leaders, one after the other, may have given the same number away.
+  // Two successive leaders may have assigned the same node id to different hosts.
   if (old !== undefined && old.hostId !== node.hostId) throw new StaleSchemaError(`node ${node.node} is ${old.hostId}`)
   const nodes = [...state.nodes.filter((other) => other !== old), node].sort((a, b) => a.node - b.node)
   return {
@@ -325,11 +339,11 @@ function applyRemove(state: MetadataState, gone: number, epoch: Epoch): Metadata
   const stays = ({ node }: { readonly node: number }): boolean => node !== gone
   const next = { ...state, epoch, nodes: state.nodes.filter(stays), viewBuilds: state.viewBuilds.filter(stays) }
   if (owns(state.nodes.find(({ node }) => node === gone)) === "") return next
-  // What is to be copied has changed.
+  // The ranges to stream have changed, so a copy step in progress restarts.
   return { ...next, ringEpoch: epoch, move: state.move?.step === "copy" ? beginning(state.move, epoch) : state.move }
 }
 
-/** What of a node the ring depends on. */
+/** The node's properties that affect the ring, as a string for comparison. Empty if the node has no tokens. */
 function owns(node: NodeDescriptor | undefined): string {
   if (node === undefined || (node.nextTokens ?? node.tokens).length === 0) return ""
   return JSON.stringify([node.state, node.dataCenter, node.rack, node.tokens])
@@ -347,9 +361,9 @@ function applyTruncate(state: MetadataState, id: TableId, epoch: Epoch): Metadat
   return { ...state, epoch, schema: { ...state.schema, keyspaces } }
 }
 
-/** Data that was there in `before` is not to be there in `after`: tables that were truncated or are gone. */
+/** Whether going from `before` to `after` discards data: a table was truncated or dropped, or an index was dropped. */
 export function voidsData(before: MetadataState, after: MetadataState): boolean {
-  // By value: a state that came from another node shares nothing with this one's.
+  // Compare by value, because a state received from another node shares no objects with the local one.
   if (Object.entries(after.systemTruncations).some(([id, epoch]) => epoch > (before.systemTruncations[id] ?? 0)))
     return true
   if (before.schema === after.schema) return false
@@ -369,7 +383,9 @@ export function voidsData(before: MetadataState, after: MetadataState): boolean 
   )
 }
 
-/** `system`: the keyspaces that every release brings along. What did not change is taken over from `previous`. */
+/**
+ * Builds the Snapshot of a state. `system` holds the built-in keyspaces. Unchanged parts are reused from `previous`.
+ */
 export function buildSnapshot(
   state: MetadataState,
   system: readonly KeyspaceSchema[],
@@ -403,7 +419,7 @@ class StateSnapshot implements Snapshot {
     for (const { name, replication } of schema.keyspaces.values()) {
       const readers = state.readReplications?.[name]
       const since = state.replicationEpochs[name] ?? 0
-      // Readers go by the new options, once these are read.
+      // In the switch step, reads use the new options, and the old ones only determine the additional write replicas.
       const [read, other] =
         state.move?.step === "switch" && readers !== undefined ? [replication, readers] : [readers, replication]
       replications.set(name, parseReplication(other, since, read === undefined ? null : parseReplication(read, since)))

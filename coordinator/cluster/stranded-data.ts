@@ -15,9 +15,9 @@ export function hasFutureReplica({ nodes }: Snapshot, options: ReplicationOption
 }
 
 /**
- * A keyspace that would have no replica left once the current move has ended and the node `without` is gone; null:
- * none. Only keyspaces with tables count, and only if a replica that is not lost has their data now. `isDead`: the data
- * of the node `without` is lost in any case.
+ * Returns a keyspace that would have no replica once the current move has ended and the node `without` is gone, or null
+ * if there is none. A keyspace counts only if it has tables and a replica that is not lost still has its data. `isDead`
+ * means that the data on the node `without` is already lost.
  */
 export function strandedKeyspace(snapshot: Snapshot, without = 0, isDead = false): string | null {
   const hasData = (node: number): boolean => !isLost(snapshot, node) && !(isDead && node === without)

@@ -1,8 +1,8 @@
-// Tokens for a node that joins: chosen so that every node owns about the same part of the ring.
+// Allocates the tokens of a joining node, so that every node owns about the same fraction of the ring.
 //
-// The first node spreads its tokens evenly from a random start. A later one takes, token by token, an equal slice of the
-// ring from whoever owns most at that moment, out of that node's widest range. With one replica per token the shares
-// are then equal up to rounding; with more, nearly so. Cold code: BigInt is fine here.
+// The first node spaces its tokens evenly from a random start. For each token of a later node, an equal slice is cut
+// from the widest range of the node that currently owns the most. With one replica per token, ownership is then equal
+// up to rounding; with more replicas it is nearly equal. This is not a hot path, so it uses BigInt.
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -16,7 +16,9 @@ interface Range {
   readonly owner: number
 }
 
-/** `count` tokens as decimal text, ascending. The same for the same nodes and random state. REQUIRES: count > 0. */
+/**
+ * Returns `count` tokens in decimal, ascending. Deterministic for the same nodes and random state. REQUIRES: count > 0.
+ */
 export function allocateTokens(nodes: Iterable<NodeDescriptor>, count: number, random: Random): string[] {
   assert(count > 0, "a node has tokens")
   const taken = new Map<bigint, number>()
@@ -42,8 +44,8 @@ function stolenTokens(taken: ReadonlyMap<bigint, number>, count: number, random:
   for (let left = count; left > 0; left--) {
     const index = widestOfRichest(ranges)
     const range = ranges[index] as Range
-    // A range not much wider than the share is cut in half instead, so that no sliver remains; a little noise keeps
-    // tokens of equal clusters apart.
+    // A range that is not much wider than the slice is cut in half instead, so that no sliver remains. A little jitter
+    // keeps clusters of the same shape from getting the same tokens.
     let size = range.size * 4n > share * 5n ? share : range.size / 2n
     size -= (size * BigInt(random.below(1024))) >> 16n
     if (size <= 0n) size = 1n

@@ -1,79 +1,99 @@
-// Jobs on views as the metadata log keeps them (docs/decisions/0047-view-jobs.md). Pure: every node works out the same.
+// The state of view jobs (verify, repair, prune, refresh) in the metadata log; see docs/decisions/0047-view-jobs.md.
+// The functions are pure, so every node computes the same state. The state and the steps are serialized as JSON;
+// property names are part of the format.
 //
-// The log has what was ordered and what came of it; progress stays with the nodes. A job that somebody starts is named by its kind and the
-// epoch of its entry: `repair-57`. Builds and the background scrub need no entry and are named by their table: `build-1001`, `scrub-1000`.
+// The log records which jobs were requested and their outcomes. Progress is kept on the nodes. A requested job is named
+// by its kind and the epoch of its log entry (`repair-57`). Builds and the background view scrub need no entry and are
+// named by their table id (`build-1001`, `scrub-1000`).
 //
-//   running      every replica of the keyspace owes its share               start
-//   done         every node has reported it, for the same owners of ranges  report
-//   incomplete   the same, but some entries could not be settled            report
-//   cancelled                                                               cancel
+//   state        meaning                                                              entered by step
+//   running      each replica of the keyspace has a task to complete                  start
+//   done         every replica has reported its task, all under the same ring epoch   report
+//   incomplete   like done, but some entries could not be compared or replaced        report
+//   cancelled    the job was stopped early                                            cancel
 import type { Epoch, SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../data/view-maintenance.ts"
 import type { ViewScope } from "../../data/view-scope.ts"
 import { parseReplication } from "./replication.ts"
 
 export const MAX_RUNNING_JOBS = 64
-/** Of each kind, so that scheduled refreshes do not push out what an operator has asked for. */
+/** Ended jobs to keep per kind, so that scheduled refreshes do not evict the jobs that an operator has requested. */
 const MAX_ENDED_JOBS = 16
 
-/** `hiding`: nothing is to be seen, and would not be if something were written. */
+/**
+ * The ways in which a view entry can disagree with its base row: it is `missing`, it is a `ghost` that should not be
+ * visible, its content is `stale`, or it is `hiding`: correctly invisible now, but it would also hide a later write.
+ */
 export const MISMATCHES = ["missing", "ghost", "stale", "hiding"] as const
 export type Mismatch = (typeof MISMATCHES)[number]
 
-/** Entries; each replica's counts by itself. `unsettled`: could not be compared, or not replaced. */
+/**
+ * Numbers of view entries, with each replica's copy counted separately. `unsettled` entries could not be compared or
+ * could not be replaced.
+ */
 export type JobCounts = Readonly<Record<Mismatch | "checked" | "unsettled", number>>
 export const NO_JOB_COUNTS: JobCounts = { checked: 0, missing: 0, ghost: 0, stale: 0, hiding: 0, unsettled: 0 }
 
-/** By node: its incarnation and its mark of ScrubStore.writtenSince. */
+/** A position in each node's writes, by node id: the node's incarnation and its mark for `ScrubStore.writtenSince`. */
 export type WriteMarks = Readonly<Record<string, readonly [number, number]>>
 
-/** The moment as of which a view that is not immediate has every write. */
+/** The point up to which a view that is refreshed by jobs, rather than by each write, reflects all base writes. */
 export interface Refreshed {
   readonly atSeconds: number
   readonly marks: WriteMarks
-  /** The marks say nothing under other owners. */
+  /** The marks are only valid under the token ownership of this epoch. */
   readonly ringEpoch: Epoch
 }
 
+/** The parameters with which a job is started. */
 export interface JobOrder {
   readonly kind: "verify" | "repair" | "prune" | "refresh"
   readonly view: TableId
   readonly isDryRun: boolean
   readonly startedAtMs: number
-  /** Base rows read at once by a node. */
+  /** The number of base rows that a node reads concurrently. */
   readonly concurrency?: number
-  /** Absent: the whole view. */
+  /** Limits the job to part of the view. If absent, the job covers the whole view. */
   readonly scope?: ViewScope
-  /** Of the repair that follows when a view is made immediate, or when ranges have moved during the build of one that is not. */
+  /**
+   * Marks an automatic repair. One runs when a view is altered to immediate refresh, and when ranges have moved during
+   * the build of a view that is not immediate.
+   */
   readonly isCatchUp?: true
-  /** The job follows scrub/row-refresh.ts. Proposed only when all nodes know that: their shares must fit together. */
+  /**
+   * The job runs row by row (views/scrub/row-refresh.ts). Set only if every node supports that, because all tasks of a
+   * job must use the same method.
+   */
   readonly isByRow?: true
-  /** Of a refresh: the dirty buckets (ring-buckets.ts), and what holds when it is done. */
+  /**
+   * Set for a refresh: the dirty buckets (ring-buckets.ts), and the point that the view has reached once the job is
+   * done.
+   */
   readonly refresh?: Refreshed & { readonly dirty: string }
 }
 
 export interface ViewJob extends JobOrder {
   readonly id: string
   readonly state: "running" | "done" | "incomplete" | "cancelled"
-  /** By node, of those that have reported. */
+  /** The results of the tasks that have been reported so far, by node id. A task is one node's part of the job. */
   readonly shares: Readonly<Record<string, { readonly counts: JobCounts; readonly ringEpoch: Epoch }>>
   readonly endedAtMs?: number
 }
 
 export interface JobControl {
   readonly isPaused?: boolean
-  /** On each node; 0: no limit. */
+  /** The rate limit on each node, or 0 for no limit. */
   readonly rowsPerSecond?: number
 }
 
 export interface ViewJobsState {
-  /** Oldest first. */
+  /** Running and recently ended jobs, oldest first. */
   readonly jobs: readonly ViewJob[]
-  /** By job id. */
+  /** Pause and rate limit settings, by job id. */
   readonly controls: Readonly<Record<string, JobControl>>
-  /** By view id. */
+  /** The last refresh of each view that is not immediate, by view id. */
   readonly refreshed: Readonly<Record<string, Refreshed>>
-  /** By view id: when the last job that mended all of it ended, in milliseconds since 1970. */
+  /** When the last job that repaired the whole view ended, in milliseconds since 1970, by view id. */
   readonly repairedAtMs: Readonly<Record<string, number>>
 }
 
@@ -92,7 +112,7 @@ export type JobStep =
       readonly ringEpoch: Epoch
     }
 
-/** Of the metadata, with the entry applied. */
+/** The part of the metadata state that these functions read, with the current log entry applied. */
 interface Cluster {
   readonly epoch: Epoch
   readonly ringEpoch: Epoch
@@ -111,7 +131,10 @@ export function sumCounts(all: readonly Partial<JobCounts>[]): JobCounts {
   return sum
 }
 
-/** Null: the step is refused, since its view is gone or too many jobs are running. */
+/**
+ * Returns the state after a step, or null if the step is rejected because its view is gone or too many jobs are
+ * running.
+ */
 export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Cluster): ViewJobsState | null {
   if (step.step === "control") return withControl(state, step.id, step.control)
   if (step.step === "start") {
@@ -121,7 +144,7 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
     return withControl(started(state, id, step.order), id, step.control)
   }
   const job = state.jobs.find(({ id }) => id === step.id)
-  // A build that is cancelled must not be paused when it begins again.
+  // Builds have no job entry. Drop the controls, so that a cancelled build is not paused when it restarts.
   if (job === undefined) return { ...state, controls: without(state.controls, (id) => id === step.id) }
   if (job.state !== "running") return state
   if (step.step === "cancel") return ended(state, { ...job, state: "cancelled", endedAtMs: step.atMs })
@@ -135,7 +158,10 @@ export function applyJobStep(state: ViewJobsState, step: JobStep, cluster: Clust
   return ended(next, { ...job, shares, state: isDone ? "done" : "incomplete", endedAtMs: step.atMs })
 }
 
-/** The schema after a step: a refresh ends the deferral of a view, and a view whose build is cancelled is deferred. Null: as before. */
+/**
+ * The schema after a step, or null if it is unchanged. Cancelling a view's build marks the view as deferred (not built
+ * until requested), and starting a refresh clears that mark.
+ */
 export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescriptor | null {
   const changed = (table: TableDescriptor): TableDescriptor => {
     const before = maintenanceOf(table)
@@ -156,7 +182,7 @@ export function schemaAfterStep(step: JobStep, cluster: Cluster): SchemaDescript
   }
 }
 
-/** What follows for jobs when views have been built, altered or dropped. `before`: the schema without that change. */
+/** Updates the job state after views have been built, altered or dropped. `before` is the schema before that change. */
 export function followViews(given: ViewJobsState, before: SchemaDescriptor, cluster: Cluster): ViewJobsState {
   const [views, earlier] = [viewsOf(cluster.schema), viewsOf(before)]
   let state = given
@@ -165,7 +191,7 @@ export function followViews(given: ViewJobsState, before: SchemaDescriptor, clus
     if (view === undefined || (maintenanceOf(view).isDeferred && !maintenanceOf(old).isDeferred))
       state = forgotten(state, old, views)
     else if (isImmediate(view) && maintenanceOf(old).refresh !== "immediate") {
-      // It lacks what was written since its last refresh.
+      // The view has become immediate, but lacks the writes since its last refresh.
       state = withCatchUp(forgotten(state, old, views), view, cluster.epoch)
     }
   }
@@ -173,7 +199,7 @@ export function followViews(given: ViewJobsState, before: SchemaDescriptor, clus
     if (isImmediate(view) || state.refreshed[view.id] !== undefined || !isBuilt(view.id, cluster)) continue
     const first: Refreshed = { atSeconds: maintenanceOf(view).sinceSeconds, marks: {}, ringEpoch: cluster.ringEpoch }
     state = { ...state, refreshed: { ...state.refreshed, [view.id]: first } }
-    // Rows tell such a view nothing when they change their owner, so both builds may have missed them.
+    // Streamed rows do not update such a view, so the builds on both the old and the new owner may have missed them.
     if (cluster.ringEpoch > view.epoch) state = withCatchUp(state, view, cluster.epoch)
   }
   return state
@@ -191,7 +217,7 @@ export function viewsOf(schema: SchemaDescriptor): Map<TableId, TableDescriptor>
   )
 }
 
-/** By all nodes that have tokens. */
+/** Whether every node that has tokens has finished building the view. */
 export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean {
   return nodes.every(
     ({ node, tokens }) =>
@@ -200,7 +226,7 @@ export function isBuilt(view: TableId, { nodes, viewBuilds }: Cluster): boolean 
   )
 }
 
-/** The nodes that may have something of the view. */
+/** The nodes that may hold data of the view. */
 function replicasOf(view: TableId, { schema, nodes }: Cluster): Cluster["nodes"] {
   const keyspace = schema.keyspaces.find(({ tables }) => tables.some(({ id }) => id === view))
   const { dataCenters } = parseReplication(keyspace?.replication ?? {}, 0)
@@ -223,14 +249,14 @@ function withOutcome(state: ViewJobsState, { kind, view, scope, refresh }: ViewJ
   const { dirty: _, ...reached } = refresh
   const known = state.refreshed[view]
   if (known === undefined) return state
-  // Clocks of nodes differ, and readers must not see expired rows come back.
+  // Node clocks differ. The refresh time must not go backwards, or readers would see expired rows reappear.
   return {
     ...state,
     refreshed: { ...state.refreshed, [view]: { ...reached, atSeconds: Math.max(known.atSeconds, reached.atSeconds) } },
   }
 }
 
-/** Keeps the outcome, not what the job needed to run. */
+/** Records a job as ended, without its scope and refresh parameters, and evicts the oldest ended jobs of its kind. */
 function ended(state: ViewJobsState, { scope: _scope, refresh: _refresh, ...job }: ViewJob): ViewJobsState {
   const jobs = [...state.jobs.filter(({ id }) => id !== job.id), job]
   const tooOld = jobs.filter((each) => each.state !== "running" && each.kind === job.kind).slice(0, -MAX_ENDED_JOBS)
@@ -241,7 +267,7 @@ function ended(state: ViewJobsState, { scope: _scope, refresh: _refresh, ...job 
   }
 }
 
-/** Without all that is known of the view. `views`: those that there are. */
+/** Removes the jobs, controls and refresh state of a view. `views` holds the views that still exist. */
 function forgotten(
   state: ViewJobsState,
   { id, view }: TableDescriptor,

@@ -1,14 +1,16 @@
-// Tables whose data is being thrown away on this node, for a TRUNCATE that is not applied here yet.
+// Tracks the tables that this node is emptying for a TRUNCATE whose epoch it has not applied yet.
 //
-// The data goes first, then the metadata epoch is made durable, then it counts (schema-follower.ts). A write that came
-// between the first and the last would be void and yet in the table, and a crash would bring it back from the log. So
-// whoever writes to such a table waits for the epoch, and asks again whether the write is still good.
+// A node first discards the data, then makes the metadata epoch durable, and then applies the epoch
+// (schema-follower.ts). A write accepted in between would be older than the TRUNCATE and yet remain in the table, and
+// commit log replay would restore it after a crash. A write to such a table therefore waits for the epoch, and then
+// checks again whether the TRUNCATE has superseded it.
 import type { Epoch, TableId } from "../../data/schema.ts"
 
 const NONE: ReadonlySet<TableId> = new Set()
 
+/** Holds back writes to tables while they are being truncated on this node. */
 export class VoidedTables {
-  /** That will count soon; 0: no table is being emptied. */
+  /** The epoch that blocked writes wait for, or 0 if no table is being truncated. */
   epoch: Epoch = 0
   #tables = NONE
   #emptied = NONE
@@ -18,20 +20,24 @@ export class VoidedTables {
     this.#tables = new Set(tables)
     this.#emptied = this.#tables
   }
-  /** The disk has refused a step, and all is tried again later. */
+  /** Unblocks writes after a disk error. The whole truncation is retried later. */
   interrupt(): void {
     this.epoch = 0
     this.#tables = NONE
   }
+  /** Lifts the barrier once the new epoch has been applied. */
   end(): void {
     this.interrupt()
     this.#emptied = NONE
   }
-  /** Writes to it wait. */
+  /** Whether writes to the table must wait for `epoch`. */
   has(table: TableId): boolean {
     return this.#tables.has(table)
   }
-  /** Rows may be gone that the epoch of now still has, also between two tries: nothing is to be decided by what is read of it. */
+  /**
+   * Whether the table may lack rows that still exist as of the current epoch. This stays true between two attempts to
+   * truncate it. Paxos and serial reads must not rely on the contents of such a table.
+   */
   isEmptied(table: TableId): boolean {
     return this.#emptied.has(table)
   }

@@ -1,5 +1,6 @@
-// What Cassandra says by default about batches that are too large or touch too many partitions. Batches of one partition are
-// exempt. Sizes are those of the mutations as we encode them, which are somewhat smaller than Cassandra's own figures.
+// Cassandra's checks for batches that are too large or span too many partitions, with its default thresholds.
+// Single-partition batches are exempt. Sizes are those of our encoded mutations, which are somewhat smaller than the
+// sizes that Cassandra computes.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import type { BatchType } from "../../cql/request.ts"
@@ -27,7 +28,10 @@ export function batchLimits(settings: GuardrailSettings = {}): BatchLimits {
   }
 }
 
-/** Null, nearly always: nothing to say. `mutations`: `count` of them, one behind the other. Throws InvalidRequestError. */
+/**
+ * Returns the client warnings for a batch, or null if there are none. `mutations` holds `count` concatenated mutations.
+ * Throws InvalidRequestError if the batch exceeds the fail threshold.
+ */
 export function batchWarnings(
   { warnBytes, failBytes, warnPartitions }: BatchLimits,
   type: BatchType,

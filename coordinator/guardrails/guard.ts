@@ -1,10 +1,11 @@
-// Judges one request. Past a warn threshold its answer gets a warning; past a fail threshold every method throws InvalidRequestError.
+// Checks one request against the guardrail settings. Exceeding a warn threshold adds a warning to the response.
+// Exceeding a fail threshold, or using something that is disabled, throws InvalidRequestError.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
 import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 import { FEATURES, type Feature, LISTS, THRESHOLDS, type Threshold, type ThresholdTexts } from "./guardrail-texts.ts"
 
-/** A batch may have thousands of values that are all too large. */
+/** Caps the warnings of one response, since a batch may have thousands of values that are all too large. */
 const MAX_WARNINGS = 100
 
 export class Guard {
@@ -16,7 +17,10 @@ export class Guard {
     this.#reply = reply
   }
 
-  /** `boundOf`: for settings that are relative to something. */
+  /**
+   * Checks `value` against the guardrail's thresholds. `what` names the object in the message. `boundOf` converts a
+   * relative setting, such as an offset from the current time, into an absolute bound.
+   */
   threshold(name: Threshold, what: string, value: number, boundOf = (setting: number): number => setting): void {
     const { warning, failure }: ThresholdTexts = THRESHOLDS[name]
     for (const level of ["fail", "warn"]) {
@@ -29,7 +33,7 @@ export class Guard {
     }
   }
 
-  /** The request uses it. */
+  /** Checks a feature that the request uses. Throws if it is disabled, and warns if its `_warned` setting is on. */
   feature(setting: Feature): void {
     const [name, text] = FEATURES[setting]
     if (this.#settings[setting] === false) throw new InvalidRequestError(violation(name, text))
@@ -37,7 +41,7 @@ export class Guard {
       this.#warn(violation(name, text.replace("is not allowed", "is not recommended")))
   }
 
-  /** A replica of what the request writes is above a threshold of disk usage. Clients are not told which. */
+  /** Reports that a replica of the write is above a disk usage threshold. The message does not name the replica. */
   tightDisk(isFull: boolean): void {
     if (isFull)
       throw new InvalidRequestError(
@@ -46,6 +50,7 @@ export class Guard {
     this.#warn(violation("replica_disk_usage", "Replica disk usage exceeds warning threshold"))
   }
 
+  /** Checks table properties or consistency levels against the guardrail's disallowed, ignored and warned lists. */
   values(name: keyof typeof LISTS, given: readonly string[]): void {
     for (const [level, verdict] of [
       ["disallowed", "allowed"],

@@ -1,4 +1,4 @@
-// Guardrails as an operator sets them: cassandra.yaml's names, and what their values look like.
+// The names of the guardrail settings, which are those of cassandra.yaml, and the parser for their values.
 import { CONSISTENCY, consistencyName } from "../../cql/errors.ts"
 import { SIZE_UNITS, TIME_UNITS, inUnit } from "../../data/units.ts"
 import { FEATURES, LISTS, THRESHOLDS } from "./guardrail-texts.ts"
@@ -6,7 +6,7 @@ import { FEATURES, LISTS, THRESHOLDS } from "./guardrail-texts.ts"
 /** Sizes in bytes, times in milliseconds. A threshold that is absent or -1 is off. */
 export type GuardrailSettings = Readonly<Record<string, number | boolean | readonly string[]>>
 
-/** Features that can also be left on with a warning. */
+/** Settings that make a feature produce a warning while it stays enabled. */
 const WARNED_FEATURES = ["zero_ttl_on_twcs_warned", "intersect_filtering_query_warned"]
 
 export const GUARDRAIL_SETTINGS: readonly string[] = [
@@ -16,7 +16,7 @@ export const GUARDRAIL_SETTINGS: readonly string[] = [
   ...WARNED_FEATURES,
   "table_properties_ignored",
   "data_disk_usage_max_disk_size",
-  // These hold for superusers too, and where nobody logs in.
+  // The following settings also apply to superusers, and when authentication is off.
   "tombstone_warn_threshold",
   "tombstone_failure_threshold",
   "batch_size_warn_threshold",
@@ -24,7 +24,7 @@ export const GUARDRAIL_SETTINGS: readonly string[] = [
   "unlogged_batch_across_partitions_warn_threshold",
 ]
 
-/** Lists have commas. Throws an Error that says what is expected. */
+/** Parses the value of one setting. Lists are comma-separated. Throws an Error that describes the expected value. */
 export function parseGuardrail(name: string, text: string): GuardrailSettings[string] {
   if (!GUARDRAIL_SETTINGS.includes(name)) throw new Error(`expected one of ${GUARDRAIL_SETTINGS.join(", ")}`)
   if (name.endsWith("_enabled") || WARNED_FEATURES.includes(name)) {
@@ -42,7 +42,7 @@ export function parseGuardrail(name: string, text: string): GuardrailSettings[st
   return Number(text)
 }
 
-/** Null: it is off. */
+/** The value of a threshold setting, or null if the threshold is off. */
 export function limitOf(settings: GuardrailSettings, name: string): number | null {
   const value = settings[name]
   return typeof value === "number" && value > 0 ? value : null

@@ -1,4 +1,4 @@
-// The guardrails that there are, with Cassandra's names and messages.
+// The catalogue of guardrails, with Cassandra's names and messages.
 
 type Text = (what: string, value: number, limit: number) => string
 
@@ -9,7 +9,7 @@ export interface ThresholdTexts {
 
 const VALUE_SIZE = alike((what, value) => `Value of column '${what}' has size ${value}, this exceeds`)
 
-/** Each has the settings NAME_warn_threshold and NAME_fail_threshold. */
+/** The messages of the threshold guardrails. Each has the settings NAME_warn_threshold and NAME_fail_threshold. */
 export const THRESHOLDS = {
   keyspaces: {
     warning: (what, value, limit) =>
@@ -100,7 +100,7 @@ export const THRESHOLDS = {
   ),
 } as const satisfies Readonly<Record<string, ThresholdTexts>>
 
-/** By the setting that turns the feature off: the guardrail's name and its message. */
+/** Maps the setting that disables a feature to the guardrail's name and message. */
 export const FEATURES = {
   allow_filtering_enabled: [
     "allow_filtering",
@@ -140,7 +140,10 @@ export const FEATURES = {
   ],
 } as const
 
-/** Each has the settings NAME_warned and NAME_disallowed. */
+/**
+ * The guardrails on lists of values, with their labels in messages. Each has the settings NAME_warned and
+ * NAME_disallowed.
+ */
 export const LISTS = {
   table_properties: "Table Properties",
   read_consistency_levels: "read consistency levels",
@@ -150,6 +153,7 @@ export const LISTS = {
 export type Threshold = keyof typeof THRESHOLDS
 export type Feature = keyof typeof FEATURES
 
+/** Builds a warning and a failure message that differ only in the name of the threshold. */
 function alike(start: (what: string, value: number) => string, reason = ""): ThresholdTexts {
   const text =
     (kind: string): Text =>

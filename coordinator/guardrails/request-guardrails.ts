@@ -1,5 +1,5 @@
-// Guardrails on requests. They are asked when a statement is run, not when it is compiled, because all roles share its plan.
-// As in Cassandra they hold for roles that are no superusers; those on tombstones hold for everybody.
+// Guardrails on client requests. They are checked when a statement is executed rather than when it is compiled, because
+// all roles share the compiled plan. As in Cassandra, superusers are exempt, except from the tombstone thresholds.
 import { CONSISTENCY, ReadFailureError, consistencyName } from "../../cql/errors.ts"
 import type { Statement } from "../../cql/language/ast.ts"
 import { parseCounted } from "../../cql/language/parse.ts"
@@ -26,7 +26,7 @@ import { DISK_STATE } from "./storage-guardrails.ts"
 import { TombstoneGuard } from "./tombstone-guard.ts"
 import { ABOUT_VALUES, guardValues } from "./value-guardrails.ts"
 
-/** The protocol's reason of a failure. */
+/** The failure reason code that the native protocol defines for this case. */
 const READ_TOO_MANY_TOMBSTONES = 1
 const MAX_QUERY_TEXT = 512
 
@@ -35,18 +35,21 @@ export interface GuardrailDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly isGuarded: (client: ClientState) => boolean
-  /** The DISK_STATE of each node whose disk is not spacious. */
+  /** The DISK_STATE of each node whose disk usage is above a threshold. */
   readonly tightDisks: ReadonlyMap<NodeId, number>
 }
 
-/** What a statement uses, whatever is bound to it. */
+/** The guarded features that a statement uses, regardless of its bound values. */
 interface Usage {
   readonly features: readonly Feature[]
   readonly properties: readonly string[]
   readonly filtersSeveral: boolean
 }
 
-/** Its methods add warnings to the reply, or throw InvalidRequestError before anything has changed. */
+/**
+ * Applies the guardrails to statements, mutations and reads. The methods add warnings to the reply, or throw
+ * InvalidRequestError before anything has been written.
+ */
 export class RequestGuardrails {
   readonly #settings: GuardrailSettings
   readonly #deps: GuardrailDeps
@@ -63,7 +66,7 @@ export class RequestGuardrails {
 
   statement(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { plan } = prepared
-    // Drivers could not connect if their own queries were refused.
+    // Reads of system tables are exempt, because drivers could not connect if their own queries were rejected.
     if (!this.#deps.isGuarded(reply.client) || (plan.kind === "read" && isSystemRead(plan))) return
     const guard = new Guard(this.#settings, reply)
     const usage = this.#usages.get(prepared) ?? usageOf(parseCounted(prepared.text).statement, plan)
@@ -103,7 +106,7 @@ export class RequestGuardrails {
     }
   }
 
-  /** The same update, whose mutation is judged before it is proposed. */
+  /** Wraps a conditional update so that its mutation is checked before it is proposed. */
   conditional(request: CasRequest, reply: Reply): CasRequest {
     return {
       table: request.table,
@@ -121,7 +124,7 @@ export class RequestGuardrails {
     }
   }
 
-  /** The same read, with its tombstones counted. A read of one row keeps its short way, and is not counted. */
+  /** Wraps a read plan so that it counts tombstones. A single-row read keeps its fast path and is not counted. */
   read(plan: ReadPlan, reply: Reply): ReadPlan {
     const warn = limitOf(this.#settings, "tombstone_warn_threshold") ?? Infinity
     const fail = limitOf(this.#settings, "tombstone_failure_threshold") ?? Infinity
@@ -165,7 +168,7 @@ function guardIn(guard: Guard, { table, definition: { where } }: SelectPlan, val
   guard.threshold("in_select_cartesian_product", "clustering key", combinations(where.clustering))
 }
 
-/** By several columns outside the primary key, which indexes do not answer alone. */
+/** Whether the query filters on more than one non-key column, and indexes do not cover all of its restrictions. */
 function filtersSeveral({ table, definition: { where, ann } }: SelectPlan): boolean {
   const restrictions = [...where.filters, ...where.conditions]
   const columns = restrictions.flatMap((each) => ("columns" in each ? each.columns : [each.column]))

@@ -1,4 +1,4 @@
-// Guardrails on what a change of the schema makes: judged by its outcome, before that is proposed.
+// Guardrails on schema changes. They examine the resulting schema, before the change is proposed.
 import type { SchemaOutcome } from "../../cql/plan.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -7,13 +7,14 @@ import { Guard } from "./guard.ts"
 import type { GuardrailSettings } from "./guardrail-settings.ts"
 import type { Threshold } from "./guardrail-texts.ts"
 
+/** A value to check against a threshold guardrail. `what` names the measured object in the message. */
 interface Figure {
   readonly name: Threshold
   readonly what: string
   readonly value: number
 }
 
-/** What the client is to be warned of. Throws InvalidRequestError when the change goes too far. */
+/** Returns the client warnings for a schema change. Throws InvalidRequestError if the change violates a guardrail. */
 export function guardSchema(settings: GuardrailSettings, before: SchemaDescriptor, outcome: SchemaOutcome): string[] {
   const told: { warnings: string[] } = { warnings: [] }
   const guard = new Guard(settings, told)
@@ -32,7 +33,7 @@ function guardReplication(
   { name, replication: { class: strategy = "", ...factors } }: KeyspaceDescriptor,
 ): void {
   if (strategy.endsWith("SimpleStrategy")) guard.feature("simplestrategy_enabled")
-  // Zero keeps the keyspace out of a data centre.
+  // A factor of zero excludes the keyspace from a data centre, and is not checked.
   for (const factor of Object.values(factors)
     .map(Number)
     .filter((each) => each > 0)) {
@@ -41,7 +42,7 @@ function guardReplication(
   }
 }
 
-/** Of the table or type with the name. What it had before is not held against it. */
+/** Checks the named table or user type. Options and columns that it had before the change are not checked again. */
 function guardDefinition(
   guard: Guard,
   name: string,
@@ -63,7 +64,9 @@ function guardDefinition(
     if (!known.has(part.name)) guard.threshold("vector_dimensions", part.name, dimensionsOf(part.type))
 }
 
-/** Views are not asked: they cannot have a TTL of their own. */
+/**
+ * Whether the table uses TimeWindowCompactionStrategy without a default TTL. Views are exempt, since they have no TTL.
+ */
 function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
   if (table === undefined || table.view !== null) return false
   return (
@@ -72,7 +75,7 @@ function keepsWindowsForEver(table: TableDescriptor | undefined): boolean {
   )
 }
 
-/** Of the longest vector in it. User types were judged when they were made. */
+/** The dimension of the longest vector in the type. Nested user types were checked when they were created. */
 function dimensionsOf(type: CqlType): number {
   const inner =
     type.kind === "map"
@@ -85,7 +88,9 @@ function dimensionsOf(type: CqlType): number {
   return maxOf(inner.map(dimensionsOf), type.kind === "vector" ? type.dimension : 0)
 }
 
-/** What the change adds to, and how much there is of it then. */
+/**
+ * The counts that the change may increase (keyspaces, tables, columns and so on), with their values after the change.
+ */
 function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Figure[] {
   if (event === null || event.change === "DROPPED") return []
   const keyspace = next.keyspaces.find(({ name }) => name === event.keyspace)
@@ -97,7 +102,7 @@ function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Fi
       .map(({ name, fields }) => ({ name: "fields_per_udt", what: name, value: fields.length }))
   const table = keyspace?.tables.find(({ name }) => name === event.name)
   if (event.target !== "TABLE" || table === undefined) return []
-  // The copies of a view that is being rebuilt are temporary, and not the user's.
+  // The copies of a view that is being rebuilt are temporary and internal, so they are not counted.
   const all = next.keyspaces.flatMap(({ tables }) => tables).filter(({ view }) => view?.copy === undefined)
   if (event.change === "UPDATED")
     return alterationsOf(
@@ -115,7 +120,7 @@ function figuresOf(before: SchemaDescriptor, { next, event }: SchemaOutcome): Fi
       },
     ]
   }
-  // Views count among them, though no view is refused for it.
+  // Views count towards the number of tables, although this guardrail never rejects the creation of a view.
   const tables = all.filter(({ indexOf }) => indexOf === undefined)
   return [
     { name: "columns_per_table", what: table.name, value: table.columns.length },

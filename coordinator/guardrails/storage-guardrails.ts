@@ -1,5 +1,6 @@
-// Guardrails on what a node has stored. No client is there to be told, so they write to the log, and flushes and compactions go on.
-// How full a disk is reaches all coordinators with the heartbeats; they refuse the writes (request-guardrails.ts).
+// Guardrails on a node's stored data: partition size, tombstones per partition and disk usage. There is no client to
+// warn, so violations are logged, and flushes and compactions continue. Heartbeats carry each node's disk state to all
+// coordinators, which reject writes to a full replica (request-guardrails.ts).
 import { cqlLiteral } from "../../cql/terms/cql-literal.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
@@ -10,7 +11,10 @@ import { violation } from "./guard.ts"
 import { type GuardrailSettings, limitOf } from "./guardrail-settings.ts"
 import { THRESHOLDS } from "./guardrail-texts.ts"
 
-/** Cassandra's words for a disk below both thresholds, above the first, and above the second. Heartbeats carry the numbers. */
+/**
+ * Cassandra's names for disk usage below both thresholds, above the warn threshold, and above the fail threshold. The
+ * numbers are sent in heartbeats and are part of the wire format.
+ */
 export const DISK_STATE = { spacious: 0, stuffed: 1, full: 2 } as const
 
 const MAX_KEY_TEXT = 256
@@ -28,7 +32,7 @@ export class StorageGuardrails {
   readonly #log: Log
   #diskState: number = DISK_STATE.spacious
   readonly watchesDisk: boolean
-  /** Null: partitions need not be measured. */
+  /** The lowest configured partition thresholds, or null if there are none and partitions need not be measured. */
   readonly partitionLimits: PartitionMeasures | null
 
   constructor(settings: GuardrailSettings, log: Log) {
@@ -40,13 +44,13 @@ export class StorageGuardrails {
     this.watchesDisk = lowest("data_disk_usage_percentage") < Infinity
   }
 
-  /** REQUIRES: it is above `partitionLimits`. */
+  /** Logs a partition of the SSTable at `path`. REQUIRES: the partition exceeds `partitionLimits`. */
   largePartition(table: TableSchema, path: string, { key, measure, value }: LargePartition): void {
-    // Users have no say in the partitions of system tables and indexes.
+    // Users do not control the partitioning of system tables and indexes.
     if (table.id < FIRST_USER_TABLE || table.descriptor.indexOf !== undefined) return
     const name = `partition_${measure}` as const
     const [warn, fail] = this.#thresholds(name)
-    // Clients choose keys: none may begin a line of the log.
+    // Clients choose the keys, so replace control characters to prevent forged log lines.
     const shown = keyText(table, key)
       .slice(0, MAX_KEY_TEXT)
       .replaceAll(/\p{Cc}/gu, "?")
@@ -55,7 +59,7 @@ export class StorageGuardrails {
     else this.#log.warn(violation(name, THRESHOLDS[name].warning(what, value, warn)))
   }
 
-  /** Gives a DISK_STATE, and logs it when it is a new one. */
+  /** Returns the DISK_STATE for this usage, and logs it if it has changed. */
   judgeDisk({ sstableBytes, memtableBytes, freeBytes }: DiskUsage): number {
     const roomBytes = Math.min(
       sstableBytes + freeBytes,

@@ -1,4 +1,5 @@
-// tombstone_warn_threshold and tombstone_failure_threshold: counts what is dead among the merged rows of one page.
+// Enforces tombstone_warn_threshold and tombstone_failure_threshold. It wraps a SELECT on the coordinator and counts
+// the tombstones among the merged rows of one page.
 import type { Select } from "../../cql/plan.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"

@@ -1,5 +1,5 @@
-// Guardrails on what is written, judged by the mutations: literals, bound values, JSON and results of functions count alike.
-// Of a collection only what one statement adds is seen.
+// Guardrails on written values and timestamps. They examine the encoded mutations, so literals, bound values, JSON and
+// function results are all covered. For a collection, only the elements that one statement writes are counted.
 import { type PartitionUpdate, decodeMutations } from "../../data/decode-mutation.ts"
 import { visitTerms } from "../../data/index-terms.ts"
 import type { Cell, Row } from "../../data/row.ts"
@@ -8,7 +8,7 @@ import { toNumber } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Guard } from "./guard.ts"
 
-/** The settings that need `guardValues`. */
+/** Matches the names of the settings that `guardValues` enforces. */
 export const ABOUT_VALUES = /^(column_value_size|collection_size|items_per_collection|m..imum_timestamp|sai)_/
 
 export function guardValues(guard: Guard, mutations: Buffer, schema: Schema, nowMicros: number): void {
@@ -42,14 +42,14 @@ function guardTerms(guard: Guard, table: TableSchema, key: Buffer, row: Row): vo
           ? "frozen"
           : "string"
     const judge = (term: Uint8Array | null): void => guard.threshold(`sai_${kind}_term_size`, name, term?.length ?? 0)
-    // An index of vectors stores no terms.
+    // A vector index stores no terms, so the cell value is measured instead.
     if (kind === "vector") judge(row.cells.find(({ column }) => column === id)?.value ?? null)
     else visitTerms(table, index, key, row, judge)
   }
 }
 
 function guardColumn(guard: Guard, { name, type }: ColumnSchema, cells: readonly Cell[]): void {
-  // The path of a list's element is not the user's.
+  // The cell path of a list element is generated rather than supplied by the user, so it is not counted.
   const parts = cells.flatMap(({ path, value }) =>
     type.kind === "set" || type.kind === "map" ? [path, value] : [value],
   )

@@ -1,8 +1,8 @@
-// Turns index entries into what is to be read of each partition.
+// Groups index entries by base partition, and works out which rows of each partition have to be read.
 //
-// Entries come in the order of the ring, but those of one partition come in the order of their clusterings' bytes,
-// which is not the table's order for DESC columns, texts of several lengths or negative numbers. So the rows of a
-// partition can be looked up only when all its entries have been seen.
+// Entries arrive in token order, but within a partition they are ordered by the bytes of their clusterings. That
+// differs from the table's order for DESC columns, texts of different lengths and negative numbers. The rows of a
+// partition can therefore be looked up only after all of its entries have been seen.
 import type { EntryPosition } from "../../data/index-table.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
@@ -13,24 +13,29 @@ import type { Token } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { comparePartitions } from "../reads/merged-partition.ts"
 
-/** A partition that the index names. */
+/** A base partition that has matching index entries, with the clusterings (points) of the rows that may match. */
 export class Candidate {
   readonly token: Token
-  /** Empty: the key was too long for an entry, and every partition with the token is meant. */
+  /**
+   * Empty if the key was too long for an index entry. The candidate then stands for every partition with this token.
+   */
   readonly key: Buffer
-  /** The rows up to this clustering have been read; null: none has. */
+  /** The clustering up to which rows have already been read, or null if none have. */
   after: Uint8Array | null = null
-  /** Nothing is left to read. */
+  /** Whether the partition has no rows left to read. */
   isFinished = false
-  /** Entries that were seen, also those that were not kept. */
+  /** The number of entries seen, including those that were discarded. */
   entries = 0
-  /** Rows behind the last of `points` may match too. */
+  /** Whether `points` is incomplete, so that the rows after the last point must be scanned. */
   isPartial = false
   readonly #command: ReadCommand
   readonly #sizes: InternalSizes
   #points: Buffer[] = []
   #bytes = 0
-  /** Set when `isPartial`: the last point that was kept. Null: no point counts. */
+  /**
+   * When `isPartial` is set, the last point that was kept. Null then means that no points are used and all rows are
+   * scanned.
+   */
   #lastKept: Buffer | null = null
 
   constructor(command: ReadCommand, sizes: InternalSizes, token: Token, key: Uint8Array) {
@@ -44,12 +49,12 @@ export class Candidate {
     this.isFinished = after.clustering === null
   }
 
-  /** Further entries change nothing. */
+  /** Whether further entries can no longer change what is read. */
   get isSettled(): boolean {
     return this.isFinished || (this.isPartial && this.#lastKept === null)
   }
 
-  /** An empty clustering stands for any row. */
+  /** Adds the clustering of an index entry. An empty clustering means that any row of the partition may match. */
   add(clustering: Buffer): void {
     this.entries++
     if (clustering.length === 0) this.anyRow()
@@ -61,14 +66,14 @@ export class Candidate {
     if (this.#points.length > 2 * indexSortedEntries || this.#bytes > 2 * indexSortedBytes) this.#keepFirstHalf()
   }
 
-  /** Any row may match. */
+  /** Discards the points, so that the whole partition is scanned. */
   anyRow(): void {
     this.isPartial = true
     this.#points = []
     this.#lastKept = null
   }
 
-  /** The clusterings to look up: distinct, behind `after`, in reading order. */
+  /** The distinct clusterings to look up that follow `after`, in read order. */
   points(): Buffer[] {
     const { after } = this
     const sorted = this.#points
@@ -77,6 +82,7 @@ export class Candidate {
     return sorted.filter((point, index) => index === 0 || this.#compare(sorted[index - 1] as Buffer, point) !== 0)
   }
 
+  /** Bounds memory by dropping the later points. Their rows are found by a scan instead. */
   #keepFirstHalf(): void {
     const half = Math.ceil(this.#points.length / 2)
     this.#points = this.points()
@@ -100,7 +106,7 @@ export class Candidate {
   }
 }
 
-/** The partitions that were found and have not been read yet, in the order of the ring. */
+/** A queue of the candidate partitions that have not been read yet, in token order. */
 export class Candidates {
   readonly #command: ReadCommand
   readonly #sizes: InternalSizes
@@ -111,12 +117,12 @@ export class Candidates {
     this.#sizes = sizes
   }
 
-  /** The partition that may get more entries. */
+  /** The last candidate, which is the only one that can receive more entries. */
   get last(): Candidate | undefined {
     return this.#waiting.at(-1)
   }
 
-  /** REQUIRES: partitions in the order of the ring, and none before those that were added earlier. */
+  /** Adds index entries. REQUIRES: their partitions are in token order, and none precedes a partition added earlier. */
   add(positions: readonly EntryPosition[]): void {
     for (const { token, key, clustering } of positions) {
       if (!this.#isBehind(token, key)) this.#candidateOf(token, key).add(clustering)

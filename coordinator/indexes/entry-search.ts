@@ -1,4 +1,5 @@
-// Reads the entries of an index: of this node alone, or of several replicas, whose answers are united.
+// The first phase of an index read: reads the matching entries from the index's hidden table, either locally or from
+// several replicas. With several replicas, the result is the union of their live entries.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import { ReadTimeoutError, UnavailableError } from "../../cql/errors.ts"
 import {
@@ -39,29 +40,29 @@ export interface EntryQuery {
   readonly search: IndexSearch
   readonly nowSeconds: number
   readonly consistency: Consistency
-  /** Whose entries count. */
+  /** The replicas whose entries are searched. */
   readonly placement: Placement
-  /** This node's are enough. */
+  /** Whether this node's entries alone satisfy the consistency level. */
   readonly isLocal: boolean
-  /** Partitions of the hidden table. */
+  /** The partitions (shards) of the index's hidden table to read. */
   readonly target: ReadCommand["target"]
   readonly slices: readonly ClusteringSlice[]
   readonly after: ReadCommand["after"]
-  /** Entries of the first round. Each further round has twice as many, up to `indexCommandEntries`. */
+  /** The entry limit of the first round. It doubles with each further round, up to `indexCommandEntries`. */
   readonly batch: number
   readonly trace: Trace | null
 }
 
-/** What one round found, and where the next goes on; null: nowhere. */
+/** The entries that one round found, and the position at which the next round resumes (null at the end). */
 interface Round {
   readonly positions: EntryPosition[]
   readonly after: ReadCommand["after"]
 }
 
-/** Others own the range by now: whoever searched has to read it in another way. */
+/** Token ownership changed during the search. The caller must fall back to reading the base table. */
 export class EntriesMovedError extends Error {
   override readonly name = "EntriesMovedError"
-  /** For the client, if there is no other way. */
+  /** The error to return to the client if the caller cannot fall back. */
   readonly refusal: RequestError
   constructor(refusal: RequestError) {
     super(refusal.message)
@@ -76,7 +77,9 @@ export class EntrySearch {
     this.#parts = parts
   }
 
-  /** Where a search for one term in a range begins. REQUIRES: a range that does not wrap around. */
+  /**
+   * The target and start position of a search for one term in a token range. REQUIRES: the range does not wrap around.
+   */
   startOf(term: Uint8Array, range: TokenRange): Pick<EntryQuery, "target" | "after"> {
     const shard = shardOf(range.start)
     const after = {
@@ -87,13 +90,16 @@ export class EntrySearch {
     return { target: { kind: "range", range: shardRange(range) }, after }
   }
 
-  /** Rounds of live entries, in the order of partitions and clusterings. Rejects with RequestErrors only. */
+  /**
+   * Yields the live entries round by round, in the hidden table's order. Rejects with a RequestError, or with
+   * EntriesMovedError if token ownership changes.
+   */
   async *search(query: EntryQuery): AsyncGenerator<readonly EntryPosition[], void> {
     const { indexCommandEntries } = this.#parts.deps.sizes
     let after = query.after
     let limit = Math.min(query.batch, indexCommandEntries)
     do {
-      // Whoever owned the range when the read began may have removed it by now.
+      // If ownership has changed since the read began, the former owners may already have cleaned up the range.
       if (
         this.#parts.view.snapshot().placement(query.search.index.table.keyspace, 0, 0).since !== query.placement.since
       ) {
@@ -136,7 +142,7 @@ export class EntrySearch {
     })
     if (error !== null) {
       if (exchange.staleEpoch <= epoch) throw error
-      // A replica knows more, and so does this node now. Where entries lie must be looked up from the start.
+      // A replica has newer metadata. Catch up, and abandon the search, since the entries may have other owners.
       await caughtUpOr(deps, exchange.staleEpoch, error)
       throw new EntriesMovedError(error)
     }
@@ -148,7 +154,10 @@ export class EntrySearch {
   }
 }
 
-/** What one replica has swept away says nothing of the rows of another. */
+/**
+ * Drops deleted entries before the merge. Each replica sweeps its own index, so a deletion on one replica must not
+ * shadow another replica's entry.
+ */
 function withoutDead(partition: ResponsePartition): ResponsePartition {
   return { ...partition, rows: partition.rows.filter(({ live }) => live) }
 }
@@ -158,7 +167,7 @@ function roundOf({ partitions, isCut, cutAt }: MergedAnswer): Round {
     rows.filter(({ live }) => live).map(({ row }) => decodeEntry(row.clustering)),
   )
   const last = partitions.at(-1)
-  // An index has no range tombstones, so every cut follows an entry.
+  // An index has no range tombstones, so a result that was cut short always ends at an entry.
   const clustering = cutAt?.prefix ?? null
   return { positions, after: isCut && last !== undefined ? { token: last.token, key: last.key, clustering } : null }
 }
@@ -177,7 +186,7 @@ class EntrySink implements RowSink {
     this.#limit = limit
   }
 
-  /** Where to go on when a limit was reached. */
+  /** The position at which to resume if the row or byte limit was reached, otherwise null. */
   get after(): ReadCommand["after"] {
     if (this.positions.length < this.#limit && this.#bytesLeft > 0) return null
     return { token: this.#token, key: this.#key, clustering: this.#last }

@@ -1,14 +1,15 @@
-// Passes on the rows of several reads as those of one: reads that follow one another in a partition become one partition.
+// A row sink that joins the rows of several consecutive reads into what looks like a single read. Consecutive reads of
+// the same partition reach the underlying sink as one partition.
 import type { RowSink } from "../../data/local-store.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import type { Token } from "../../data/topology.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 export class GroupSink implements RowSink {
-  /** Live rows; a partition of which only the static row is live counts one. */
+  /** The number of live rows. A partition in which only the static row is live counts as one. */
   live = 0
   isStopped = false
-  /** Rows that were passed on. */
+  /** The number of rows forwarded to the sink, live or not. */
   passed = 0
   passedBytes = 0
   readonly #sink: RowSink
@@ -28,7 +29,8 @@ export class GroupSink implements RowSink {
     this.#sink.partition(token, this.#key, null)
   }
   rangeTombstone(): void {
-    // What a tombstone covers is not among the merged rows, and nobody repairs with these.
+    // Range tombstones are dropped: the merged rows already exclude what they cover, and read repair does not use this
+    // sink.
   }
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
     if (this.isStopped) return false

@@ -1,10 +1,13 @@
-// Builds an index on a table that holds data. Rows that are written meanwhile add their entries by themselves, since the
-// store knows the index before the walk begins.
+// Builds a secondary index on a table that already has data. Concurrent writes add their own entries, because the store
+// knows the index before the scan begins.
 //
-// 1. Every node walks all rows it has, and writes the entries as a mutation of the index's hidden table, through the log.
-// 2. When the last is durable the metadata log says that this node has built the index. Until then reads do without it.
+// 1. Every node scans all of its local rows and writes their entries to the index's hidden table, through the commit
+//    log.
+// 2. Once the last entry is durable, the node records the finished build in the metadata log. Until then, queries scan
+//    the base table instead of using the index.
 //
-// What it does not do: resume. A build that a restart interrupted begins again; entries that are there already are equal.
+// Builds are not resumable. After a restart a build starts from the beginning, which is safe because it writes
+// identical entries.
 import type { LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { IndexSchema, TableId, TableSchema } from "../../data/schema.ts"
@@ -17,12 +20,12 @@ import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 
 const ROWS_PER_STEP = 250
-/** Texts are taken apart, and one makes hundreds of entries. */
+/** SASI indexes split text into terms, so one row can produce hundreds of entries. */
 const SASI_ROWS_PER_STEP = 10
-/** Entries after which other requests get their turn. */
+/** The build yields to the event loop after writing this many entries. */
 const ENTRIES_PER_TURN = 1000
 const ROWS_PER_REPORT = 100_000
-/** Requests get their turn between two steps. */
+/** The pause between two steps, which lets client requests run. */
 const PAUSE_MS = 1
 const RETRY_MS = 1000
 
@@ -70,7 +73,7 @@ export class IndexBuilder {
         break
       } catch (error) {
         if (kindOfError(error) === "sharedState") throw error
-        // Only what failed is done again: the walk, or telling that it is done, which waits for whoever orders the log.
+        // Retry only the part that failed: the scan, or the proposal, which needs a leader of the metadata log.
         log(`Index build ${isBuilt ? "not announced" : "interrupted"}, tried again: ${String(error)}`)
         await clock.sleep(RETRY_MS)
       }
@@ -85,10 +88,10 @@ export class IndexBuilder {
     return table === null || index === undefined ? null : { table, index }
   }
 
-  /** False when the index is dropped, or this node stopped, meanwhile. */
+  /** Indexes all local rows. Resolves false if the index is dropped or the builder is stopped before it finishes. */
   async build(id: TableId): Promise<boolean> {
     const { clock, log } = this.#options
-    // Whoever asked for the index, and the store, come first.
+    // Yield first, so that the store learns of the index and the CREATE INDEX request can proceed.
     await clock.sleep(PAUSE_MS)
     const begun = this.#find(id)
     if (begun === null) return false
@@ -139,7 +142,7 @@ export class IndexBuilder {
   }
 }
 
-/** The tables that hold the entries of indexes. */
+/** The ids of the hidden tables of all indexes. */
 function indexTablesOf(snapshot: Snapshot): TableId[] {
   return [...snapshot.schema.keyspaces.values()]
     .flatMap(({ tables }) => [...tables.values()])

@@ -1,17 +1,16 @@
-// Reads with a secondary index, right at every consistency level.
+// Coordinates a read that uses a secondary index, with correct results at every consistency level.
 //
-// 1. As many replicas as the level asks for are asked where something is: an ordinary read of the index's hidden table
-//    (entry-search.ts). Their answers are united: a match that one of them lacks is found, a match that only one of them
-//    still believes in is looked at.
-// 2. The rows themselves are then read by their keys at the level, like any other rows. They come merged from the replicas,
-//    who are repaired on the way, and whoever asked compares them with what it wants: a stale entry brings a row that is
-//    dropped there. This is what replica filtering protection is for; here nothing is filtered before it is merged.
-// 3. One index is searched for a statement, however many restrictions it has: the others are compared afterwards. A row may
-//    satisfy two restrictions only when two replicas' versions of it are merged, and no intersection on a replica sees that.
+// 1. The coordinator reads the index's hidden table on as many replicas as the level requires (entry-search.ts). It
+//    takes the union of their entries, so it finds a match even if only one replica has it.
+// 2. It reads the rows that the entries point to by primary key, like any other rows: at the same level, merged and
+//    with read repair. The caller applies the WHERE clause to the merged rows, which drops those found through stale
+//    entries. Nothing is filtered before the merge, so Cassandra's replica filtering protection is not needed.
+// 3. A statement uses only one index, and its other restrictions are applied as filters. A row may satisfy two
+//    restrictions only after two replicas' versions are merged, so intersecting indexes on a replica could miss it.
 //
-// Rows come in the order of the ring, and of their clusterings (candidates.ts, row-lookups.ts).
-// A replica that has not built the index yet, or a search that would bring more than it saves, makes it a read of all
-// rows of that part of the ring.
+// Rows are returned in token order and then in clustering order (candidates.ts, row-lookups.ts). The coordinator scans
+// a subrange of the base table instead if a replica has not built the index yet, or if there are too many entries to
+// sort.
 import { CONSISTENCY, type Consistency, ReadFailureError } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import {
@@ -46,9 +45,9 @@ import { RowLookups, prefixSlice, tokenBefore } from "./row-lookups.ts"
 
 type Read = (command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion) => void
 
-/** Parts of the ring that are searched at once. */
+/** The number of subranges of the ring that are searched concurrently. */
 const PIECES_AHEAD = 8
-/** Entries of the first round of a search for one term: as many as rows are wanted, within these bounds. */
+/** Bounds on the entries requested in the first round of a single-term search. Within them, the row limit is used. */
 const MIN_FIRST_ENTRIES = 32
 const MAX_FIRST_ENTRIES = 1000
 const ANY_ROW = Buffer.alloc(0)
@@ -58,13 +57,13 @@ interface PartitionKey {
   readonly key: Uint8Array
 }
 
-/** A search that is on its way. */
+/** An entry search whose first round has already been requested. */
 interface BegunSearch {
   readonly first: Promise<IteratorResult<readonly EntryPosition[], void>>
   readonly rest: AsyncGenerator<readonly EntryPosition[], void>
 }
 
-/** One read with an index. */
+/** The state of one index read. */
 interface IndexRead {
   readonly command: ReadCommand
   readonly search: IndexSearch
@@ -80,7 +79,7 @@ export class IndexReads {
   readonly #entries: EntrySearch
   readonly #read: Read
 
-  /** `read`: of commands without an index. */
+  /** `read` executes an ordinary read command, without an index. */
   constructor(parts: EntrySearchDeps, read: Read) {
     this.#deps = parts.deps
     this.#view = parts.view
@@ -88,7 +87,7 @@ export class IndexReads {
     this.#read = read
   }
 
-  /** As Coordinator.read. REQUIRES: a command with an index. */
+  /** Has the same contract as `Coordinator.read`. REQUIRES: `command.index` is set. */
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { trace } = this.#deps.router.tracing
     trace?.event(
@@ -135,7 +134,10 @@ export class IndexReads {
     }
   }
 
-  /** False: the part of the ring has got other owners, and nothing was read of it. */
+  /**
+   * Reads one subrange through the index. Returns false if its ownership changed before any row was forwarded, in which
+   * case the caller scans it instead.
+   */
   async #search(read: IndexRead, piece: RingPiece, begun: BegunSearch | null): Promise<boolean> {
     const { passed } = read.rows.out
     try {
@@ -148,7 +150,10 @@ export class IndexReads {
     }
   }
 
-  /** Asks for the first entries of a term in a part of the ring; null: the search is not for one term, or not to be made. */
+  /**
+   * Starts the entry search for a subrange ahead of time. Returns null if the search is not for a single term, or if
+   * the index is not built.
+   */
   #begin(read: IndexRead, { range, placement }: RingPiece): BegunSearch | null {
     const { command, search } = read
     if (search.term === null || !this.#isBuilt(read, placement)) return null
@@ -160,7 +165,7 @@ export class IndexReads {
       batch,
     })
     const first = rest.next()
-    // A search whose results nobody comes for any more may fail.
+    // The read may finish without awaiting this search, so its failure must not be an unhandled rejection.
     first.catch(() => undefined)
     return { first, rest }
   }
@@ -190,7 +195,7 @@ export class IndexReads {
     return ringPieces(command, snapshot.ranges(keyspace), (node) => this.#view.isAlive(node))
   }
 
-  /** Every replica that may be asked has an entry for each of its rows. */
+  /** Whether every live replica of the range has finished building the index. */
   #isBuilt({ search }: IndexRead, placement: Placement): boolean {
     const built = this.#view.snapshot().viewBuilds.get(search.index.table.id)
     const nodes =
@@ -198,7 +203,7 @@ export class IndexReads {
     return nodes.every((node) => built?.get(node) === "SUCCESS")
   }
 
-  /** Only this node is asked. */
+  /** Whether reading this node's index alone satisfies the consistency level. */
   #isEnough({ command, consistency }: IndexRead, placement: Placement): boolean {
     if (placement === LOCAL_PLACEMENT) return true
     if (consistency === CONSISTENCY.eachQuorum || this.#view.requiredForRead(command.table.keyspace, consistency) !== 1)
@@ -243,8 +248,9 @@ export class IndexReads {
   }
 
   /**
-   * While the entries of one partition fill whole rounds, as many of its rows are scanned. Whichever finishes first
-   * decides, so a page costs at most about twice the cheaper of the two.
+   * Runs after each round of entries. While the entries of one partition (`open`) fill whole rounds, it also scans the
+   * same number of that partition's rows. Either the scan or the entry search finishes first, so a page costs at most
+   * about twice the cheaper of the two.
    */
   async #afterRound(read: IndexRead, positions: readonly EntryPosition[], open: Candidate | undefined): Promise<void> {
     const count = positions.length
@@ -254,7 +260,7 @@ export class IndexReads {
     await read.budget.spend(count, bytesOf(positions))
   }
 
-  /** One part of the ring with one set of replicas. */
+  /** Searches one subrange that has a single set of replicas, and reads the candidate rows. */
   async #runPiece(read: IndexRead, { range, placement }: RingPiece, begun: BegunSearch | null): Promise<void> {
     const { command, rows } = read
     const candidates = new Candidates(command, this.#deps.sizes)
@@ -265,7 +271,8 @@ export class IndexReads {
       }
       return
     }
-    // One term: partitions come in the order of the ring, so that they are read as they come.
+    // The entries of a single term arrive in token order, so each partition is read as soon as its entries are
+    // complete.
     for (let round = await begun.first; round.done !== true; round = await begun.rest.next()) {
       candidates.add(round.value.filter(({ token }) => rangeContains(part, token.high, token.low)))
       await rows.read(candidates.take(false))
@@ -276,8 +283,9 @@ export class IndexReads {
   }
 
   /**
-   * Several terms: the entries of each 64th of the ring come together, but in the order of terms; they are sorted. Returns what
-   * is left to search behind a 64th that has too many and was read as it is.
+   * Searches for several terms. Each shard of the index (a 64th of the ring) orders its entries by term, so they are
+   * collected and sorted by token. If a shard has too many entries to sort, its part of the base table is scanned
+   * instead. Returns the range that remains to be searched after such a shard, or null when the search is finished.
    */
   async #runShards(
     read: IndexRead,
@@ -290,7 +298,7 @@ export class IndexReads {
     let positions: EntryPosition[] = []
     let bytes = 0
     const flush = async (): Promise<void> => {
-      // A candidate sorts its own rows.
+      // Only the partitions need sorting here, because a candidate sorts its own rows.
       candidates.add(positions.sort((a, b) => comparePositions(a, b, () => 0)))
       positions = []
       bytes = 0
@@ -309,7 +317,8 @@ export class IndexReads {
       }
       await read.budget.spend(found.length, bytesOf(found))
       if (positions.length <= indexSortedEntries && bytes <= indexSortedBytes) continue
-      // The next command reads these entries again: with fewer rows than entries, that would be most of the work.
+      // Scan at least as many rows as there were entries. The next command reads these entries again, and that would
+      // dominate the cost if each command returned only a few rows.
       await read.rows.scan(partOfShard(shard, part), positions.length)
       return shardOf(part.end) === shard ? null : { start: shardEnd(shard), end: part.end }
     }
@@ -322,7 +331,7 @@ function bytesOf(positions: readonly EntryPosition[]): number {
   return positions.reduce((sum, { key, clustering }) => sum + key.length + clustering.length, 0)
 }
 
-/** What is left of a part of the ring behind the position that the read goes on after. */
+/** The part of the range that remains to be read from the command's paging position onwards. */
 function partToRead({ after }: ReadCommand, range: TokenRange): TokenRange {
   if (after === null || !rangeContains(range, after.token.high, after.token.low)) return range
   return { start: tokenBefore(after.token), end: range.end }

@@ -1,16 +1,16 @@
-// Takes entries of values that are gone out of this node's indexes, now and then, so that a column that is overwritten for
-// ever does not fill its index for ever.
+// Periodically deletes stale entries from this node's secondary indexes. Writes never remove index entries, so without
+// the sweep the index of a frequently overwritten column would grow without bound.
 //
-// 1. Every SWEEP_MS each index that has grown enough since its last sweep is walked, some entries at a time.
-//    Entries are in the order of their terms, so those of one large collection lie apart. They are collected by row, up
-//    to `indexSweepBytes` or the end of a shard, and each row is then read once. It must be read after its entries: an
-//    entry that is newer than the row as it was read would look stale.
-// 2. The row that an entry names is read here. If it does not make this entry any more, the entry is deleted with its own
-//    timestamp. That is for good: what lost against a newer cell or a deletion never wins again, and a later write of the same
-//    value makes an entry with a later timestamp (data/index-terms.ts).
-// 3. Deletions are written as mutations of the index's hidden table; compactions drop them and what they delete.
+// 1. Every SWEEP_MS, the sweeper scans each index that has grown enough since its last sweep. Entries are ordered by
+//    term, so those of one large collection are scattered. The sweeper groups them by base row, up to `indexSweepBytes`
+//    or the end of a shard, and then reads each row once. It must read the row after its entries, because an entry that
+//    is newer than the row as read would look stale.
+// 2. If the local row no longer produces an entry, the sweeper deletes the entry with the entry's own timestamp. This
+//    is safe: a value that lost to a newer cell or a deletion never wins again, and a later write of the same value
+//    produces an entry with a later timestamp (data/index-terms.ts).
+// 3. The deletions are written as mutations of the index's hidden table. Compaction purges them with the entries.
 //
-// What it does not do: hurry. Queries are right with any number of such entries.
+// The sweep is deliberately slow, since queries are correct with any number of stale entries.
 import { decodeEntry, formedEntry } from "../../data/index-table.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
@@ -26,13 +26,15 @@ import { RowCollector, type StoredRow, entriesOf } from "./row-entries.ts"
 import { prefixSlice } from "./row-lookups.ts"
 
 const SWEEP_MS = 10 * 60_000
-/** An index is swept again when it has this many bytes more, and half as many again. */
+/** An index is swept again once it has grown by at least this many bytes and by at least 50%. */
 const MIN_GROWTH_BYTES = 4 << 20
 const ENTRIES_PER_STEP = 200
-/** The sweep pauses after so much work: an entry that is made or deleted counts 1, and so does a KiB that is read. */
+/**
+ * The sweep pauses after this many units of work. Deriving an entry, deleting one and reading a KiB each count as one.
+ */
 const WORK_PER_STEP = 2000
 const WORK_PER_READ = 10
-/** What a collected entry takes in memory, besides its bytes. */
+/** The estimated memory overhead of a collected entry, in addition to its encoded size. */
 const ENTRY_OVERHEAD_BYTES = 500
 const PAUSE_MS = 5
 
@@ -41,7 +43,7 @@ export interface IndexSweeperOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly log: (line: string) => void
-  /** For tests: sweeps whatever has grown at all. */
+  /** Overrides MIN_GROWTH_BYTES in tests. */
   readonly minGrowthBytes?: number
   readonly sizes?: InternalSizes
 }
@@ -50,10 +52,10 @@ export interface IndexSweeperOptions {
 interface Sweep {
   readonly table: TableSchema
   readonly index: IndexSchema
-  /** Entries that are still to be checked, by the row that they name. Those of a row are in the order of the index. */
+  /** The entries still to be checked, grouped by base row. Each group is in index order. */
   readonly collected: Map<string, StoredRow[]>
   collectedBytes: number
-  /** Since the last pause. */
+  /** Units of work done since the last pause. */
   work: number
   deleted: number
 }
@@ -138,8 +140,8 @@ export class IndexSweeper {
   }
 
   /**
-   * The index may be dropped meanwhile. After a TRUNCATE, deleting old entries would hide new ones with lower
-   * timestamps.
+   * Whether the sweep must end because the sweeper was stopped or the index was dropped or truncated. After a TRUNCATE,
+   * deleting old entries would shadow new ones that have lower timestamps.
    */
   #isOver({ index: { table } }: Sweep): boolean {
     const current = this.#options.metadata.current().schema.tableById(table.id)
@@ -160,7 +162,9 @@ export class IndexSweeper {
     sweep.collectedBytes = 0
   }
 
-  /** Those that their row does not make any more. REQUIRES: entries of one row, in the order of the index. */
+  /**
+   * The entries that their base row no longer produces. REQUIRES: all entries belong to one row and are in index order.
+   */
   async #staleOf(sweep: Sweep, entries: readonly StoredRow[]): Promise<StoredRow[]> {
     const { table, index } = sweep
     const form = table.keyForms.clustering
@@ -188,7 +192,7 @@ export class IndexSweeper {
     await this.#options.clock.sleep(PAUSE_MS)
   }
 
-  /** Those that could make the entry. */
+  /** Reads the local base rows that could have produced the entry. */
   async #rowsOf(table: TableSchema, { row }: StoredRow): Promise<StoredRow[]> {
     const { token, key, clustering } = decodeEntry(row.clustering)
     const sink = new RowCollector()
@@ -200,7 +204,7 @@ export class IndexSweeper {
       perPartitionLimit: NO_LIMIT,
       after: null,
       slices: clustering.length === 0 ? null : [prefixSlice(clustering)],
-      // Of entries that name any row of a partition the first live one decides.
+      // An entry without a clustering refers to the whole partition, so the first live row is enough to check it.
       limit: clustering.length === 0 ? 1 : NO_LIMIT,
     }
     await this.#options.store().read(command, sink)
@@ -223,7 +227,7 @@ export class IndexSweeper {
 function collect(sweep: Sweep, entry: StoredRow): void {
   if (entry.row.marker === null) return
   const { key, clustering } = decodeEntry(entry.row.clustering)
-  // The entry does not say which partition it is in.
+  // The partition key was too long to be stored in the entry, so the base row cannot be looked up.
   if (key.length === 0) return
   const name = `${key.length} ${key.toString("latin1")}${clustering.toString("latin1")}`
   const entries = sweep.collected.get(name)
@@ -233,8 +237,8 @@ function collect(sweep: Sweep, entry: StoredRow): void {
 }
 
 /**
- * A binary search by value, since values that are equal may have other bytes: 1.5 and 1.50. It looks at `guess` first,
- * because the elements of a set come in order. -1: not found.
+ * Finds `wanted` by binary search, or returns -1. It compares by value, because equal values may have different bytes
+ * (1.5 and 1.50). It tries `guess` first, because the elements of a set are looked up in order.
  */
 function indexOf(sorted: readonly Uint8Array[], wanted: Uint8Array, table: TableSchema, guess: number): number {
   let middle = Math.min(guess, sorted.length - 1)

@@ -1,9 +1,12 @@
-// Reads the rows whose vectors are nearest to one without reading all others.
+// Coordinates a vector search (ORDER BY ... ANN OF) without scanning the table.
 //
-// 1. Replicas name rows by the vectors that they have in memory (nearest-search.ts): the nearest versions, some of which may have been
-//    overwritten or deleted since, and a bound that no row beside them exceeds.
-// 2. These rows are read as they are now, at the consistency level. Those above the bound are surely nearer than all that were not named.
-// 3. Are there as many as wanted, the answer is exact. Otherwise more are asked for, and in the end the table is read.
+// 1. Replicas search the vectors that they hold in memory (nearest-search.ts). They return the keys of the nearest
+//    rows, some of which may have been overwritten or deleted since, and an upper bound on the similarity of all other
+//    rows.
+// 2. The coordinator reads the current version of those rows at the consistency level. A row whose similarity is above
+//    the bound is nearer than every row that was not returned.
+// 3. If enough rows are above the bound, the result is complete. Otherwise the coordinator asks for more candidates,
+//    and eventually falls back to a scan of the table.
 import type { Consistency } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -24,10 +27,11 @@ import { GroupSink } from "./group-sink.ts"
 import { searchReplicas } from "./nearest-search.ts"
 import { TurnBudget } from "../../runtime/turn-budget.ts"
 
-/** More than wanted are asked for, since some may be out of date. */
+/** The extra candidates requested in the first round, since some may be out of date. */
 const SPARE = 16
+/** Each further round requests this many times as many candidates. */
 const FACTOR = 8
-/** Rows that are read one by one at most. */
+/** The maximum number of candidates to read individually. Beyond it, the table is scanned. */
 const MOST_ROWS = 4000
 
 export class NearestReads {
@@ -39,7 +43,7 @@ export class NearestReads {
     this.#reads = reads
   }
 
-  /** As Coordinator.read. REQUIRES: a command for the whole table. */
+  /** Has the same contract as `Coordinator.read`. REQUIRES: the command covers the whole table. */
   read(command: ReadCommand, nearest: Nearest, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
     const { tracing } = this.#parts.deps.router
@@ -63,7 +67,7 @@ export class NearestReads {
       .catch((error: unknown) => completion.done(clientErrorOf(error)))
   }
 
-  /** The nearest rows, and perhaps others; null: all rows have to be read. */
+  /** Returns candidates that include the nearest rows, or null if the table has to be scanned. */
   async #find(command: ReadCommand, nearest: Nearest, consistency: Consistency): Promise<NearRows[] | null> {
     const { tracing } = this.#parts.deps.router
     const { trace } = tracing
@@ -92,7 +96,7 @@ export class NearestReads {
         await budget.spend(1, row.bytes)
       }
     }
-    // The first row shows how large they are.
+    // Read the first row alone, and use its size to limit the concurrency.
     const first = waiting.next().value
     if (first === undefined) return
     await read(first)
@@ -113,7 +117,10 @@ export class NearestReads {
   }
 }
 
-/** A damaged file: reading all rows meets it as well, and knows what to tell the client. */
+/**
+ * Turns an expected error, such as a corrupt file, into a fallback to the table scan. The scan hits the same error and
+ * reports it to the client properly.
+ */
 function unlessExpected(error: unknown): null {
   if (kindOfError(error) !== "expected") throw error
   return null
@@ -132,7 +139,7 @@ function rowCommand(command: ReadCommand, { token, key, clustering }: NearPlace)
   }
 }
 
-/** In the order of the ring. */
+/** Sorts the candidates in token order and then in clustering order. */
 function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): NearPlace[] {
   return places.toSorted(
     (a, b) =>
@@ -141,13 +148,15 @@ function sortedPlaces({ table }: ReadCommand, places: readonly NearPlace[]): Nea
   )
 }
 
-/** Keeps the rows of one command while there is room, and counts those that are nearer than the bound. */
+/**
+ * Buffers the rows of one candidate's read while the memory quota lasts, and counts those above the similarity bound.
+ */
 class NearRows extends ResponseWriter {
   near = 0
   bytes = 0
   isKept = true
   readonly command: ReadCommand
-  /** Shared by all rows of a round. */
+  /** The remaining memory quota, shared by all candidates of a round. */
   readonly #room: { bytes: number }
   readonly #nearest: Nearest
   readonly #bound: number

@@ -1,6 +1,8 @@
-// Asks replicas to name the rows whose vectors are nearest: as many of each range as the consistency level needs, each node once.
+// The first phase of a vector search: asks replicas for the keys of their nearest rows. It contacts as many replicas of
+// each range as the consistency level requires, and each node only once.
 //
-// A merged row has the vector of one of its replicas. So a row that nobody names is not nearer than the highest of their bounds.
+// Each replica also returns an upper bound on the similarity of the rows that it left out. A merged row has the vector
+// of one of its replicas, so a row that no replica returned cannot be more similar than the highest of those bounds.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import { maxOf } from "../../data/arrays.ts"
 import type { NearestRows } from "../../data/local-store.ts"
@@ -12,7 +14,10 @@ import { readNearest } from "../reads/nearest-response.ts"
 import { chooseReplicas } from "../reads/read-replicas.ts"
 import type { EntrySearchDeps } from "./entry-search.ts"
 
-/** Each row is named once. Null: some replica cannot tell, or is missing. Rejects with what this node's store throws. */
+/**
+ * Returns the nearest candidates without duplicates, or null if a required replica is unavailable or cannot run the
+ * search. Errors of the local store propagate.
+ */
 export async function searchReplicas(
   parts: EntrySearchDeps,
   command: ReadCommand,
@@ -53,7 +58,7 @@ async function ask(
   return response === undefined ? null : readNearest(response)
 }
 
-/** The nearest `count` rows of all answers. */
+/** Merges the responses into the nearest `count` rows, and a bound on the similarity of all other rows. */
 function unite(answers: readonly NearestRows[], count: number): NearestRows {
   const rows = new Map<string, NearPlace>()
   for (const place of answers.flatMap(({ places }) => places).toSorted((a, b) => b.similarity - a.similarity)) {

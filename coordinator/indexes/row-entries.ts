@@ -1,4 +1,4 @@
-// The entries that a stored row makes in an index, for builds and sweeps.
+// Derives the index entries of a stored base row. Used by index builds and sweeps.
 import { ByteReader } from "../../data/bytes.ts"
 import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -17,7 +17,7 @@ export interface StoredRow {
   readonly bytes: number
 }
 
-/** Copies the rows of a read: nothing may be written while it runs. */
+/** Copies the rows of a local read for later processing, because the store must not be written while the read runs. */
 export class RowCollector implements RowSink {
   #rows: StoredRow[] = []
   #token: Token = { high: 0, low: 0 }
@@ -42,7 +42,10 @@ export class RowCollector implements RowSink {
   partitionEnd(): void {}
 }
 
-/** In parts, so that the caller can yield within a large collection. An entry may be in several parts. */
+/**
+ * Yields the row's index entries in batches, so that the caller can pause within a large collection. An entry may
+ * appear in several batches.
+ */
 export function* entriesOf(table: TableSchema, index: IndexSchema, stored: StoredRow): Generator<IndexEntry[], void> {
   const { token, key, row } = stored
   for (let from = 0; from === 0 || from < row.cells.length; from += CELLS_PER_PART) {

@@ -1,7 +1,7 @@
-// The second half of a read with an index: reads rows of the base table, and passes them on in order.
+// The second phase of an index read: reads the candidate rows from the base table and forwards them in order.
 //
-// INVARIANT: no row that may match is skipped before one that is passed on. The caller resumes behind the last row that
-// it got, so once a command has been cut short by its limit, nothing else is read.
+// INVARIANT: no row that may match is skipped before a row that is forwarded. The caller resumes after the last row
+// that it received, so once a command has been cut short by its limit, nothing else is read.
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -14,7 +14,7 @@ import { ResponseWriter, replayResponse } from "../reads/read-response.ts"
 import type { Candidate } from "./candidates.ts"
 import { GroupSink } from "./group-sink.ts"
 
-/** What a command costs, in rows. */
+/** The fixed cost of one read command, in rows, that is charged to the event loop budget. */
 const COMMAND_ROWS = 20
 
 /** Reads without an index, at the consistency level of the request. */
@@ -33,9 +33,9 @@ export class RowLookups {
   readonly #read: Read
   readonly #sizes: InternalSizes
   readonly #budget: TurnBudget
-  /** The command's limit, plus the rows that were scanned ahead. */
+  /** The command's limit, plus the rows that `scanAhead` has read. */
   #limit: number
-  /** Rows have been too large to buffer: commands run one at a time, straight into the sink. */
+  /** Set once a lookup has overflowed its buffer. Commands then run one at a time, straight into the sink. */
   #isStreaming = false
 
   constructor(command: ReadCommand, sink: RowSink, read: Read, sizes: InternalSizes, budget: TurnBudget) {
@@ -56,12 +56,12 @@ export class RowLookups {
     return this.#limit - this.out.live
   }
 
-  /** REQUIRES: all entries of the candidates have been seen. */
+  /** Reads the rows of the candidates, several lookups at a time. REQUIRES: all of their entries have been seen. */
   async read(candidates: readonly Candidate[]): Promise<void> {
     const commands = this.#commandsOf(candidates)
     for (let next = commands.next(); next.done !== true && !this.isDone;) {
       const lookups: Lookup[] = []
-      // The rows that are expected of these lookups: more than the limit allows would be read in vain.
+      // The number of rows that these lookups are expected to return. Reading past the limit would be wasted work.
       let rows = 0
       while (next.done !== true && !this.#isStreaming && rows < this.#left) {
         const command = next.value
@@ -96,7 +96,7 @@ export class RowLookups {
     }
   }
 
-  /** Reads all rows of the range, at least `minRows` of them unless the sink stops the read. */
+  /** Scans the range without the index, up to the remaining limit or `minRows` rows, whichever is more. */
   async scan(range: TokenRange, minRows: number): Promise<void> {
     const { after } = this.#command
     const isResumed = after !== null && rangeContains(range, after.token.high, after.token.low)
@@ -146,14 +146,20 @@ export class RowLookups {
     }
   }
 
-  /** It has the whole limit of the request: if that cuts it short, the request has enough rows. */
+  /**
+   * A command for the partition's rows after `clustering`. It carries the request's full limit, so if the limit cuts it
+   * short, the request has enough rows.
+   */
   #partitionCommand({ token, key }: Candidate, clustering: Uint8Array | null): ReadCommand {
     const after = clustering === null ? null : { token, key, clustering }
     return { ...this.#command, target: { kind: "partition", token, key }, after }
   }
 }
 
-/** Keeps the rows of a lookup until those before it are passed on. It stops the read rather than exceed its size. */
+/**
+ * Buffers a lookup's rows until the earlier lookups have been forwarded. It stops the read rather than exceed its
+ * capacity.
+ */
 class LookupBuffer extends ResponseWriter {
   readonly #capacity: number
 
@@ -162,7 +168,7 @@ class LookupBuffer extends ResponseWriter {
     this.#capacity = capacity
   }
 
-  /** GroupSink has no use for them. */
+  /** Range tombstones are not buffered, since GroupSink ignores them. */
   override rangeTombstone(): void {}
 
   override row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean {
@@ -171,9 +177,9 @@ class LookupBuffer extends ResponseWriter {
   }
 }
 
-/** Passes the rows of one partition on, and notes how far they have come. */
+/** Forwards the rows of one partition, and records their number and the last live clustering. */
 class PositionSink implements RowSink {
-  /** Live ones, without the static row. */
+  /** The number of live rows, excluding the static row. */
   rows = 0
   last: Buffer | null = null
   readonly #out: GroupSink
@@ -201,7 +207,7 @@ export function prefixSlice(prefix: Uint8Array): ClusteringSlice {
   return { start: prefix, startInclusive: true, end: prefix, endInclusive: true }
 }
 
-/** REQUIRES: not the lowest token, which is no key's. */
+/** The preceding token. REQUIRES: the argument is not the minimum token, which no key has. */
 export function tokenBefore({ high, low }: Token): Token {
   return low > 0 ? { high, low: low - 1 } : { high: high - 1, low: 0xffffffff }
 }

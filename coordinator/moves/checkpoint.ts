@@ -1,7 +1,9 @@
-// How far this node's copy for a move has come, by table: durable, so that a node that is stopped or killed goes on where it was. It gets all
-// new writes anyway, or hints of them, and reads afresh behind that point.
+// The durable progress of this node's streaming for a move or a rebuild, by table. A node that is stopped or killed
+// resumes from it. The parts already streamed stay current, because the node receives all new writes, directly or as
+// hints.
 //
-// It counts for the same ranges under the same owners only: what was not owed to this node for a while is missing.
+// A checkpoint is valid only for the same ranges under the same token ownership. If ownership has changed, there may
+// have been a period in which writes to those ranges were not sent to this node.
 import type { Epoch, TableId } from "../../data/schema.ts"
 import { formatToken, parseToken, unwrap } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -9,7 +11,7 @@ import type { CopiedRange } from "./table-copy.ts"
 
 /** A small file that is replaced as a whole. */
 export interface CheckpointFile {
-  /** Null: there is none. */
+  /** The stored value, or null if there is none. */
   read(): unknown
   write(value: unknown): Promise<void>
 }
@@ -21,14 +23,18 @@ interface SavedRange {
 }
 
 interface SavedTable {
-  /** Of the owners it was copied from. */
+  /** The ownership epoch (`Placement.since`) under which the table was streamed. */
   readonly since: Epoch
   readonly ranges: readonly SavedRange[]
 }
 
+/**
+ * The contents of the checkpoint file. Serialized as JSON; property names, also of nested types, are part of the
+ * format.
+ */
 interface Saved {
   readonly move: Epoch
-  /** Of a rebuild: what it streams, and from where. Absent in older files. */
+  /** Identifies the keyspace and source data centre of a rebuild. Absent for moves, and in files of older releases. */
   readonly request?: string
   readonly tables: Readonly<Record<TableId, SavedTable>>
 }
@@ -39,7 +45,7 @@ export class Checkpoint {
   readonly #request: string
   readonly #tables: Record<TableId, SavedTable>
 
-  /** What was saved for another move, or another request, is forgotten. */
+  /** Loads the checkpoint. Progress that was saved for another move or another rebuild request is ignored. */
   constructor(file: CheckpointFile, move: Epoch, request = "") {
     const saved = file.read() as Saved | null
     this.#file = file
@@ -48,7 +54,7 @@ export class Checkpoint {
     this.#tables = saved?.move === move && (saved.request ?? "") === request ? { ...saved.tables } : {}
   }
 
-  /** The ranges, each with how far it is copied already. */
+  /** Splits the ranges so that none wraps around, and returns each with its saved progress. */
   rangesOf(table: TableId, since: Epoch, ranges: readonly TokenRange[]): CopiedRange[] {
     const saved = this.#tables[table]
     const known = new Map(
@@ -57,7 +63,7 @@ export class Checkpoint {
     return ranges.flatMap(unwrap).map((range) => ({ range, upTo: known.get(nameOf(range)) ?? range.start }))
   }
 
-  /** Resolves when it is durable. REQUIRES: one at a time. */
+  /** Saves a table's progress, and resolves when it is durable. REQUIRES: no other save is in progress. */
   async save(table: TableId, since: Epoch, ranges: readonly CopiedRange[]): Promise<void> {
     this.#tables[table] = {
       since,

@@ -1,4 +1,5 @@
-// What one read of a copy has found, as mutations that say it again, one behind the other.
+// One page of streamed data. It receives the rows and tombstones of a read, and re-encodes them as a sequence of
+// mutations that the new owner can apply.
 import type { RowSink } from "../../data/local-store.ts"
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import { RowMutations } from "../../data/row-parts.ts"
@@ -9,13 +10,13 @@ import { ByteWriter } from "../../data/bytes.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
 export class CopiedPage implements RowSink {
-  /** Live or not, without static rows. */
+  /** The number of rows, live or not, excluding static rows. */
   rows = 0
   rowBytes = 0
   readonly #out: ByteWriter
   readonly #rows: RowMutations
 
-  /** `out` is emptied, and the page is valid until it is used again. */
+  /** Resets `out` and uses it as the page's buffer. The page is valid until `out` is reused. */
   constructor(table: TableSchema, maxMutationBytes: number, out = new ByteWriter(1024)) {
     out.reset()
     this.#out = out
@@ -25,7 +26,7 @@ export class CopiedPage implements RowSink {
   get bytes(): number {
     return this.#out.length
   }
-  /** In memory that a worker can read, too: in `spare`, if that is large enough. */
+  /** Copies the page into shared memory that a worker thread can read. Reuses `spare` if it is large enough. */
   shared(spare: SharedArrayBuffer | undefined): Uint8Array<SharedArrayBuffer> {
     const { length } = this.#out
     const memory = new Uint8Array(

@@ -1,12 +1,14 @@
-// Whom a range is copied from.
+// Chooses the replicas from which a range is streamed.
 //
-//   a table    so many owners that one of them is in every quorum of the configured factor, overall and in each data
-//              centre, however few owners are left; among them all that are up and give the range up, so that what
-//              they alone have is not lost either
-//   a view     one owner: what others know beside that is still owed, and so to this node as well (docs/internals/views.md, section 8)
-//   rebuild    all other owners that are up, and at least as many as for a table
+// - For a table: enough owners to intersect every quorum of the configured replication factor, overall and in each data
+//   centre, however few owners are left. Every live owner that is losing the range is included, so that data that only
+//   it has is not lost.
+// - For a view: one owner. Any update that this owner lacks is still pending in a base replica's outbox, and will be
+//   sent to the new owner too (docs/internals/views.md, section 8).
+// - For a rebuild: all other live owners, and at least as many as for a table.
 //
-// An owner that is down is waited for as long as it takes, since it may have the last copy of a write. Only an operator gives it up.
+// A move waits indefinitely for a required owner that is down, since it may have the last copy of a write. Only an
+// operator can declare it lost.
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { Liveness, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -14,14 +16,14 @@ import { outsideQuorum } from "../cluster/consistency.ts"
 import { isLost } from "../cluster/moves.ts"
 import { type Replication, factorOf } from "../cluster/replication.ts"
 
-/** Without any of either, no owner is left. */
+/** The sources of one range. If both lists are empty, the range has no owner left. */
 export interface Sources {
   readonly nodes: readonly NodeId[]
-  /** Owners that are down while `nodes` are too few. */
+  /** The down owners to wait for. Empty if `nodes` is sufficient. */
   readonly awaited: readonly NodeId[]
 }
 
-/** Owners among which quorums are counted, and how many replicas they are configured to be. */
+/** A set of owners among which quorums are counted, and its configured replication factor. */
 interface QuorumGroup {
   readonly owners: readonly NodeId[]
   readonly factor: number
@@ -42,7 +44,7 @@ export function sourcesOfMove(
   return choose(liveness, quorumGroups(snapshot, readReplication(snapshot, keyspace), ordered), going)
 }
 
-/** `dataCenter` null: of any. */
+/** The sources for `nodetool rebuild`. If `dataCenter` is null, they may be in any data centre. */
 export function sourcesOfRebuild(
   snapshot: Snapshot,
   liveness: Liveness,
@@ -71,8 +73,8 @@ function readReplication(snapshot: Snapshot, keyspace: string): Replication {
 }
 
 /**
- * Each data centre for LOCAL_QUORUM and EACH_QUORUM, then all owners for QUORUM, which adds sources if a data centre is
- * lost.
+ * One group per data centre, for LOCAL_QUORUM and EACH_QUORUM, and then one of all owners, for QUORUM. The last group
+ * adds sources if a data centre is lost.
  */
 function quorumGroups({ nodes }: Snapshot, replication: Replication, owners: readonly NodeId[]): QuorumGroup[] {
   const local = [...replication.dataCenters].map(([name, factor]) => ({

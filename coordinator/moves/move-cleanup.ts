@@ -1,4 +1,5 @@
-// The clean step of a move on one node: it removes the ranges that the node does not own, or has copied in vain.
+// The clean step of a move on one node, like `nodetool cleanup`: it removes the data of ranges that the node no longer
+// owns, or that it streamed for a move that was aborted.
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -9,13 +10,16 @@ import { isSnapshotDue, ownedRanges } from "./move-ranges.ts"
 export interface CleanupOptions {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
-  /** Removes all of the table that lies outside of the ranges. */
+  /** Removes all of the table's data outside the owned ranges. */
   cleanUp(table: TableId, owned: () => readonly TokenRange[]): Promise<void>
-  /** Takes an automatic snapshot, unless the table has one of this name. Absent: the node takes none. */
+  /** Takes an automatic snapshot, unless the table already has one of this name. If absent, no snapshots are taken. */
   readonly autoSnapshot?: ((table: TableSchema, name: string) => Promise<void>) | undefined
 }
 
-/** Rejects with the first failure after all tables were tried: on a full disk, one table may make room for another. */
+/**
+ * Cleans up all tables and views. Rejects with the first failure only after every table has been tried, because on a
+ * full disk, cleaning one table may make room for another.
+ */
 export async function cleanUpAfterMove(
   { self, metadata, cleanUp, autoSnapshot }: CleanupOptions,
   goesOn: () => boolean,
@@ -24,12 +28,12 @@ export async function cleanUpAfterMove(
   let failure: unknown = null
   for (const { name, tables } of snapshot.schema.keyspaces.values()) {
     if (snapshot.ranges(name).every(({ placement }) => placement.write.includes(self))) continue
-    // Asked when the files are chosen: a node that was assassinated meanwhile leaves ranges to this one.
+    // Evaluated only when the files are chosen, since an assassination in the meantime may give this node more ranges.
     const owned = (): TokenRange[] => ownedRanges(metadata.current(), name, self)
     for (const table of tables.values()) {
       if ((table.kind !== "table" && table.kind !== "view") || !goesOn()) continue
       try {
-        // The name is the same in every attempt, so that a half-cleaned table is not taken for the whole one.
+        // Every attempt uses the same name, so that a retry does not take a second snapshot of a half-cleaned table.
         if (isSnapshotDue(snapshot, name, self)) {
           await autoSnapshot?.(table, `lowered-${snapshot.replication(name).since}-${table.name}`)
         }

@@ -1,5 +1,5 @@
-// What the leader of the metadata log does for moves (cluster/moves.ts): it begins those that are queued, and starts
-// the next step when the nodes are done with the current one.
+// The metadata leader's part in moves (range movements, see cluster/moves.ts): it starts queued moves, and proposes the
+// next step once the nodes have finished the current one.
 import type { NodeId } from "../../runtime/network.ts"
 import {
   type ClusterMetadata,
@@ -18,7 +18,9 @@ export interface MoveLeaderOptions {
   readonly self: NodeId
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
-  /** A node that is leaving has yet to hand over its vote on the metadata log. */
+  /**
+   * Whether the metadata log could not commit without a leaving node's vote. If so, the switch step must not end yet.
+   */
   needsLeaver(): boolean
   readonly log: (line: string) => void
 }
@@ -31,7 +33,7 @@ export class MoveLeader {
     this.#options = options
   }
 
-  /** REQUIRES: this node leads the metadata log. */
+  /** Proposes the start or the next step of a move, if one is due. REQUIRES: this node leads the metadata log. */
   lead(snapshot: Snapshot): void {
     if (this.#isProposing) return
     const change = snapshot.move === null ? queuedMove(snapshot) : this.#nextStep(snapshot, snapshot.move)
@@ -53,7 +55,8 @@ export class MoveLeader {
       return move.kind === "replication" && !isLegacy ? { ...change, dropped: droppedReplicas(snapshot) } : change
     }
     if (!waitingFor.every((node) => move.done.includes(node))) return null
-    // Commands refuse such a change, but two of them may have been checked at the same time on different nodes.
+    // Commands reject a change that leaves a keyspace without replicas, but two concurrent commands on different nodes
+    // may each have passed that check.
     const stranded =
       move.step === "copy" && (move.kind === "replication" || move.kind === "leave") ? strandedKeyspace(snapshot) : null
     if (stranded === null) return change
@@ -62,11 +65,14 @@ export class MoveLeader {
     return { kind: isLegacy ? "abandonMove" : "abortMove", move: move.epoch }
   }
 
-  /** No coordinator can read at a quorum of the old owners any more, and every node that is up knows the new ones. */
+  /**
+   * Whether the switch step can end: every live node has applied it, and so has a quorum of each range's old and new
+   * owners. No coordinator can then complete a quorum read under the old ownership.
+   */
   #isKnown(snapshot: Snapshot, { since }: Move): boolean {
     const { self, liveness, metadata } = this.#options
     const knows = (node: NodeId): boolean => metadata.appliedEpoch(node) >= since
-    // Lost nodes are not read.
+    // Lost nodes serve no reads, so they count as having applied the step.
     return (
       isKnownByQuorums(snapshot, (node) => isLost(snapshot, node) || knows(node)) &&
       [...snapshot.nodes.keys()].every((node) => node === self || !liveness.isAlive(node) || knows(node))
@@ -74,7 +80,10 @@ export class MoveLeader {
   }
 }
 
-/** False: another node was faster, or there is no leader. The caller looks at the state again. */
+/**
+ * Proposes a change. Returns false if a conflicting change came first or there is no leader; the caller should then
+ * check the state again.
+ */
 export async function tryToPropose(metadata: ClusterMetadata, change: MoveChange): Promise<boolean> {
   try {
     await metadata.propose(change)
@@ -85,6 +94,7 @@ export async function tryToPropose(metadata: ClusterMetadata, change: MoveChange
   }
 }
 
+/** The next move to start: the removal of a lost node, or a replication change whose data has not moved yet. */
 function queuedMove(snapshot: Snapshot): MoveChange | null {
   const removed = [...snapshot.nodes.values()].find(({ lost }) => lost === "remove")
   if (removed !== undefined) {

@@ -1,4 +1,5 @@
-// Which ranges of the ring a move is about, for one node.
+// Computes which token ranges a node streams or keeps during a move (a range movement), and which nodes each step of
+// the move waits for.
 import type { TableSchema } from "../../data/schema.ts"
 import { equalTokens } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
@@ -9,7 +10,7 @@ import { isLost } from "../cluster/moves.ts"
 import type { PlacedRange } from "../cluster/placement.ts"
 import { quorum, weakensQuorums } from "../cluster/consistency.ts"
 
-/** Neighbours with the same owners are one range. */
+/** The keyspace's ranges that satisfy `isWanted`. Adjacent ranges with the same owners are merged. */
 function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: PlacedRange) => boolean): TokenRange[] {
   const wanted: TokenRange[] = []
   let owners = ""
@@ -28,9 +29,14 @@ function rangesWhere(snapshot: Snapshot, keyspace: string, isWanted: (range: Pla
 }
 
 /**
- * What the node is about to own, and lacks. Where ALTER KEYSPACE leaves out replicas, those that stay may lack what only the others have
- * acknowledged, and copy as well; but for views, of which each owner is told all. So they do where it lowers the factor
- * of a keyspace that has too few nodes for the former one, unless `isLegacy`: older releases do not.
+ * The ranges that the node must stream in the copy step:
+ * - Ranges for which it is a pending replica.
+ * - Ranges that it keeps while ALTER KEYSPACE drops other replicas, which may have been the only ones to acknowledge a
+ *   write.
+ * - Ranges for which ALTER KEYSPACE lowers the factor without dropping a replica, because there were too few nodes for
+ *   the former factor. Older releases do not stream these, so `isLegacy` omits them.
+ *
+ * For views only the first case applies, since every view update is delivered to every owner.
  */
 export function missingRanges(
   snapshot: Snapshot,
@@ -52,14 +58,14 @@ export function missingRanges(
   })
 }
 
-/** What writes go to the node for. */
+/** The ranges for which the node receives writes, including its pending ranges. */
 export function ownedRanges(snapshot: Snapshot, keyspace: string, node: NodeId): TokenRange[] {
   return rangesWhere(snapshot, keyspace, ({ placement }) => placement.write.includes(node))
 }
 
 /**
- * Who has to be done before the move goes on from its step; null: it goes on by itself. `isLegacy`: see
- * `missingRanges`.
+ * The nodes that must finish the current step before the move advances. Null if there is no move, or in the switch
+ * step, which nodes do not report. For `isLegacy`, see `missingRanges`.
  */
 export function awaited(snapshot: Snapshot, isLegacy = false): readonly NodeId[] | null {
   const { move, nodes, schema } = snapshot
@@ -70,11 +76,11 @@ export function awaited(snapshot: Snapshot, isLegacy = false): readonly NodeId[]
   const copying = members.filter((node) =>
     keyspaces.some((keyspace) => missingRanges(snapshot, keyspace, node, "table", isLegacy).length > 0),
   )
-  // Whoever leaves hands over what it has for others.
+  // A leaving node is awaited too, because it must deliver its hints, logged batches and view updates.
   return move.kind === "leave" && !copying.includes(move.node) ? [...copying, move.node] : copying
 }
 
-/** Of every range a quorum of those who were read, and of those who are, know something. */
+/** Whether, for every range, a quorum of the old owners and a quorum of the new owners satisfy `knows`. */
 export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => boolean): boolean {
   return [...snapshot.schema.keyspaces.keys()].every((keyspace) =>
     snapshot
@@ -87,7 +93,7 @@ export function isKnownByQuorums(snapshot: Snapshot, knows: (node: NodeId) => bo
   )
 }
 
-/** REQUIRES: the switch step of a replication move. */
+/** The nodes that lose ranges, for each altered keyspace. REQUIRES: a replication move is in its switch step. */
 export function droppedReplicas(snapshot: Snapshot): DroppedReplicas {
   return Object.fromEntries(
     [...snapshot.formerReplications.keys()].map((keyspace) => {
@@ -112,6 +118,7 @@ export function isSnapshotDue(snapshot: Snapshot, keyspace: string, node: NodeId
   if (move.dropped !== undefined) {
     return Object.hasOwn(move.dropped, keyspace) && move.dropped[keyspace]?.includes(node) === true
   }
-  // Beside an older release the move does not say what was lowered: any of the users' keyspaces may have been.
+  // In a cluster with an older release, the move does not record which keyspaces lost replicas, so assume that any user
+  // keyspace did.
   return move.kind === "replication" && move.isAborted !== true && keyspaces.some(({ name }) => name === keyspace)
 }

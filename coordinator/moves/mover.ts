@@ -1,7 +1,9 @@
-// What this node does for a move of ownership (cluster/moves.ts): it copies what it is about to own, hands over what others are about to,
-// and removes what it owns no more. The node that leads the metadata log says when the next step begins.
+// Carries out this node's part of a move (a range movement, see cluster/moves.ts). It streams the ranges that the node
+// gains, delivers pending work to other nodes if the node is leaving, and cleans up the ranges that it loses. The
+// leader of the metadata log decides when the next step starts.
 //
-// Each step may be begun anew at any time, on any node: what was copied twice is the same rows, and a step that is reported twice counts once.
+// Every step is idempotent and can be restarted at any time on any node: streaming twice writes the same rows, and a
+// step that is reported twice counts once.
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -27,15 +29,16 @@ const VIEWS_PATIENCE_MS = 30_000
 const SENDERS_TIMEOUT_MS = 10_000
 
 export interface MoverOptions extends CopierDeps, MoveLeaderOptions, CleanupOptions, RebuildOptions {
-  /** This node leads the metadata log. */
+  /** Whether this node leads the metadata log. */
   isLeader(): boolean
-  /** What this node has for others that are up: hints, logged batches. */
+  /** Whether this node still has hints for live nodes, or unfinished logged batches. */
   owes(): Promise<boolean>
+  /** Whether this node has view updates that it has not delivered yet. */
   owesViews(): boolean
   /** Resolves when all writes that this node has begun to apply have ended. */
   writesSettled(): Promise<void>
   readonly checkpoint: CheckpointFile
-  /** Absent: streams write until the disk refuses. */
+  /** Measures free disk space. If absent, streams write until the disk is full. */
   readonly diskSpace?: () => DiskSpace
 }
 
@@ -44,11 +47,11 @@ export class Mover {
   readonly #leader: MoveLeader
   readonly #rebuild: Rebuild
   readonly #failure: StepFailure
-  /** The step this node is at work on, or has done. */
+  /** Identifies the step that this node is working on or has finished, so that it is started only once. */
   #step = ""
-  /** The last one that this node had to do. */
+  /** The current or most recent streaming, for a move or a rebuild. */
   #copying: OwnershipCopy | null = null
-  /** Resolves when the last copy for a move has ended, however. */
+  /** Resolves when the last streaming for a move has ended, successfully or not. */
   #copied: Promise<void> = Promise.resolve()
   #isStopped = false
   #timer: Timer | null = null
@@ -73,12 +76,12 @@ export class Mover {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  /** For people: what this node copies, or has copied last, table by table. */
+  /** Per-table progress of this node's current or most recent streaming, for operators. */
   get copies(): readonly Readonly<CopyFigures>[] {
     return this.#copying?.figures ?? []
   }
 
-  /** For people: nodes that are down, and that the move waits for as far as this node knows. */
+  /** The down nodes that the move is waiting for, as far as this node knows, for operators. */
   get blockers(): readonly NodeId[] {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
@@ -90,17 +93,23 @@ export class Mover {
     )
   }
 
-  /** By node: why its part of the move keeps failing. */
+  /** The reason why each node's part of the move keeps failing. */
   get failures(): ReadonlyMap<NodeId, string> {
     return this.#failure.reasons
   }
 
-  /** The switch needs a quorum of each range's owners. If those that are up are not enough, any other node may be missing. */
+  /**
+   * The switch step needs a quorum of each range's owners. If the live nodes are not enough, any node may be the
+   * blocker.
+   */
   #awaitedBySwitch(snapshot: Snapshot): NodeId[] {
     const mayKnow = (node: NodeId): boolean => this.#options.liveness.isAlive(node) || isLost(snapshot, node)
     return snapshot.move === null || isKnownByQuorums(snapshot, mayKnow) ? [] : [...snapshot.nodes.keys()]
   }
 
+  /**
+   * Starts this node's work for the current step unless it has started already. Runs on a timer and at every new epoch.
+   */
   #look(): void {
     const snapshot = this.#options.metadata.current()
     const { move } = snapshot
@@ -141,10 +150,10 @@ export class Mover {
     }
   }
 
-  /** Resolves when this node has nothing more for others. */
+  /** Waits until this node has delivered its hints and logged batches, and, up to a timeout, its view updates. */
   async handOver(goesOn = (): boolean => !this.#isStopped): Promise<void> {
     const { clock, owes, owesViews } = this.#options
-    // Under load something is always owed to views. What is left is mended by the scrub that follows every move.
+    // Under load some view updates are always pending. The view scrub that follows every move repairs what is left.
     const untilMs = clock.monotonicMs() + VIEWS_PATIENCE_MS
     while (goesOn() && owesViews() && clock.monotonicMs() < untilMs) await clock.sleep(PAUSE_MS)
     while (goesOn() && (await owes())) await clock.sleep(PAUSE_MS)
@@ -154,14 +163,14 @@ export class Mover {
   rebuild(...request: Parameters<Rebuild["run"]>): Promise<RebuildOutcome> {
     return this.#rebuild.run(...request)
   }
-  /** False: no rebuild is running. */
+  /** Aborts the running rebuild. Returns false if there is none. */
   abortRebuild(): boolean {
     return this.#rebuild.abort()
   }
 
   async #copy(move: Move, goesOn: () => boolean): Promise<void> {
     const { self, metadata, liveness, checkpoint } = this.#options
-    // One that was given up may still write its checkpoint.
+    // Wait for an abandoned earlier copy, which may still be writing its checkpoint.
     await this.#copied
     if (!goesOn()) return
     const snapshot = metadata.current()
@@ -187,15 +196,15 @@ export class Mover {
     try {
       await copying.run()
     } finally {
-      // Its tables will never be complete, and must not be shown as streams.
+      // An abandoned copy will never complete, so its tables must not be shown as active streams.
       if (this.#copying === copying && !plan.goesOn()) this.#copying = null
     }
   }
 
   async #clean({ since }: Move, goesOn: () => boolean): Promise<void> {
     const { metadata, liveness, clock } = this.#options
-    // Nothing may arrive behind the cleaning: neither rows of a copy that was given up, nor hints of a node that still
-    // takes this one for an owner, nor writes that wait.
+    // No data for a lost range may arrive after the cleanup. Wait for abandoned streams, for nodes that still treat
+    // this one as an owner and could send it hints, and for writes in progress.
     await this.#copied
     await this.#rebuild.settledBefore(since)
     const deadlineMs = clock.monotonicMs() + SENDERS_TIMEOUT_MS

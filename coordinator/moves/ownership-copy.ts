@@ -1,4 +1,5 @@
-// Everything that this node lacks of ranges, keyspace by keyspace and table by table (table-copy.ts).
+// Streams a set of token ranges to this node, for a move or a rebuild. For each keyspace it copies the Paxos state
+// (paxos-copy.ts), then the base tables and then the views (table-copy.ts).
 import type { TableSchema } from "../../data/schema.ts"
 import { unwrap } from "../../data/token.ts"
 import type { Placement, TokenRange } from "../../data/topology.ts"
@@ -13,18 +14,18 @@ import { copyProposals, reapplyCommits } from "./paxos-copy.ts"
 import { type CopierDeps, type CopyFigures, RANGES_AT_ONCE, TableCopy } from "./table-copy.ts"
 
 const WAIT_MS = 200
-/** To a node that has just started, all sources are down for a moment. */
+/** A wait for a source is logged only after this long, since all nodes look down just after this one has started. */
 const SILENT_WAIT_MS = 1000
 const RETRY_MS = 1000
 
 export interface OwnershipCopyPlan {
-  /** For the log. */
+  /** The prefix of log lines. */
   readonly title: string
   readonly snapshot: Snapshot
   readonly checkpoint: Checkpoint
   rangesOf(keyspace: string, kind: TableSchema["kind"]): readonly TokenRange[]
   sourcesOf(keyspace: string, placement: Placement, isView: boolean): Sources
-  /** False: nobody needs it any more. */
+  /** Returns false once the copy is no longer needed. */
   goesOn(): boolean
 }
 
@@ -34,9 +35,9 @@ export interface OwnershipCopyDeps extends CopierDeps {
 }
 
 export class OwnershipCopy {
-  /** Table by table. */
+  /** The progress of each table that has been started. */
   readonly figures: CopyFigures[] = []
-  /** Owners that the copy has had to wait for, until it ends. */
+  /** The down owners that the copy has had to wait for. Cleared when the copy ends. */
   readonly awaited = new Set<NodeId>()
   readonly #deps: OwnershipCopyDeps
   readonly #plan: OwnershipCopyPlan
@@ -54,7 +55,7 @@ export class OwnershipCopy {
       const { length } = rangesOf(name, "table")
       if (length === 0) continue
       log(`${title}: copying ${length} ranges of ${name}`)
-      // Base tables first: rows that come to them tell their views.
+      // Base tables go first, because applying their rows generates view updates.
       const stored = [...tables.values()]
         .filter(({ kind }) => kind === "table" || kind === "view")
         .sort((a, b) => Number(a.kind === "view") - Number(b.kind === "view"))
@@ -77,7 +78,7 @@ export class OwnershipCopy {
     const ranges = rangesOf(keyspace, "table").flatMap(unwrap)
     let failure: unknown = null
     const isWanted = (): boolean => failure === null && goesOn()
-    // All workers have ended before a failure counts, so that none of them runs beside the next attempt.
+    // Wait for all workers before throwing, so that none of them overlaps with the next attempt.
     await Promise.all(
       Array.from({ length: RANGES_AT_ONCE }, async () => {
         for (let range = ranges.shift(); range !== undefined && isWanted(); range = ranges.shift()) {
@@ -89,7 +90,10 @@ export class OwnershipCopy {
     await this.#deps.durable()
   }
 
-  /** Rejects with StreamStalledError when the range fails again and again although its sources are up. */
+  /**
+   * Copies the Paxos state of one range. Rejects with StreamStalledError if that keeps failing although the sources are
+   * up.
+   */
   async #copyProposalsOf(keyspace: string, range: TokenRange, isWanted: () => boolean): Promise<void> {
     const { schema, nodes } = this.#plan.snapshot
     const retries = new PageRetries(paxosTable(schema), range)
@@ -111,7 +115,7 @@ export class OwnershipCopy {
     }
   }
 
-  /** Waits until enough of them are up. Null: nobody needs the copy any more. */
+  /** Waits until enough sources of the range are up, and returns them. Returns null if the copy is no longer needed. */
   async #sources(keyspace: string, { end }: TokenRange, isView: boolean): Promise<readonly NodeId[] | null> {
     const { title, snapshot, sourcesOf, goesOn } = this.#plan
     for (let waitedMs = 0; goesOn(); waitedMs += WAIT_MS) {
@@ -140,7 +144,7 @@ export class OwnershipCopy {
       ranges,
       now,
       sources: (range) => this.#sources(table.keyspace, range, table.kind === "view"),
-      // A table that is dropped has no rows any more.
+      // Stop if the table is dropped.
       goesOn: () => goesOn() && now() !== null,
       reached: () => checkpoint.save(table.id, since, ranges),
     })

@@ -7,12 +7,12 @@ import type { TokenRange } from "../../data/topology.ts"
 /** Enough for the failure detector to mark a dead source as down, and for a page to shrink to one row. */
 const MAX_ATTEMPTS = 15
 
-/** A stream gave up on a page. What it has saved is kept, and a later attempt continues from there. */
+/** A stream gave up on a page. Its saved progress is kept, and a later attempt resumes from there. */
 export class StreamStalledError extends Error {
   override readonly name = "StreamStalledError"
 }
 
-/** The consecutive failures of one page. */
+/** Counts the consecutive failures of one page. */
 export class PageRetries {
   readonly #table: Pick<TableSchema, "keyspace" | "name">
   readonly #range: TokenRange
@@ -28,7 +28,9 @@ export class PageRetries {
     this.#failures = 0
   }
 
-  /** Throws StreamStalledError unless the page should be requested again. `sources`: their addresses. */
+  /**
+   * Records a failure, and throws StreamStalledError if no attempts are left. `sources` holds the sources' addresses.
+   */
   failed(cause: unknown, sources: readonly string[]): void {
     if (++this.#failures < MAX_ATTEMPTS) return
     const { keyspace, name } = this.#table

@@ -1,12 +1,15 @@
-// How much a copy asks for at once. A source serves no client while it reads a page, and one that has clients makes a copy wait
-// (reads/bulk-turns.ts). So pages shrink while answers take long, and grow while they do not. What the quickest answer took is the
-// network's, and does not count.
+// Adapts the page size of a stream to the load on its sources. A source cannot serve clients while it reads a page, and
+// a busy source delays streaming reads (reads/bulk-turns.ts). Pages therefore shrink while responses are slow, and grow
+// while they are fast. The fastest response time seen is taken as network latency and is subtracted.
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 
 const LEAST_BYTES = 32 << 10
 const MOST_BYTES = 512 << 10
 const FIRST_ROWS = 50
-/** More than the largest pages of all ranges take together, where nothing else is done. */
+/**
+ * A response that is delayed by more than this is slow. An idle source reads the largest pages of all concurrent ranges
+ * in less time.
+ */
 const LONG_MS = 100
 const STEP = 1.1
 
@@ -21,11 +24,15 @@ export class PageSize {
     this.rows = Math.min(FIRST_ROWS, maxRows)
   }
 
-  /** The limit on what a source examines for a page. It leaves room for the rows, which usually end the page first. */
+  /**
+   * The limit on the bytes that a source examines for a page. It is generous, so that the row limit usually applies
+   * first.
+   */
   get maxBytes(): number {
     return 2 * this.#bytes
   }
 
+  /** Adjusts the size after a page has been received. */
   came(rows: number, bytes: number, tookMs: number): void {
     this.#quickestMs = Math.min(this.#quickestMs, tookMs)
     this.#bytes =

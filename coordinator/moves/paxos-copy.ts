@@ -1,10 +1,12 @@
-// Brings what acceptors know of a range to its new owner. Without it an update that is decided, and not yet committed at a quorum,
-// would be forgotten together with the old owners.
+// Streams the Paxos acceptor state of a range to its new owner. Without it, a conditional update that a majority has
+// accepted but that is not yet committed at a quorum would be lost with the old owners.
 //
-// From the beginning of a move every round needs a majority of the old and of the new owners (paxos/voters.ts), and a source
-// answers only when it has ended all steps of earlier rounds. So what the old owners alone decided is found here.
+// From the start of a move, every Paxos round needs a majority of both the old and the new owners (paxos/voters.ts),
+// and a source responds only after it has finished all steps of earlier rounds. This copy therefore finds every
+// decision that the old owners made alone.
 //
-// REQUIRES: it is done before the rows are copied. Whatever was committed before the proposals that it finds is among those then.
+// REQUIRES: the Paxos state is copied before the rows. The rows then include every update that was committed before the
+// proposals found here.
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import type { Schema } from "../../data/schema.ts"
 import type { TokenRange } from "../../data/topology.ts"
@@ -12,7 +14,10 @@ import type { NodeId } from "../../runtime/network.ts"
 import { CommittedUpdates, LatestProposals, type PaxosPage, paxosTable } from "../paxos/paxos-table.ts"
 import type { CopierDeps } from "./table-copy.ts"
 
-/** Rejects with the RequestError of a source, or with what the disk says. The caller makes it durable. */
+/**
+ * Copies the latest proposals of a range from one source. Rejects with the source's RequestError or with a disk error.
+ * The caller must make the writes durable.
+ */
 export function copyProposals(
   deps: CopierDeps,
   schema: Schema,
@@ -64,7 +69,7 @@ async function applyPages(
       await deps.readFrom(command, [source], page)
     } catch (error) {
       if (limit === 1) throw error
-      // A proposal may be as large as a mutation, and the page too large for a message.
+      // Retry with a smaller page: a proposal may be as large as a mutation, so the page may not fit in a message.
       limit = Math.ceil(limit / 16)
       continue
     }

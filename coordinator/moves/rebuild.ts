@@ -1,5 +1,4 @@
-// `nodetool rebuild`: streams again all that this node owns, for a node that may lack something. Ownership does not
-// change.
+// `nodetool rebuild`: streams all ranges that this node owns again, in case it lacks data. Ownership does not change.
 import type { Epoch } from "../../data/schema.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -9,7 +8,7 @@ import { type Sources, sourcesOfRebuild } from "./copy-sources.ts"
 import { ownedRanges } from "./move-ranges.ts"
 import type { OwnershipCopyDeps, OwnershipCopyPlan } from "./ownership-copy.ts"
 
-/** How long a source that is needed may be down. Unlike a move, a rebuild has a client that waits for it. */
+/** How long a required source may be down before the rebuild fails. Unlike a move, a rebuild has a waiting client. */
 const SOURCE_TIMEOUT_MS = 30_000
 
 export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "clock"> {
@@ -19,7 +18,7 @@ export interface RebuildOptions extends Pick<OwnershipCopyDeps, "metadata" | "cl
   readonly rebuilding: CheckpointFile
 }
 
-/** "busy": another rebuild is running. "interrupted": ranges have got other owners. */
+/** "busy" means that another rebuild is running, and "interrupted" that token ownership changed during this one. */
 export type RebuildOutcome = "done" | "busy" | "interrupted" | "aborted"
 
 export class InsufficientSourcesError extends Error {
@@ -40,8 +39,9 @@ export class Rebuild {
   }
 
   /**
-   * `keyspace`, `dataCenter` null: all. `untilStable` waits for a move in progress; with it, a rebuild that a move
-   * interrupts begins again. Rejects with the reason when the stream fails.
+   * Rebuilds `keyspace` from the replicas in `dataCenter`; null means all keyspaces or all data centres. `untilStable`
+   * waits for a move in progress to end. If it is given, a rebuild that a move interrupts is restarted. Rejects if
+   * streaming fails.
    */
   async run(
     keyspace: string | null,
@@ -66,18 +66,21 @@ export class Rebuild {
     }
   }
 
-  /** What was streamed stays: the node owns it. False: no rebuild is running. */
+  /**
+   * Stops the rebuild, keeping the data streamed so far, since the node owns it. Returns false if no rebuild is
+   * running.
+   */
   abort(): boolean {
     this.#isAborted = true
     return this.#isRunning
   }
 
-  /** Resolves when no rows can arrive any more that were requested under the ownership before `epoch`. */
+  /** Resolves once any attempt that started before `epoch` has ended, so that no more of its rows can arrive. */
   async settledBefore(epoch: Epoch): Promise<void> {
     if (this.#attempt !== null && this.#attempt.epoch < epoch) await this.#attempt.ended
   }
 
-  /** False: interrupted or aborted. */
+  /** Makes one attempt. Returns false if it was interrupted or aborted. */
   async #runOnce(keyspace: string | null, dataCenter: string | null): Promise<boolean> {
     const { self, rebuilding, metadata } = this.#options
     const snapshot = metadata.current()
@@ -85,7 +88,7 @@ export class Rebuild {
     const goesOn = (): boolean =>
       !this.#isAborted && names.every((name) => metadata.current().placement(name, 0, 0).since <= snapshot.epoch)
     this.#downSinceMs.clear()
-    // Only the same command resumes: other sources may have rows that the earlier ones lacked.
+    // Only an identical command resumes from the checkpoint, because other sources may have rows that these lacked.
     const checkpoint = new Checkpoint(rebuilding, 0, JSON.stringify([keyspace, dataCenter]))
     await this.#copy({
       title: "Rebuild",
@@ -96,7 +99,7 @@ export class Rebuild {
       sourcesOf: (name, placement) => this.#sources(name, placement, dataCenter),
     })
     if (!goesOn()) return false
-    // The next one begins at the beginning.
+    // Clear the checkpoint, so that the next rebuild starts from the beginning.
     await rebuilding.write(null)
     return true
   }

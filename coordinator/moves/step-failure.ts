@@ -1,5 +1,5 @@
-// Why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so that a
-// command that waits for the move on any other node can show it.
+// Reports why this node's part of a move keeps failing. The reason goes to the node's log and into the metadata, so
+// that a command that waits for the move on any other node can show it.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
@@ -9,7 +9,9 @@ import { tryToPropose } from "./move-leader.ts"
 
 /** A step is retried every second. Its failures are reported at most this often. */
 const REPORT_INTERVAL_MS = 60_000
-/** A live node that has not applied a step after this long cannot report why. */
+/**
+ * After this long, a live node that has not applied the step is listed as failing, since it cannot report that itself.
+ */
 const APPLY_TIMEOUT_MS = 10_000
 const NOT_APPLIED = "The node is up but has not applied the cluster's latest metadata; its disk may be full"
 const MAX_REASON_LENGTH = 500
@@ -33,7 +35,8 @@ export class StepFailure {
   }
 
   /**
-   * By node, for the current step. This node's own reason is there even if its disk cannot store the metadata entry.
+   * The failure reasons for the current step, by node. This node's own reason is included even if its disk cannot store
+   * the metadata entry.
    */
   get reasons(): ReadonlyMap<NodeId, string> {
     const { self, metadata, liveness, clock } = this.#options
@@ -65,7 +68,7 @@ export class StepFailure {
     this.#publish(move, reason)
   }
 
-  /** The node has made progress, so the last failure no longer holds the move up. */
+  /** Clears the reported failure after the node has made progress. */
   recovered(move: Move): void {
     this.#last = null
     this.#publish(move, null)

@@ -1,8 +1,8 @@
-// Stops a stream before it fills the disk. A node whose disk has no byte left can neither store the metadata entry that
-// aborts the movement, nor flush and remove what it has received.
+// Stops a stream before it fills the disk. A node whose disk is completely full can neither store the metadata entry
+// that aborts the movement, nor flush and remove what it has received.
 import type { CopierDeps } from "./table-copy.ts"
 
-/** The reserve is this part of the node's data, within the two bounds. */
+/** The free space to reserve is this fraction of the node's SSTable bytes, clamped to the two bounds below. */
 const RESERVE_RATIO = 0.01
 const MIN_RESERVE_BYTES = 64 << 10
 const MAX_RESERVE_BYTES = 1 << 30
@@ -12,7 +12,7 @@ const MEASURE_EVERY_BYTES = 4 << 20
 export interface DiskSpace {
   readonly freeBytes: number
   readonly sstableBytes: number
-  /** They have yet to be flushed. */
+  /** Memtable data, for which disk space is needed when it is flushed. */
   readonly memtableBytes: number
 }
 
@@ -20,7 +20,7 @@ export class StreamSpaceError extends Error {
   override readonly name = "StreamSpaceError"
 }
 
-/** The same dependencies, whose writes throw StreamSpaceError instead of using up the reserve. */
+/** Wraps the streaming dependencies so that their writes throw StreamSpaceError instead of using up the reserve. */
 export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: () => DiskSpace): Deps {
   const { files } = deps
   let budgetBytes = 0
@@ -45,7 +45,7 @@ export function withinDiskSpace<Deps extends CopierDeps>(deps: Deps, measure: ()
       return {
         isVoid: (table) => time.isVoid(table),
         apply: (mutation) => {
-          // Once in the commit log, and once more when it is flushed.
+          // The mutation is written twice: to the commit log, and to an SSTable when it is flushed.
           claim(2 * mutation.length)
           return time.apply(mutation)
         },

@@ -1,15 +1,18 @@
-// Brings ranges of a table to this node, which is about to own them, from those who own them now.
+// Streams token ranges of one table from their current owners to this node. The receiver pulls rows; no SSTables are
+// sent.
 //
-//   1. Some ranges at a time are read page by page (page-size.ts). That is all the credit that sources have (reads/bulk-turns.ts).
-//   2. Pages become a chunk of about `streamChunkBytes`, which a worker writes as an SSTable while the next is read.
-//      Rows from which something follows (entries of views and indexes) go through the log instead, one by one: slower,
-//      and told to the views like every write.
-//   3. Once a chunk is durable, so is how far it reaches (checkpoint.ts): whoever is interrupted goes on from there.
+// 1. Up to RANGES_AT_ONCE ranges are read concurrently, one page at a time (page-size.ts). This is the only flow
+//    control that the sources need (reads/bulk-turns.ts).
+// 2. Pages are collected into a chunk of about `streamChunkBytes`, which a worker thread writes as an SSTable while the
+//    next chunk is read. If the table has views or indexes, its rows go through the commit log one by one instead. That
+//    is slower, but it updates the views and indexes like any other write.
+// 3. Once a chunk is durable, the position that it reaches is saved (checkpoint.ts). An interrupted copy resumes there.
 //
-// A page is bounded by the bytes that its sources examine (reads/scan-page.ts). One that keeps failing although its
-// sources are up fails the copy (page-retries.ts).
+// A page is bounded by the bytes that its sources examine (reads/scan-page.ts). If a page keeps failing although its
+// sources are up, the copy fails (page-retries.ts).
 //
-// Sources (copy-sources.ts) that differ are repaired first, so that some replica has told its views of whatever is copied.
+// If the sources (copy-sources.ts) disagree, they are read-repaired first. Every copied row has therefore been applied,
+// and has generated its view updates, on some existing replica.
 import { ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -33,9 +36,12 @@ const RETRY_MS = 1000
 /** Choosing the sources takes this long only if one of them was down. */
 const SOURCE_WAIT_MS = 100
 
-/** A store that takes rows as files. */
+/** The interface of a store that can write streamed rows directly as SSTables, bypassing the commit log. */
 export interface RowFiles {
-  /** Before the first row is read; what it returns is called when the last has come. */
+  /**
+   * Suspends tombstone purging for the table. Call it before the first row is read, and call the returned function
+   * after the last row has arrived.
+   */
   beginCopy(table: TableId): () => void
   ingest(
     table: TableId,
@@ -51,34 +57,37 @@ export interface CopierDeps {
   /** See NodeCoordinator.readFrom. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void>
   beginCopy(): CopyTime
-  /** Null: the store has none. */
+  /** Null if the store cannot ingest rows as SSTables. */
   readonly files: RowFiles | null
-  /** Resolves when all that was applied is on the disk. */
+  /** Resolves when all mutations applied so far are synced to disk. */
   durable(): Promise<void>
   readonly log: (line: string) => void
 }
 
-/** A range that does not go over the seam of the ring. */
+/** A token range that does not wrap around, with its streaming progress. */
 export interface CopiedRange {
   readonly range: TokenRange
-  /** All before it, and itself, is copied and durable. */
+  /** The range is copied and durable up to and including this token. */
   upTo: Token
 }
 
 export interface CopyPlan {
   readonly table: TableSchema
   readonly ranges: readonly CopiedRange[]
-  /** The table as it is now; null: dropped. */
+  /** The table's current schema, or null if it has been dropped. */
   now(): TableSchema | null
-  /** Waits until there are enough. None: no owner is left. Null: nobody needs the copy any more. */
+  /**
+   * Waits until enough sources are up, and returns them. The list is empty if the range has no owner left. Returns null
+   * if the copy is no longer needed.
+   */
   sources(range: TokenRange): Promise<readonly NodeId[] | null>
-  /** False: nobody needs the copy any more. */
+  /** Returns false once the copy is no longer needed. */
   goesOn(): boolean
-  /** `upTo` of the ranges has changed. Resolves when that is durable. */
+  /** Saves the `upTo` of all ranges, and resolves when that is durable. */
   reached(): Promise<void>
 }
 
-/** For people. */
+/** The streaming progress of one table. Serialized as JSON for nodetool; property names are part of the format. */
 export interface CopyFigures {
   readonly keyspace: string
   readonly table: string
@@ -91,7 +100,7 @@ export interface CopyFigures {
 interface ReadPage {
   readonly page: CopiedPage
   readonly time: CopyTime
-  /** Null: it is the last page of its range. */
+  /** The position at which the next page starts, or null if this is the last page of its range. */
   readonly end: ReadPosition | null
 }
 
@@ -106,13 +115,16 @@ export class TableCopy {
   readonly #deps: CopierDeps
   readonly #plan: CopyPlan
   readonly #left: CopiedRange[]
-  /** Pages that are not durable yet, and how far they reach. */
+  /** The pages that are not durable yet. `#reached` holds the token that they reach in each range. */
   #chunk: ChunkPage[] = []
   #chunkBytes = 0
   #reached = new Map<CopiedRange, Token>()
-  /** Of the chunk before. It does not reject: see `#failure`. */
+  /** The save of the previous chunk, while it runs. It never rejects; its error goes to `#failure`. */
   #saving: Promise<void> | null = null
-  /** Of pages that are durable. The collector does not count shared memory, and would let it pile up. */
+  /**
+   * The buffers of durable pages, for reuse. The garbage collector does not count shared memory and would let it pile
+   * up.
+   */
   readonly #spare: SharedArrayBuffer[] = []
   readonly #pageSize: PageSize
   #failure: unknown = null
@@ -134,11 +146,13 @@ export class TableCopy {
     }
   }
 
-  /** Resolves when all is durable, or nobody needs it any more. Rejects when the disk refuses or a page stalls. */
+  /**
+   * Resolves when all ranges are durable or the copy is no longer needed. Rejects on a disk error or a stalled page.
+   */
   async run(): Promise<void> {
     const end = this.#deps.files?.beginCopy(this.#plan.table.id)
     try {
-      // All have ended before the first failure counts: whoever tries again must be alone.
+      // Wait for all workers before throwing, so that none of them overlaps with a retry.
       await Promise.all(Array.from({ length: RANGES_AT_ONCE }, () => this.#work()))
       await this.#saving
       // After a stall the other ranges keep their progress. After a disk failure an earlier chunk may be missing.
@@ -150,7 +164,10 @@ export class TableCopy {
     }
   }
 
-  /** Null: rows go through the log. A view or an index may be made at any time. */
+  /**
+   * The SSTable writer, or null if rows must go through the commit log. It is checked on every use, since a view or an
+   * index may be created at any time.
+   */
   get #files(): RowFiles | null {
     const table = this.#plan.now()
     return table?.views.length === 0 && table.indexes.length === 0 ? this.#deps.files : null
@@ -179,7 +196,7 @@ export class TableCopy {
       if (found === null) return
       await this.#take(found.page, found.time)
       from = found.end
-      // The partition at hand may go on.
+      // The last partition may continue on the next page, so only the tokens before it are complete.
       this.#reached.set(part, from === null ? range.end : before(from.token, range.start))
       while (this.#chunkBytes >= this.#deps.sizes.streamChunkBytes && this.#failure === null) {
         await (this.#saving ?? this.#saveMeanwhile())
@@ -207,7 +224,10 @@ export class TableCopy {
       .finally(() => (this.#saving = null))
   }
 
-  /** Makes durable what has come so far, and then how far it reaches. REQUIRES: all chunks before it are durable, since that includes them. */
+  /**
+   * Makes the current chunk durable, and then saves the progress. REQUIRES: all earlier chunks are durable, since the
+   * saved progress covers them too.
+   */
   async #save(): Promise<void> {
     const [chunk, reached] = [this.#chunk, this.#reached]
     this.#chunk = []
@@ -215,7 +235,7 @@ export class TableCopy {
     this.#reached = new Map()
     if (chunk.length + reached.size === 0) return
     if (chunk.length > 0) await this.#files?.ingest(this.#plan.table.id, chunk)
-    // Asked again: the build of an index that was made meanwhile has not seen the new file.
+    // Check again: if an index was created during the ingest, its build has not seen the new SSTable.
     if (this.#files === null)
       for (const { memory, time } of chunk)
         for (const mutation of mutationsIn(Buffer.from(memory))) await time.apply(mutation)
@@ -225,7 +245,10 @@ export class TableCopy {
     await this.#plan.reached()
   }
 
-  /** Waits for sources that are down. Null: the copy is no longer needed. Rejects with StreamStalledError. */
+  /**
+   * Reads one page, with retries, and waits for sources that are down. Returns null if the copy is no longer needed.
+   * Rejects with StreamStalledError.
+   */
   async #read(range: TokenRange, from: ReadPosition | null, out: ByteWriter): Promise<ReadPage | null> {
     const { clock, log, maxMutationBytes } = this.#deps
     const { table } = this.#plan
@@ -237,7 +260,7 @@ export class TableCopy {
       if (sources === null) return null
       const askedMs = clock.monotonicMs()
       if (askedMs - waitedSinceMs >= SOURCE_WAIT_MS) retries.reset()
-      // Before it is read: what is truncated from now on does not come back.
+      // Capture the metadata epoch before reading, so that a later TRUNCATE discards this page.
       const time = this.#deps.beginCopy()
       if (sources.length === 0) {
         log(`No replica is left to copy a range of ${table.keyspace}.${table.name} from`)
@@ -284,7 +307,7 @@ function isSame(a: Token, b: Token): boolean {
   return a.high === b.high && a.low === b.low
 }
 
-/** The token before this one, but none before the start. */
+/** The preceding token, but never one before `start`. */
 function before(token: Token, start: Token): Token {
   if (isSame(token, start)) return start
   return token.low === 0 ? { high: token.high - 1, low: 0xffffffff } : { high: token.high, low: token.low - 1 }

@@ -1,17 +1,23 @@
-// Asks replicas for the digests of a range, and answers when others ask. Big-endian, behind the envelope of requests/messages.ts.
+// The validation phase of repair: requests the Merkle tree leaf digests of a token range from replicas, and serves such
+// requests. The messages are big-endian and follow the envelope of requests/messages.ts.
 //
-// VERB.repairDigest:        u32 needed (metadata epoch), u32 table, i64 start token, i64 end token, u16 leaves, u32 now (seconds), u32 cut (seconds)
-// VERB.repairDigestAnswer:  to the same request id: u8 status (STATUS), u32 process, u32 writes to the range that it had when it began, then of each leaf that has something u16 leaf, 16 bytes digest, u32 rows,
-//                           u32 bytes (at most: that many)
+// VERB.repairDigest, the request:
+//   u32 required metadata epoch, u32 table, i64 start token, i64 end token, u16 number of leaves,
+//   u32 now (seconds), u32 cut (seconds)
+//   Flag SLOW asks for a throttled scan. A request for 0 leaves asks only for the write count.
 //
-// Who asks for no leaves wants to know of the writes alone.
-// The answer's flag 1 says that the asker's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's.
-// The flag `slow` asks for a walk that leaves most of the time to others.
+// VERB.repairDigestAnswer, the response, with the same request id:
+//   u8 status (STATUS); the other fields follow only if it is `digests`
+//   u32 random id of the replica's process, u32 its count of writes to the range when it began
+//   for each non-empty leaf: u16 leaf, 16 bytes digest, u32 rows, u32 bytes (capped at the u32 maximum)
+//   Flag REQUESTER_AHEAD means that the requester's clock is more than CLOCK_ERROR_SECONDS ahead of the replica's.
 //
-// Whoever asks chooses the cut: what died before it may have been purged by any of them (data/range-digest.ts). That holds while no clock has passed
-// `now` by more than CLOCK_ERROR_SECONDS: a replica that is done later than that says so.
+// The requester chooses the cut, one purge cutoff for all replicas. Data deleted or expired before it may already have
+// been purged on any of them, so the digests leave it out (data/range-digest.ts). That works only while no replica's
+// clock is more than CLOCK_ERROR_SECONDS past `now`; a replica that finishes later responds with `late`.
 //
-// Versions: the transport's handshake fixes them. 1: this one. Earlier releases do not answer, so that a repair with one of them fails.
+// The transport's handshake fixes the version. This is version 1. Earlier releases do not respond, so a repair that
+// includes one fails.
 import { ByteReader } from "../../data/bytes.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import { type DigestOrder, type FileDigests, type LeafDigest, digestRange } from "../../data/range-digest.ts"
@@ -30,16 +36,16 @@ import { tableEpoch } from "../requests/mutation-tables.ts"
 import type { WaitingRequests } from "../requests/waiting-requests.ts"
 import { splitRange } from "./token-tree.ts"
 
-/** How far clocks may be apart, and how long a replica may take. */
+/** The allowance for clock skew between nodes plus the time that a replica takes to compute its digests. */
 export const CLOCK_ERROR_SECONDS = 120
 const PATIENCE_MS = 60_000
-/** For questions that need no walk. */
+/** The timeout of requests for the write count alone, which need no scan. */
 const SHORT_PATIENCE_MS = 5000
 const LOOK_EVERY_MS = 500
 const STATUS = { digests: 0, failed: 1, late: 2, tooLarge: 3, unknownTable: 4 } as const
 const SLOW = 1
 const ASKER_AHEAD = 1
-/** A slow walk rests so many times as long as it works. */
+/** A throttled scan pauses this many times as long as it works. */
 const REST = 9
 const MOST_BYTES = 0xffffffff
 
@@ -50,7 +56,11 @@ export interface DigestQuestion {
   readonly isSlow: boolean
 }
 
-/** `writes`: another text when the table has been written since. `late`: a clock is too far ahead. `tooLarge`: the range takes too long to read. `silent`: no answer; the node may be down. */
+/**
+ * A replica's response. `writes` is an opaque value that changes whenever the range is written or the replica restarts.
+ * Of the failures, `late` means that the replica's clock is too far ahead, `tooLarge` that the range takes too long to
+ * read, and `silent` that no response came, perhaps because the node is down.
+ */
 export type DigestAnswer =
   | {
       readonly kind: "digests"
@@ -63,7 +73,7 @@ export type DigestAnswer =
 export interface DigestExchangeOptions {
   readonly self: NodeId
   readonly store: LocalStore
-  /** Null: the store has none. */
+  /** Computes digests from SSTables in a worker thread. Null if the store does not support that. */
   readonly files: FileDigests | null
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
@@ -72,7 +82,7 @@ export interface DigestExchangeOptions {
   readonly clock: Clock
   readonly random: Random
   readonly reportBug: ReportBug
-  /** See TimedStore.writesIn, TimedStore.writesSettled. */
+  /** See `TimedStore.writesIn`, and `TimedStore.writesSettled` for the next method. */
   writesOf(table: TableId, range: TokenRange): number
   writesSettled(): Promise<void>
 }
@@ -87,15 +97,15 @@ const REFUSALS = ["late", "tooLarge", "unknownTable"] as const
 export class DigestExchange {
   readonly #options: DigestExchangeOptions
   readonly #asked = new Map<number, (answer: DigestAnswer) => void>()
-  /** Tells this process from the one before it. */
+  /** A random id of this process, so that write counts from before and after a restart never compare equal. */
   readonly #process: number
   #lastRequest: number
   #isStopped = false
 
-  /** Registers its handlers with the router: before the router starts. */
+  /** Registers the message handlers. REQUIRES: the router has not started yet. */
   constructor(options: DigestExchangeOptions) {
     this.#options = options
-    // A late answer to the process before this one must not fit a question of this one.
+    // Start at a random id, so that a late response to the previous process does not match a request of this one.
     this.#lastRequest = options.random.uint32()
     this.#process = options.random.uint32()
     const { router } = options
@@ -113,7 +123,7 @@ export class DigestExchange {
     this.#isStopped = true
   }
 
-  /** Of all replicas at one cut, in their order. */
+  /** Requests digests from all replicas with the same cut, and returns the responses in the order of `replicas`. */
   askAll(replicas: readonly NodeId[], question: DigestQuestion): Promise<DigestAnswer[]> {
     const now = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const times = { now, cut: Math.max(0, now + CLOCK_ERROR_SECONDS - question.table.options.gcGraceSeconds) }
@@ -178,7 +188,7 @@ export class DigestExchange {
     })
   }
 
-  /** Of what this node has. */
+  /** Computes the response from this node's data. */
   async #digest(
     { table, range, leaves, isSlow }: DigestQuestion,
     { now, cut }: Times,
@@ -188,13 +198,13 @@ export class DigestExchange {
     const writes = `${this.#process}:${writesOf(table.id, range)}`
     const isAskerAhead = now > clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
     if (leaves === 0) return { kind: "digests", digests: [], writes, isAskerAhead }
-    // What was counted must be seen.
+    // The scan must see every write that the count includes.
     await this.#options.writesSettled()
     try {
-      // Half of the time: that the range is too large must be heard.
+      // Use half of the timeout, so that a `tooLarge` response still reaches the requester in time.
       const digests = await this.#walk(table, { range, leaves: splitRange(range, leaves), cut }, isSlow, patienceMs / 2)
       if (digests === null) return { kind: "tooLarge" }
-      // Only at the end: until then something may have been purged.
+      // Check the clock after the scan, since compaction may have purged data at any time during it.
       return clock.nowMicros() / 1e6 > now + CLOCK_ERROR_SECONDS
         ? { kind: "late" }
         : { kind: "digests", digests, writes }
@@ -206,7 +216,7 @@ export class DigestExchange {
     }
   }
 
-  /** By a worker where that is worth it. Null: it takes too long. */
+  /** Scans the range, in a worker thread if it is large enough. Returns null if the scan times out. */
   async #walk(
     table: TableSchema,
     order: DigestOrder,

@@ -1,12 +1,13 @@
-// Keeps deletions that a replica may have missed, beyond gc_grace_seconds: from when it goes down until the table has been repaired
-// after its return. Otherwise that repair, or any read, would bring the deleted rows back.
+// Keeps tombstones beyond gc_grace_seconds if a replica may have missed them: from when the replica goes down until the
+// table has been repaired after its return. Otherwise that repair, or any read, would resurrect the deleted rows.
 //
-// The hold has no bound in time by itself, since absence is not counted while the cluster is off or has no majority.
-// The bound comes from the replica: once it has been absent for `longestAbsenceSeconds`, it is refused if it returns. No
-// repair can be complete while it is a member, so deletions are then kept for LONGEST_HOLD_SECONDS, provided that all
-// other replicas have been back for CATCH_UP_MS, in which they repair each other.
+// This hold has no time limit of its own, since a node's absence is not counted while the cluster is off or has no
+// majority. The limit comes from the absent replica: once it has been absent for `maxAbsenceSeconds`, it is
+// rejected if it returns. No repair can complete while it remains a member, so tombstones are then kept for
+// MAX_HOLD_SECONDS, provided that all other replicas have been up for CATCH_UP_MS, which gives them time to repair each
+// other.
 //
-// Nothing is saved. To a node that starts all others come up, so that it keeps deletions until the next repair.
+// Nothing is persisted. A node that starts sees all other nodes come up, so it keeps tombstones until the next repair.
 import { minOf } from "../../data/arrays.ts"
 import type { Epoch, TableId, TableSchema } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -19,7 +20,9 @@ import { isScheduled, scheduledTables } from "./repair-schedule.ts"
 
 /** The default of gc_grace_seconds. */
 const LONGEST_HOLD_SECONDS = 864_000
-/** The rest is for the repair after the return. */
+/**
+ * The fraction of the grace period for which a node may be absent. The remainder is for the repair after its return.
+ */
 const SHARE_FOR_ABSENCE = 0.9
 const CATCH_UP_MS = 86_400_000
 
@@ -28,11 +31,14 @@ export interface PurgeGuardOptions {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly records: Pick<RepairRecords, "knownBefore">
-  /** The node has been absent for longer than `longestAbsenceSeconds`. */
+  /** Whether the node has been absent for longer than `maxAbsenceSeconds`. */
   isAway(node: NodeId): boolean
 }
 
-/** By both clocks, since the wall clock may have been behind then, or be behind now. */
+/**
+ * When a node came back up, by both the wall clock and the monotonic clock, since the wall clock may have been behind
+ * at that time or may be behind at the time of the check.
+ */
 interface Return {
   readonly atSeconds: number
   readonly atMs: number
@@ -49,12 +55,15 @@ export class PurgeGuard {
 
   nodeUp(node: NodeId): void {
     const { clock, metadata } = this.#options
-    // This node may be the one that was away, and not know of the newest tables yet.
+    // This node may itself be the one that was down, and may not know the newest tables yet.
     const epoch = Math.max(metadata.current().epoch, metadata.appliedEpoch(node))
     this.#returns.set(node, { atSeconds: clock.nowMicros() / 1e6, atMs: clock.monotonicMs(), epoch })
   }
 
-  /** StoreEvents.purgeableBefore. */
+  /**
+   * Implements `StoreEvents.purgeableBefore`: only tombstones older than this time, in seconds, may be purged. Infinity
+   * means that gc_grace_seconds alone decides.
+   */
   purgeableBefore(id: TableId): number {
     const { metadata, liveness, clock, records, isAway } = this.#options
     const snapshot = metadata.current()
@@ -64,7 +73,7 @@ export class PurgeGuard {
     const mayLack = (node: NodeId): boolean => {
       if (!liveness.isAlive(node)) return true
       const back = this.#returns.get(node)
-      // A table that was made or truncated since has nothing of before.
+      // A table created or truncated after the node's return has no deletions that the node could have missed.
       if (back === undefined || snapshot.truncationEpoch(id) > back.epoch) return false
       const atSeconds = Math.max(back.atSeconds, clock.nowMicros() / 1e6 - (clock.monotonicMs() - back.atMs) / 1000)
       return knownBefore + CLOCK_ERROR_SECONDS < atSeconds
@@ -78,7 +87,10 @@ export class PurgeGuard {
   }
 }
 
-/** After a longer absence the others may have purged deletions that a node has missed. Infinity: no table has several replicas. */
+/**
+ * The longest that a node may be absent and still return. After that, other replicas may have purged tombstones that it
+ * missed. Infinity if no table has more than one replica.
+ */
 export function longestAbsenceSeconds(snapshot: Snapshot): number {
   const graces = scheduledTables(snapshot)
     .filter((table) => hasCopies(snapshot, table))

@@ -1,11 +1,13 @@
-// Makes the replicas of one range of one table the same.
+// Anti-entropy repair of one token range of one table.
 //
-// 1. Each is asked for digests of the range's leaves at one cut (digest-exchange.ts).
-// 2. A leaf that differs and has many rows is compared again by itself, leaf by leaf.
-// 3. What is left is read from all replicas and merged. Who lacks something gets it as a mutation, the way a read at ALL repairs: so it is made
-//    when it was read, and a TRUNCATE since then voids it; and whoever applies it tells its views.
+// 1. The coordinator requests the Merkle tree leaf digests of the range from every replica (digest-exchange.ts).
+// 2. A leaf that differs and has many rows is split and compared again.
+// 3. The remaining differing ranges are read from all replicas and merged, as in a read repair at ALL, and each replica
+//    receives what it lacks as mutations. The mutations carry the epoch of the read, so a later TRUNCATE discards them.
+//    Replicas apply them like any write, which also updates their views.
 //
-// Deletions that are too old to be compared are sent where anything else differs: they may still save one.
+// Tombstones that are too old to be included in the digests are still sent for leaves that differ for another reason,
+// since they may yet prevent a deleted row from being resurrected.
 import { RequestError } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -24,10 +26,10 @@ import { type Difference, FANOUT, differences, joinNeighbours, splitRange } from
 
 const ATTEMPTS = 5
 const RETRY_MS = 1000
-/** A range that takes too long to read is compared in so many parts. */
+/** A range that takes too long to read is split into this many parts, which are compared separately. */
 const PARTS = 16
 
-/** A repair cannot go on. Nothing is wrong with what it has done. */
+/** A repair cannot continue. The mutations that it has already sent remain valid. */
 export class RepairError extends Error {
   override readonly name = "RepairError"
   /** The replica that made it fail, if one did: the others may still be repaired without it. */
@@ -50,23 +52,26 @@ export interface RangeRepairOptions {
   reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<number>
 }
 
-/** One table in one range with one set of replicas. */
+/** The unit of repair: one token range of one table, with one set of replicas. */
 export interface RepairSession {
   readonly table: TableSchema
   readonly range: TokenRange
   readonly replicas: readonly NodeId[]
-  /** Some replicas were left out: the range does not count as repaired afterwards. */
+  /** Whether some replicas were left out, in which case the range is not recorded as repaired. */
   readonly isPartial?: boolean
 }
 
 export interface RangeTask extends RepairSession {
-  /** Most of the time is left to others. */
+  /** Whether replicas throttle their scans, to leave most of their time to client requests. */
   readonly isSlow: boolean
-  /** False: nobody needs it any more. */
+  /** Returns false once the repair should stop. */
   goesOn(): boolean
 }
 
-/** Resolves with the number of mutations that replicas got. Rejects with RepairError. REQUIRES: the range does not go over the seam of the ring. */
+/**
+ * Repairs the range, and resolves with the number of mutations sent to replicas. Rejects with RepairError.
+ * REQUIRES: the range does not wrap around.
+ */
 export function repairRange(options: RangeRepairOptions, task: RangeTask): Promise<number> {
   return new RangeRepair(options, task).compare(task.range, Infinity)
 }
@@ -80,7 +85,9 @@ class RangeRepair {
     this.#task = task
   }
 
-  /** `rows`: that it has, as far as is known. */
+  /**
+   * Compares a range and repairs its differences, recursively. `rows` is its row count, or Infinity if that is unknown.
+   */
   async compare(range: TokenRange, rows: number): Promise<number> {
     const leaves = splitRange(range, FANOUT)
     const digests = await this.#digests(range)
@@ -89,7 +96,7 @@ class RangeRepair {
     let mutations = 0
     const small: Difference[] = []
     for (const difference of differences(leaves, digests)) {
-      // All rows in one leaf: as good as one partition.
+      // If one leaf holds all rows of the range, it is probably a single partition, and splitting it would not help.
       if (difference.rows <= pageRows || difference.rows >= rows || leaves.length === 1) small.push(difference)
       else mutations += await this.compare(difference.range, difference.rows)
     }
@@ -105,7 +112,7 @@ class RangeRepair {
     return mutations
   }
 
-  /** Null: the range is too large for one question. */
+  /** The leaf digests of each replica, or null if the range is too large for one request. */
   async #digests(range: TokenRange): Promise<(readonly LeafDigest[])[] | null> {
     const { table, replicas, isSlow } = this.#task
     for (let attempt = 1; ; attempt++) {
@@ -131,7 +138,7 @@ class RangeRepair {
     return new RepairError(`Validation failed in ${address}`, node)
   }
 
-  /** Throws RepairError when it makes no sense to go on. */
+  /** Throws RepairError if the repair was stopped, the table was dropped, ownership changed or a replica is down. */
   #check(): void {
     const { table, range, replicas, goesOn } = this.#task
     const { self, metadata, liveness } = this.#options
@@ -151,7 +158,7 @@ class RangeRepair {
     const { table, replicas } = this.#task
     // The table's read_repair option applies to clients' reads only.
     const repaired: TableSchema = { ...table, options: { ...table.options, readRepair: "BLOCKING" } }
-    // Replicas of releases without a byte limit need a row limit that fits the size of the rows.
+    // Replicas on older releases ignore the byte limit, so derive the row limit from the average row size.
     const { repairPageRows: pageRows, repairPageBytes: pageBytes } = this.#options.sizes
     const limit = Math.max(1, Math.min(pageRows, Math.floor(pageBytes / Math.max(1, bytes / Math.max(1, rows)))))
     let mutations = 0

@@ -1,4 +1,5 @@
-// Repairs that an operator asked for. Each has a number and goes on by itself; whoever asked comes back for what there is to tell.
+// Runs the repairs that an operator starts with `nodetool repair`. Each command gets a number and runs in the
+// background, and nodetool polls for its progress.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { FULL_RANGE, rangesIntersect } from "../../data/token.ts"
 import type { TokenRange } from "../../data/topology.ts"
@@ -8,7 +9,7 @@ import { type RepairHistory, rangeText } from "./repair-history.ts"
 import { RepairError, type RepairSession } from "./range-repair.ts"
 import type { RepairScope, Repairs } from "./repairs.ts"
 
-/** So many ended commands are remembered. */
+/** The number of finished commands whose progress is kept. */
 const MOST_ENDED = 20
 
 export interface RepairLine {
@@ -16,6 +17,7 @@ export interface RepairLine {
   readonly text: string
 }
 
+/** The output and state of a command. Serialized as JSON for nodetool; property names are part of the format. */
 export interface RepairProgress {
   readonly lines: readonly RepairLine[]
   readonly state: "running" | "completed" | "failed"
@@ -23,13 +25,13 @@ export interface RepairProgress {
 
 export interface RepairRequest extends Pick<RepairScope, "among"> {
   readonly keyspace: KeyspaceSchema
-  /** Tables alone: who gets a row of theirs tells their views. */
+  /** Base tables only. A replica that receives a repaired row updates the table's views. */
   readonly tables: readonly TableSchema[]
   readonly isPrimary: boolean
-  /** Also ranges that nobody has written since their last repair. */
+  /** Whether to also compare ranges that have not been written since their last repair. */
   readonly isFull: boolean
   readonly range: TokenRange | null
-  /** As the operator gave them: for the history. */
+  /** The options as the operator gave them, for the repair history. */
   readonly options: ReadonlyMap<string, string>
 }
 
@@ -61,7 +63,9 @@ export class RepairCommands {
     this.#options = options
   }
 
-  /** The command's number; null: the keyspace has one copy of everything. */
+  /**
+   * Starts a command and returns its number. Returns null if the keyspace has only one replica, so nothing to repair.
+   */
   start(request: RepairRequest): number | null {
     const { repairs, history, clock } = this.#options
     if (!repairs.hasCopies(request.keyspace.name)) return null
@@ -81,12 +85,12 @@ export class RepairCommands {
     return command.number
   }
 
-  /** Null: there is no such command, or it ended long ago. */
+  /** The command's progress, or null if it does not exist or has been evicted. */
   progress(number: number): RepairProgress | null {
     return this.#commands.get(number) ?? null
   }
 
-  /** Goes on with other sessions when one fails, as long as that makes sense for them. Resolves with what the first failure says. */
+  /** Runs all sessions in turn, continuing after one fails. Resolves with the message of the first failure, or null. */
   async #run(
     command: Command,
     { keyspace, tables, isPrimary, isFull, range, options }: RepairRequest,

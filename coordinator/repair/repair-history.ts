@@ -1,5 +1,6 @@
-// What was repaired, for people: system_distributed.parent_repair_history has a row for each command, repair_history one for each session.
-// Tables and columns are Cassandra's. A history that cannot be written is no reason to fail a repair.
+// Writes the repair history for operators, using Cassandra's tables in system_distributed: parent_repair_history has a
+// row for each command, and repair_history one for each session. A failure to write the history does not fail the
+// repair.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
 import { NO_VALUES } from "../../cql/terms/bind-variables.ts"
@@ -30,7 +31,7 @@ export interface RepairHistoryOptions {
   readonly reportBug: ReportBug
 }
 
-/** Written down as begun. */
+/** Identifies the history row of a session that has started. */
 export interface NotedSession {
   readonly id: string
   readonly table: RepairSession["table"]

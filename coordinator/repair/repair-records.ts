@@ -1,12 +1,14 @@
-// When ranges of tables were last repaired, as far as this node knows: for the schedule of repairs, and for tables whose deletions are purged
-// only when all replicas have them. Whoever has repaired a range tells its replicas. A message that is lost makes a node know less, never more.
+// Records when each token range of each table was last repaired, as far as this node knows. The repair schedule uses
+// the records, and so does compaction when it may purge only tombstones that all replicas have. The coordinator of a
+// repair notifies the range's replicas. A lost message only makes a range look less recently repaired, which is safe.
 //
-// VERB.repaired:  u32 table, i64 start token, i64 end token, u32 at (seconds). It needs no answer. Versions: the transport's handshake fixes them. 1: this one.
+// VERB.repaired: u32 table, i64 start token, i64 end token, u32 repair time (seconds). It has no response. The
+// transport's handshake fixes the version; this is version 1.
 //
-// A record from the future was made by a wrong clock, or is seen by one. It is refused or forgotten, since it would put
-// off the next repair and let deletions be purged that no repair has seen.
+// A record dated in the future means that the sender's or this node's clock is wrong. It is rejected or forgotten,
+// since it would postpone the next repair and allow tombstones to be purged that no repair has seen.
 //
-// The file is written a little later: what a crash takes is repaired again.
+// The file is written after a short delay. If a crash loses a record, the range is simply repaired again.
 import { minOf } from "../../data/arrays.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -23,7 +25,7 @@ import type { RepairSession } from "./range-repair.ts"
 
 const WRITE_AFTER_MS = 1000
 
-/** What the file holds. */
+/** The contents of the `repairs` file. Serialized as JSON; property names are part of the format. */
 export interface SavedRecords {
   readonly tables: readonly { readonly id: TableId; readonly parts: readonly RepairedPart[] }[]
 }
@@ -34,7 +36,7 @@ export interface RepairRecordsOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly saved: SavedRecords | null
-  /** Makes the file durable. Told of its failure itself. */
+  /** Writes the file durably. It must handle its own errors and not reject. */
   save(records: SavedRecords): Promise<void>
 }
 
@@ -44,7 +46,7 @@ export class RepairRecords {
   #timer: Timer | null = null
   #isSaving = false
 
-  /** Registers its handler with the router: before the router starts. */
+  /** Registers the message handler. REQUIRES: the router has not started yet. */
   constructor(options: RepairRecordsOptions) {
     this.#options = options
     for (const { id, parts } of options.saved?.tables ?? []) this.#tables.set(id, new RepairedRanges(parts))
@@ -55,7 +57,7 @@ export class RepairRecords {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  /** `at`: when it began. */
+  /** Records a completed repair that started at `at` (seconds since 1970), and notifies the other replicas. */
   repaired({ table, range, replicas }: RepairSession, at: number): void {
     const { self, router } = this.#options
     this.#note(table.id, range, at)
@@ -70,14 +72,17 @@ export class RepairRecords {
     }
   }
 
-  /** Seconds since 1970; 0: some of the range never was. */
+  /** The oldest repair time within the range, in seconds since 1970, or 0 if part of it has never been repaired. */
   repairedAt(table: TableId, range: TokenRange): number {
     const ranges = this.#tables.get(table)
     if (ranges?.forgetAfter(this.#latestSeconds()) === true) this.#saveSoon()
     return ranges?.oldest(range) ?? 0
   }
 
-  /** What died before this second, of all that this node has of the table, all replicas have heard of. 0: nobody knows. */
+  /**
+   * The time, in seconds, before which all deletions are known to have reached every replica, for all ranges of the
+   * table that this node owns. Returns 0 if there is no such time.
+   */
   knownBefore(id: TableId): number {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
@@ -108,7 +113,7 @@ export class RepairRecords {
     this.#saveSoon()
   }
 
-  /** The latest time that a record can truthfully have. */
+  /** The latest repair time that is plausible, allowing for clock skew. */
   #latestSeconds(): number {
     return this.#options.clock.nowMicros() / 1e6 + CLOCK_ERROR_SECONDS
   }

@@ -1,14 +1,16 @@
-// Repairs by itself, at a low rate, so that replicas have heard of every deletion before one of them purges it. The
-// ranges that have waited longest go first. Repairs are incremental (repairs.ts) and slow (digest-exchange.ts).
+// Runs repairs automatically in the background, so that every replica has each tombstone before any replica purges it.
+// The least recently repaired ranges go first. The repairs are incremental (repairs.ts) and throttled
+// (digest-exchange.ts).
 //
-// 1. A range is due when its last repair is a quarter of gc_grace_seconds old, and should be done by half of it. One
-//    that was never repaired is due an hour after the node's start. Its first live replica repairs it.
-// 2. The other replicas take over half an interval later: the first may be up and yet unable to repair.
-// 3. A range is due at once after a member has left or a replica has returned (replica-changes.ts).
+// 1. A range is due when its last repair is older than the interval, a quarter of gc_grace_seconds, and should be
+//    repaired within half of gc_grace_seconds. A range that was never repaired is due an hour after the node starts.
+//    Its first live replica coordinates the repair.
+// 2. The other replicas take over half an interval later, since the first may be up and yet unable to repair.
+// 3. A range is due immediately after a member has left or a replica has returned (replica-changes.ts).
 // 4. Replicas that are down, or that make the repair fail, are left out, and the others are repaired among themselves
 //    once per interval. That is not recorded as a repair, so the range stays due.
 //
-// It skips system keyspaces and tables with gc_grace_seconds = 0.
+// System keyspaces and tables with gc_grace_seconds = 0 are skipped.
 import { maxOf } from "../../data/arrays.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -23,20 +25,20 @@ import { ReplicaChanges, type ReplicaChangesOptions } from "./replica-changes.ts
 
 const LOOK_EVERY_MS = 60_000
 const FIRST_AFTER_SECONDS = 3600
-/** The name under which attempts to take over from the first replica are noted. */
+/** The key in `#unrecorded` for attempts to take over from the first replica. */
 const TAKEOVER = "takeover"
 
 export interface RepairScheduleOptions extends ReplicaChangesOptions {
   readonly repairs: Repairs
   readonly records: RepairRecords
   readonly log: (line: string) => void
-  /** For tests: every range is due so often, from the start on. */
+  /** Overrides the repair interval in tests, and removes the delay before the first repair. */
   readonly everySeconds?: number | undefined
 }
 
 interface Candidate {
   readonly session: RepairSession
-  /** This node is the range's first replica, or stands in for it because it is down. */
+  /** Whether this node is the range's first replica, or the first live one. */
   readonly isFirst: boolean
 }
 
@@ -44,9 +46,12 @@ export class RepairSchedule {
   readonly #options: RepairScheduleOptions
   readonly #startedMs: number
   readonly #changes: ReplicaChanges
-  /** Repairs that were not recorded, by table and the replicas that took part: when they began, from `#startedMs`. */
+  /**
+   * The start times, in milliseconds after `#startedMs`, of repairs that were not recorded, by table and by the list of
+   * participating replicas. They limit such attempts to one per interval.
+   */
   readonly #unrecorded = new Map<TableId, Map<string, RepairedRanges>>()
-  /** By table: what was logged since its last repair, so that it is not again. */
+  /** The messages logged for each table since its last complete repair, so that they are not repeated. */
   readonly #told = new Map<number, Set<string>>()
   #timer: Timer | null = null
   #isStopped = false
@@ -78,7 +83,7 @@ export class RepairSchedule {
     if (!this.#isStopped) this.start()
   }
 
-  /** Everything that is due. */
+  /** Repairs every range that is due. */
   async #round(): Promise<void> {
     const { self, repairs, records, metadata } = this.#options
     const snapshot = metadata.current()
@@ -94,18 +99,18 @@ export class RepairSchedule {
         .filter((candidate) => this.#isDue(candidate))
         .map((one) => ({ ...one, at: records.repairedAt(one.session.table.id, one.session.range) }))
         .sort((a, b) => a.at - b.at)
-      // Asked again: another replica may have repaired it meanwhile.
+      // Check again before each repair, because another replica may have repaired the range in the meantime.
       for (const candidate of due) if (!this.#isStopped && this.#isDue(candidate)) await this.#repair(candidate)
     }
   }
 
-  /** Among all replicas if possible, else among as many as possible. */
+  /** Repairs the range among all replicas if possible, and otherwise among as many as possible. */
   async #repair({ session, isFirst }: Candidate): Promise<void> {
     const { table, replicas: all } = session
     let replicas = all.filter((node) => this.#changes.isUp(node))
     const down = all.find((node) => !replicas.includes(node))
     if (down !== undefined) this.#tellOnce(table, `put off: ${notAlive(this.#options.metadata.current(), down)}`)
-    // One replica retries a failing repair in every round. Those that take over try once per interval.
+    // The first replica retries a failing repair in every round. Replicas that take over try once per interval.
     if (!isFirst && !this.#hasReturned(session)) {
       if (this.#wasTried(session, TAKEOVER)) return
       this.#noteUnrecorded(session, TAKEOVER, this.#options.clock.monotonicMs())
@@ -156,8 +161,8 @@ export class RepairSchedule {
   }
 
   /**
-   * A replica has returned since the last repair, and this node is the first of those that stayed. The replica itself
-   * cannot be left to it, since it does not know how long it was away.
+   * Whether a replica has returned since the last repair, and this node is the first live replica that stayed up. The
+   * returning replica cannot be relied on to start the repair, since it does not know how long it was away.
    */
   #hasReturned({ table, range, replicas }: RepairSession): boolean {
     const at = this.#options.records.repairedAt(table.id, range)
@@ -166,7 +171,9 @@ export class RepairSchedule {
     return replicas.find((node) => this.#changes.isUp(node) && !isBack(node)) === this.#options.self
   }
 
-  /** An unrecorded repair under this name began within the interval, and after the last change of the replicas. */
+  /**
+   * Whether an unrecorded repair with this key started within the interval, and after the last change of the replicas.
+   */
   #wasTried({ table, range, replicas }: RepairSession, name: string): boolean {
     const noted = this.#unrecorded.get(table.id)?.get(name)?.oldest(range) ?? 0
     if (noted === 0) return false
@@ -186,7 +193,7 @@ export class RepairSchedule {
     return this.#options.everySeconds ?? options.gcGraceSeconds / 4
   }
 
-  /** A monotonic time as the wall clock of now would have shown it. */
+  /** Converts a monotonic time to seconds since 1970, using the current offset between the two clocks. */
   #secondsOf(monotonicMs: number): number {
     const { clock } = this.#options
     return Math.floor(clock.nowMicros() / 1e6 - (clock.monotonicMs() - monotonicMs) / 1000)

@@ -1,17 +1,19 @@
-// When each part of the ring was last repaired, of one table: disjoint ranges in ring order, neighbours of one second joined.
+// The last repair time of each part of the token ring, for one table. The parts are disjoint ranges in token order, and
+// adjacent parts with the same time are merged.
 //
-// INVARIANT: at most MOST_PARTS. Beyond, the two neighbours that are closest in time become one with the earlier time: coarser, never later.
+// INVARIANT: there are at most MAX_PARTS parts. Beyond that, the two adjacent parts that are closest in time are merged
+// and take the earlier time, so a range never looks more recently repaired than it is.
 import { int64Text, toBigInt } from "../../data/timestamp.ts"
 import type { TokenRange } from "../../data/topology.ts"
 import { assert } from "../../runtime/pure.ts"
 
 const MOST_PARTS = 256
 
-/** Decimal tokens: (start, end]. */
+/** The range (start, end], with tokens in decimal. Serialized as JSON; property names are part of the format. */
 export interface RepairedPart {
   readonly start: string
   readonly end: string
-  /** Seconds since 1970: when the last complete repair of it began. */
+  /** When the last complete repair of the range started, in seconds since 1970. */
   readonly at: number
 }
 
@@ -32,11 +34,14 @@ export class RepairedRanges {
     return this.#parts.map(({ start, end, at }) => ({ start: String(start), end: String(end), at }))
   }
 
-  /** REQUIRES: the range does not go over the seam of the ring. An earlier time than what is known changes nothing. */
+  /**
+   * Records a repair of the range. Parts that already have a later time keep it. REQUIRES: the range does not wrap
+   * around.
+   */
   add(range: TokenRange, at: number): void {
     const { start, end } = partOf(range, at)
     const parts: Part[] = []
-    /** Where the part of the range begins that has no place in `parts` yet. */
+    /** The start of the portion of the range that has not been added to `parts` yet. */
     let from = start
     for (const part of this.#parts) {
       if (part.start < start) append(parts, part.start, part.end < start ? part.end : start, part.at)
@@ -63,7 +68,7 @@ export class RepairedRanges {
     return true
   }
 
-  /** When that part of the range was repaired that has waited longest; 0: some of it never was. */
+  /** The oldest repair time within the range, or 0 if part of it has never been repaired. */
   oldest(range: TokenRange): number {
     const { start, end } = partOf(range, 0)
     let reached = start
@@ -85,7 +90,7 @@ function partOf({ start, end }: TokenRange, at: number): Part {
   return part
 }
 
-/** Behind all others; nothing when it is empty. */
+/** Appends a part, merging it with the last one if they are adjacent and have the same time. Ignores an empty part. */
 function append(parts: Part[], start: bigint, end: bigint, at: number): void {
   const last = parts.at(-1)
   if (start >= end) return
@@ -93,7 +98,7 @@ function append(parts: Part[], start: bigint, end: bigint, at: number): void {
   else parts.push({ start, end, at })
 }
 
-/** False when no two parts meet. */
+/** Merges the two adjacent parts that are closest in time. Returns false if no parts are adjacent. */
 function joinClosest(parts: Part[]): boolean {
   let closest = -1
   let least = Infinity

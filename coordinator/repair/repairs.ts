@@ -1,10 +1,11 @@
-// Repairs tables of a keyspace: all ranges that this node has, or those of which it is the first replica, one after the other.
+// Splits a repair into sessions, over all of this node's ranges or only its primary ranges, and runs single sessions.
 //
-// An incremental repair first asks the replicas how many writes each has had in the range. If that is what they said before its last
-// repair by this node, nothing is read. The counts are in memory: after a restart of any of them the range is compared in full.
+// Incremental repair differs from Cassandra's and marks no SSTables. It first asks each replica for its count of writes
+// to the range. If the counts are the same as before this node's last repair of the range, nothing is read. The counts
+// are kept in memory, so after any replica restarts, the range is compared in full.
 //
-// What it does not do: repair views. Whoever gets a row of their table tells them (coordinator/views/), and two replicas of a view may differ in
-// what nobody sees.
+// Views are not repaired directly. A replica that receives a repaired base row updates the views (coordinator/views/),
+// and two replicas of a view may legitimately differ in entries that are invisible to reads.
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { toBigInt } from "../../data/timestamp.ts"
@@ -19,10 +20,12 @@ import type { RepairRecords } from "./repair-records.ts"
 import { type RangeRepairOptions, type RepairSession, notAlive, repairRange } from "./range-repair.ts"
 import { splitRange } from "./token-tree.ts"
 
-/** A table's part of a range is compared in one go up to this size. */
+/** The target amount of table data per session. Larger ranges are split. */
 const BYTES_PER_SESSION = 64 << 20
 const MOST_SESSIONS = 4096
-/** Sessions get other bounds as their table grows, and what was remembered of the old ones is of no use. */
+/**
+ * Bounds the remembered write counts. Session boundaries shift as a table grows, which leaves useless entries behind.
+ */
 const MOST_REMEMBERED = 100_000
 
 export interface RepairsOptions extends RangeRepairOptions {
@@ -32,17 +35,17 @@ export interface RepairsOptions extends RangeRepairOptions {
 
 export interface RepairScope {
   readonly tables: readonly TableSchema[]
-  /** Only ranges of which this node is the first replica: done on every node, that is the whole ring once. */
+  /** Whether to repair only ranges of which this node is the first replica. On all nodes, that covers the ring once. */
   readonly isPrimary: boolean
-  /** Null: the whole ring. */
+  /** The range to repair, or null for the whole ring. */
   readonly range: TokenRange | null
-  /** The replicas that take part; absent: all. */
+  /** The replicas that take part. If absent, all do. */
   readonly among?: readonly NodeId[] | undefined
 }
 
 export class Repairs {
   readonly #options: RepairsOptions
-  /** By table and range: what its replicas had been written before the last repair. */
+  /** The replicas' write counts just before the last repair, keyed by table, range and replicas. */
   readonly #writes = new Map<string, string>()
   #isStopped = false
 
@@ -54,12 +57,12 @@ export class Repairs {
     this.#isStopped = true
   }
 
-  /** The keyspace is to have several copies. */
+  /** Whether the keyspace's replication factor is above 1. */
   hasCopies(keyspace: string): boolean {
     return this.#options.metadata.current().replication(keyspace).factor > 1
   }
 
-  /** What there is to do, in the order of the ring. Where only one replica is there is nothing. */
+  /** The sessions of a repair, table by table and in token order. Ranges with fewer than two replicas are skipped. */
   sessions({ tables, isPrimary, range, among }: RepairScope): RepairSession[] {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
@@ -82,14 +85,17 @@ export class Repairs {
     return sessions
   }
 
-  /** Says which replica is needed and down; null: none. */
+  /** An error message that names a required replica that is down, or null if all are up. */
   downReplica(sessions: readonly RepairSession[]): string | null {
     const { self, liveness, metadata } = this.#options
     const down = sessions.flatMap(({ replicas }) => replicas).find((node) => node !== self && !liveness.isAlive(node))
     return down === undefined ? null : notAlive(metadata.current(), down)
   }
 
-  /** Resolves with the number of mutations that replicas got. Rejects with RepairError. */
+  /**
+   * Repairs one session, incrementally unless `isFull` is set. Resolves with the number of mutations sent to replicas.
+   * Rejects with RepairError.
+   */
   async repair(
     session: RepairSession,
     { isFull, isSlow }: { readonly isFull: boolean; readonly isSlow: boolean },
@@ -98,10 +104,11 @@ export class Repairs {
     const { table, range, replicas } = session
     const name = `${table.id} ${rangeText(range)} ${replicas.join()}`
     const at = Math.floor(clock.nowMicros() / 1e6)
-    // Before the rows are read: a write that the repair does not see makes the count differ the next time.
+    // Get the counts before reading rows, so that a write that this repair misses changes them for the next one.
     const answers = await digests.askAll(replicas, { table, range, leaves: 0, isSlow })
     const counts = answers.map((answer) => (answer.kind === "digests" ? answer.writes : null))
-    // A clock that is ahead treats live data as expired, and would record a time in the future.
+    // If this node's clock is ahead of all other replicas, repair without recording it. Such a clock treats live data
+    // as expired, and would record a time in the future.
     const isClockAhead = answers.every((answer, index) => replicas[index] === self || isAhead(answer))
     if (isClockAhead) return this.run({ ...session, isPartial: true }, isSlow)
     if (!isFull && this.#writes.get(name) === counts.join()) {
@@ -114,7 +121,7 @@ export class Repairs {
     return mutations
   }
 
-  /** As `repair`, and compares whatever the counts say. */
+  /** Like `repair`, but always compares the data, regardless of the write counts. */
   async run(session: RepairSession, isSlow: boolean): Promise<number> {
     const at = Math.floor(this.#options.clock.nowMicros() / 1e6)
     const mutations = await repairRange(this.#options, { ...session, isSlow, goesOn: () => !this.#isStopped })

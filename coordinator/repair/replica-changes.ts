@@ -4,7 +4,10 @@ import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import type { ClusterMetadata, Liveness } from "../cluster/cluster-metadata.ts"
 
-/** Hints cover a shorter absence, such as a restart, and a repair after each of those would read everything. */
+/**
+ * The shortest absence that triggers a repair. Hints cover shorter ones, such as restarts, and a repair after each of
+ * those would read all data.
+ */
 const LONG_ABSENCE_MS = 3_600_000
 
 export interface ReplicaChangesOptions {
@@ -15,7 +18,7 @@ export interface ReplicaChangesOptions {
 }
 
 export class ReplicaChanges {
-  /** When a member was last seen to have left. */
+  /** When this node last noticed that a member had left the cluster. */
   lossAtMs = -Infinity
   readonly #options: ReplicaChangesOptions
   #members: readonly NodeId[]
@@ -36,7 +39,7 @@ export class ReplicaChanges {
     return this.#returnedAtMs.get(node) ?? -Infinity
   }
 
-  /** Call regularly. */
+  /** Compares membership and liveness with the previous call. Must be called periodically. */
   update(): void {
     const { nodes } = this.#options.metadata.current()
     const nowMs = this.#options.clock.monotonicMs()

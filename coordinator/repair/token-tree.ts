@@ -1,5 +1,5 @@
-// The tree of token ranges that replicas are compared by. A range is cut into FANOUT equal leaves; a leaf that differs and holds many rows
-// is cut again, so that the lower levels of the tree exist only where they are needed.
+// The Merkle tree by which repair compares replicas. A token range is split into FANOUT equal leaves. A leaf that
+// differs and holds many rows is split again, so the lower levels of the tree are computed only where they are needed.
 import { maxOf } from "../../data/arrays.ts"
 import type { LeafDigest } from "../../data/range-digest.ts"
 import { compareTokens } from "../../data/token.ts"
@@ -12,16 +12,19 @@ export const FANOUT = 256
 /** A part of the ring where replicas differ. */
 export interface Difference {
   readonly range: TokenRange
-  /** Of the replica that has most. */
+  /** The row count of the replica that has the most rows. `bytes` is likewise the maximum. */
   readonly rows: number
   readonly bytes: number
 }
 
-/** Equal parts of the range, as many as asked for where it has so many tokens. REQUIRES: it does not go over the seam of the ring. */
+/**
+ * Splits the range into `parts` equal subranges, or fewer if it has too few tokens. REQUIRES: it does not wrap around.
+ */
 export function splitRange({ start, end }: TokenRange, parts: number): TokenRange[] {
   assert(compareTokens(start, end) < 0, "a range that is split does not go over the seam")
   const width = toBigInt(end.high, end.low) - toBigInt(start.high, start.low)
-  // start + width * part / parts, in halves: with bigints this took 5 % of a profile of simulated clusters.
+  // Computes start + width * part / parts in 32-bit halves. Using bigints here costs 5% of a simulated cluster's CPU
+  // time.
   const step = width / BigInt(parts)
   const [stepHigh, stepLow, rest] = [Number(step >> 32n), lowOfBigInt(step), Number(width % BigInt(parts))]
   const ranges: TokenRange[] = []
@@ -36,7 +39,7 @@ export function splitRange({ start, end }: TokenRange, parts: number): TokenRang
   return ranges
 }
 
-/** Leaves that are not the same on all replicas, in ring order. A replica that has nothing in a leaf does not name it. */
+/** The leaves whose digests differ between replicas, in token order. A replica sends no digest for an empty leaf. */
 export function differences(leaves: readonly TokenRange[], replicas: readonly (readonly LeafDigest[])[]): Difference[] {
   const byLeaf = new Map<number, LeafDigest[]>()
   for (const digests of replicas) {
@@ -58,7 +61,7 @@ export function differences(leaves: readonly TokenRange[], replicas: readonly (r
   return found
 }
 
-/** Neighbours become one while they have at most so many rows: each costs a round of messages. */
+/** Merges adjacent differences up to `maxRows` rows each, since every difference costs a round of messages. */
 export function joinNeighbours(all: readonly Difference[], mostRows: number): Difference[] {
   const joined: Difference[] = []
   for (const next of all) {

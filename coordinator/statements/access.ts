@@ -1,5 +1,6 @@
-// Who may run what, asked with every request where clients log in. Roles are part of the cluster metadata: there is nothing to wait for, no
-// copy that grows old, and what is granted or revoked counts for the next request, of connections and prepared statements alike.
+// Authorization, checked for every request when authentication is on. Roles are part of the replicated cluster
+// metadata, so a check needs no read and no cache that could go stale. A GRANT or REVOKE applies from the next request
+// on, including on open connections and for prepared statements.
 import { type KnownRole, KnownRoles } from "../../cql/permissions/known-roles.ts"
 import { unauthorized } from "../../cql/roles/role-changes.ts"
 import type { SchemaPlan } from "../../cql/plan.ts"
@@ -12,11 +13,11 @@ import type { TableSchema } from "../../data/schema.ts"
 import type { Snapshot } from "../cluster/cluster-metadata.ts"
 import { RoleLifetimes, type RoleSource } from "./role-lifetimes.ts"
 
-/** From where roles may come. */
+/** Restrictions on the data centres and addresses from which roles may connect. */
 export interface NetworkRules {
-  /** CassandraNetworkAuthorizer: ACCESS TO DATACENTERS counts. */
+  /** Whether ACCESS TO DATACENTERS is enforced, as with CassandraNetworkAuthorizer. */
   readonly checksDataCenters: boolean
-  /** Of CassandraCIDRAuthorizer. With MONITOR logins from elsewhere are only logged. */
+  /** The mode of CassandraCIDRAuthorizer. With MONITOR, logins from other addresses are only logged. */
   readonly cidrMode: "OFF" | "MONITOR" | "ENFORCE"
   readonly checksSuperuserCidrs: boolean
 }
@@ -24,9 +25,9 @@ export interface NetworkRules {
 export interface AccessDeps {
   readonly network: NetworkRules
   readonly metadata: RoleSource
-  /** Of this node. */
+  /** This node's data centre. */
   readonly dataCenter: string
-  /** CassandraAuthorizer: a role may do what it was granted. */
+  /** Whether permissions are enforced, as with CassandraAuthorizer. */
   readonly hasPermissions: boolean
 }
 
@@ -41,7 +42,10 @@ export class Access {
     this.#roles = new KnownRoles(deps.metadata.current().roles)
   }
 
-  /** The role of a client that has logged in. Throws when it was dropped, or may not be here any more. */
+  /**
+   * The role of a logged-in client. Throws if the role was dropped, may no longer log in, or is barred from this data
+   * centre or from the client's address.
+   */
   roleOf(client: ClientState): KnownRole {
     const { metadata, dataCenter, network } = this.#deps
     const { roles, epoch } = metadata.current()
@@ -69,7 +73,7 @@ export class Access {
     return role
   }
 
-  /** Throws for the first thing that the client may not do. */
+  /** Throws for the first permission in `needs` that the client lacks. */
   check(client: ClientState, needs: Needs): void {
     const role = this.roleOf(client)
     if (needs.metBy === role || !this.#deps.hasPermissions || role.isSuper) return
@@ -81,7 +85,10 @@ export class Access {
     needs.metBy = role
   }
 
-  /** Whether the client gets masked columns as their masks show them. Throws when it may not look for values in them. `masked`: of a plan's needs. */
+  /**
+   * Whether the client sees masked values instead of the real ones. `masked` names the masked columns that the
+   * statement restricts; the method throws if the client may not query by them.
+   */
   isMasked(client: ClientState, table: TableSchema, masked: readonly string[]): boolean {
     const role = this.roleOf(client)
     if (!this.#deps.hasPermissions || role.mayOnTable("UNMASK", table)) return false
@@ -93,7 +100,7 @@ export class Access {
     return true
   }
 
-  /** As `check`. */
+  /** Like `check`, for a schema statement. */
   checkSchema(client: ClientState, plan: SchemaPlan, { schema, schemaDescriptor }: Snapshot): void {
     const role = this.roleOf(client)
     if (role.isSuper) return
@@ -104,7 +111,10 @@ export class Access {
     }
   }
 
-  /** Who owns what the client makes; null: nobody has to. */
+  /**
+   * The role that is granted permissions on the objects that the client creates, or null if permissions are not
+   * enforced.
+   */
   ownerFor(client: ClientState): string | null {
     return this.#deps.hasPermissions ? client.role : null
   }
@@ -116,7 +126,7 @@ function missing(role: KnownRole, permission: Permission, resource: string): Err
   )
 }
 
-/** Null: the role may come from `remote` ("address:port"). */
+/** The error for a role that may not connect from `remote` ("address:port"), or null if it may. */
 export function cidrRefusal(
   roles: RolesDescriptor,
   name: string,

@@ -1,7 +1,9 @@
-// The last statements that this node coordinated, and who did what for each: system_views.activity.
+// The most recent statements that this node coordinated, and which nodes took part in each. It backs the virtual table
+// system_views.activity.
 //
-// While it is on, every request is traced (tracing.ts) and its session kept here. An entry is read off the session's events when
-// somebody asks. So it goes on growing after the client has its answer, and a node whose report was lost is missing in it.
+// While the log is on, every request is traced (tracing.ts) and its session is kept here. An entry is derived from the
+// session's trace events when the log is read. An entry can therefore still grow after the client has its response, and
+// it omits a node whose trace report was lost.
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TraceEvent, TraceReport } from "../requests/trace-parts.ts"
@@ -10,7 +12,7 @@ export const MAX_ACTIVITY = 100_000
 /** The log may take this many bytes for each entry of its capacity, and at least MIN_BUDGET_BYTES in all. */
 const BUDGET_BYTES_PER_ENTRY = 4096
 const MIN_BUDGET_BYTES = 16 * 1024 * 1024
-/** What drivers ask by themselves, and the question for this log. */
+/** Matches reads of system tables, which are not logged: the drivers' own queries, and queries of this log. */
 const SYSTEM_READ = /^\s*select\s[^']*?\bfrom\s+"?system(_schema|_views|_virtual_schema|_traces)?"?\./i
 
 export interface NodeEvent {
@@ -18,15 +20,15 @@ export interface NodeEvent {
   readonly event: TraceEvent
 }
 
-/** What the log needs of a TraceSession. */
+/** The part of a TraceSession that the log uses. */
 export interface LoggedSession {
   readonly session: Buffer
   readonly coordinator: NodeId
   readonly description: { readonly parameters: ReadonlyMap<string, string>; readonly startedAtMicros: number }
-  /** Without passwords, and truncated. */
+  /** The statement's text, truncated and with passwords removed. */
   readonly statement: string
   readonly events: readonly NodeEvent[]
-  /** 0: it still runs. */
+  /** Zero while the request is still running. */
   readonly durationMicros: number
   readonly error: string | null
   readonly isForTables: boolean
@@ -37,7 +39,7 @@ export interface LoggedSession {
   reported(from: NodeId, report: TraceReport): void
 }
 
-/** The fields are described in docs/reference/activity.md. */
+/** One logged statement. The fields are described in docs/reference/activity.md. */
 export interface ActivityEntry {
   readonly sequence: number
   readonly startedAtMicros: number
@@ -53,7 +55,7 @@ export interface ActivityEntry {
 }
 
 export class ActivityLog {
-  /** By id, the oldest first. */
+  /** The sessions by id, oldest first. */
   readonly #sessions = new Map<string, LoggedSession>()
   #capacity = 0
   #dropped = 0
@@ -63,12 +65,12 @@ export class ActivityLog {
     this.#evict()
   }
 
-  /** 0: the log is off. */
+  /** The maximum number of entries. Zero means that the log is off. */
   get capacity(): number {
     return this.#capacity
   }
 
-  /** The oldest entries go until the rest fits. */
+  /** Sets the capacity, and evicts the oldest entries that no longer fit. */
   resize(capacity: number): void {
     this.#capacity = capacity
     this.#evict()
@@ -98,7 +100,10 @@ export class ActivityLog {
     return this.#sessions.get(id.toString("latin1"))
   }
 
-  /** In the order in which they began. `hinted` holds addresses, whatever `nameOf` gives. */
+  /**
+   * The entries in the order in which their requests started. `nameOf` names nodes, except that `hinted` holds
+   * addresses.
+   */
   entries(nameOf: (node: NodeId) => string): ActivityEntry[] {
     return [...this.#sessions.values()].map((session, index) => entryOf(session, this.#dropped + index + 1, nameOf))
   }
@@ -111,7 +116,7 @@ function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId
     statement,
     error,
   } = session
-  /** What the pattern captures, and on which node; each pair once. */
+  /** The distinct pairs of the text that the pattern captures from an event and the node that recorded the event. */
   const found = (pattern: RegExp): (readonly [string, string])[] => [
     ...new Map(
       events.flatMap(({ from, event }) => {
@@ -121,7 +126,7 @@ function entryOf(session: LoggedSession, sequence: number, nameOf: (node: NodeId
     ).values(),
   ]
   const viewUpdates = found(/^Updating view (.+)/).map(([view, node]) => ({ view, node }))
-  // Owners of a view and keepers of the batch log write as well, but not as replicas of the statement.
+  // View replicas and batch log replicas also record writes, but they are not replicas of the statement.
   const others = viewUpdates.map(({ view }) => view.slice(view.indexOf(".") + 1))
   if (found(/^(Determining replicas for atomic batch)/).length > 0) others.push("batches")
   const served = [

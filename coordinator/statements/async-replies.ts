@@ -3,11 +3,15 @@ import type { Reply } from "../../cql/request.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { TraceSession } from "./tracing.ts"
 
+/** Finishes the trace session when `work` ends. `work` sends the successful response itself. */
 export function later(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
   orFail(session === null ? work : work.then(() => session.finish()), reply, session)
 }
 
-/** For work that hands the request on when it succeeds. */
+/**
+ * Handles only a failure of `work`. Use it when successful work passes the request on to code that finishes the
+ * session.
+ */
 export function orFail(work: Promise<void>, reply: Reply, session: TraceSession | null): void {
   work.catch((error: unknown) => {
     session?.finish(error)

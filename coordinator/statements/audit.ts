@@ -1,11 +1,12 @@
-// What an audit log is told of: who ran what, from where. Categories are Cassandra's.
+// The audit log hook, which receives the role, the client address and the statement of each request, and Cassandra's
+// audit categories.
 import type { Plan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 
 export const AUDIT_CATEGORIES = ["AUTH", "DCL", "DDL", "DML", "QUERY", "OTHER"] as const
 export type AuditCategory = (typeof AUDIT_CATEGORIES)[number]
 
-/** Called before the request is run, also when it is going to be refused. */
+/** Called before the request runs, even if it is then rejected. */
 export type Audit = (
   category: AuditCategory,
   client: Pick<ClientState, "role" | "remote" | "keyspace">,
@@ -30,10 +31,13 @@ export function categoryOf(plan: Plan): AuditCategory {
   }
 }
 
-/** Of Cassandra's, and with no lines of their own here. */
+/** Cassandra categories that the settings accept but for which nothing is logged. */
 const OTHER_CATEGORIES = ["ERROR", "PREPARE"]
 
-/** Both are lists with commas, as in audit_logging_options; nothing included means everything. Throws an Error for an unknown name. */
+/**
+ * The categories to log. Both arguments are comma-separated lists, as in audit_logging_options, and an empty `included`
+ * means all categories. Throws an Error for an unknown name.
+ */
 export function chosenCategories(included: string, excluded: string): AuditCategory[] {
   const [wanted = [], unwanted = []] = [included, excluded].map((list) =>
     list

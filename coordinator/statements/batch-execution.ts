@@ -101,7 +101,10 @@ export class BatchExecution {
     )
   }
 
-  /** REQUIRES: the options and values are copies. */
+  /**
+   * Runs the reads that the statements need, then writes the batch. REQUIRES: the options and values have been copied
+   * out of the request's buffer.
+   */
   async #batchAfterReads(
     type: BatchType,
     writes: readonly WriteEntry[],

@@ -1,5 +1,6 @@
-// Batches: the statements' mutations, combined where several have one partition key, handed to the coordinator keyspace by
-// keyspace. A LOGGED batch over several partitions goes through the batch log (batchlog/batch-log.ts).
+// Writes the encoded mutations of a batch. Mutations with the same partition key are combined, and are passed to the
+// coordinator keyspace by keyspace. A LOGGED batch over several partitions goes through the batch log
+// (batchlog/batch-log.ts).
 import type { Consistency, WriteType } from "../../cql/errors.ts"
 import type { WritePlan } from "../../cql/plan.ts"
 import type { BatchType } from "../../cql/request.ts"
@@ -15,7 +16,7 @@ import type { NodeCoordinator } from "../node-coordinator.ts"
 import { mutationSizeAt } from "../requests/mutation-tables.ts"
 
 export class BatchWriter {
-  /** Partitions in each batch; of counters, mutations, since they are not combined. */
+  /** Histograms of partitions per batch. Counter batches count mutations instead, since those are not combined. */
   readonly sizes: Readonly<Record<BatchType, LatencyHistogram>> = {
     LOGGED: new LatencyHistogram(),
     UNLOGGED: new LatencyHistogram(),
@@ -27,7 +28,10 @@ export class BatchWriter {
     this.#coordinator = coordinator
   }
 
-  /** A batch of counters is one of type COUNTER, whatever it says. `mutations[0, length)`: `count` of them, as the plans wrote them; `readAt`: as Coordinator.write. */
+  /**
+   * Writes the `count` concatenated mutations that the plans have encoded. A batch on counter tables is treated as
+   * COUNTER regardless of `type`. For `readAt`, see `Coordinator.write`.
+   */
   write(
     type: BatchType,
     plans: readonly WritePlan[],
@@ -81,12 +85,12 @@ export class BatchWriter {
     this.sizes[kind].record(partitions, 1)
   }
 
-  /** `seconds` have passed since the last call. */
+  /** Advances the histograms by the `seconds` that have passed since the last call. */
   tick(seconds: number): void {
     for (const histogram of Object.values(this.sizes)) histogram.tick(seconds)
   }
 
-  /** Returns how many mutations it makes. */
+  /** Writes the mutations of one keyspace, and returns their number after combining. */
   #writeKeyspace(
     type: BatchType,
     keyspace: string,
@@ -98,7 +102,7 @@ export class BatchWriter {
     readAt: Epoch | undefined,
   ): number {
     if (type === "COUNTER") {
-      // They add up instead of replacing each other: nothing is combined.
+      // Counter updates add up instead of overwriting each other, so they are not combined.
       this.#coordinator.writeCounters(keyspace, mutations, count, consistency, completion)
       return count
     }
@@ -119,7 +123,7 @@ export class BatchWriter {
   }
 }
 
-/** As Cassandra: what touches one partition is atomic by itself, and SIMPLE. */
+/** As in Cassandra, a single-partition batch is atomic by itself and has the write type SIMPLE. */
 function writeTypeOf(count: number): WriteType {
   return count === 1 ? "SIMPLE" : "UNLOGGED_BATCH"
 }

@@ -29,9 +29,9 @@ export class ConditionalExecution {
     this.#access = access
   }
 
-  /** A conditional update; only its own errors reject. */
+  /** Runs a conditional update and sends its result. On failure it rejects, and the caller sends the error. */
   async conditional(request: CasRequest, options: QueryOptions, reply: Reply): Promise<void> {
-    // The options are gone after the first wait.
+    // `options` is only valid until the first await.
     const { serialConsistency, consistency } = options
     const nowSeconds = this.#requestClock.nowSeconds(options)
     validateForCas(serialConsistency)

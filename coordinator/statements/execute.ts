@@ -1,12 +1,13 @@
-// Runs statements: the RequestHandler of a node. Statements are compiled once (prepared-cache.ts), bound per request, and
-// their plans run on the coordinator.
+// The statement executor, which handles a node's QUERY, PREPARE, EXECUTE and BATCH requests. A statement is compiled
+// once into a plan (prepared-cache.ts), which is bound for each request and run on the coordinator.
 //
-// 1. PREPARE compiles and remembers; EXECUTE finds the plan by id (prepared-statements.ts). QUERY texts are remembered as well, in a
-//    cache of their own, and compiled again when the schema has changed.
-// 2. A write is encoded into one shared buffer and handed to the coordinator, which copies what it must keep; a pooled
-//    WriteRun answers. On one node both happen before this returns.
-// 3. A read is a loop of commands (ReadRun).
-// 4. Schema statements, TRUNCATE, conditional updates, writes that read first and traced requests may take promises.
+// 1. PREPARE compiles and caches a plan, and EXECUTE finds it by id (prepared-statements.ts). QUERY texts have a
+//    separate cache, and are recompiled when the schema has changed.
+// 2. A write is encoded into one shared buffer and passed to the coordinator, which copies what it must keep. A pooled
+//    WriteRun sends the response. On a single node, both happen before the call returns.
+// 3. A read is a loop of read commands (ReadRun).
+// 4. Plain reads and writes avoid promises. Schema statements, TRUNCATE, conditional updates, writes that read first
+//    and traced requests may use them.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import type { CasPlan, DirectSelect, Prepared, ReadPlan, RolePlan } from "../../cql/plan.ts"
 import type { BatchEntry, BatchType, ClientState, QueryOptions, Reply } from "../../cql/request.ts"
@@ -42,20 +43,23 @@ import type { ExecutorDeps } from "./executor-deps.ts"
 import { RequestClock } from "./request-clock.ts"
 import { WriteExecution } from "./write-execution.ts"
 
-/** Counted since the start. */
+/** Statement statistics since the node started. */
 export interface StatementFigures {
   readonly preparedCount: number
   readonly preparedEvicted: number
-  /** Executions of prepared statements, and of texts; those in batches are not counted, as in Cassandra. */
+  /**
+   * Executions of prepared statements; `regularExecuted` counts unprepared ones. As in Cassandra, batches are not
+   * counted.
+   */
   readonly preparedExecuted: number
   readonly regularExecuted: number
 }
 
 const MAX_QUERIES = 1_000
 const MAX_QUERIES_BYTES = 64 * 1024 * 1024
-/** As many values as a request can bring. */
+/** The most bound values that a request can carry in the native protocol. */
 const MOST_MARKERS = 0xffff
-/** Longer texts are mostly data. */
+/** Longer QUERY texts are not cached, since they consist mostly of literal data. */
 const MAX_CACHED_TEXT = 2_000
 
 export class StatementExecutor implements Executor {
@@ -66,11 +70,11 @@ export class StatementExecutor implements Executor {
   readonly #tracing: Tracing
   readonly #batches: BatchWriter
   readonly #viewReads: ViewReads
-  /** Null: nobody logs in. */
+  /** Null if authentication is off. */
   readonly #access: Access | null
-  /** Null: nobody keeps a record. */
+  /** Null if audit logging is off. */
   audit: Audit | null = null
-  /** Null: none is set. */
+  /** Null if no guardrails are configured. */
   readonly #guardrails: RequestGuardrails | null
   readonly #readPlans: ReadPlans
   readonly #maskedPaging: MaskedPaging
@@ -147,7 +151,7 @@ export class StatementExecutor implements Executor {
     }
   }
 
-  /** Of requests whose clients do not ask for one, from 0 to 1. */
+  /** The probability, from 0 to 1, of tracing a request whose client did not ask for a trace. */
   get traceProbability(): number {
     return this.#tracing.probability
   }
@@ -164,7 +168,9 @@ export class StatementExecutor implements Executor {
     return this.#batches.sizes
   }
 
-  /** For averages: `seconds` have passed since the last call. `isKnown`: whether the table is there still. */
+  /**
+   * Advances the moving averages by the `seconds` since the last call. `isKnown` returns whether a table still exists.
+   */
   tick(seconds: number, isKnown: (id: TableId) => boolean): void {
     this.latencies.tick(seconds, isKnown)
     this.#batches.tick(seconds)
@@ -202,7 +208,8 @@ export class StatementExecutor implements Executor {
   }
 
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void {
-    // From v5 on a client says which columns it knows.
+    // From protocol v5 on, a client sends the id of the result metadata that it knows, so stale columns can be
+    // detected.
     const statement = this.#prepared.find(id, reply.client, options.skipMetadata && resultMetadataId === null)
     reply.statement = statement.prepared.text
     this.#preparedExecuted++
@@ -250,7 +257,7 @@ export class StatementExecutor implements Executor {
     this.#batchExecution.runEntries(type, statements, options, reply, session)
   }
 
-  /** `texts` get the statement's. */
+  /** Compiles or looks up one statement of a BATCH message, authorizes it, and appends its text to `texts`. */
   #batchStatement(
     { query, preparedId, values }: BatchEntry,
     keyspace: string | null,
@@ -274,7 +281,7 @@ export class StatementExecutor implements Executor {
     return { plan, values }
   }
 
-  /** A statement that is refused at once has a session too. */
+  /** Runs `run` within the trace session, and finishes the session if the statement is rejected synchronously. */
   #traced(session: TraceSession, run: () => void): void {
     try {
       this.#deps.coordinator.tracing.run(session, run)
@@ -341,10 +348,12 @@ export class StatementExecutor implements Executor {
     session?.finish()
   }
 
-  /** Records the statement; throws when the client may not run it. */
+  /**
+   * Writes the statement to the audit log, and checks permissions and guardrails. Throws if the client may not run it.
+   */
   #admit(prepared: Prepared, options: QueryOptions, reply: Reply): void {
     const { client } = reply
-    // Functions must not be charged for those of the request before.
+    // Reset the budget of user-defined functions, so that this request is not charged for the previous one.
     if (prepared.userFunctions.length > 0) this.#deps.scripts?.begin()
     if (this.audit !== null)
       this.audit(
@@ -415,7 +424,10 @@ export class StatementExecutor implements Executor {
     run.run()
   }
 
-  /** The short way: rows go from the store into the answer. False: nothing was answered. */
+  /**
+   * The fast path for local reads: rows are written from the store straight into the response frame. Returns false,
+   * with nothing sent, if the read needs the general path.
+   */
   #readDirect(
     select: DirectSelect,
     options: QueryOptions,

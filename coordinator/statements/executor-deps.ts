@@ -1,4 +1,4 @@
-// What StatementExecutor and its parts need from the node.
+// The dependencies that the node supplies to StatementExecutor and its parts.
 import type { ScriptHost } from "../../cql/scripts/script-host.ts"
 import type { Prepared } from "../../cql/plan.ts"
 import type { Schema } from "../../data/schema.ts"
@@ -23,14 +23,14 @@ export interface ExecutorDeps {
   readonly random: Random
   readonly viewJobs: ViewJobs
   readonly viewPressure: ViewPressure
-  /** cql/compile.ts. Throws RequestErrors. */
+  /** Compiles a statement (cql/compile.ts). Throws a RequestError if it is invalid. */
   readonly compile: (text: string, schema: Schema, keyspace: string | null, hidesMasked?: boolean) => Prepared
   readonly reportBug: ReportBug
-  /** Runs user-defined functions; left out: there are none. */
+  /** Runs user-defined functions. Absent if the node has no support for them. */
   readonly scripts?: Pick<ScriptHost, "begin">
   readonly guardrails?: GuardrailSettings
   readonly tightDisks: GuardrailDeps["tightDisks"]
-  /** Absent: nobody logs in, and everybody may do everything. */
+  /** The authentication and authorization settings. If absent, clients do not log in and may do everything. */
   readonly logins?: Pick<RoleExecutionDeps, "hashPassword"> & Omit<AccessDeps, "metadata">
   readonly partitioner?: string
   readonly snitch?: string

@@ -1,7 +1,8 @@
-// Paging for clients that see masks instead of masked columns. Their paging states are sealed where the position of a
-// row may hold a masked value.
+// Protects the paging states of clients that are subject to dynamic data masking. A paging state contains the primary
+// key of the last row, so if that key may hold a masked value, the state is sealed (encrypted and authenticated).
 //
-// Such a client may not send a plain state either: a position of its choosing is a search of the masked column.
+// Such a client may not send an unsealed state either, because choosing a position amounts to searching the masked
+// column.
 import type { ReadPlan } from "../../cql/plan.ts"
 import type { QueryOptions, Reply } from "../../cql/request.ts"
 import type { Needs } from "../../cql/permissions/need.ts"
@@ -12,7 +13,7 @@ import { ownOptions } from "./prior-reads.ts"
 import { invalidPagingState, isSealed, seal, unseal } from "./sealed-paging-state.ts"
 import { SealingReply } from "./sealing-reply.ts"
 
-/** Runs a SELECT with plain paging states. */
+/** Runs a SELECT with unsealed paging states. */
 export type PlainRead = (options: QueryOptions, reply: Reply) => void
 
 export class MaskedPaging {
@@ -21,18 +22,23 @@ export class MaskedPaging {
   /** Shared by the reads that wait for the key. */
   #keyWait: Promise<void> | null = null
 
-  /** `access` null: nobody logs in, and nothing is masked. */
+  /** `access` is null if authentication is off, in which case nothing is masked. */
   constructor(deps: PagingKeyDeps, access: Access | null) {
     this.#deps = deps
     this.#access = access
   }
 
-  /** False: the SELECT runs as it is. A sealed state may outlive the mask that it was sealed for. */
+  /**
+   * Whether the SELECT must go through `run`. A sealed state must be unsealed even if its mask has since been dropped.
+   */
   concerns({ masked }: Needs, { pagingState }: QueryOptions): boolean {
     return masked !== null || isSealed(pagingState)
   }
 
-  /** Calls `read`: at once, or before the returned promise resolves. Throws and rejects with RequestErrors. */
+  /**
+   * Calls `read`, unsealing and sealing paging states as needed. Returns null if it did so immediately, or a promise if
+   * it first has to wait for the paging key. Throws and rejects with RequestErrors.
+   */
   run(plan: ReadPlan, { masked }: Needs, options: QueryOptions, reply: Reply, read: PlainRead): Promise<void> | null {
     const { metadata } = this.#deps
     const isMasked = masked !== null && this.#access?.isMasked(reply.client, plan.table, masked) === true
@@ -65,7 +71,10 @@ export class MaskedPaging {
   }
 }
 
-/** A position is a primary key. That of a view may hold any column of its tables, shown or not. */
+/**
+ * Whether the paging position, a primary key, may hold a masked value. A view's key may hold any column of its base
+ * tables, selected or not.
+ */
 function hasMaskedPosition({ table, rewriting }: ReadPlan): boolean {
   if (table.view !== null || rewriting !== undefined) return true
   return [...table.partitionKey, ...table.clustering].some(({ mask }) => mask !== undefined)

@@ -1,8 +1,10 @@
-// Stands between clients and the executor, so that nobody is answered by a schema that is older than what they have been told.
+// Sits between client connections and the executor, and ensures that no request runs against a schema that is older
+// than one the client may already have seen on another node.
 //
-// 1. While this node is in doubt (cluster-metadata.ts) requests wait until it has the newest schema, or knows that nobody can tell.
-//    Plain writes do not.
-// 2. What is refused as invalid may be valid by now: a table that another node has just made. The newest schema decides.
+// 1. While this node's metadata may be stale (cluster-metadata.ts), requests wait until it has caught up or has found
+//    that it cannot. Batches and unprepared writes without conditions do not wait.
+// 2. A request that is rejected as invalid may be valid under a newer schema, for example if another node has just
+//    created the table. The node catches up, and retries the request if the schema has changed.
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { ownValues } from "../../cql/own-values.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../../cql/request.ts"
@@ -12,12 +14,12 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import { ownOptions } from "./prior-reads.ts"
 
 export interface Executor extends RequestHandler {
-  /** Returns what the monotonic clock says. */
+  /** Called before the requests from one socket read are handled. Returns the monotonic time in milliseconds. */
   readBegins(): number
   readEnds(): void
 }
 
-/** A request that was copied. */
+/** A deferred request, with its options and values copied out of the socket buffer. */
 type Held = (handler: RequestHandler, reply: Reply) => void
 
 export class NewestSchema implements RequestHandler {
@@ -26,14 +28,17 @@ export class NewestSchema implements RequestHandler {
   readonly #heard: () => void
   #isInDoubt = false
 
-  /** `heard`: told whenever something comes from a client. */
+  /** `onClientActivity` is called whenever data arrives from a client. */
   constructor(executor: Executor, metadata: ClusterMetadata, heard: () => void) {
     this.#heard = heard
     this.#executor = executor
     this.#metadata = metadata
   }
 
-  /** A process that was paused reads what waits on its sockets before its timers run: only the clock tells that it was away. */
+  /**
+   * Checks the lease against the clock at every socket read. A timer would not do: a process that was paused reads its
+   * sockets before its timers run.
+   */
   readBegins(): void {
     this.#heard()
     this.#isInDoubt = this.#metadata.isInDoubt(this.#executor.readBegins())
@@ -74,7 +79,10 @@ export class NewestSchema implements RequestHandler {
     }
   }
 
-  /** `refusal`: what the request has met; it is what the client hears unless the schema was an old one. */
+  /**
+   * Catches up with the latest metadata, then runs the request. `refusal` is the error of a first attempt, if there was
+   * one; the client receives it unless the schema has changed.
+   */
   #wait(held: Held, reply: Reply, refusal: InvalidRequestError | null): void {
     const { schema } = this.#metadata.current()
     const reached = this.#metadata.reachedNewest()
@@ -92,19 +100,22 @@ export class NewestSchema implements RequestHandler {
   }
 }
 
-/** Its answer says nothing of the schema, and replicas judge what is written by theirs. Not so with IF, which may be answered by a row. */
+/**
+ * Whether the text is a write without conditions. Its response reveals nothing about the schema, and replicas check the
+ * write against their own. A write with IF may return a row, so it does not qualify.
+ */
 function isPlainWrite(text: string): boolean {
   return /^\s*(insert|update|delete|begin)\b/i.test(text) && !/\bif\b/i.test(text)
 }
 
-/** Throws all errors that another schema would not change. */
+/** Returns the error if a retry under a newer schema could succeed, and rethrows it otherwise. */
 function refusalOf(error: unknown, reply: Reply): InvalidRequestError {
-  // A traced request has its session already, which tells of the refusal.
+  // A traced request is not retried, because its trace session has already recorded the rejection.
   if (!(error instanceof InvalidRequestError) || reply.traced) throw error
   return error
 }
 
-// Functions of their own: a closure inside the methods above would cost each request, held or not.
+// These are separate functions because a closure inside the methods above would cost an allocation on every request.
 function heldQuery(text: string, options: QueryOptions): Held {
   const own = ownOptions(options)
   return (handler, reply) => handler.query(text, own, reply)

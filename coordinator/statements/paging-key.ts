@@ -15,7 +15,7 @@ export interface PagingKeyDeps {
 }
 
 const SECRET_BYTES = 32
-/** How long queries that began before the key existed may continue. */
+/** How long unsealed paging states stay valid after the key is created, so that queries in progress can finish. */
 const GRACE_MICROS = 3600 * 1_000_000
 const MAX_ATTEMPTS = 20
 const POLL_MS = 1000
@@ -29,7 +29,9 @@ export function mayCreatePagingKey(metadata: ClusterMetadata): boolean {
   return metadata.outdatedMember(FEATURE_LEVEL.viewRules) === null
 }
 
-/** Resolves when this node has the key, or there can be none yet. Rejects with RequestErrors. */
+/**
+ * Resolves when this node has the key, or finds that an older member prevents creating one. Rejects with RequestErrors.
+ */
 export async function ensurePagingKey(deps: PagingKeyDeps): Promise<void> {
   for (let attempt = 1; ; attempt++) {
     try {

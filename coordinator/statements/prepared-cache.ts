@@ -1,34 +1,41 @@
-// Compiled statements by id or text, bounded in number and in memory. Eviction is second chance: a statement used since the
-// hand last came by goes to the back of the queue instead, so that looking one up costs no reordering.
+// A cache of compiled statements by id or text, bounded in count and in memory. It uses second-chance eviction: a
+// statement that was used since it was last considered moves to the back of the queue instead of being evicted. A
+// lookup therefore only sets a flag and reorders nothing.
 import type { Prepared } from "../../cql/plan.ts"
 
-/** What has been said of an id that a schema change has forgotten. */
+/**
+ * The bind variables and result columns that clients were last given for a statement id that a schema change has
+ * invalidated.
+ */
 export interface Definition {
-  /** Digests of the bind variables and of the columns of its rows, as last said. */
+  /** A digest of the bind variables. `columns` is a digest of the result columns. */
   values: string
   columns: string
-  /** Numbers of the last changes of either; 0: none yet. */
+  /** The sequence numbers of the last change to `values` and to `columns`, or 0 if there was none. */
   valuesChange: number
   columnsChange: number
 }
 
 export interface CachedStatement {
   prepared: Prepared
-  /** `prepared.resultMetadata.id` as the protocol hands ids in; null for statements without rows. */
+  /**
+   * `prepared.resultMetadata.id` as a latin1 string, the form that the protocol layer uses. Null if there are no result
+   * rows.
+   */
   resultMetadataId: string | null
-  /** Of a prepared statement that clients may know otherwise; see prepared-statements.ts. */
+  /** Set if clients may know this id with other bind variables or columns; see prepared-statements.ts. */
   definition: Definition | null
   used: boolean
-  /** See `sizeOf`. */
+  /** The estimated memory use, from `sizeOf`. */
   bytes: number
 }
 
-// As measured: a term of a plan keeps closures and a value, a column of an answer its specification.
+// Measured memory costs. Each token of the text keeps closures and a value, and each result column its specification.
 const BYTES_PER_STATEMENT = 4_000
 const BYTES_PER_TOKEN = 200
 const BYTES_PER_COLUMN = 300
 
-/** About what a compiled statement takes in memory. */
+/** Estimates the memory that a compiled statement takes. */
 export function sizeOf({ text, tokenCount, resultMetadata }: Prepared): number {
   const columns = resultMetadata === null ? 0 : resultMetadata.columns.length
   return BYTES_PER_STATEMENT + text.length + tokenCount * BYTES_PER_TOKEN + columns * BYTES_PER_COLUMN
@@ -50,7 +57,7 @@ export class PreparedCache {
     return this.#statements.size
   }
 
-  /** How many had to go since the start because there were too many. */
+  /** The number of statements evicted for lack of space since the node started. */
   get evicted(): number {
     return this.#evicted
   }
@@ -62,7 +69,7 @@ export class PreparedCache {
     return statement
   }
 
-  /** One that is larger than `maxBytes` is kept alone. */
+  /** Adds or replaces a statement. A new one that is larger than `maxBytes` evicts all others and is still cached. */
   set(name: string, prepared: Prepared): CachedStatement {
     const bytes = sizeOf(prepared)
     const resultMetadataId = prepared.resultMetadata === null ? null : prepared.resultMetadata.id.toString("latin1")

@@ -1,17 +1,20 @@
-// The prepared statements of a node, and which of its clients know them as they are.
+// A node's prepared statements, and which connections have up-to-date metadata for them.
 //
-// 1. PREPARE compiles a text and keeps the plan under its id, which is the same on every node and for ever: drivers take no other.
-// 2. A schema change forgets the statements that it concerns (schema-effects.ts): EXECUTE is answered with UNPREPARED, and the
-//    client prepares again, which tells it of the new columns. Other statements are compiled again when they are next used.
-// 3. The first client that prepares again brings the id back for all. Others still go by the old columns: they would read values under
-//    other names, or send them as other types, and nobody would notice. So an id whose columns have changed is taken only from
-//    connections that have prepared it since. Cassandra takes it from everybody.
+// 1. PREPARE compiles a text and caches the plan under its id. The id is the same on every node and never changes,
+//    because drivers reject a different one.
+// 2. A schema change invalidates the statements that it affects (schema-effects.ts). EXECUTE then returns UNPREPARED,
+//    and the client prepares again and so learns the new columns. Other statements are recompiled when they are next
+//    used.
+// 3. The first client that prepares again makes the id valid for the whole node, while other clients still have the old
+//    metadata. They would silently read values under the wrong names or send them with the wrong types. An id whose
+//    columns have changed is therefore accepted only from connections that have prepared it since. Cassandra accepts it
+//    from all.
 //
-// | an id is  | it was                                       | EXECUTE                                                       |
-// |-----------|----------------------------------------------|---------------------------------------------------------------|
-// | unknown   | never prepared, evicted or forgotten         | UNPREPARED                                                    |
-// | plain     | prepared, and never known with other columns | runs                                                          |
-// | redefined | known with other columns before              | runs for connections that know of it, UNPREPARED for others   |
+// | id        | history                                  | EXECUTE                                                |
+// |-----------|------------------------------------------|--------------------------------------------------------|
+// | unknown   | never prepared, evicted or invalidated   | UNPREPARED                                             |
+// | plain     | prepared, always with the same columns   | runs                                                   |
+// | redefined | prepared with different columns earlier  | runs for up-to-date connections, UNPREPARED for others |
 import { RequestError, UnpreparedError } from "../../cql/errors.ts"
 import type { Prepared } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
@@ -23,22 +26,28 @@ import { type CachedStatement, type Definition, PreparedCache } from "./prepared
 import { schemaEffects } from "./schema-effects.ts"
 
 const MAX_PREPARED = 20_000
-/** Nearly twice what the largest statement takes. */
+/** Nearly twice the memory of the largest possible statement. */
 const MAX_PREPARED_BYTES = 256 * 1024 * 1024
-/** By then nothing is on its way any more that was sent before the refusal: a client that prepares on another connection is believed. */
+/**
+ * A connection counts as up to date this long after it received UNPREPARED, since its client may have prepared again on
+ * another connection. By then, no request that was sent before the rejection is still in flight.
+ */
 const REFUSED_MS = 10_000
 
 export interface PreparedStatementsDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
-  /** Against the current schema. Throws RequestErrors. */
+  /** Compiles against the current schema. Throws RequestErrors. */
   readonly compile: (text: string, keyspace: string | null) => Prepared
 }
 
 export class PreparedStatements {
   readonly #deps: PreparedStatementsDeps
   readonly #cache = new PreparedCache(MAX_PREPARED, MAX_PREPARED_BYTES)
-  /** Outlives the statements: a client may know one that was evicted. Oldest first. */
+  /**
+   * The definitions of invalidated ids, oldest first. They outlive cache entries, since a client may still use an
+   * evicted id.
+   */
   readonly #definitions = new Map<string, Definition>()
   #changes = 0
 
@@ -71,8 +80,8 @@ export class PreparedStatements {
   }
 
   /**
-   * The statement, compiled against the current schema. `isBlind`: the client reads its rows by the columns that it was told when it
-   * prepared. Throws UnpreparedError.
+   * Returns the statement, compiled against the current schema. `usesCachedColumns` means that the client decodes rows
+   * with the result metadata from its PREPARE. Throws UnpreparedError.
    */
   find(id: string, client: ClientState, isBlind: boolean): CachedStatement {
     const statement = this.#cache.get(id)
@@ -91,7 +100,7 @@ export class PreparedStatements {
         return this.#cache.set(id, prepared)
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
-      // What it needs is gone: the client prepares again and learns why.
+      // The statement is no longer valid. The client will prepare it again and receive the error then.
     }
     this.#forget(id, old)
     throw unprepared(id)

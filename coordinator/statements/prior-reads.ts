@@ -1,10 +1,11 @@
-// Statements that read before they write: operations on lists by index or by value. The rows are read at the write's own
-// consistency level, one partition after the other, and the statement encoded with what was found.
+// Read-before-write, for list operations by index or by value. The coordinator reads the rows at the write's
+// consistency level, one partition at a time, and then encodes the statement with the results.
 //
-// Two such writes at once may both start from the same list: as in Cassandra, only conditional updates exclude that.
+// Two concurrent writes of this kind may both start from the same list. As in Cassandra, only conditional updates
+// prevent that.
 //
-// What is written belongs to the metadata epoch at which the reads began: a TRUNCATE since then makes it void. One that came
-// during the reads makes them worthless: they are done again.
+// The write carries the metadata epoch at which the reads began, so a later TRUNCATE discards it. If a TRUNCATE happens
+// during the reads, they are repeated.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import { ownValues } from "../../cql/own-values.ts"
 import type { PriorRows } from "../../cql/plan.ts"
@@ -17,7 +18,7 @@ import type { ClusterMetadata } from "../cluster/cluster-metadata.ts"
 import type { NodeCoordinator } from "../node-coordinator.ts"
 import type { Completion } from "../requests/coordinator.ts"
 
-/** Throws InvalidRequestError for a level at which nothing can be read. */
+/** Throws InvalidRequestError for consistency level ANY, which does not support reads. */
 export function validateForPriorReads(consistency: Consistency): void {
   if (consistency === CONSISTENCY.any) {
     throw new InvalidRequestError(
@@ -28,11 +29,11 @@ export function validateForPriorReads(consistency: Consistency): void {
 
 export interface FoundRows {
   readonly prior: readonly PriorRows[]
-  /** For Coordinator.write. */
+  /** The epoch at which the reads began, to be passed to `Coordinator.write`. */
   readonly readAt: Epoch
 }
 
-/** `start`: what is to be read, anew for each try. Rejects with RequestErrors. */
+/** Runs the reads that `start` returns. `start` is called again for each attempt. Rejects with RequestErrors. */
 export async function runPriorReads(
   coordinator: NodeCoordinator,
   metadata: ClusterMetadata,
@@ -56,6 +57,7 @@ export async function runPriorReads(
   }
 }
 
+/** Copies the options out of the request's buffer, so that they stay valid after an await. */
 export function ownOptions(options: QueryOptions): QueryOptions {
   const { pagingState } = options
   return {

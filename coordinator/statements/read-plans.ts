@@ -1,8 +1,8 @@
-// The plan by which one request of a SELECT is answered. It is the prepared one, with two exceptions:
+// Chooses the plan for one execution of a SELECT. It is the prepared plan, with two exceptions:
 //
-// 1. For a client that may not see masked values, the statement is compiled with the masks.
-// 2. A paged read continues in the table that its first page came from. When a view is rebuilt, that may be a hidden
-//    copy by now (cql/schema/view-copies.ts), whose rows can be in another order than those of the visible view.
+// 1. For a client that may not see the real values of masked columns, the statement is compiled with the masks applied.
+// 2. A paged read continues in the table that its first page came from. If a view has been rebuilt since, that table is
+//    a hidden copy (cql/schema/view-copies.ts), whose row order may differ from that of the visible view.
 import type { Plan, Prepared, ReadPlan } from "../../cql/plan.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { tableOfPagingState } from "../../cql/select/paging-state.ts"
@@ -23,7 +23,9 @@ export class ReadPlans {
   readonly #deps: ReadPlansDeps
   readonly #access: Access | null
   readonly #masked = new WeakMap<Prepared, Plan>()
-  /** Views are resolved anew with every schema, so an entry lives as long as the schema it was derived from. */
+  /**
+   * Caches `#schemaOfCopy`. Every schema has its own view objects, so an entry lives only as long as its source schema.
+   */
   readonly #schemasOfCopies = new WeakMap<TableSchema, Schema>()
 
   constructor(deps: ReadPlansDeps, access: Access | null) {
@@ -31,7 +33,7 @@ export class ReadPlans {
     this.#access = access
   }
 
-  /** `plan`: that of `prepared`. */
+  /** Returns the plan to run for this client and page. `plan` must be `prepared.plan`. */
   choose(prepared: Prepared, plan: ReadPlan, pagingState: Uint8Array | null, client: ClientState): ReadPlan {
     const { masked } = prepared.needs
     const isMasked = masked !== null && this.#access !== null && this.#access.isMasked(client, plan.table, masked)
@@ -53,7 +55,10 @@ export class ReadPlans {
     return plan
   }
 
-  /** The schema in which the copy that the paging state names has the view's name. Null: it names no copy. */
+  /**
+   * If the paging state refers to a hidden copy of a view, returns a schema in which that copy has the view's name.
+   * Otherwise returns null.
+   */
   #schemaOfCopy({ schema, schemaDescriptor }: Snapshot, pagingState: Uint8Array): Schema | null {
     const copy = schema.tableById(tableOfPagingState(pagingState) ?? 0)
     if (copy === null || copy.view?.copy === undefined) return null

@@ -4,7 +4,9 @@ import type { Clock } from "../../runtime/clock.ts"
 
 export class RequestClock {
   readonly #clock: Clock
-  /** What the clock said when the requests of this read had come in; 0: outside of one. Reading the clock for each costs 0.2 us. */
+  /**
+   * The time at which the current socket read began, or 0 outside one. Reading the clock per request would cost 0.2 us.
+   */
   #readMicros = 0
 
   constructor(clock: Clock) {

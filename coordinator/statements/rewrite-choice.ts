@@ -1,4 +1,5 @@
-// Which plan answers a request when views may answer in their table's place (cql/rewrite/query-rewrite.ts).
+// Decides, for each request, whether a query on a base table is served from one of its materialized views instead. The
+// candidate rewrites are found at compile time (cql/rewrite/query-rewrite.ts).
 import { CONSISTENCY, type Consistency, InvalidRequestError } from "../../cql/errors.ts"
 import type { ReadPlan, Rewriting, ViewRewrite } from "../../cql/plan.ts"
 import type { QueryOptions } from "../../cql/request.ts"
@@ -10,7 +11,10 @@ import { isSerial } from "../cluster/consistency.ts"
 import { buildState, isCatchingUp } from "../views/state/view-state.ts"
 import type { TraceSession } from "./tracing.ts"
 
-/** The plan of a view; null: the table's own. Throws InvalidRequestError when only a view could answer and none may. */
+/**
+ * Returns the plan of the first usable view, or null to read the base table. Throws InvalidRequestError if the query
+ * can only run on a view and none is usable.
+ */
 export function chooseRewrite(
   { rewrites, refusal }: Rewriting,
   options: QueryOptions,
@@ -33,6 +37,7 @@ export function chooseRewrite(
   return null
 }
 
+/** The reason why this request cannot use the view, or null if it can. */
 function obstacleOf(
   { plan: { table: view }, covers, onlyResumes }: ViewRewrite,
   { values, pagingState, consistency }: QueryOptions,
@@ -41,7 +46,7 @@ function obstacleOf(
   if (onlyResumes && pagingState === null) return "it may give another answer than the table, or read more"
   if (isSerial(consistency)) return "serial reads go to the table"
   if (!covers(values)) return "it may not have exactly the rows that are asked for"
-  // The table and its views have their rows in different orders.
+  // A paged query must stay on the table where it began, because a table and its views order their rows differently.
   if (pagingState !== null)
     return tableOfPagingState(pagingState) === view.id ? null : "the first page was not read from it"
   if (!isImmediate(view)) return "it is not refreshed immediately"
@@ -50,7 +55,10 @@ function obstacleOf(
   return levelObstacle(view, consistency)
 }
 
-/** Above ONE a reader expects to see what was acknowledged. With two context columns, no replica may have had both new cells. */
+/**
+ * Above ONE, a client expects to see acknowledged writes, so the view must be updated synchronously. Even that is not
+ * enough if its key and WHERE use two non-key base columns: it is possible that no base replica has both new cells.
+ */
 function levelObstacle(view: TableSchema, consistency: Consistency): string | null {
   if (consistency === CONSISTENCY.one || consistency === CONSISTENCY.localOne) return null
   if (!isSynchronous(view)) return "above ONE it needs synchronous_updates = true"

@@ -1,4 +1,5 @@
-// Statements about roles and permissions: changes go through the cluster metadata, lists are answered from them.
+// Runs statements on roles and permissions. Changes are proposed to the metadata log, and LIST statements are served
+// from the metadata.
 import type { RolePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
 import { refuseRoleStatement } from "../../cql/roles/refuse-anonymous.ts"
@@ -15,20 +16,20 @@ import { asRequestError } from "./schema-execution.ts"
 export interface RoleExecutionDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
-  /** Null: nobody logs in. */
+  /** Null if authentication is off. */
   readonly access: Access | null
-  /** CassandraAuthorizer. */
+  /** Whether permissions are enforced, as with CassandraAuthorizer. */
   readonly hasPermissions: boolean
-  /** By bcrypt. */
+  /** Hashes a password with bcrypt. */
   readonly hashPassword: (password: string) => Promise<string>
 }
 
-/** How long an answer waits for nodes that are up but behind: until then a password that was changed still opens them. */
+/** How long the response waits for live nodes to apply the change. Until they do, they still accept an old password. */
 const APPLY_TIMEOUT_MS = 10_000
 const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
 
-/** Answers the request. Rejects with RequestErrors. */
+/** Runs the statement and sends the response. Rejects with RequestErrors. */
 export async function executeRoleStatement(
   deps: RoleExecutionDeps,
   { statement, keyspace }: RolePlan,
@@ -51,7 +52,7 @@ export async function executeRoleStatement(
     return
   }
   const password = statement.kind === "createRole" || statement.kind === "alterRole" ? statement.options.password : null
-  // Whoever may not do it must not keep the machine busy with hashing.
+  // Do a dry run first, so that an unauthorized client cannot keep the node busy with password hashing.
   if (password !== null) changeRoles(statement, contextWith(""))
   const saltedHash = password === null ? null : await deps.hashPassword(password)
   for (let attempt = 1; ; attempt++) {

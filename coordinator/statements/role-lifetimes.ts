@@ -1,7 +1,8 @@
-// Tells a role from an earlier one of the same name, so that connections of a dropped role stay locked out.
+// Distinguishes a role from an earlier one of the same name, so that connections of a dropped role stay locked out.
 //
-// A role that is missing in one snapshot and present in the next is new. A node that catches up may skip the snapshots
-// in between, so roles also record when they were created. Those from before or during an upgrade do not.
+// A role that is missing in one metadata snapshot and present in the next is new. A node that catches up may skip the
+// snapshots in between, so roles also record when they were created. Roles created before or during a rolling upgrade
+// lack that record.
 import type { RoleDescriptor } from "../../data/roles.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
@@ -32,7 +33,7 @@ export class RoleLifetimes {
     const now = this.#metadata.current()
     this.#seen = now
     if (now.roles === before.roles) return
-    // During an upgrade, skipped epochs may hide a DROP and a CREATE whose only sign is another password.
+    // During an upgrade, skipped epochs may hide a DROP and a CREATE whose only sign is a changed password.
     const isInDoubt = now.epoch > before.epoch + 1 && this.#metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null
     const previous = new Map(before.roles.roles.map((role) => [role.name, role]))
     this.#firstEpochs = new Map(

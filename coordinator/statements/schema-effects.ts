@@ -1,18 +1,18 @@
-// Which prepared statements a change of the schema concerns: those that Cassandra forgets, for the same changes.
+// Decides which prepared statements a schema change invalidates. The rules are Cassandra's.
 //
-// | change                                                             | forgets statements on       |
-// |--------------------------------------------------------------------|-----------------------------|
-// | columns, indexes, default_time_to_live, gc_grace_seconds of a table | the table                   |
-// | fields of a type                                                   | tables that have the type   |
-// | DROP TABLE, DROP KEYSPACE, also when it is made again              | the tables                  |
-// | a function or aggregate replaced, dropped, or overloaded           | whatever calls it           |
-// | other options, keyspaces' options, TRUNCATE, views made or dropped | nothing                     |
+// | change                                                               | invalidates                            |
+// |----------------------------------------------------------------------|----------------------------------------|
+// | a table's columns, indexes, default_time_to_live or gc_grace_seconds | statements on the table                |
+// | the fields of a user type                                            | statements on tables that use the type |
+// | DROP TABLE or DROP KEYSPACE, even if it is created again             | statements on the dropped tables       |
+// | a function or aggregate is replaced, dropped or overloaded           | statements that call it                |
+// | other options, keyspace options, TRUNCATE, views created or dropped  | nothing                                |
 import type { Plan, Prepared } from "../../cql/plan.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
 
-/** Says of each statement that was compiled before `next` whether the change concerns it. */
+/** Returns a predicate for whether the change from `previous` to `next` invalidates a statement compiled before it. */
 export function schemaEffects(previous: Schema, next: Schema): (prepared: Prepared) => boolean {
-  // Thousands of statements are on a few tables.
+  // Cache the comparisons, since thousands of statements usually share a few tables.
   const seen = new Map<string, boolean>()
   const hasChanged = (kind: string, keyspace: string, name: string, contentOf: (schema: Schema) => string): boolean => {
     const key = `${kind}\0${keyspace}\0${name}`
@@ -41,11 +41,14 @@ function tableContent(table: TableSchema | null): string {
   if (table === null) return ""
   const { id, compact, indexes, droppedColumns } = table.descriptor
   const { defaultTimeToLive, gcGraceSeconds } = table.options
-  // A node that was away sees a column that came and went by what was dropped alone.
+  // A node that was down while a column was added and dropped again sees that only in the number of dropped columns.
   return JSON.stringify([id, compact, table.columns, indexes, droppedColumns.length, defaultTimeToLive, gcGraceSeconds])
 }
 
-/** All of the name: another overload may be the better fit. Aggregates with the functions that they call. */
+/**
+ * A fingerprint of all overloads of the name, since a new overload may be a better match. For an aggregate, it includes
+ * the functions that the aggregate calls.
+ */
 function functionContent(keyspace: KeyspaceSchema | undefined, name: string): string {
   if (keyspace === undefined) return ""
   const aggregates = keyspace.aggregates.filter((each) => each.name === name)

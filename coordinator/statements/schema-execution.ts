@@ -1,4 +1,5 @@
-// CREATE, ALTER, DROP and TRUNCATE: through the cluster metadata, then until every node that is up has followed.
+// Runs CREATE, ALTER, DROP and TRUNCATE. Each is proposed to the metadata log, and the response waits until every live
+// node has applied it.
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../../cql/errors.ts"
 import type { SchemaOutcome, SchemaPlan, TruncatePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
@@ -26,21 +27,22 @@ export interface SchemaExecutionDeps {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly random: Random
-  /** Null: everybody may do everything. */
+  /** Null if authentication is off, in which case every statement is allowed. */
   readonly access: Access | null
-  /** Absent: none. */
+  /** Absent if no guardrails are configured. */
   readonly guardrails?: GuardrailSettings
   readonly coordinator: Pick<NodeCoordinator, "quorumUnavailable" | "isAppliedByQuorums" | "timeouts">
 }
 
-/** How long a DDL answer waits for nodes that are up but behind. */
+/** How long a DDL response waits for live nodes to apply the change. */
 const APPLY_TIMEOUT_MS = 10_000
 const MAX_ATTEMPTS = 20
 const RETRY_MS = 20
 
 /**
- * Answers the request. Others may change the schema meanwhile: then the statement is worked out again on theirs. `timestamps`: those of
- * this node's writes, since a column that is dropped takes with it whatever was written before.
+ * Runs a schema statement and sends the response. If another schema change is committed first, the statement is
+ * evaluated again on the new schema. `timestamps` is the source of this node's write timestamps, because dropping a
+ * column must shadow all earlier writes to it.
  */
 export async function executeSchema(
   deps: SchemaExecutionDeps,
@@ -53,7 +55,7 @@ export async function executeSchema(
   const ignored = isGuarded ? guardrails["table_properties_ignored"] : undefined
   const { transform } = typeof ignored === "object" ? plan.withoutProperties(ignored) : plan
   const earlier = reply.warnings ?? []
-  // Whether there is anything to do, or to refuse, must not be said by a schema that others have changed since.
+  // Catch up first. A stale schema could wrongly make the statement look invalid, or look like a no-op.
   const isNewest = await metadata.reachedNewest()
   const startedMs = clock.monotonicMs()
   for (let attempt = 1; ; attempt++) {
@@ -85,7 +87,7 @@ export async function executeSchema(
       const epoch = await metadata.propose(schemaChange(metadata, snapshot, outcome, owner))
       const all = await metadata.waitForAll(epoch, clock.monotonicMs() + APPLY_TIMEOUT_MS)
       if (!all) addWarning(reply, "The schema change is made, but not every live node has applied it yet")
-      // Of a table that is dropped rows could still be read, and written in vain.
+      // Replicas that have not applied the drop could still serve reads, and accept writes that will be lost.
       else if (outcome.event.change === "DROPPED" && !coordinator.isAppliedByQuorums(outcome.event.keyspace, epoch)) {
         addWarning(reply, "The schema change is made, but too few replicas are up to have applied it")
       }
@@ -93,15 +95,16 @@ export async function executeSchema(
       return
     } catch (error) {
       if (!(error instanceof StaleSchemaError) || attempt === MAX_ATTEMPTS) throw asRequestError(error)
-      // Whoever was faster may not have been heard of here yet.
+      // Back off if the competing change has not been applied on this node yet.
       if (metadata.current() === snapshot) await clock.sleep(RETRY_MS * attempt)
     }
   }
 }
 
 /**
- * A write that begins after the answer must not be undone, and what was there before must not be read at a quorum: so a quorum of
- * the replicas of each range must have truncated. All others that are up get some time, too, for those who read and write at ONE.
+ * Runs TRUNCATE. It succeeds only when a quorum of each range's replicas has truncated, so that a write that starts
+ * after the response is not discarded, and a quorum read cannot return old data. It also waits a limited time for all
+ * other live nodes, for clients that read and write at ONE.
  */
 export async function executeTruncate(deps: SchemaExecutionDeps, { table }: TruncatePlan, reply: Reply): Promise<void> {
   const { metadata, clock, coordinator } = deps

@@ -1,5 +1,6 @@
-// ALTER KEYSPACE and range movements: a change of replication is refused if it leaves no replica, aborts the movement
-// that it reverses, and waits for any other.
+// Coordinates ALTER KEYSPACE with moves (range movements). A change of replication is rejected if it would leave the
+// keyspace with no replica. If it reverses a change whose data is still being streamed, it aborts that move. It waits
+// for any other move to end.
 import { ConfigurationError } from "../../cql/errors.ts"
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
@@ -18,8 +19,8 @@ const MEMBER_MOVE_TIMEOUT_MS = 8000
 const POLL_MS = 100
 
 /**
- * True: `next` may be proposed now. False: the cluster has changed, and the statement is to be worked out again.
- * `startedMs`: when the statement began. Throws ConfigurationError.
+ * Returns true if `next` may be proposed now. Returns false, after waiting briefly or aborting a move, if the caller
+ * must evaluate the statement again. `startedMs` is when the statement began. Throws ConfigurationError.
  */
 export async function prepareReplicationChange(
   metadata: ClusterMetadata,
@@ -75,7 +76,7 @@ function alteredKeyspace({ schemaDescriptor }: Snapshot, next: SchemaDescriptor)
   )
 }
 
-/** Null: no movement stands in the way. */
+/** The error for an ALTER KEYSPACE that a move or a lost node blocks, or null if nothing blocks it. */
 function movingError({ move, nodes }: Snapshot): ConfigurationError | null {
   const moving = [...nodes.values()].filter(
     ({ state, lost, nextTokens }) => state !== "normal" || (lost ?? nextTokens) !== undefined,

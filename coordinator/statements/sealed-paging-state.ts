@@ -1,4 +1,5 @@
-// A paging state that its holder can neither read nor forge. It wraps a plain one (cql/select/paging-state.ts).
+// An encrypted (sealed) paging state, which a client can neither read nor forge. It wraps a plain one
+// (cql/select/paging-state.ts).
 //
 //   offset  field
 //   0       u8        version   128; plain states have versions below that
@@ -6,7 +7,7 @@
 //   17      sealed    AES-256-GCM under HMAC-SHA256(paging key, salt), followed by its 16-byte tag:
 //                     u32 size (big-endian), the plain state, zeros up to a multiple of 256 bytes
 //
-// Versions: 128 this one. Drawbacks: the length shows the size of the position in steps of 256 bytes, and the key of a
+// The only version is 128. Drawbacks: the length shows the size of the position in steps of 256 bytes, and the key of a
 // cluster never changes.
 import { ProtocolError } from "../../cql/errors.ts"
 import { Buffer, decrypt, encrypt } from "../../runtime/pure.ts"

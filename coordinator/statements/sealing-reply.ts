@@ -1,4 +1,4 @@
-// Passes everything on to another Reply, and seals paging states on the way.
+// A Reply that forwards to another one, and seals (encrypts) the paging states in its responses; see masked-paging.ts.
 import type { RequestError } from "../../cql/errors.ts"
 import type { ResultMetadata } from "../../cql/metadata.ts"
 import type { ClientState, Reply, SchemaEvent } from "../../cql/request.ts"
@@ -8,7 +8,7 @@ import type { Buffer } from "../../runtime/pure.ts"
 export class SealingReply implements Reply {
   readonly client: ClientState
   readonly traced: boolean
-  /** These two are set before a plan runs, so they are copied once. */
+  /** `statement` and `tracingId` are set before a plan runs, so copying them once in the constructor is enough. */
   statement: Reply["statement"]
   tracingId: Buffer | null
   readonly #reply: Reply

@@ -1,4 +1,5 @@
-// What is left of a request while it waits for replicas: pooled, so that a request that is done at once leaves nothing.
+// The state of a write or read request while it waits for replicas. The objects are pooled, so that a request that
+// completes synchronously creates no garbage.
 import { type Consistency, InvalidRequestError, type RequestError } from "../../cql/errors.ts"
 import type { Select, WritePlan } from "../../cql/plan.ts"
 import type { Reply } from "../../cql/request.ts"
@@ -14,14 +15,16 @@ import type { TraceSession } from "./tracing.ts"
 import type { CheckedRead } from "../views/scrub/checked-read.ts"
 
 const MAX_POOLED = 4096
-/** An aggregate over a whole table is a loop of thousands of reads. */
+/**
+ * A SELECT yields to the event loop after this long, since an aggregate over a table may loop over thousands of reads.
+ */
 const LONGEST_TURN_MS = 4
 
-/** Answers a write. */
+/** The completion of a write: records its latency and sends the response. */
 export class WriteRun implements Completion {
   reply: Reply | null = null
   session: TraceSession | null = null
-  /** What it writes: a statement, or those of a batch. */
+  /** The plan of the statement, or the plans of a batch's statements. */
   #plan: WritePlan | readonly WritePlan[] | null = null
   #begunMs = 0
   readonly #pool: WriteRun[]
@@ -68,21 +71,21 @@ export class WriteRun implements Completion {
   }
 }
 
-/** Runs the commands of a Select one after the other and answers with its page. */
+/** Runs the read commands of a Select in sequence, and responds with the resulting page. */
 export class ReadRun implements Completion {
   reply: Reply | null = null
   select: Select | null = null
-  /** What a refusal is sent with; an answer has its own. */
+  /** The plan's warnings, to be sent with an error. A successful result carries its own. */
   warnings: readonly string[] = []
   session: TraceSession | null = null
   consistency: Consistency = 1
-  /** Of a SELECT WITH CHECK: reads in the place of the coordinator. */
+  /** Set for a SELECT WITH CHECK, whose commands it runs instead of the coordinator. */
   checked: CheckedRead | null = null
   skipMetadata = false
   metadataChanged = false
   #isStarting = false
   #isDone = false
-  /** One of its commands has been read. */
+  /** Whether at least one command has completed, so that the request already holds part of its result. */
   holdsPart = false
   #serialKey: Buffer | null = null
   readonly #goOn = (): void => this.run()
@@ -105,7 +108,7 @@ export class ReadRun implements Completion {
     return run
   }
 
-  /** REQUIRES: all fields are set. */
+  /** Starts or resumes the read. REQUIRES: the caller has set all public fields. */
   run(): void {
     try {
       this.#run()
@@ -114,7 +117,10 @@ export class ReadRun implements Completion {
     }
   }
 
-  /** A loop, not a recursion: reads of data in memory are done before `read` returns. Many of them let others be served in between. */
+  /**
+   * Uses a loop rather than recursion through `done`, because reads of in-memory data complete before `read` returns. A
+   * long sequence of such reads yields to the event loop.
+   */
   #run(): void {
     const select = this.select as Select
     const startedMs = this.#coordinator.monotonicMs()
@@ -130,7 +136,7 @@ export class ReadRun implements Completion {
       this.#isDone = false
       this.#read(command, select)
       this.#isStarting = false
-      // Not done yet: `done` goes on. Failed: everything is given back already.
+      // If the read is still pending, `done` resumes the loop. If it failed, this object has already been released.
       if (!this.#isDone || this.select === null) return
       if (this.#coordinator.monotonicMs() - startedMs > LONGEST_TURN_MS) {
         this.#coordinator.atTurnEnd(this.#goOn)
@@ -146,11 +152,11 @@ export class ReadRun implements Completion {
       reader.read(command, this.consistency, select, this)
       return
     }
-    // Commands after the first begin when an answer has come.
+    // Restore the trace context, since later commands start from the callback of a replica's response.
     coordinator.tracing.run(this.session, () => reader.read(command, this.consistency, select, this))
   }
 
-  /** A serial read is of one partition, in however many commands. */
+  /** Rejects a serial read whose commands span more than one partition. */
   #checkSerial({ target }: ReadCommand): void {
     if (!isSerial(this.consistency) || target.kind !== "partition") return
     if (this.#serialKey !== null && !this.#serialKey.equals(target.key)) {
@@ -177,7 +183,7 @@ export class ReadRun implements Completion {
   #answer(select: Select): void {
     const reply = this.reply as Reply
     const { skipMetadata, metadataChanged, session } = this
-    // It may fail yet: the last functions of aggregates run here.
+    // This can still throw, because the final functions of aggregates run here.
     const { metadata, count, rows, pagingState, warnings } = select.result()
     if (this.checked !== null && this.checked.warnings.length > 0)
       reply.warnings = [...(reply.warnings ?? []), ...this.checked.warnings]

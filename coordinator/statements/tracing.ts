@@ -1,15 +1,16 @@
-// TRACING ON: what a request did when and on which node, kept in memory while it runs and written to system_traces afterwards like any
-// client's data, for a day.
+// Request tracing (TRACING ON). A trace is kept in memory while the request runs, and is then written to system_traces
+// as ordinary data with a TTL of one day.
 //
-// 1. `begin` gives the request a session id, which the answer carries.
-// 2. Events collect with microseconds since the start. Other nodes report theirs (requests/trace-parts.ts).
-// 3. `finish` gives the session its duration, and waits a little for reports that are missing: of replicas that the answer did not
-//    wait for, and of views. Then the events are written, and once those are kept the session: clients wait for the duration before
-//    they ask for events.
-// 4. What is reported later is added to the events when it comes.
+// 1. `begin` gives the request a session id, which the response carries.
+// 2. Events are recorded with the microseconds since the start. Other nodes report theirs (requests/trace-parts.ts).
+// 3. `finish` sets the session's duration, and waits briefly for outstanding reports, from view updates and from
+//    replicas that the response did not wait for. The events are written first and the session row after them, because
+//    drivers poll for the session's duration before they read its events.
+// 4. A report that arrives later is appended to the events table.
 //
-// With a probability, requests whose clients did not ask are traced as well (nodetool settraceprobability).
-// While the activity log is on (activity-log.ts), all others have sessions too, which are not written.
+// Requests whose clients did not ask for a trace are sampled with a configurable probability (nodetool
+// settraceprobability). While the activity log is on (activity-log.ts), all other requests get sessions too, but those
+// are not written to system_traces.
 import { CONSISTENCY, type Consistency, UnavailableError, consistencyName } from "../../cql/errors.ts"
 import { REDACTED } from "../../cql/language/redaction.ts"
 import type { Prepared, WritePlan } from "../../cql/plan.ts"
@@ -36,19 +37,19 @@ import { ActivityLog, type NodeEvent } from "./activity-log.ts"
 
 const TTL_SECONDS = 86_400
 const THREAD = "main"
-/** Nobody reports so late but a node that is in trouble. */
+/** How long a finished session waits for outstanding reports. Only an unhealthy node takes longer. */
 const REPORTS_WAIT_MS = 500
 const MAX_STATEMENT_BYTES = 16 * 1024
 const MAX_ERROR_BYTES = 2000
 const MAX_VALUE_BYTES = 1000
-/** The bound values of one request together, with their names. Further ones are left out. */
+/** The limit on a request's bound values and their names together. Further values are omitted. */
 const MAX_VALUES_BYTES = 128 * 1024
-/** What other nodes report to a session of this size is left out. */
+/** Once a session has reached this size, further events from other nodes are dropped. */
 const MAX_SESSION_BYTES = 4 * 1024 * 1024
-/** Estimates of the memory that is needed beside the texts. */
+/** The estimated memory overhead of a session, and of each item in it, in addition to the text. */
 const SESSION_OVERHEAD_BYTES = 1000
 const ITEM_OVERHEAD_BYTES = 150
-/** Length of a value that was not sent. */
+/** The native protocol's length for an unset value. */
 const UNSET = -2
 
 const INSERT_SESSION =
@@ -68,11 +69,11 @@ export interface TracingDeps {
   readonly reportBug: ReportBug
 }
 
-/** What is traced. `prepared`: of an EXECUTE, whose values are shown. */
+/** The request to trace. `prepared` is set for an EXECUTE, whose bound values are recorded. */
 interface TracedRequest {
-  /** "Execute CQL3 query" and the like. */
+  /** The request type as Cassandra names it, such as "Execute CQL3 query". */
   readonly name: string
-  /** Null: a batch has no text. */
+  /** The statement's text, or null for a BATCH message. */
   readonly query: string | null
   readonly prepared?: Prepared
 }
@@ -80,13 +81,14 @@ interface TracedRequest {
 export class Tracing {
   readonly #deps: TracingDeps
   readonly #timestamps: WriteTimestamps
-  /** Of requests whose clients do not ask for a trace. */
+  /** The probability of tracing a request whose client did not ask for a trace. */
   probability = 0
   readonly activity = new ActivityLog()
-  /** Whether the request that `isWanted` saw last is for system_traces, and whether any was. */
+  /** Whether the trace of the request last passed to `isWanted` is to be written to system_traces. */
   #isForTables = false
+  /** Whether this node has written any trace. If not, late reports for unknown sessions are dropped. */
   #hasWritten = false
-  /** Not written yet, by id. */
+  /** The sessions that have yet to be written to system_traces, by id. */
   readonly #sessions = new Map<string, TraceSession>()
 
   constructor(deps: TracingDeps) {
@@ -95,13 +97,15 @@ export class Tracing {
     deps.coordinator.traceParts.onReport((from, report) => this.#reported(from, report))
   }
 
-  /** Whether to trace a request: cheap when the probability is 0. */
+  /** Whether the request needs a trace session. Cheap when the probability is 0. */
   isWanted(reply: Reply): boolean {
     this.#isForTables = reply.traced || (this.probability !== 0 && this.#deps.random.float() < this.probability)
     return this.#isForTables || this.activity.capacity !== 0
   }
 
-  /** Sets the reply's tracing id. REQUIRES: `isWanted` has just said so. */
+  /**
+   * Starts a session, and sets the reply's tracing id. REQUIRES: `isWanted` has just returned true for this request.
+   */
   begin(reply: Reply, { name, query, prepared }: TracedRequest, options: QueryOptions): TraceSession {
     const {
       clock,
@@ -109,7 +113,7 @@ export class Tracing {
       self,
     } = this.#deps
     const id = traceParts.ids.next()
-    // A client that asked for no trace must not be told of one.
+    // A client that did not ask for a trace must not receive a tracing id.
     if (reply.traced) reply.tracingId = id
     const parameters = new Map<string, string>([["consistency_level", consistencyName(options.consistency)]])
     if (options.pageSize > 0) parameters.set("page_size", String(options.pageSize))
@@ -154,7 +158,7 @@ export class Tracing {
     this.#safely(() => this.#insertEvents(id, session.events, () => this.#insertSession(session)))
   }
 
-  /** A trace that cannot be written is no reason to fail the request. Writing it is not part of what is traced. */
+  /** Runs `write` untraced and absorbs its errors, since a failure to store a trace must not fail the request. */
   #safely(write: () => void): void {
     try {
       this.#deps.coordinator.tracing.run(null, write)
@@ -188,13 +192,16 @@ export class Tracing {
     else this.#insert(INSERT_EVENT, rows, then)
   }
 
-  /** As columns. */
+  /** The node's address and port, encoded as column values. */
   #addressOf(number: NodeId): [Buffer, Buffer] {
     const node = this.#deps.current().nodes.get(number)
     return [inet(node?.listenAddress ?? "127.0.0.1"), int(node?.listenPort ?? 7000)]
   }
 
-  /** Rows of one partition. Who sees the session must find its events, so that all replicas are asked first. */
+  /**
+   * Inserts rows of one partition, then calls `then`. It writes at ALL if possible, so that a client that sees the
+   * session row on any replica also finds its events.
+   */
   #insert(statement: string, rows: readonly (readonly Buffer[])[], then: () => void): void {
     const plan = this.#deps.compile(statement).plan as WritePlan
     const writer = new MutationWriter(1024)
@@ -234,11 +241,12 @@ interface SessionDescription {
   readonly isRedacted: boolean
 }
 
+/** The trace of one request on its coordinator: its own events, and those that other nodes report. */
 export class TraceSession implements Trace {
   readonly description: SessionDescription
   readonly coordinator: NodeId
   durationMicros = 0
-  /** Of a batch message, until it has finished. */
+  /** The statement texts of a BATCH message, kept until the request has finished. */
   statements: readonly string[] = []
   error: string | null = null
   sizeBytes = SESSION_OVERHEAD_BYTES
@@ -249,7 +257,10 @@ export class TraceSession implements Trace {
   readonly #own: TraceEvents
   readonly #reported: NodeEvent[] = []
   readonly #write: (() => void) | null
-  /** Parts that have not reported. What the network loses or repeats makes it wrong, which costs a wait or an event too late. */
+  /**
+   * The number of outstanding reports. Lost or duplicated messages make it wrong, which only causes an unnecessary wait
+   * or an event that is written late.
+   */
   #missing = 0
   #forks = 0
   #isFinished = false
@@ -271,7 +282,7 @@ export class TraceSession implements Trace {
     for (const [name, value] of description.parameters) this.#count(name + value)
   }
 
-  /** Without passwords, and truncated. */
+  /** The statement's text, truncated and with passwords removed. */
   get statement(): string {
     const text = this.description.parameters.get("query")
     return text ?? `BATCH ${this.#batchText ?? loggedText(this.statements, MAX_STATEMENT_BYTES).text}`
@@ -312,7 +323,7 @@ export class TraceSession implements Trace {
     if (this.#isFinished) this.#writeWhenWhole()
   }
 
-  /** The client has its answer. Again: changes nothing. */
+  /** Ends the session when the response is sent. Later calls have no effect. */
   finish(error: unknown = null): void {
     if (this.#isFinished) return
     this.#isFinished = true
@@ -344,7 +355,7 @@ export class TraceSession implements Trace {
   }
 }
 
-/** As Cassandra shows them. */
+/** Adds the bound values to the session's parameters, in Cassandra's format. */
 function addValues(parameters: Map<string, string>, { bindVariables }: Prepared, values: BoundValues): void {
   let bytes = 0
   for (const [index, { name, type }] of bindVariables.entries()) {
@@ -362,7 +373,7 @@ function addValues(parameters: Map<string, string>, { bindVariables }: Prepared,
   }
 }
 
-/** What is no value of its type is refused by whoever binds it. */
+/** Formats a bound value as a CQL literal. An invalid value is shown in hex; binding the statement rejects it later. */
 function valueText(type: CqlType, bytes: Buffer | null): string {
   try {
     return cqlLiteral(type, bytes)

@@ -1,5 +1,6 @@
-// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a job and answer with one row about it, when
-// it has ended or the statement's time is up. The job does not depend on the client, nor on this node.
+// Runs WAIT FOR VIEW, and REPAIR, PRUNE and REFRESH MATERIALIZED VIEW. The last three start a view job, and return one
+// row with its status when it has ended or the statement times out. The job continues even if the client disconnects or
+// this node stops.
 import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { ViewJobPlan } from "../../cql/plan.ts"
 import type { BoundValues, Reply } from "../../cql/request.ts"
@@ -9,7 +10,7 @@ import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 import { type JobStatus, isOpen } from "../views/jobs/job-status.ts"
 import type { ViewJobs } from "../views/jobs/view-jobs.ts"
 
-/** Rejects with RequestErrors. The values are read before this returns. */
+/** Runs the statement and sends the response. It reads `values` before its first await. Rejects with RequestErrors. */
 export async function executeViewJob(
   jobs: ViewJobs,
   plan: ViewJobPlan,

@@ -1,4 +1,5 @@
-// What a read of a view needs beyond that of a table: the second at which its rows are judged, and warnings when it may lack some.
+// The extra steps in reading a materialized view: briefly waiting for a build, choosing the time at which TTLs are
+// evaluated, and warning the client if the view may be incomplete or stale.
 import { type Consistency, InvalidRequestError, consistencyName } from "../../cql/errors.ts"
 import type { Reply } from "../../cql/request.ts"
 import { secondsText } from "../../cql/schema/view-maintenance.ts"
@@ -9,7 +10,10 @@ import type { ClusterMetadata, Snapshot } from "../cluster/cluster-metadata.ts"
 import { isSerial } from "../cluster/consistency.ts"
 import { allViews, buildState, isCatchingUp, refreshedAt } from "../views/state/view-state.ts"
 
-/** The build of a small table is over by then: its first readers get all rows instead of a warning. */
+/**
+ * How long reads wait for a view that is being built. A small build ends within this time, so that its first readers
+ * get all rows instead of a warning.
+ */
 const SHORT_BUILD_MS = 1000
 const LOOK_MS = 10
 
@@ -22,9 +26,9 @@ export class ViewReads {
   readonly #metadata: ClusterMetadata
   readonly #clock: Clock
   #snapshot: Snapshot | null = null
-  /** Of the views that are not simply built and immediate. */
+  /** The state of each view that is not fully built, or that is refreshed by jobs rather than by each write. */
   readonly #caveats = new Map<TableId, Caveat>()
-  /** Of views that are being built: until when their readers wait. */
+  /** For each view that is being built, the time until which its reads wait. */
   readonly #waitUntilMs = new Map<TableId, number>()
 
   constructor(metadata: ClusterMetadata, clock: Clock) {
@@ -32,7 +36,10 @@ export class ViewReads {
     this.#clock = clock
   }
 
-  /** Null: the view is to be read now. Else: ask again when this has resolved. Throws InvalidRequestError. */
+  /**
+   * Returns null if the view can be read now. Otherwise returns a promise, after which the caller must call this again.
+   * Throws InvalidRequestError for a serial consistency level.
+   */
   admit(view: TableSchema, consistency: Consistency): Promise<void> | null {
     if (isSerial(consistency)) {
       throw new InvalidRequestError(
@@ -46,7 +53,10 @@ export class ViewReads {
     return nowMs < untilMs ? this.#clock.sleep(LOOK_MS) : null
   }
 
-  /** The second at which the view is read. Adds warnings to the reply. */
+  /**
+   * Adds any warning to the reply, and returns the time, in seconds, as of which the view is read. That is the time of
+   * its last refresh if the view is not immediate, and `nowSeconds` otherwise.
+   */
   begin(view: TableSchema, nowSeconds: number, reply: Reply): number {
     const caveat = this.#caveatOf(view)
     if (caveat === undefined) return nowSeconds

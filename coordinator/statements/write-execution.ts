@@ -24,7 +24,7 @@ import { orFail } from "./async-replies.ts"
 import type { ExecutorDeps } from "./executor-deps.ts"
 import type { RequestClock } from "./request-clock.ts"
 
-/** A buffer that once held a huge mutation is given back. */
+/** The shared buffer is replaced if a large mutation has grown it beyond this size. */
 const MAX_KEPT_BYTES = 1024 * 1024
 
 export class WriteExecution {
@@ -34,7 +34,7 @@ export class WriteExecution {
   readonly #guardrails: RequestGuardrails | null
   readonly #batches: BatchWriter
   readonly #batchLimits: BatchLimits
-  /** Shorter mutations need no check. */
+  /** Encoded mutations shorter than this cannot exceed any size limit, so they are not checked. */
   readonly #suspectBytes: number
   #writer = new MutationWriter(64 * 1024)
   readonly #writeRuns: WriteRun[] = []
@@ -71,7 +71,7 @@ export class WriteExecution {
     this.#writeEncoded(plan, plan.encode(options.values, this.encodeContext(options)), options, reply, session)
   }
 
-  /** REQUIRES: the options are a copy. */
+  /** Runs the reads that the plan needs, then writes. REQUIRES: the options have been copied (`ownOptions`). */
   async planAfterReads(
     plan: WritePlan | BatchPlan,
     options: QueryOptions,
@@ -93,7 +93,7 @@ export class WriteExecution {
     })
   }
 
-  /** Writes what the shared writer holds. `readAt`: as Coordinator.write. */
+  /** Writes the mutations in the shared buffer. For `readAt`, see `Coordinator.write`. */
   #writeEncoded(
     plan: WritePlan,
     count: number,
@@ -147,7 +147,10 @@ export class WriteExecution {
     this.#batches.write(type, plans, mutations, count, options.consistency, metadata.current().schema, run, readAt)
   }
 
-  /** What answers a write, late if views are behind. Throws OverloadedError. */
+  /**
+   * The completion that responds to a write. It delays the response as back-pressure if view updates are falling
+   * behind. Throws OverloadedError.
+   */
   #writeRun(plans: WritePlan | readonly WritePlan[], reply: Reply, session: TraceSession | null): Completion {
     const { viewPressure } = this.#deps
     const delayMs = viewPressure.isOn ? viewPressure.admit([plans].flat()) : 0
@@ -155,7 +158,10 @@ export class WriteExecution {
     return delayMs === 0 ? run : viewPressure.delayed(run, delayMs)
   }
 
-  /** Only the client can be told: a replica takes whatever another one took. */
+  /**
+   * Enforces the limits on mutation and key sizes. Only the coordinator can reject a write for its size, because a
+   * replica must accept any mutation that another replica has accepted.
+   */
   #checkSizes(mutations: Buffer, count: number): void {
     const { schema } = this.#deps.metadata.current()
     const oversized = oversizedMutation(mutations, count, schema, this.#deps.coordinator.maxMutationBytes)
