@@ -35,7 +35,7 @@ export function replaceRange<T>(target: T[], from: number, to: number, items: re
   }
 }
 
-/** How many items are before, by binary search. REQUIRES: those that are before come first. */
+/** Returns the number of items for which `isBefore` is true, by binary search. REQUIRES: those items come first. */
 export function partitionPoint<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
   let low = 0
   for (let high = items.length; low < high;) {

@@ -1,7 +1,9 @@
-// The one reader and the one writer of binary forms. Big-endian, bounds-checked.
+// The reader and the writer for all binary formats. Both are big-endian, and the reader checks bounds.
 import { Buffer, assert } from "../runtime/pure.ts"
 
-/** Bytes that are not what their format says. Names what was being read and where; callers add the file. */
+/**
+ * Thrown when bytes do not match their format. The message names the field and its offset; callers add the file name.
+ */
 export class CorruptionError extends Error {
   override readonly name = "CorruptionError"
   readonly offset: number
@@ -11,10 +13,11 @@ export class CorruptionError extends Error {
   }
 }
 
+/** Up to this many bytes, a copy loop is faster than a native copy. */
 const SHORT = 32
 
-// As Buffer's own (`readInt32BE` and so on) without their checks of arguments, which cost as much as the rest of them: 10 ns
-// each, and a write passes fifty. REQUIRES: the bytes are there.
+// The functions below work like Buffer's methods (`readInt32BE` and so on) but skip the argument checks. The checks
+// double the cost: they take 10 ns per call, and one write makes about fifty calls. REQUIRES: the range is in bounds.
 export function readInt32(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) << 24) |
@@ -29,7 +32,7 @@ export function readUint32(bytes: Uint8Array, at: number): number {
 export function readUint16(bytes: Uint8Array, at: number): number {
   return ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
 }
-/** Also of unsigned ones. */
+/** Writes a 32-bit integer, signed or unsigned. */
 export function writeInt32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >> 24
   bytes[at + 1] = value >> 16
@@ -41,6 +44,10 @@ export function writeUint16(bytes: Uint8Array, at: number, value: number): void 
   bytes[at + 1] = value
 }
 
+/**
+ * Reads fields in sequence from `bytes[from, to)`. The `what` parameter of each method names the field, for the
+ * CorruptionError that is thrown when too few bytes are left.
+ */
 export class ByteReader {
   readonly buffer: Buffer
   readonly end: number
@@ -68,7 +75,7 @@ export class ByteReader {
   int32(what: string): number {
     return readInt32(this.buffer, this.#take(4, what))
   }
-  /** A view of the next `size` bytes. */
+  /** Returns the next `size` bytes without copying them. */
   bytes(size: number, what: string): Buffer {
     if (size < 0) this.fail(`a size for ${what}, found ${size}`)
     const at = this.#take(size, what)
@@ -89,21 +96,26 @@ export class ByteReader {
   }
 }
 
-/** What one request may gather for its answer: short of it a statement could take all memory, and no frame holds 2 GiB. */
+/**
+ * The size limit of one response. Without it, a single statement could use all memory, and no protocol frame can hold 2
+ * GiB.
+ */
 export const MOST_ANSWER_BYTES = 512 * 1024 * 1024
 
-/** A writer has no room for more than it may hold. Nothing of what was to be added is in it. */
+/** Thrown when a write would take a ByteWriter past its size limit. The failed write adds nothing to the writer. */
 export class TooLargeError extends Error {
   override readonly name = "TooLargeError"
 }
 
-/** A growing buffer. `length` is what has been written; `view` is valid until the next write or `reset`. */
+/**
+ * A growable buffer. `length` counts the bytes written. The result of `view` is valid until the next write or `reset`.
+ */
 export class ByteWriter {
   buffer: Buffer
   length = 0
   readonly #mostBytes: number
 
-  /** Throws TooLargeError where it would come to hold more than `mostBytes`. */
+  /** A write that has to grow the buffer to hold more than `maxBytes` throws TooLargeError. */
   constructor(capacity = 256, mostBytes = Infinity) {
     this.buffer = Buffer.allocUnsafe(capacity)
     this.#mostBytes = mostBytes
@@ -112,7 +124,7 @@ export class ByteWriter {
   reset(): void {
     this.length = 0
   }
-  /** Gives memory back. REQUIRES: nothing is written. */
+  /** Replaces the buffer with one of `capacity` bytes, to release memory. REQUIRES: the writer is empty. */
   shrink(capacity: number): void {
     assert(this.length === 0, "only an empty writer shrinks")
     this.buffer = Buffer.allocUnsafe(capacity)
@@ -120,7 +132,7 @@ export class ByteWriter {
   view(from = 0): Buffer {
     return this.buffer.subarray(from, this.length)
   }
-  /** A copy of what has been written. */
+  /** Returns a copy of the bytes written so far. It does not reset the writer. */
   take(): Buffer {
     return Buffer.from(this.view())
   }
@@ -162,7 +174,7 @@ export class ByteWriter {
     const size = to - from
     const at = this.grow(size)
     const target = this.buffer
-    // Below some 32 bytes a loop is cheaper than a native copy (50 ns).
+    // Up to about 32 bytes, a loop is cheaper than a native copy (50 ns).
     if (size > SHORT) source.copy(target, at, from, to)
     else for (let index = 0; index < size; index++) target[at + index] = source[from + index] as number
   }
@@ -183,14 +195,20 @@ export class ByteWriter {
   }
 }
 
-/** A copy for keeping. `Buffer.from` would keep all 8 KiB of Node's pool alive for a few bytes. */
+/**
+ * Returns a copy with its own memory, for long-lived data. `Buffer.from` allocates from the Node.js buffer pool, so a
+ * copy of a few bytes would keep a whole 8 KiB pool alive.
+ */
 export function lastingCopy(bytes: Uint8Array): Buffer {
   const copy = Buffer.alloc(bytes.length)
   copy.set(bytes)
   return copy
 }
 
-/** A copy of `source[from, to)`, without the view that `Buffer.from(source.subarray(…))` makes on the way. */
+/**
+ * Copies `source[from, to)`. For short ranges, this avoids the temporary object that `Buffer.from(source.subarray(…))`
+ * allocates.
+ */
 export function copyOf(source: Uint8Array, from: number, to: number): Buffer {
   const copy = Buffer.allocUnsafe(to - from)
   if (copy.length > 4 * SHORT) copy.set(source.subarray(from, to))

@@ -1,4 +1,4 @@
-// JSON text in which equal values have equal texts: members are sorted by name. For digests.
+// Canonical JSON, for digests: object members are sorted by name, so that equal values produce equal text.
 
 export function canonicalJson(value: unknown): string {
   if (Array.isArray(value)) return `[${value.map(canonicalJson).join(",")}]`

@@ -1,21 +1,27 @@
-// Address ranges in CIDR notation, and the named groups of them from which roles may connect.
+// Address ranges in CIDR notation, and the named CIDR groups that restrict where a role may connect from.
 import type { Buffer } from "../runtime/pure.ts"
 import { formatInet, parseInet } from "./types/inet.ts"
 
+/** Serialized as JSON in the cluster metadata; property names are part of the format. */
 export interface CidrGroup {
   readonly name: string
-  /** As `canonicalCidr` writes them. */
+  /** The group's ranges, in the form that `canonicalCidr` returns. */
   readonly cidrs: readonly string[]
 }
 
-/** "10.1.2.3/16" is "10.1.0.0/16". Null: the text is no range. */
+/**
+ * Clears the host bits of a range: "10.1.2.3/16" becomes "10.1.0.0/16". Returns null if the text is not a CIDR range.
+ */
 export function canonicalCidr(text: string): string | null {
   const [, address = "", bits] = /^(.+)\/(\d{1,3})$/.exec(text) ?? []
   const bytes = bits === undefined ? null : parseInet(address)
   return bytes === null || Number(bits) > 8 * bytes.length ? null : rangeOf(bytes, Number(bits))
 }
 
-/** The groups that have the narrowest range in which the address lies, as Cassandra chooses them. */
+/**
+ * Returns the names of the groups with the narrowest range that contains the address (longest prefix match, as in
+ * Cassandra).
+ */
 export function groupsOfAddress(groups: readonly CidrGroup[], address: string): string[] {
   const bytes = parseInet(address)
   if (bytes === null) return []
@@ -27,7 +33,7 @@ export function groupsOfAddress(groups: readonly CidrGroup[], address: string): 
   return []
 }
 
-/** Of "address:port" and "[address]:port". */
+/** Extracts the address from "address:port" or "[address]:port". */
 export function addressOf(remote: string): string {
   return remote.slice(0, remote.lastIndexOf(":")).replace(/^\[(.*)\]$/, "$1")
 }

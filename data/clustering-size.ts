@@ -1,18 +1,18 @@
-// How the size of an encoded clustering is stored. Its values may have 65,535 bytes together, and each has a four-byte
-// length, so the size does not always fit 16 bits. Both forms below equal a plain u16 for every size that does.
+// Encodes the size of an encoded clustering. The clustering values may total 65,535 bytes, and each has a four-byte
+// length, so the size does not always fit in 16 bits. Both encodings below equal a plain u16 for every size that does.
 //
 //   in the header of an item (row-format.ts)   u24 at offset 5
-//   elsewhere, in front of the clustering      u16 size; or u16 1, then u32 size. No clustering has one byte.
+//   elsewhere, in front of the clustering      u16 size; or u16 1, then u32 size (no clustering is one byte long)
 //
-// Releases below the feature level `viewRules` read only the u16, so longer clusterings are refused while one is a
-// member.
+// Releases below the feature level `viewRules` read only the u16, so longer clusterings are rejected while a node of
+// such a release is in the cluster.
 import { type ByteReader, type ByteWriter, readUint16, readUint32, writeUint16 } from "./bytes.ts"
 
 /** The longest encoded clustering that every release can read. */
 export const MAX_SHORT_CLUSTERING = 0xffff
 const ESCAPE = 1
 
-/** REQUIRES: `at` is the start of an item. */
+/** Reads the clustering size from an item header. REQUIRES: `at` is the start of an item. */
 export function itemClusteringSize(bytes: Uint8Array, at: number): number {
   return ((bytes[at + 5] as number) << 16) | ((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)
 }
@@ -22,25 +22,25 @@ export function setItemClusteringSize(bytes: Uint8Array, at: number, size: numbe
   writeUint16(bytes, at + 6, size & 0xffff)
 }
 
-/** Appends the size in the form that stands in front of a clustering. */
+/** Appends the size prefix that precedes a clustering outside an item header. */
 export function writeClusteringSize(out: ByteWriter, size: number): void {
   const isShort = size <= MAX_SHORT_CLUSTERING && size !== ESCAPE
   out.uint16(isShort ? size : ESCAPE)
   if (!isShort) out.uint32(size)
 }
 
-/** Throws CorruptionError. */
+/** Reads a size prefix that `writeClusteringSize` wrote. Throws CorruptionError. */
 export function readClusteringSize(reader: ByteReader, what: string): number {
   const size = reader.uint16(what)
   return size === ESCAPE ? reader.uint32(what) : size
 }
 
-/** Where the clustering starts whose size is at `at`. */
+/** Returns the start offset of the clustering whose size prefix is at `at`. */
 export function sizedClusteringStart(bytes: Uint8Array, at: number): number {
   return readUint16(bytes, at) === ESCAPE ? at + 6 : at + 2
 }
 
-/** Where it ends. */
+/** Returns the end offset of the clustering whose size prefix is at `at`. */
 export function sizedClusteringEnd(bytes: Uint8Array, at: number): number {
   const size = readUint16(bytes, at)
   return size === ESCAPE ? at + 6 + readUint32(bytes, at + 2) : at + 2 + size

@@ -1,12 +1,12 @@
-// Makes one mutation of all those with the same partition key: what a batch on one partition is, so that it is one record
-// in every replica's log.
+// Combines the mutations of a batch that have the same partition key into one mutation. A single-partition batch thus
+// becomes one commit log record on every replica, and is applied atomically.
 //
-// 1. Mutations are grouped by key, in the order of the keys' first appearance; a key that comes once is copied.
-// 2. Of each table the partition deletions, range tombstones, static rows and rows are reconciled, and written in the
-//    order the format wants. What a deletion of the same batch removes is dropped.
-// 3. Rows are decoded only when they meet another version or a deletion; others are copied as bytes.
+// 1. Mutations are grouped by key, in order of first appearance. A mutation whose key appears once is copied unchanged.
+// 2. For each table, the partition deletions, range tombstones, static rows and rows are reconciled, and written in the
+//    order that the mutation format requires. Data that a deletion in the same batch shadows is dropped.
+// 3. A row is decoded only if it has to be merged with another version or a deletion. Other rows are copied as bytes.
 //
-// Not for counters, whose updates add up instead of replacing each other.
+// Do not use this for counter updates, which add up instead of replacing each other.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader, readInt32, readUint32 } from "./bytes.ts"
 import { MutationWriter, mutationKey, visitMutation } from "./mutation.ts"
@@ -17,10 +17,10 @@ import { FLAG, clusteringEnd, clusteringStart, decodeRangeTombstone, decodeRow, 
 import type { Schema, TableId, TableSchema } from "./schema.ts"
 import { mergeEntries } from "./view-entry.ts"
 
-/** Of a mutation's token. */
+/** The offset of the token within an encoded mutation. */
 const TOKEN_AT = 8
 const TOKENS_COMPARED = 64
-/** Of one batch, while it is looked at. */
+/** Scratch space for `tokensDiffer`: the tokens of the current batch, as (high, low) pairs. */
 const tokens = new Int32Array(2 * TOKENS_COMPARED)
 
 interface Item {
@@ -29,7 +29,7 @@ interface Item {
   readonly to: number
 }
 
-/** Everything that the mutations of one key say about one table. */
+/** All changes that the mutations with one partition key make to one table. */
 interface TableUpdate {
   readonly table: TableSchema
   deletion: Deletion | null
@@ -39,8 +39,9 @@ interface TableUpdate {
 }
 
 /**
- * `mutations` holds `count` mutations one behind the other; so does the result. It is `mutations` itself when all keys
- * differ. Mutations of tables that the schema does not know stay apart. Throws CorruptionError.
+ * Combines mutations with equal partition keys. `mutations` holds `count` encoded mutations back to back, and so does
+ * the result. If all keys differ, the result is `mutations` itself. The mutations of a key are left uncombined if one
+ * of them names a table that is not in the schema. Throws CorruptionError.
  */
 export function combineMutations(
   mutations: Buffer,
@@ -70,8 +71,8 @@ export function combineMutations(
 }
 
 /**
- * Whether a batch of usual size has no token twice, and so no key: nearly every batch over several partitions. Comparing each
- * with each costs a batch of ten 0.1 us, grouping by key 3.
+ * Returns true if the batch is small and all its tokens differ, which implies that all its keys differ. That holds for
+ * nearly every multi-partition batch. For ten mutations, comparing all pairs takes 0.1 us, and grouping by key 3 us.
  */
 function tokensDiffer(mutations: Buffer, count: number): boolean {
   if (count > TOKENS_COMPARED) return false
@@ -102,7 +103,7 @@ function groupByKey(mutations: Buffer, count: number): Map<string, Buffer[]> {
   return groups
 }
 
-/** Null when a table is not known. */
+/** Collects the changes in a group of mutations by table. Returns null if a table is not in the schema. */
 function collectUpdates(group: readonly Buffer[], schema: Pick<Schema, "tableById">): Map<TableId, TableUpdate> | null {
   const updates = new Map<TableId, TableUpdate>()
   let current: TableUpdate | null = null
@@ -167,7 +168,7 @@ function compareItems(table: TableSchema, a: Item, b: Item): number {
   )
 }
 
-/** Writes the versions of one row as one, or nothing when `covering` removes all of it. */
+/** Merges the versions of one row and writes the result. Writes nothing if `covering` shadows the whole row. */
 function writeMerged(
   table: TableSchema,
   versions: readonly Item[],

@@ -1,15 +1,16 @@
-// The order of clusterings: one comparator per table, put together from the orders of its clustering columns.
+// Builds a table's clustering comparator from the types of its clustering columns.
 //
-// 1. A clustering is protocol [bytes] per column (row-format.ts); prefixes are shorter. Components are compared in order;
-//    where one side has no more components the two are equal (a prefix covers all that begin with it). A component that a row
-//    lacks (length -1, in compact tables) comes before every value, also of a column that descends.
-// 2. A reversed (DESC) column compares the other way round.
-// 3. One int, bigint, text or timeuuid column, which nearly every table has, gets a comparator of its own without the
-//    loop over columns; the rest share one.
-// 4. Views have rows of other tables: where those go by bytes (1.5 and 1.50 are two partitions), bytes decide between equal
-//    values here; and there may be more behind the last column, which does not count (key-forms.ts).
+// 1. A clustering holds one protocol [bytes] value per column (row-format.ts); a prefix holds fewer. Components are
+//    compared in order. If one side runs out of components, the two compare equal, so a prefix matches every clustering
+//    that starts with it. A missing component (length -1, in compact tables) sorts before every value, even in a
+//    descending column.
+// 2. A reversed (DESC) column inverts the order.
+// 3. Most tables have one clustering column. They get a specialized comparator without the loop over columns.
+// 4. A view must distinguish its rows as the base table does. In a base partition key, 1.5 and 1.50 are two partitions,
+//    so when such a column is a clustering column of the view, bytes break ties between equal values. A view's
+//    clustering may also have an extra component after the last column, which is ignored (key-forms.ts).
 //
-// REQUIRES of all of them: the bytes are valid clusterings of the table.
+// REQUIRES: every comparator receives valid clusterings of its table.
 import type { ColumnSchema, ViewEqualForms } from "./schema.ts"
 import { compareInt64Bytes } from "./types/integers.ts"
 import { type ValueComparator, compareBytes, int32At } from "./types/operations.ts"
@@ -40,7 +41,7 @@ export function clusteringComparator(
     for (let index = 0; index < last && aAt < aTo && bAt < bTo; index++) {
       const aSize = int32At(a, aAt)
       const bSize = int32At(b, bAt)
-      // One of them is missing, and so are all behind it.
+      // At least one side lacks this component, and therefore all later ones.
       if ((aSize | bSize) < 0) return (aSize < 0 ? 0 : 1) - (bSize < 0 ? 0 : 1)
       const aEnd = aAt + 4 + aSize
       const bEnd = bAt + 4 + bSize
@@ -75,7 +76,7 @@ function singleAscending(column: Pick<ColumnSchema, "type">): ClusteringComparat
     aFrom === aTo || bFrom === bTo ? 0 : compare(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
 }
 
-/** One int: 8 bytes, or 4 when the int is the empty value. */
+/** Compares clusterings of one int column. Each has 8 bytes, or 4 if the int is the empty value. */
 function compareInt(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number {
   if (aTo - aFrom === 8 && bTo - bFrom === 8) {
     const x = int32At(a, aFrom + 4)
@@ -94,14 +95,14 @@ function compareText(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, b
   return aFrom === aTo || bFrom === bTo ? 0 : compareBytes(a, aFrom + 4, aTo, b, bFrom + 4, bTo)
 }
 
-/** How many components an encoded clustering or prefix has. */
+/** Returns the number of components in an encoded clustering or prefix. */
 export function componentCount(bytes: Uint8Array, from: number, to: number): number {
   let count = 0
   for (let at = from; at < to; count++) at = componentEnd(bytes, at)
   return count
 }
 
-/** Where the component at `at` ends, which may be missing. */
+/** Returns the end offset of the component that starts at `at`. The component may be missing (length -1). */
 export function componentEnd(bytes: Uint8Array, at: number): number {
   const size = int32At(bytes, at)
   return size < 0 ? at + 4 : at + 4 + size

@@ -1,16 +1,21 @@
-// Counters. The value of a counter column is a sum of shards: one cell for each process that ever led an update of it, whose
-// path names the process (u32 node, u32 a random number of the process) and whose value is what that process has added in
-// all (8 bytes) and the latest time that a client gave for it (8 bytes; older shards are without), which writetime() shows.
+// The storage format of counters. A counter's value is the sum of its shards. There is one shard, stored as one cell,
+// for each process that has ever been the leader of an update to the counter:
 //
-// A shard's timestamp is its clock, which rises with every update. So shards reconcile as any cells do: of one shard the one
-// with the highest clock stays, whatever order they come in, and deletions remove the shards up to their timestamp. Nothing
-// in storage or repair knows of counters. A process never goes on with a shard of an earlier one: what a loss of power took
-// from one node's log is still in the others' shards, and is not written over. It also starts a new shard
-// whenever it may have lost a part of its own (coordinator/counters/own-shard.ts).
+//   path    u32 node, u32 random number that identifies the process
+//   value   i64 total that the process has added
+//           i64 latest client timestamp, which writetime() returns (absent in older shards)
 //
-// On its way to the leader an update is a cell without path: what is to be added.
+// A shard's cell timestamp is its logical clock, which increases with every update. Shards therefore reconcile like any
+// other cells: the version with the highest clock wins, in any order of arrival, and a deletion shadows the shards up
+// to its timestamp. Storage and repair need no special cases for counters.
 //
-// What is bad about it: each start of a node adds a shard of about 35 bytes to every counter it then updates as a leader.
+// A process never continues the shard of an earlier process. After a power failure, other replicas may hold increments
+// that this node's commit log has lost, and continuing the shard would overwrite them. For the same reason, a process
+// starts a new shard whenever it may have lost part of its current one (coordinator/counters/own-shard.ts).
+//
+// On its way to the leader, a counter update is a cell without a path whose value is the increment.
+//
+// Drawback: each restart of a node adds a shard of about 35 bytes to every counter that it then updates as the leader.
 import { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import type { Cell } from "./row.ts"
@@ -24,7 +29,7 @@ export function isCounterColumn(column: Pick<ColumnSchema, "type">): boolean {
   return isCounterType(column.type)
 }
 
-/** All columns outside the key are counters, or none is. */
+/** Checks only the first non-key column, because either all non-key columns are counters or none is. */
 export function isCounterTable(table: TableSchema): boolean {
   const column = table.regulars[0] ?? table.statics[0]
   return column !== undefined && isCounterColumn(column)
@@ -37,14 +42,14 @@ export function shardPath(node: number, process: number): Buffer {
   return path
 }
 
-/** 8 bytes; wraps around at 64 bits, as Cassandra's counters do. */
+/** Returns the counter's value as 8 bytes. The sum wraps around at 64 bits, as in Cassandra. */
 export function sumOfShards(cells: readonly Cell[]): Buffer {
   let sum = 0n
   for (const { value } of cells) if (value !== null) sum += countOf(value)
   return countBytes(sum)
 }
 
-/** What a process has added, and when by the clients' clocks. */
+/** Encodes a shard's value: the total that the process has added, and the latest client timestamp. */
 export function shardValue(count: bigint, timestampHigh: number, timestampLow: number): Buffer {
   const value = Buffer.alloc(16)
   value.writeBigInt64BE(BigInt.asIntN(64, count), 0)
@@ -53,7 +58,9 @@ export function shardValue(count: bigint, timestampHigh: number, timestampLow: n
   return value
 }
 
-/** A shard with its clients' time in place of its own clock. */
+/**
+ * Returns the shard with the client timestamp in place of its logical clock. A shard without one is returned unchanged.
+ */
 export function asWritten(shard: Cell): Cell {
   const { value } = shard
   if (value === null || value.length < 16) return shard

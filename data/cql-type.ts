@@ -1,4 +1,7 @@
-// CQL types as plain frozen data. The tree holds no code: codecs and comparators are looked up by kind.
+// CQL types as immutable trees of plain data. Codecs and comparators are looked up by `kind`
+// (types/type-operations.ts).
+//
+// These types are serialized as JSON in the schema; property names are part of the format.
 
 export type NativeTypeName =
   | "ascii"
@@ -37,22 +40,24 @@ export type CqlType =
     }
   | { readonly kind: "vector"; readonly element: CqlType; readonly dimension: number }
 
-/** A type that the language has no word for, of bytes: a blob to all who do not ask. */
+/**
+ * A custom type, which CQL names by its Java class. Code that does not check for `custom` treats its values as blobs.
+ */
 export interface CustomType {
-  /** With its package, as clients are told. */
+  /** The fully qualified class name, as reported to clients. */
   readonly className: string
-  /** Absent: that of its bytes. */
+  /** The sort order of a composite type. If absent, values sort by their bytes. */
   readonly order?: CompositeOrder
 }
 
-/** See types/composite.ts. */
+/** The sort order of a CompositeType or DynamicCompositeType (see types/composite.ts). */
 export interface CompositeOrder {
   readonly components: readonly CqlType[]
-  /** Set on dynamic ones, by letter. */
+  /** The type for each one-letter alias. Set only for a DynamicCompositeType. */
   readonly aliases?: Readonly<Record<string, CqlType>>
-  /** Indexes or letters of those in descending order. */
+  /** The indexes (or, in a dynamic composite, the aliases) of the components that sort in descending order. */
   readonly reversed?: readonly string[]
-  /** By letter: components of different types are in the order of these. Absent: in that of the letters. */
+  /** A rank for each alias, which orders components of different types. If absent, they sort by alias. */
   readonly ranks?: Readonly<Record<string, number>>
 }
 

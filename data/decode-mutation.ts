@@ -1,4 +1,4 @@
-// A mutation as objects, for those who look at every part of it and are not in a hurry.
+// Decodes mutations into objects, for callers that inspect every part of them and are not on a hot path.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
 import { mutationKey, visitMutation } from "./mutation.ts"
@@ -6,7 +6,7 @@ import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "./row-format.ts"
 import type { TableId } from "./schema.ts"
 
-/** What a mutation does to one partition of one table. Bytes are views of the mutation. */
+/** The changes that a mutation makes to one partition of one table. Byte fields point into the mutation's buffer. */
 export interface PartitionUpdate {
   readonly table: TableId
   readonly key: Buffer
@@ -15,7 +15,7 @@ export interface PartitionUpdate {
   readonly rows: Row[]
 }
 
-/** `mutations`: whole ones, one behind the other. Throws CorruptionError. */
+/** Decodes complete mutations that are stored back to back. Throws CorruptionError. */
 export function decodeMutations(mutations: Buffer): PartitionUpdate[] {
   const updates: PartitionUpdate[] = []
   const reader = new ByteReader(mutations)

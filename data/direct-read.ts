@@ -1,38 +1,45 @@
-// The short way of a read: one partition, whose rows go from where they lie into the client's answer, without a command
-// or an object for each. The store takes it where it can (storage/read/direct-reader.ts) and says so when it does not; then the
-// read goes the long way, from the start.
+// The interface for direct reads, an optimized path for single-partition reads. Rows are copied from storage straight
+// into the client's response, without a ReadCommand or an object per row. If the store cannot serve a read this way
+// (storage/read/direct-reader.ts), it returns false, and the caller restarts the read on the general path.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
 import type { TableSchema } from "./schema.ts"
 
-/** What is asked for. All of it is valid during the call only: one object serves request after request. */
+/**
+ * The parameters of a direct read. They are valid only during the call, because the caller reuses one object for all
+ * requests.
+ */
 export interface DirectRead {
   readonly table: TableSchema
   readonly tokenHigh: number
   readonly tokenLow: number
   readonly key: Buffer
-  /** As in ReadCommand; not empty. */
+  /** The rows to read, as in ReadCommand. There is at least one slice. */
   readonly slices: readonly ClusteringSlice[]
-  /** The slices are one, of one row: its whole clustering, inclusive. */
+  /** True if there is one slice and it selects one row: both bounds are the row's full clustering, inclusive. */
   readonly isOneRow: boolean
   readonly reversed: boolean
-  /** Rows behind this clustering, in reading order; null: from the start. */
+  /** The paging position: only rows after this clustering, in reading order, are read. Null starts at the beginning. */
   readonly after: Buffer | null
   readonly nowSeconds: number
   /**
-   * The row comes with all that counts of it, deleted cells, each cell's timestamp and what deletions cover it: as it was written alone, or not
-   * at all. Left out: with what clients see.
+   * If true, the sink needs the exact stored state of the row, including cell tombstones, each cell's timestamp and
+   * covering deletions. The store serves the read only if it can supply that state. Otherwise, the sink needs only what
+   * clients see.
    */
   readonly isExact?: boolean
 }
 
-/** Who takes the rows. */
+/** Receives the rows of a direct read. */
 export interface DirectSink {
-  /** The live row `bytes[at, …)`, valid until the next call. Its timestamps need not be those of its cells, unless it was to be exact. False: enough. */
+  /**
+   * Receives the live row at `bytes[at, …)`, which is valid until the next call. Unless `isExact` is set, its
+   * timestamps may differ from those of the stored cells. Returns false to end the read.
+   */
   directRow(bytes: Buffer, at: number): boolean
   /**
-   * Whether the row `bytes[at, …)` answers a read of one row by itself: what older data, all with lower timestamps, holds of
-   * this row cannot change what the reader shows.
+   * Returns true if the row at `bytes[at, …)` is enough to serve a single-row read: versions with lower timestamps
+   * cannot change the result. The store can then skip older SSTables.
    */
   answersAlone(bytes: Buffer, at: number): boolean
 }

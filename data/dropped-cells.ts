@@ -1,15 +1,17 @@
-// Cells that count no more because their column was dropped.
+// Filters out the cells of dropped columns.
 //
-// ALTER TABLE DROP removes what was written up to its timestamp, and hides the rest: a column that is added again by the same name has
-// its old id again, and what was written later than the drop is back with it. Nothing of it is rewritten when the schema changes. Rows are
-// looked at instead, after their parts are merged (the newest cell decides, so that it makes no difference when):
+// ALTER TABLE DROP removes the cells written up to its timestamp, and only hides newer ones. A column that is added
+// again under the same name gets its old id back, and the cells newer than the drop reappear. A schema change rewrites
+// no data. Instead, rows are filtered after their versions are merged. The newest cell decides, so the result does not
+// depend on when the filter runs:
 //
-//             a column that is dropped now     a column that was added again
-//   hidden    every cell                       cells up to the drop                readers, views, digests
-//   gone      cells up to the drop             cells up to the drop                compactions
+//   filter   column is dropped      column was added again   used by
+//   hidden   every cell             cells up to the drop     readers, views, digests
+//   gone     cells up to the drop   cells up to the drop     compaction
 //
-// INVARIANT: what is gone is hidden, at every later state of the schema. So replicas may purge when they like. Ids that were dropped
-// several times count the latest drop: what an earlier one removed may be purged here and there.
+// INVARIANT: a cell that is gone is also hidden, under every later schema. Replicas may therefore purge at different
+// times. If a column was dropped several times, the latest drop applies, because some replicas may already have purged
+// what an earlier drop removed.
 import { maxOf } from "./arrays.ts"
 import { ByteReader } from "./bytes.ts"
 import type { Row } from "./row.ts"
@@ -21,7 +23,7 @@ import type { Buffer } from "../runtime/pure.ts"
 const MAX_HIGH = 0x7fffffff
 const MAX_LOW = 0xffffffff
 
-/** Null: no column was ever dropped, as in nearly all tables. */
+/** Builds a table's filters. Returns null if no column was ever dropped, as in nearly all tables. */
 export function droppedCells(
   dropped: readonly DroppedColumn[],
   columns: readonly ColumnDescriptor[],
@@ -39,11 +41,14 @@ export function droppedCells(
 }
 
 class DropFilter implements CellFilter {
-  /** By column id: up to which timestamp its cells are left out. Ids that are not filtered have `#isFiltered` 0. */
+  /**
+   * Three arrays indexed by column id. If `#isFiltered` is 1, cells up to the timestamp (`#highs`, `#lows`) are
+   * filtered out.
+   */
   readonly #isFiltered: Uint8Array
   readonly #highs: Int32Array
   readonly #lows: Uint32Array
-  /** Made once: the walk over a row's cells is no place for a new function. */
+  /** Created once, so that `touches` does not allocate a closure for each row. */
   readonly #test = (column: ColumnId, high: number, low: number): boolean => this.has(column, high, low)
 
   constructor(drops: ReadonlyMap<ColumnId, number>, isWhole: (id: ColumnId) => boolean) {

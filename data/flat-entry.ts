@@ -1,11 +1,14 @@
-// View entries of usual rows on usual views, without an object per cell: what keysToNotify and projectEntry of view-entry.ts
-// do, on FlatRows. The rules are explained there; a property test holds the two to the same bytes.
+// Derives view entries from FlatRows, without allocating an object per cell. This is an optimized version of
+// keysToNotify and projectEntry in view-entry.ts, which explains the rules. A property test checks that both produce
+// the same bytes.
 //
-// Usual: no filter, no computed key, at most one new key column (as in Cassandra), no other column by which partitions
-// are named by value, no collections in the row. `flatViewsOf` says which tables have only such views.
+// It supports the common case: the view has no filter, no computed key, and at most one new key column (a regular base
+// column in the view's key, as in Cassandra); no other partition key column needs a key form (key-forms.ts); and the
+// row has no collections. `flatViewsOf` checks whether all views of a table qualify.
 //
-// A key of such a view is the base row's primary key in another order, and the value of one cell. So keys are compared by
-// that cell's value alone, and are named by a FlatRow and the index of its cell.
+// The key of such a view consists of the base row's primary key, reordered, and the value of one cell. View keys of one
+// base row can therefore be compared by that value alone. A key is passed around as (row, cell): a FlatRow and the
+// index of that cell.
 import { Buffer } from "../runtime/pure.ts"
 import { type ByteWriter, CorruptionError } from "./bytes.ts"
 import { FlatRow, compareStamps, compareValues } from "./flat-row.ts"
@@ -19,14 +22,20 @@ import { type KeyForm, keyFormOf } from "./types/key-form.ts"
 import { WHOLE_TABLE_KEY } from "./view-groups.ts"
 import { type Projection, viewShape } from "./view-shape.ts"
 
+/** The precomputed layout of a view that this file supports. */
 export interface FlatView {
   readonly view: TableSchema
-  /** For every key column of the view: its index in the base's primary key; -1: the new key column; one past the last: WHOLE_KEY. */
+  /**
+   * The source of each key column of the view: its index in the base table's primary key, -1 for the new key column, or
+   * one past the last index for the constant WHOLE_KEY (a view that aggregates the whole table).
+   */
   readonly parts: readonly number[]
   readonly partitionParts: number
-  /** -1: none. */
+  /** The base table's id for the new key column, or -1 if the view has none. */
   readonly newKey: ColumnId
-  /** Of the new key column, if it names the view's partitions by value (key-forms.ts). */
+  /**
+   * Normalizes values of the new key column, if it is in the view's partition key and needs a key form (key-forms.ts).
+   */
   readonly keyForm: KeyForm | null
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
@@ -37,7 +46,7 @@ const WHOLE_KEY = Buffer.from(WHOLE_TABLE_KEY)
 
 const flatViews = new WeakMap<TableSchema, readonly FlatView[] | null>()
 
-/** The views of a base table in this form; null when one of them is not usual. */
+/** Returns the layouts of a base table's immediate views, or null if one of them is not supported. */
 export function flatViewsOf(base: TableSchema): readonly FlatView[] | null {
   let views = flatViews.get(base)
   if (views === undefined) {
@@ -48,7 +57,7 @@ export function flatViewsOf(base: TableSchema): readonly FlatView[] | null {
   return views
 }
 
-/** Null when the view is not usual. */
+/** Returns the layout of one view, or null if the view is not supported. */
 export function flatViewOf(base: TableSchema, view: TableSchema): FlatView | null {
   const usual = flatViewsOf(base)
   if (usual !== null) for (const each of usual) if (each.view === view) return each
@@ -62,7 +71,8 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   const keyIndex = shape.newKeys[0]?.keyIndex ?? -1
   if (view.keyForms.partition?.some((form, index) => form !== null && index !== keyIndex) === true) return null
   if (new Set(shape.keyColumns).size < shape.keyColumns.length) return null
-  // Keys are compared by their bytes here. In a clustering 10.50 is at 10.5, and obligations may name it so.
+  // This file compares keys by their bytes. In a clustering, 10.50 and 10.5 are the same row, and a pending view update
+  // may use either form, so views with such a clustering column are not supported.
   const clustered = shape.keyColumns.slice(shape.partitionColumns).map((id) => base.columnById[id])
   if (clustered.some((column) => column?.kind === "regular" && keyFormOf(column.type) !== null)) return null
   const parts = shape.keyColumns.map((id) => {
@@ -87,9 +97,9 @@ function makeFlatView(base: TableSchema, view: TableSchema): FlatView | null {
   }
 }
 
-/** Where the values of a base row's primary key lie. Filled again for each row. */
+/** The location of each value of a base row's primary key. One instance is reused for row after row. */
 export class KeyParts {
-  /** Of the partition key's values, and of the clustering's. */
+  /** The buffers that hold the partition key values and the clustering values. */
   partition: Buffer = Buffer.alloc(0)
   clustering: Buffer = Buffer.alloc(0)
   #partitionParts = 0
@@ -97,7 +107,7 @@ export class KeyParts {
   readonly #starts: number[] = []
   readonly #ends: number[] = []
 
-  /** The partition key is `key[from, to)`, the clustering that of `row`. Throws CorruptionError. */
+  /** Locates the values in the partition key `key[from, to)` and in the clustering of `row`. Throws CorruptionError. */
   set(base: TableSchema, key: Buffer, from: number, to: number, row: FlatRow): void {
     this.partition = key
     this.clustering = row.clusteringIn
@@ -141,15 +151,18 @@ export class KeyParts {
   }
 }
 
-/** The view keys that must hear of one write: at most three, all different. A key is a row and its cell of the new key column; (row, -1) without one. */
+/**
+ * The view keys that one write must update: at most three, all different. Key i is (`rows[i]`, `cells[i]`), a row and
+ * the index of its cell for the new key column. The index is -1 if the view has no new key column.
+ */
 export class KeysToNotify {
   count = 0
   readonly rows: FlatRow[] = []
   readonly cells: number[] = []
-  /** For each key, a row with one cell for the key form of its value. */
+  /** Scratch rows, one per key. Each has a single cell that holds the key form of the key's value. */
   readonly #formed = [new FlatRow(), new FlatRow(), new FlatRow()]
 
-  /** As keysToNotify of view-entry.ts. */
+  /** Finds the keys for a write, like keysToNotify in view-entry.ts. */
   find(view: FlatView, parts: KeyParts, existing: FlatRow | null, incoming: FlatRow, merged: FlatRow): void {
     this.count = 0
     if (view.newKey < 0) {
@@ -158,7 +171,8 @@ export class KeysToNotify {
     }
     if (existing !== null) this.#addValue(view, parts, existing, true)
     this.#addValue(view, parts, merged, true)
-    // The incoming key is told even if it loses, or a deletion covers it (rule L).
+    // The incoming key gets an update even if its cell loses or a deletion shadows it (rule L in
+    // docs/internals/views.md).
     this.#addValue(view, parts, incoming, false)
   }
 
@@ -186,7 +200,7 @@ export class KeysToNotify {
   }
 }
 
-/** False when the key is too long to be one: see viewKeyExcess. */
+/** Returns false if the view key exceeds the maximum key size (see viewKeyExcess). */
 function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): boolean {
   let partition = 0
   let clustering = 0
@@ -203,20 +217,20 @@ function fits(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): bool
   return partition <= MAX_KEY_SIZE && clustering <= MAX_KEY_SIZE
 }
 
-/** Writes entries. One for all views of a node: what it holds between calls is scratch. */
+/** Encodes view entries as mutations. All views of a node share one instance, whose fields are scratch space. */
 export class FlatEntryWriter {
   readonly #entry = new FlatRow()
-  /** A partition key of several columns. */
+  /** Holds the serialized partition key if it has several columns. */
   #scratch = Buffer.allocUnsafe(256)
-  /** The view's partition key of the last `locate`: keyBytes[keyStart, keyEnd). */
+  /** The view partition key that the last `locate` found: `#keyBytes[#keyStart, #keyEnd)`. */
   #keyBytes: Buffer = this.#scratch
   #keyStart = 0
   #keyEnd = 0
-  /** Of the key of the last `place`. */
+  /** The token that the last `locateWithToken` computed. */
   tokenHigh = 0
   tokenLow = 0
 
-  /** As `locate`, and finds the key's token. */
+  /** Calls `locate`, and also computes the token of the key. */
   place(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
     this.locate(view, parts, row, cell)
     murmur3Token(this.#keyBytes, this.#keyStart, this.#keyEnd - this.#keyStart)
@@ -224,7 +238,7 @@ export class FlatEntryWriter {
     this.tokenLow = tokenLow
   }
 
-  /** Takes the view key (row, cell) for the next `write`. */
+  /** Selects the view key (row, cell) for the next `write`. */
   locate(view: FlatView, parts: KeyParts, row: FlatRow, cell: number): void {
     if (view.partitionParts === 1) {
       const part = view.parts[0] as number
@@ -254,7 +268,10 @@ export class FlatEntryWriter {
     this.#keyEnd = at
   }
 
-  /** Writes the mutation of the entry that `merged` makes at the key (row, cell), which was given to `place` or `locate` last. */
+  /**
+   * Writes the mutation for the entry that the base row `merged` produces at the view key (row, cell). REQUIRES: the
+   * last call of `locateWithToken` or `locate` was for this key.
+   */
   write(
     writer: MutationWriter,
     view: FlatView,
@@ -279,7 +296,10 @@ export class FlatEntryWriter {
     writer.end()
   }
 
-  /** As projectEntry of view-entry.ts. `merged` is normal: its deletion removes nothing of it. */
+  /**
+   * Builds the entry, like projectEntry in view-entry.ts. REQUIRES: `merged` holds nothing that its own deletion
+   * shadows.
+   */
   #project(view: FlatView, matches: boolean, merged: FlatRow): void {
     const entry = this.#entry
     entry.clear(merged.clusteringIn, 0, 0)
@@ -300,7 +320,7 @@ export class FlatEntryWriter {
   }
 }
 
-/** Whether the row is at the key. */
+/** Returns true if the base row `merged` belongs at the view key (row, cell). */
 function isAt(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): boolean {
   if (view.newKey < 0) return true
   const own = merged.find(view.newKey, 0)
@@ -309,7 +329,10 @@ function isAt(view: FlatView, row: FlatRow, cell: number, merged: FlatRow): bool
   return view.keyForm !== null && view.keyForm(valueOf(merged, own)).equals(valueOf(row, cell))
 }
 
-/** As writtenClustering (key-forms.ts): adds the row's value to the clustering at `from`, unless it is the key's. */
+/**
+ * Appends the value as it was written to the clustering that starts at `from`, if it differs from its key form. This
+ * mirrors writtenClustering in key-forms.ts.
+ */
 function writeWrittenForm(
   out: ByteWriter,
   from: number,
@@ -331,7 +354,10 @@ function valueOf(row: FlatRow, cell: number): Buffer {
   return (row.sources[cell] as Buffer).subarray(row.starts[cell], row.ends[cell])
 }
 
-/** With the greatest timestamp of the entry, so that an entry of a simple row is a simple row. */
+/**
+ * Adds the witness cell. It gets the entry's greatest timestamp, so that a SIMPLE base row (row-format.ts) produces a
+ * SIMPLE entry.
+ */
 function insertWitness(entry: FlatRow, column: ColumnId): void {
   let high = entry.hasMarker ? entry.markerHigh : -0x80000000
   let low = entry.hasMarker ? entry.markerLow : 0
@@ -344,7 +370,7 @@ function insertWitness(entry: FlatRow, column: ColumnId): void {
   entry.insertEmpty(column, high, low)
 }
 
-/** One value of a key as protocol [bytes]. */
+/** Appends one value of a view key as protocol [bytes]. `part` is an element of `FlatView.parts`. */
 export function writeValue(out: ByteWriter, part: number, parts: KeyParts, row: FlatRow, cell: number): void {
   const source = part < 0 ? (row.sources[cell] as Buffer) : parts.bytes(part)
   const start = part < 0 ? (row.starts[cell] as number) : parts.start(part)

@@ -1,4 +1,4 @@
-// FlatRows and the row format (row-format.ts): from its bytes and to them, without an object per cell.
+// Decodes FlatRows from the row format (row-format.ts) and encodes them into it, without allocating an object per cell.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "./bytes.ts"
 import { itemClusteringSize, setItemClusteringSize } from "./clustering-size.ts"
@@ -6,13 +6,16 @@ import type { FlatRow } from "./flat-row.ts"
 import { CELL_KIND } from "./row.ts"
 import { FLAG } from "./row-format.ts"
 
-/** In front of an item's clustering; `endFlatItem` fills it. */
+/** The size of the header that precedes an item's clustering. `endFlatItem` fills in the header. */
 export const HEADER_BYTES = 8
 const CELL_HEADER_BYTES = 11
-/** Below this a loop is cheaper than a native copy. */
+/** Up to this many bytes, a loop is cheaper than a native copy. */
 const SHORT = 32
 
-/** The row becomes the item at `bytes[at, …)`. False, and not to be used, when that is no row of this kind. Throws CorruptionError. */
+/**
+ * Decodes the item at `bytes[at, …)` into `row`. Returns false if a FlatRow cannot represent the item (a range
+ * tombstone, a static row or a row with collections); `row` is then invalid. Throws CorruptionError.
+ */
 export function readFlatRow(row: FlatRow, bytes: Buffer, at: number): boolean {
   const flags = bytes[at + 4] as number
   if ((flags & (FLAG.range | FLAG.static)) !== 0) return false
@@ -54,7 +57,7 @@ function readSimple(row: FlatRow, bytes: Buffer, from: number, flags: number): n
   return to
 }
 
-/** Where the row ends; -1: not of this kind. */
+/** Decodes a row that is not SIMPLE. Returns its end offset, or -1 if a FlatRow cannot represent it. */
 function readGeneral(row: FlatRow, bytes: Buffer, from: number, end: number, flags: number): number {
   let to = from
   if ((flags & FLAG.marker) !== 0) {
@@ -72,7 +75,7 @@ function readGeneral(row: FlatRow, bytes: Buffer, from: number, end: number, fla
   row.reserve(count)
   for (let index = 0; index < count; index++) {
     const kind = bytes[to + 2] as number
-    // With a path, or damaged: the general way tells.
+    // The cell has a path or is corrupt. The general decoder handles both cases.
     if (kind > CELL_KIND.tombstone) return -1
     row.columns[index] = readUint16(bytes, to)
     row.kinds[index] = kind
@@ -105,7 +108,10 @@ export function writeFlatRow(row: FlatRow, out: ByteWriter): void {
   endFlatItem(row, out, at)
 }
 
-/** Ends the item that starts at `at`: HEADER_BYTES of room and its clustering are there already. */
+/**
+ * Completes the item that starts at `at`. REQUIRES: the caller has reserved HEADER_BYTES there and appended the
+ * clustering.
+ */
 export function endFlatItem(row: FlatRow, out: ByteWriter, at: number): void {
   const clusteringSize = out.length - at - HEADER_BYTES
   const isSimple = row.isSimple
@@ -166,7 +172,7 @@ function writeGeneralHeader(row: FlatRow, out: ByteWriter): void {
       to += 4
     }
   }
-  // `grow` made room for the longest header there can be.
+  // `grow` reserved room for the longest possible header, so release the unused part.
   out.length = to
 }
 

@@ -1,17 +1,18 @@
-// One row as columns of numbers: timestamps, kinds and where the values lie, without an object per cell. The form in which
-// rows of tables with views are merged and projected on the way of a write at less than half the cost of
-// row.ts and reconcile.ts, which say the same more plainly and are what the tests compare this with.
+// A row stored as parallel arrays of numbers (timestamps, cell kinds, value offsets), without an object per cell. The
+// write path of tables with views merges and projects rows in this form, at less than half the cost of row.ts and
+// reconcile.ts. Those files are the plain implementation of the same rules, and the tests compare the two.
 //
-// A FlatRow is made once and filled again and again; flat-row-format.ts reads and writes it. Values stay where they are:
-// `sources[i]` at [starts[i], ends[i]), so a FlatRow is valid only as long as the bytes it was read from.
+// A FlatRow is allocated once and reused; flat-row-format.ts decodes and encodes it. Values are not copied: value i is
+// `sources[i]` at [starts[i], ends[i]). A FlatRow is therefore valid only as long as the bytes that it was decoded
+// from.
 //
-// What it does not do: collections and other cells with a path, static rows, range tombstones.
+// Collections and other cells with a path, static rows and range tombstones are not supported.
 import { Buffer } from "../runtime/pure.ts"
 import { CELL_KIND } from "./row.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const FIRST_CAPACITY = 16
-/** Below this a loop is cheaper than a native copy. */
+/** Up to this many bytes, a loop is cheaper than a native comparison. */
 const SHORT = 32
 
 export class FlatRow {
@@ -26,9 +27,12 @@ export class FlatRow {
   hasDeletion = false
   deletionHigh = 0
   deletionLow = 0
-  /** Its local deletion time. */
+  /** The local deletion time of the row deletion. */
   deletionTime = 0
-  /** Cells, by column. Lower halves of timestamps and expiries are unsigned numbers kept in 32 bits: compare them with `>>> 0`. */
+  /**
+   * The number of cells. The arrays below have one element per cell, sorted by column id. `lows` (the low halves of
+   * timestamps) and `expiries` hold unsigned numbers in signed arrays, so compare them with `>>> 0`.
+   */
   count = 0
   columns = new Int32Array(FIRST_CAPACITY)
   kinds = new Int32Array(FIRST_CAPACITY)
@@ -53,7 +57,7 @@ export class FlatRow {
     this.count = 0
   }
 
-  /** Becomes a row with one plain cell: a value that is looked at as a cell. */
+  /** Resets the row to a single plain cell, so that a bare value can be passed where a cell is expected. */
   setOnly(column: number, source: Buffer, start: number, end: number): void {
     this.clear(source, 0, 0)
     this.columns[0] = column
@@ -79,7 +83,7 @@ export class FlatRow {
     this.deletionTime = time
   }
 
-  /** Index of the column's cell, -1 when there is none. `hint`: where it probably is. */
+  /** Returns the index of the column's cell, or -1 if there is none. The index `hint` is checked first. */
   find(column: number, hint: number): number {
     const columns = this.columns
     if (hint < this.count && columns[hint] === column) return hint
@@ -87,7 +91,7 @@ export class FlatRow {
     return -1
   }
 
-  /** Whether the row's deletion removes the cell. */
+  /** Returns true if the row deletion shadows the cell at `index`. */
   removes(index: number): boolean {
     return (
       this.hasDeletion &&
@@ -95,9 +99,12 @@ export class FlatRow {
     )
   }
 
-  /** Becomes `a` merged with `b`, less what the stronger deletion of the two removes: mergeRows. REQUIRES: equal clusterings; `mayDiffer`: their bytes may not be. */
+  /**
+   * Sets this row to the merge of `a` and `b`, without what the stronger of their deletions shadows, like mergeRows.
+   * Pass `mayDiffer` if equal clusterings of the table can have different bytes. REQUIRES: the clusterings are equal.
+   */
   merge(a: FlatRow, b: FlatRow, mayDiffer: boolean): void {
-    // As shownClustering of reconcile.ts.
+    // Choose which clustering bytes to keep, like shownClustering in reconcile.ts.
     const forms = mayDiffer ? compareForms(a, b) : 0
     const shown = forms === 0 || (compareAges(a, b) || forms) > 0 ? a : b
     this.clear(shown.clusteringIn, shown.clusteringStart, shown.clusteringEnd)
@@ -122,7 +129,7 @@ export class FlatRow {
     }
   }
 
-  /** Becomes the row without what its own deletion removes. */
+  /** Sets this row to `row` without the data that its own deletion shadows. */
   normalise(row: FlatRow): void {
     this.clear(row.clusteringIn, row.clusteringStart, row.clusteringEnd)
     if (row.hasDeletion) this.setDeletion(row.deletionHigh, row.deletionLow, row.deletionTime)
@@ -148,7 +155,10 @@ export class FlatRow {
     this.add(row, index, row.columns[index] as number, false)
   }
 
-  /** Adds a cell of another row under a column; without its value when `isVirtual`. REQUIRES: columns ascend. */
+  /**
+   * Appends cell `index` of another row under the id `column`. If `isVirtual` is set, the value is left out. REQUIRES:
+   * cells are added in ascending order of column id.
+   */
   add(row: FlatRow, index: number, column: number, isVirtual: boolean): void {
     const at = this.count
     this.reserve(at + 1)
@@ -164,7 +174,7 @@ export class FlatRow {
     this.count = at + 1
   }
 
-  /** Puts a plain cell with an empty value in its place among the others. */
+  /** Inserts a plain cell with an empty value, keeping the cells sorted by column id. */
   insertEmpty(column: number, high: number, low: number): void {
     let at = this.count
     this.reserve(at + 1)
@@ -207,7 +217,7 @@ export class FlatRow {
     return true
   }
 
-  /** Makes room for so many cells. */
+  /** Ensures capacity for `count` cells. */
   reserve(count: number): void {
     if (count <= this.columns.length) return
     const capacity = Math.max(count, this.columns.length * 2)
@@ -228,7 +238,7 @@ function enlarged(old: Int32Array<ArrayBuffer>, capacity: number): Int32Array<Ar
   return larger
 }
 
-/** As compareCells of reconcile.ts. */
+/** Compares two versions of a cell, like compareCells in reconcile.ts. */
 export function compareFlatCells(a: FlatRow, at: number, b: FlatRow, bAt: number): number {
   const stamps = compareStamps(
     a.highs[at] as number,
@@ -245,7 +255,7 @@ export function compareFlatCells(a: FlatRow, at: number, b: FlatRow, bAt: number
   return values !== 0 ? values : ((a.ttls[at] as number) >>> 0) - ((b.ttls[bAt] as number) >>> 0)
 }
 
-/** Order of two cells' values as unsigned bytes. */
+/** Compares the values of two cells as unsigned bytes. */
 export function compareValues(a: FlatRow, at: number, b: FlatRow, bAt: number): number {
   const x = a.sources[at] as Buffer
   const y = b.sources[bAt] as Buffer
@@ -265,7 +275,7 @@ export function compareValues(a: FlatRow, at: number, b: FlatRow, bAt: number): 
   return xSize - ySize
 }
 
-/** Order of two rows' clusterings as unsigned bytes. */
+/** Compares the clusterings of two rows as unsigned bytes. */
 function compareForms(a: FlatRow, b: FlatRow): number {
   const x = a.clusteringIn
   const y = b.clusteringIn
@@ -279,7 +289,7 @@ function compareForms(a: FlatRow, b: FlatRow): number {
   return sizes
 }
 
-/** Order of the newest timestamps of anything in the rows. */
+/** Compares two rows by the newest timestamp in each. */
 function compareAges(a: FlatRow, b: FlatRow): number {
   const [x, y] = [newestStamp(a), newestStamp(b)]
   return compareStamps(x[0], x[1], y[0], y[1])
@@ -293,7 +303,7 @@ function newestStamp(row: FlatRow): readonly [number, number] {
   return stamps.reduce((newest, next) => (compareStamps(next[0], next[1], newest[0], newest[1]) > 0 ? next : newest))
 }
 
-/** Order of two timestamps whose lower halves may be kept signed. */
+/** Compares two timestamps whose low halves may be stored as signed numbers. */
 export function compareStamps(aHigh: number, aLow: number, bHigh: number, bLow: number): number {
   if (aHigh !== bHigh) return aHigh < bHigh ? -1 : 1
   return aLow === bLow ? 0 : aLow >>> 0 < bLow >>> 0 ? -1 : 1

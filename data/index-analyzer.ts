@@ -1,12 +1,12 @@
-// What the options of a storage-attached index do to a text before it is compared: `case_sensitive`: false folds case,
-// `normalize` composes characters (NFC), `ascii` writes characters that have an ASCII form in it.
+// Applies the text options of a storage-attached index (SAI) to a term before it is compared. `case_sensitive: false`
+// folds case, `normalize` applies Unicode NFC, and `ascii` replaces characters with their ASCII equivalents.
 import { Buffer } from "../runtime/pure.ts"
 import { sasiTerms } from "./sasi-index.ts"
 import type { IndexSchema } from "./schema.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 
-/** Letters that do not decompose into an ASCII letter and marks. */
+/** ASCII equivalents of characters that do not decompose into an ASCII letter and combining marks. */
 const FOLDED: ReadonlyMap<string, string> = new Map(
   Object.entries({
     ß: "ss",
@@ -49,7 +49,10 @@ const FOLDED: ReadonlyMap<string, string> = new Map(
 const MARKS = /\p{Mn}+/gu
 const ASCII_ONLY = /^\p{ASCII}*$/u
 
-/** The term to compare; `term` itself when the index takes it as it is. REQUIRES: an index that = can be looked up in. */
+/**
+ * Returns the term as the index compares it, or `term` itself if the index has no analyzer. REQUIRES: the index
+ * supports equality lookups.
+ */
 export function analyze({ analyzer, sasi }: Pick<IndexSchema, "analyzer" | "sasi">, term: Uint8Array): Uint8Array {
   if (sasi !== null) return sasiTerms(sasi, term)[0] ?? NO_BYTES
   if (analyzer === null) return term

@@ -1,24 +1,27 @@
-// The hidden table that holds the entries of a secondary index. It lives in the same storage engine as the table that is
-// indexed, on the same node, and is no table of any keyspace: a replica indexes what it holds itself.
+// The hidden table that holds the entries of a secondary index. Indexes are local: each replica indexes its own rows,
+// and stores the entries in the same storage engine as the indexed table. The hidden table is not listed in any
+// keyspace.
 //
-// 1. An entry is a row without cells. Its clustering is where something is found, and its marker has the timestamp and the
-//    life time of the cell that it was made from (or see index-terms.ts):
+// 1. An entry is a row without cells. Its clustering holds the term and the location of the indexed row. Its row marker
+//    has the timestamp and TTL of the indexed cell (index-terms.ts has the exceptions). The clustering columns are:
 //
-//      class   tinyint   0: `term` is the value looked for; 1: the value is too long for an entry and `term` is empty; 2: `term`
-//                        is some of the value, from a character on (sasi-index.ts)
-//      term    T         the value, element, key or (key, value) pair, in the order of its type
-//      token   bigint    of the partition that has it
-//      key     blob      of that partition; empty when it is too long: then every partition with this token may have it
-//      row     blob      the row's encoded clustering in its key form (key-forms.ts); empty: any row of the partition
+//      class   tinyint   0: `term` is the indexed value. 1: the value is too long for an entry, and `term` is empty.
+//                        2: `term` is a substring of the value (sasi-index.ts).
+//      term    T         the value, element, map key or (key, value) pair, in the order of its type
+//      token   bigint    the token of the indexed partition
+//      key     blob      its partition key; empty if too long, and then any partition with this token may match
+//      row     blob      the row's encoded clustering in key form (key-forms.ts); empty means any row of the partition
 //
-// 2. The table has 64 partitions, each for a 64th of the ring, so that the entries of a token range lie together and none
-//    becomes endless. Their keys are chosen so that their own tokens lie in the part of the ring whose entries they hold.
-// 3. Entries are added by every write of a row and never taken back by one: an entry says where to look. Who finds it reads
-//    the row and compares, which is why nothing is ever wrong, whatever became of the row in between.
+// 2. The table has 64 partitions, called shards, each for 1/64 of the ring. This keeps the entries of a token range
+//    together and limits the size of a partition. Each shard's key is chosen so that its token lies in the part of the
+//    ring that the shard covers.
+// 3. Every write adds entries, and no write removes any. An entry is only a candidate: the reader fetches the row and
+//    checks the value, so a stale entry cannot produce a wrong result.
 //
-// Versions: the containers' (commit log, memtable, SSTable). 1: this one. Early entries have the clustering as it was written,
-// and there were none of class 2.
-// What is bad about it: a key is repeated for each of its entries, and an entry of a value that is gone stays until a sweep
+// Versions: the version of the container (commit log, memtable, SSTable) covers this layout. Version 1 is this one.
+// Entries from early releases hold the clustering as it was written, not in key form, and never have class 2.
+//
+// Drawbacks: the partition key is repeated in each of its entries, and a stale entry stays until the index sweeper
 // (coordinator/indexes/index-sweeper.ts) finds it.
 import { Buffer } from "../runtime/pure.ts"
 import { writeInt32 } from "./bytes.ts"
@@ -33,14 +36,17 @@ import type { Token, TokenRange } from "./topology.ts"
 
 const SHARDS = 64
 const SHARD_SHIFT = 26
-/** Longer values are not told apart by the index. */
+/**
+ * Longer values are not stored in the index. They all get an entry of class `long`, so the index cannot distinguish
+ * them.
+ */
 const MAX_TERM_BYTES = 8192
-/** Of a clustering, which is all that an entry is. */
+/** The size limit of an entry's encoded clustering, which holds all of the entry's data. */
 const MAX_ENTRY_BYTES = 0xffff
-/** The sizes of the five components, the class and the token. */
+/** The fixed part of an entry: five 4-byte lengths, the class (1 byte) and the token (8 bytes). */
 const FIXED_BYTES = 29
 const NO_BYTES = Buffer.alloc(0)
-/** In this order they lie in a partition. */
+/** The values of the `class` column. Entries sort in this order within a shard. */
 export const ENTRY_CLASS = { term: 0, long: 1, part: 2 } as const
 export type EntryClass = (typeof ENTRY_CLASS)[keyof typeof ENTRY_CLASS]
 const CLASS = {
@@ -51,12 +57,12 @@ const CLASS = {
 
 const native = (name: "blob" | "tinyint" | "bigint"): CqlType => ({ kind: "native", name })
 
-/** Where an entry says that something is. */
+/** The location in the indexed table that an entry points to. */
 export interface EntryPosition {
   readonly token: Token
-  /** Empty: unknown, every partition with the token. */
+  /** The partition key. If it is empty, the entry points to every partition with the token. */
   readonly key: Buffer
-  /** Empty: any row of the partition. */
+  /** The row's clustering. If it is empty, the entry points to every row of the partition. */
   readonly clustering: Buffer
 }
 
@@ -81,7 +87,7 @@ export function indexAnalyzer({ options }: IndexDescriptor): IndexSchema["analyz
   return analyzer.caseSensitive && !analyzer.normalize && !analyzer.ascii ? null : analyzer
 }
 
-/** The type of what an index of this part of the column is asked for. */
+/** Returns the type of the terms in an index on this part of the column. */
 export function indexTermType({ type }: Pick<ColumnDescriptor, "type">, part: IndexPart): CqlType {
   if (!isMultiCell(type) || part === "full") return type
   switch (type.kind) {
@@ -127,14 +133,15 @@ export function indexTableDescriptor(base: TableDescriptor, index: IndexDescript
     ],
     nextColumnId: clustering.length + 1,
     droppedColumns: [],
-    // Replicas' entries differ whenever their rows do, and nobody owes them another's. What a tombstone of an entry that is
-    // gone early lets come back is a place to look at in vain.
+    // Index entries are local and are never reconciled between replicas, so they need neither read repair nor gc_grace.
+    // If a tombstone is purged early and an entry reappears, the only cost is a wasted row lookup.
     options: {
       ...base.options,
       readRepair: "NONE",
       defaultTimeToLive: 0,
       gcGraceSeconds: 0,
-      // Windows of time would keep entries that are dated by the log apart from their tombstones.
+      // Entries with shared terms take their timestamps from the commit log position (index-terms.ts). Time-window
+      // compaction would never compact them together with their tombstones, so use the default strategy.
       compaction: (hasSharedTerms(column, index.part) ? DEFAULT_TABLE_OPTIONS : base.options).compaction,
     },
     view: null,
@@ -144,18 +151,18 @@ export function indexTableDescriptor(base: TableDescriptor, index: IndexDescript
   }
 }
 
-/** Whether several cells of a row can make the same term (index-terms.ts). */
+/** Returns true if several cells of one row can produce the same term (see index-terms.ts). */
 export function hasSharedTerms({ kind, type }: Pick<ColumnDescriptor, "kind" | "type">, part: IndexPart): boolean {
   if (kind === "partition_key" || kind === "clustering") return true
   return isMultiCell(type) && type.kind !== "set" && part !== "keys" && part !== "entries"
 }
 
-/** Which partition has the entries of a token. */
+/** Returns the shard that holds the index entries for a token. */
 export function shardOf(token: Token): number {
   return (token.high ^ 0x80000000) >>> SHARD_SHIFT
 }
 
-/** For each shard the first key of two bytes whose own token lies in it. */
+/** The partition key of each shard: the first two-byte key whose token lies in the shard's part of the ring. */
 const KEYS = shardKeys()
 
 function shardKeys(): readonly { readonly key: Buffer; readonly token: Token }[] {
@@ -176,7 +183,7 @@ export function shardKey(shard: number): Buffer {
 export function shardToken(shard: number): Token {
   return (KEYS[shard] as { readonly token: Token }).token
 }
-/** The token just before all of a shard; of the first: the seam of the ring. */
+/** Returns the exclusive start of a shard's token range, which is the minimum token for the first shard. */
 export function shardStart(shard: number): Token {
   if (shard === 0) return MIN_TOKEN
   return { high: ((shard << SHARD_SHIFT) ^ 0x80000000) - 1, low: 0xffffffff }
@@ -186,7 +193,9 @@ export function shardEnd(shard: number): Token {
   return shard === SHARDS - 1 ? MAX_TOKEN : shardStart(shard + 1)
 }
 
-/** The part of the ring whose partitions hold the entries of a range. REQUIRES: the range does not wrap around. */
+/**
+ * Returns the token range of the shards that hold the entries for `range`. REQUIRES: the range does not wrap around.
+ */
 export function shardRange(range: TokenRange): TokenRange {
   return { start: shardStart(shardOf(range.start)), end: shardEnd(shardOf(range.end)) }
 }
@@ -195,18 +204,18 @@ export function allShards(): readonly number[] {
   return Array.from({ length: SHARDS }, (_, shard) => shard)
 }
 
-/** A prefix of entries' clusterings: all entries of a term. */
+/** Returns the clustering prefix that selects all entries for a term. */
 export function termPrefix(term: Uint8Array): Buffer {
   return encodeClustering(term.length > MAX_TERM_BYTES ? [CLASS.long, NO_BYTES] : [CLASS.term, term])
 }
-/** All entries whose term is known, or of which it is not. */
+/** Clustering prefixes that select all entries of class `term` and all entries of class `long`. */
 export const KNOWN_TERMS = encodeClustering([CLASS.term])
 export const LONG_TERMS = encodeClustering([CLASS.long])
-/** All entries of a part. */
+/** Returns the clustering prefix that selects all entries for a substring (class `part`). */
 export function partPrefix(part: Uint8Array): Buffer {
   return encodeClustering([CLASS.part, part])
 }
-/** All entries of parts. */
+/** The clustering prefix that selects all entries of class `part`. */
 export const PARTS = encodeClustering([CLASS.part])
 export function isLongTerm(term: Uint8Array): boolean {
   return term.length > MAX_TERM_BYTES
@@ -220,8 +229,9 @@ export function encodeToken({ high, low }: Token): Buffer {
 }
 
 /**
- * The clustering of an entry. `row`: empty when any row of the partition is meant. Every write of an indexed table comes by: one
- * buffer. A term that is too long makes an entry of class `long`, whatever `entryClass` says.
+ * Encodes the clustering of an entry. An empty `row` stands for any row of the partition. A term that is too long
+ * produces an entry of class `long`, regardless of `entryClass`. This runs on every write to an indexed table, so it
+ * allocates only one buffer.
  */
 export function encodeEntry(
   given: Uint8Array,
@@ -253,19 +263,25 @@ function writeValue(out: Buffer, at: number, value: Uint8Array): number {
   return at + 4 + value.length
 }
 
-/** REQUIRES: an entry's clustering. Views of it. */
+/** Decodes the location from an entry's clustering. The byte fields point into `clustering`. */
 export function decodeEntry(clustering: Uint8Array): EntryPosition {
   const [, , token, key, row] = decodeClustering(clustering) as [Buffer, Buffer, Buffer, Buffer, Buffer]
   return { token: { high: token.readInt32BE(0), low: token.readUInt32BE(4) }, key, clustering: row }
 }
 
-/** The clustering of an entry as it is made today, whatever release made it. `form`: of the indexed table's clusterings. */
+/**
+ * Converts an entry's clustering from any release to the current form, in which the `row` component is in key form.
+ * `form` is the indexed table's `keyForms.clustering`.
+ */
 export function formedEntry(entry: Uint8Array, form: (clustering: Uint8Array) => Buffer): Buffer {
   const values = decodeClustering(entry)
   return encodeClustering([...values.slice(0, -1), form(values.at(-1) as Buffer)])
 }
 
-/** In the order of the ring, then of keys; rows of a partition by `compareClustering`, any row first. */
+/**
+ * Orders positions by token, then by partition key, then by `compareClustering`. An empty clustering (any row) sorts
+ * first.
+ */
 export function comparePositions(
   a: EntryPosition,
   b: EntryPosition,

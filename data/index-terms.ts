@@ -1,8 +1,10 @@
-// What a write adds to an index: the terms of one row as it is written, each with the timestamp and life time of its cell.
+// Derives the index entries for a write: one entry per term in the written row, with the timestamp and TTL of its cell.
 //
-// Not so where several cells of a row can make the same entry: all cells that of a key column, equal elements of a list, equal values of
-// a map. The newest of them may expire or be deleted while an older one lives, or is still to come. Such entries never expire, and are
-// dated by their place in this node's commit log, so that whatever is written behind a sweep is newer than what the sweep has deleted.
+// The exception is a term that several cells of a row can produce. That applies to an index on a key column (any cell
+// keeps the row alive), to equal elements of a list, and to equal values of a map. The newest such cell may expire or
+// be deleted while an older one is live or has yet to arrive. These entries therefore never expire, and their timestamp
+// is their position in this node's commit log. An entry written after an index sweep is then always newer than the
+// sweep's tombstone.
 import { Buffer } from "../runtime/pure.ts"
 import { isMultiCell } from "./cql-type.ts"
 import {
@@ -32,13 +34,19 @@ export interface IndexEntry {
 }
 
 const NO_BYTES = Buffer.alloc(0)
-/** Added to a segment's number: later than the times of cells, by which earlier builds dated all entries. */
+/**
+ * Added to the log segment number to form the high half of a timestamp. The result exceeds real cell timestamps, which
+ * earlier releases used for all entries.
+ */
 const LOG_TIME_HIGH = 1 << 30
 
-/** Which entries are wanted: those that a record of the commit log makes in all indexes, or those of a stored row in one. */
+/**
+ * Selects the entries to derive: those of all indexes for the commit log record at `position`, or those of one `index`
+ * for a row that is already stored.
+ */
 export type EntrySource = { readonly position: LogPosition } | { readonly index: IndexSchema }
 
-/** Calls `add` for each entry that the row makes. `row` may be static, and part of a row. */
+/** Calls `add` for each index entry that the row produces. `row` may be a static row or a partial row. */
 export function indexEntries(
   table: TableSchema,
   token: Token,
@@ -97,7 +105,10 @@ function visitSasiEntries(
   if (isCut) visit(NO_BYTES, ENTRY_CLASS.long)
 }
 
-/** Calls `visit` for each term that the row makes in the index, with the only cell that can make it; null: others can as well. */
+/**
+ * Calls `visit` for each term that the row produces in the index. `cell` is the cell that produced the term, or null if
+ * other cells of the row can produce the same term.
+ */
 export function visitTerms(
   table: TableSchema,
   index: IndexSchema,
@@ -106,7 +117,7 @@ export function visitTerms(
   visit: (term: Uint8Array, cell: Cell | null) => void,
 ): void {
   const { column } = index
-  // Nothing looks for vectors by value: their order is worked out from the rows.
+  // Vector indexes are never searched by value. Similarity is computed from the rows, so they need no entries.
   if (column.type.kind === "vector" && index.isStorageAttached) return
   switch (column.kind) {
     case "partition_key":

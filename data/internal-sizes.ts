@@ -1,24 +1,29 @@
-// The sizes of a node's internal pages, chunks and batches. No answer may depend on them: the simulator shrinks them
-// from its seed (simulation/cluster/shrunken-sizes.ts), so that a few rows cross every boundary that takes thousands in
-// production.
+// The sizes of a node's internal pages, chunks and batches. Query results must not depend on them. The simulator draws
+// tiny values from its seed (simulation/cluster/shrunken-sizes.ts), so that a few rows cross every boundary that takes
+// thousands in production. It seeds each draw with the property's name.
 //
-// They are not settings, and sizes that are part of a format do not belong here. Only rowsPerShare and
-// selectCommandRows can be observed: beside concurrent writes, a larger read of a partition is not one point in time.
+// These sizes are not user settings, and sizes that are part of a format do not belong here. Clients can observe only
+// rowsPerShare and selectCommandRows: a larger read of one partition is not isolated from concurrent writes.
 
 export const DEFAULT_SIZES = {
   /**
-   * A local read yields after so many rows, live or dead, each KiB counting as one more. That is more than a driver's
-   * page of small rows, which is thus read at one point in time.
+   * The chunk size of a local read. The read yields to the event loop after this many rows, live or dead; each KiB
+   * counts as one more row. A driver's default page of small rows fits in one chunk, and is therefore read at a single
+   * point in time.
    */
   rowsPerShare: 10_000,
-  /** A deletion that covers as many rows under views tells the views so many at a time. */
+  /**
+   * A deletion that covers at least this many rows of a table with views derives its view updates in chunks of this
+   * size.
+   */
   deletedRowsPerShare: 200,
   /**
-   * The most that one step of a cursor reads: for builds, sweeps, scrubs and digests. Callers may ask for fewer rows.
+   * The limits of one cursor step, in view builds, index sweeps, view scrubs and digests. Callers may request fewer
+   * rows.
    */
   cursorStepRows: 1_000_000,
   cursorStepBytes: 4 << 20,
-  /** SSTable blocks are no larger, whatever the table's chunk length is. */
+  /** The maximum size of an SSTable block, regardless of the table's chunk length. */
   maxBlockBytes: 64 << 10,
 
   /** Rows that a SELECT reads with one command. */
@@ -26,10 +31,14 @@ export const DEFAULT_SIZES = {
   /** Rows of one side of a join that are read with one command. */
   joinCommandRows: 1000,
   joinCommandBytes: 4 << 20,
-  /** Rows of an aggregate view that are read before the replicas are asked for a whole group. */
+  /**
+   * Rows of an aggregate view that a SELECT reads one by one before it requests the group's partial aggregates from the
+   * replicas.
+   */
   groupFirstRows: 16,
   /**
-   * Entries of a group that are read with one command where replicas differ, and spans that are asked about at once.
+   * The entries of a group that one command reads where replicas disagree, and the spans that are requested
+   * concurrently.
    */
   groupCommandEntries: 1000,
   groupConcurrentSpans: 8,
@@ -39,24 +48,27 @@ export const DEFAULT_SIZES = {
 
   /** Index entries that are read with one command. */
   indexCommandEntries: 2000,
-  /** Index entries that a read sorts in memory. Beyond them, it reads all rows and filters them. */
+  /** Index entries that a read may sort in memory. Above this limit, it reads all rows and filters them. */
   indexSortedEntries: 10_000,
   indexSortedBytes: 4 << 20,
   /** Rows of one partition that are looked up with one command. */
   indexCommandRows: 500,
-  /** Partitions that an index read looks up at once. */
+  /** Partitions that an index read looks up concurrently. */
   indexConcurrentReads: 32,
-  /** What each of those may buffer. Larger answers are streamed one at a time. */
+  /** Bytes that each of those lookups may buffer. Larger responses are streamed one at a time. */
   indexLookupBytes: 256 << 10,
-  /** Rows that a search for the nearest vectors keeps until it knows that they are enough. Others are read twice. */
+  /**
+   * Bytes of candidate rows that a vector search buffers until it knows that it has enough. Rows that do not fit are
+   * read twice.
+   */
   nearestKeptBytes: 8 << 20,
-  /** Index entries that a sweep collects before it reads their rows, each row once. */
+  /** Bytes of index entries that a sweep collects before it reads their rows, so that it reads each row once. */
   indexSweepBytes: 32 << 20,
 
-  /** Rows of a page of a range that is streamed, of the base table and of the Paxos state. */
+  /** Rows per page when a range is streamed, for table data and for Paxos state. */
   streamPageRows: 10_000,
   paxosPageRows: 200,
-  /** Streamed rows are written as an SSTable when there are so many bytes of them. */
+  /** Streamed rows are written to an SSTable once they reach this size. */
   streamChunkBytes: 32 << 20,
   repairPageRows: 500,
   repairPageBytes: 1 << 20,
@@ -67,21 +79,24 @@ export const DEFAULT_SIZES = {
   batchLogPage: 100,
   batchLogPageBytes: 4 << 20,
 
-  /** View entries in one message: what one turn of the receiver's event loop takes. */
+  /** View entries in one message. The receiver applies a message in one event loop iteration. */
   viewBatchEntries: 1000,
   /** View entries that are built in one turn of the event loop. */
   viewEntriesPerTurn: 500,
-  /** View entries that were built for one owner and are not acknowledged. */
+  /** The limit on unacknowledged view entries for one view replica. */
   viewWindowBytes: 8 << 20,
-  /** What a view build has sent and is not acknowledged. One step of its cursor comes on top. */
+  /** The limit on unacknowledged bytes of a view build. It can be exceeded by one cursor step. */
   viewBuildBytes: 8 << 20,
-  /** Views are told only what a write adds to a row of this size, not the whole row. */
+  /** For a row of at least this size, views receive only the cells that a write adds, not the whole row. */
   largeRowBytes: 2048,
-  /** The view keys that a refresh collects with one scan of the view, and the entries that one step of it reads. */
+  /**
+   * The bytes of view keys that a refresh collects in one scan of the view, and the entries that one step of the scan
+   * reads.
+   */
   refreshWindowBytes: 32 << 20,
   refreshStepEntries: 2000,
   scrubPageRows: 100,
-  /** The byte limit of a page of base rows in a scrub, and of a message with their entries. */
+  /** The byte limit for a page of base rows in a view scrub, and for a message that carries their entries. */
   scrubPageBytes: 1 << 20,
 }
 

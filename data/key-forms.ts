@@ -1,18 +1,18 @@
-// Rows are told apart by comparing their keys' values, and some values are equal though their bytes differ: 1.5 and 1.50 as a
-// clustering are one row. Wherever only bytes can be compared, the one form that stands for all equal ones is taken instead
-// (types/key-form.ts); what clients see is what they wrote.
+// Key normalization. Rows are identified by the values of their keys, and some values are equal although their bytes
+// differ: the clusterings 1.5 and 1.50 are the same row. Code that can only compare bytes uses the key form, a single
+// encoding that represents all equal values (types/key-form.ts). Clients still see the bytes that they wrote.
 //
-//   clusterings of a row's versions      the newest version's is shown; as new: the greater bytes (reconcile.ts)
-//   digests of reads                     by key form: replicas may have other versions left of one and the same row
-//   entries of an index                  name their row by key form
-//   partitions of a view                 what is a clustering column of the table, or is grouped or joined by, is in
-//                                        its key form there. Behind the entry's clustering values stands one more,
-//                                        which no comparison looks at: the values of such columns as they were written,
-//                                        [bytes] each, unless they are in their key form.
+// - Merged rows show the clustering of the newest version; on a tie, the greater bytes win (reconcile.ts).
+// - Read digests use the key form, because replicas may have purged different versions of the same row.
+// - Index entries refer to their row by its key form.
+// - A view's partition key holds the key form of base clustering columns, and of GROUP BY and JOIN columns. If the
+//   written values differ from their key forms, the entry's clustering gets one extra component that holds them, as
+//   [bytes] each. Comparators ignore that component.
 //
-// Partition keys of tables go by bytes, as Cassandra's do: 1.5 and 1.50 are two partitions, and two rows of each of their views.
+// Partition keys of base tables are compared by bytes, as in Cassandra: 1.5 and 1.50 are two partitions, and therefore
+// two rows in each of the table's views.
 //
-// Where equal values have equal bytes, which is nearly everywhere, all of this is null and costs nothing.
+// In nearly all tables, equal values have equal bytes. The key forms are then null and cost nothing.
 import type { Buffer } from "../runtime/pure.ts"
 import { MAX_KEY_SIZE, serializePartitionKey, splitPartitionKey } from "./partition-key.ts"
 import { MISSING_VALUE, decodeClustering, encodeClustering } from "./row-format.ts"
@@ -43,7 +43,7 @@ export function keyFormsOf(
   if (!isJoined && forms.every((form) => form === null)) return NO_KEY_FORMS
   return {
     partition: isJoined ? partition : null,
-    // What stands behind the last column is not part of the key.
+    // The extra component after the last column is not part of the key, so drop it.
     clustering: (bytes) =>
       encodeClustering(
         decodeClustering(bytes)
@@ -54,8 +54,9 @@ export function keyFormsOf(
 }
 
 /**
- * What of it a new view must know. `columns`: its key columns, `held`: what each of them is in the base. Nothing when there is nothing
- * to know, so that the descriptors of nearly all views stay as they are.
+ * Computes the `equalForms` property for a new view's descriptor. `columns` are the view's key columns, and `held` are
+ * the corresponding base columns. Returns an empty object if no column is affected, so that the descriptors of nearly
+ * all views omit the property.
  */
 export function viewEqualForms(
   columns: readonly ColumnDescriptor[],
@@ -69,7 +70,10 @@ export function viewEqualForms(
   return equalForms.joined.length + equalForms.apart.length === 0 ? {} : { equalForms }
 }
 
-/** A view's key as its rows are told apart by: every value in the form that stands for all equal ones, unless it goes by bytes. */
+/**
+ * Normalizes a view key: converts every value to its key form, except in columns that are compared by bytes. Two keys
+ * identify the same view row exactly if their normalized values have equal bytes.
+ */
 export function nameOfViewKey(view: TableSchema, key: readonly Buffer[]): readonly Buffer[] {
   const { clustering, partition } = view.keyForms
   if (clustering === null) return key
@@ -80,12 +84,17 @@ export function nameOfViewKey(view: TableSchema, key: readonly Buffer[]): readon
   ]
 }
 
-/** The values of a partition key in the form that partitions are named by. The same array when they go by bytes. */
+/**
+ * Converts the values of a view's partition key to their key forms. Returns the same array if no column has a key form.
+ */
 export function namedPartition(partition: KeyForms["partition"], values: readonly Buffer[]): readonly Buffer[] {
   return partition === null ? values : values.map((value, index) => partition[index]?.(value) ?? value)
 }
 
-/** The clustering of the entry at a view's key, as its values were written. */
+/**
+ * Encodes the clustering of the entry at a view key. If partition key values differ from their key forms, they are
+ * appended as written, in one extra component.
+ */
 export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Buffer {
   const { partition } = view.keyForms
   const clustering = key.slice(view.partitionKey.length)
@@ -95,11 +104,14 @@ export function writtenClustering(view: TableSchema, key: readonly Buffer[]): Bu
   if (joined.every((value, index) => (forms[index] as KeyForm)(value).equals(value)))
     return encodeClustering(clustering)
   const written = encodeClustering([...clustering, encodeClustering(joined)])
-  // There is room for a whole key, and seldom none for this: then readers see the key form.
+  // In the rare case that the extra component exceeds the key size limit, omit it. Readers then see the key form.
   return written.length <= MAX_KEY_SIZE ? written : encodeClustering(clustering)
 }
 
-/** The partition key of the view's row with this clustering, as its values were written. */
+/**
+ * Returns the partition key of a view row as the client wrote it, restoring values from the clustering's extra
+ * component.
+ */
 export function writtenPartitionKey(
   { keyForms, partitionKey, clustering: columns }: TableSchema,
   key: Uint8Array,

@@ -1,5 +1,8 @@
-// What the distributed half asks of one node's storage. `storage/` implements it; the coordinator, the views and the
-// simulator know only this.
+// The interface to one node's storage engine. `storage/` implements it; the coordinator, the views and the simulator
+// depend only on this file.
+//
+// An obligation is a pending view update, which is stored in the commit log record of the base write. The rules F2, F3
+// and F6 are in section 7 of docs/internals/views.md.
 import type { Buffer, Maybe } from "../runtime/pure.ts"
 import type { ByteWriter } from "./bytes.ts"
 import type { DirectRead, DirectSink } from "./direct-read.ts"
@@ -14,15 +17,15 @@ import type { NearPlace, Nearest } from "./vector-similarity.ts"
 import type { EntryStore } from "./view-groups.ts"
 
 /**
- * Starts with a whole encoded mutation (mutation.ts), which says its own size; what follows does not matter. The store copies what
- * it keeps; the caller may reuse the bytes after `apply` returned.
+ * Bytes that start with a complete encoded mutation (mutation.ts). The mutation holds its own size, and any bytes after
+ * it are ignored. The store copies what it keeps, so the caller may reuse the bytes after `apply` returns.
  */
 export type MutationBytes = Uint8Array
 
-/** Where a mutation comes from: for tracing and metrics; every source is applied alike. */
+/** The origin of a mutation, for tracing and metrics. Mutations from all sources are applied in the same way. */
 export type ApplySource = "client" | "replica" | "hint" | "read_repair" | "batch" | "view" | "replay" | "stream"
 
-/** A position in the commit log: segments count up, offsets are bytes. */
+/** A position in the commit log: a segment number, which increases, and a byte offset in that segment. */
 export interface LogPosition {
   readonly segment: number
   readonly offset: number
@@ -34,42 +37,60 @@ export interface SegmentHold {
 }
 
 /**
- * A row of the base table as view derivation needs it: merged over memtable and SSTables, with `deletion` the strongest
- * of the row's own, the range tombstones and the partition deletion that cover it, and everything at or below it dropped.
+ * A base table row as view derivation needs it, merged from memtables and SSTables. `row.deletion` is the strongest of
+ * the row deletion and the range tombstones and partition deletion that cover the row. Data that it shadows is dropped.
  */
 export interface RowView {
   readonly row: Row
-  /** The partition key, serialised. */
+  /** The serialized partition key. */
   readonly key: Uint8Array
   readonly token: Token
-  /** Of a large row that a write only adds to: of its stored cells it has just those of its views' contexts. */
+  /**
+   * Set for a large row that a write only adds to. Of the stored cells, `row` then has only those in its views' context
+   * columns.
+   */
   readonly isPartial?: boolean
 }
 
-/** What a Derive may add to the log record of the mutation it is called for: all atomic with it. */
+/**
+ * Lets a Derive add to the commit log record of the mutation that it is called for. All additions are atomic with the
+ * mutation.
+ */
 export interface ObligationWriter {
-  /** Bytes that the log keeps with the record and hands back at replay (`StoreEvents.obligation`), and reports with the position after the append. */
+  /**
+   * Stores an encoded obligation in the record. The store passes it to `StoreEvents.obligation` with its log position,
+   * after the append and again on replay.
+   */
   obligation(bytes: Uint8Array): void
-  /** A mutation of other tables (view entries this node owns itself), applied with the record. */
+  /** Adds a mutation for view entries that this node is itself a replica of. It is applied with the record. */
   entry(mutation: MutationBytes): void
 }
 
 /**
- * Called synchronously under the row lock for each row a mutation touches, between the read of the existing row and
- * the one log append. For a range or partition deletion: once for each row that exists locally and is covered.
- * `existing` is null when there is no trace of the row. `incoming` is the mutation's part alone (for a covering
- * deletion: a row with that deletion and nothing else).
+ * The callback that derives view updates from a base write. The store calls it synchronously under the row lock for
+ * each row that a mutation touches, after it reads the existing row and before it appends to the commit log. For a
+ * range or partition deletion, the store calls it once for each covered row that exists locally.
+ *
+ * `existing` is null if nothing is stored for the row. `incoming` holds only the mutation's changes; for a covering
+ * deletion, it is a row with only that deletion.
  */
 export interface Derive {
   (table: TableSchema, existing: RowView | null, incoming: RowView, merged: RowView, out: ObligationWriter): void
-  /** The same without objects, for rows and tables that it takes. Whoever has none is called as above for all. */
+  /**
+   * An optimized version for the rows and tables that it supports. If it is absent, the store calls the function above
+   * for all rows.
+   */
   readonly flat?: FlatDerive
 }
 
+/** View derivation on FlatRows, which allocates no objects per row or cell. */
 export interface FlatDerive {
-  /** Whether every view of the table can be derived from FlatRows. */
+  /** Returns true if every view of the table can be derived from FlatRows. */
   takes(table: TableSchema): boolean
-  /** The base row's partition key is `key[keyStart, keyEnd)`. Rows and key are valid during the call only. */
+  /**
+   * Derives the view updates for one base row, whose partition key is `key[keyStart, keyEnd)`. The rows and the key are
+   * valid only during the call.
+   */
   row(
     table: TableSchema,
     key: Buffer,
@@ -82,9 +103,12 @@ export interface FlatDerive {
   ): void
 }
 
-/** Takes entries and obligations where they are written, without a copy. REQUIRES: what is begun is ended before anything else is begun. */
+/**
+ * Lets a FlatDerive encode entries and obligations directly into the store's buffers, without a copy. REQUIRES: each
+ * `begin` call is followed by its `end` call before the next `begin`.
+ */
 export interface DerivedWriter {
-  /** One mutation of a table that the store knows. It is taken as it is: nobody checks it again. */
+  /** Returns the writer for one mutation of a table that the store knows. The store does not validate this mutation. */
   beginEntry(): MutationWriter
   endEntry(): void
   beginObligation(): ByteWriter
@@ -92,25 +116,34 @@ export interface DerivedWriter {
 }
 
 /**
- * Receives what a read finds, in the order asked for. Keys, bounds and byte ranges are valid during the call only.
- * Rows are in the row format: the merged, canonical form, with tombstones and expired cells that are not purged yet, because other
- * replicas' answers are merged with them.
+ * Receives the results of a read, in the requested order. Keys, bounds and byte ranges are valid only during the call.
+ * Rows are merged, canonical and in the row format. They include tombstones and expired cells that are not purged yet,
+ * because the coordinator merges them with the responses of other replicas.
  */
 export interface RowSink {
-  /** Range tombstones need not be told: there may be very many. */
+  /** If true, the store may skip the calls to `rangeTombstone`, of which there can be very many. */
   readonly ignoresRangeTombstones?: boolean
-  /** For whoever is curious, before the rows of a read of one partition: so many SSTables have a part of it that may be needed. */
+  /**
+   * Reports, for metrics, how many SSTables may hold data for a single-partition read. It is called before the rows.
+   */
   merged?(sstables: number): void
-  /** A partition that has something to say. `deletion`: the partition deletion or null. */
+  /** Begins a partition that has data or tombstones. `deletion` is the partition deletion, or null. */
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void
-  /** Before the rows of the partition; only tombstones that touch the slices asked for; disjoint and in clustering order. */
+  /**
+   * Called before the partition's rows, for each range tombstone that overlaps the requested slices. The tombstones are
+   * disjoint and in clustering order.
+   */
   rangeTombstone(tombstone: RangeTombstone): void
-  /** Static row first. Return false to stop the whole read. `live`: a live row for the limits at the command's nowSeconds. */
+  /**
+   * Receives a row; the static row comes first. `live` is true if the row is live at the command's `nowSeconds`, and so
+   * counts towards the limits. Returns false to stop the whole read.
+   */
   row(bytes: Uint8Array, from: number, to: number, live: boolean): boolean
   partitionEnd(): void
   /**
-   * Asks the store to end the read once it has examined about this many bytes, live or not, and to call `cut` then. The
-   * result can exceed it by one row, one static row and a quarter for range tombstones. Unset: no limit.
+   * Asks the store to end the read once it has examined about this many bytes, live or not, and then to call `cut`. The
+   * result can exceed the limit by one row, one static row, and a quarter of the limit for range tombstones. If unset,
+   * there is no limit.
    */
   readonly maxBytes?: number | undefined
   /**
@@ -120,61 +153,83 @@ export interface RowSink {
   cut?(bound: Bound | null): void
 }
 
+/** The candidate rows that a vector search found on this node. */
 export interface NearestRows {
   readonly places: readonly NearPlace[]
-  /** No row that is not named has a greater similarity, unless a graph has missed it. -Infinity: all rows with a vector are named. */
+  /**
+   * An upper bound on the similarity of rows that are not in `places`, unless the approximate graph search missed one.
+   * It is -Infinity if `places` lists every row that has a vector.
+   */
   readonly bound: number
 }
 
-/** A slow walk over everything in a token range: repair, streaming, view building. Bounded memory; sees a consistent set of tables. */
+/**
+ * A long-running scan of a token range, for repair, streaming and view builds. It uses bounded memory and sees a
+ * consistent set of tables.
+ */
 export interface RowCursor {
-  /** Fills the sink with the next `rows` rows or so, always at least one; false when the range is done. */
+  /**
+   * Passes about `rows` more rows to the sink, and always at least one. Resolves to false when the range is exhausted.
+   */
   next(rows: number, sink: RowSink): Promise<boolean>
   close(): void
 }
 
 export interface CursorPosition {
   readonly token: Token
-  /** Start after this partition; null: from the token on. */
+  /** The scan starts after this partition. If null, it starts at the token. */
   readonly key: Uint8Array | null
 }
 
-/** What a store reports to its owner. */
+/** Callbacks through which the store reports events to the node, and asks it what compaction may purge. */
 export interface StoreEvents {
   /**
-   * An obligation that a Derive wrote, once its record is appended (`replayed` false), or found again in the log at
-   * start (`replayed` true, before `open` resolves). `bytes` is the callee's to keep.
+   * Reports an obligation that a Derive wrote. It is called after the record is appended (`replayed` is false), or
+   * during commit log replay before `open` resolves (`replayed` is true). The callee may keep `bytes`.
    */
   obligation(bytes: Uint8Array, position: LogPosition, replayed: boolean): void
-  /** Background work (a flush, a compaction, removing files) failed. A flush is tried again. */
+  /** Reports that background work (a flush, a compaction, removing files) failed. The store retries a failed flush. */
   failed?(error: Error): void
   /**
-   * The tokens of partitions of the table with rows about which some view is still owed something: from these nothing is
-   * purged (F2 of docs/internals/views.md). "all": from the whole table. Asked of tables with views only; not to answer means "all".
+   * Returns the tokens of the table's partitions that have pending view updates, or "all" for the whole table.
+   * Compaction purges nothing from these partitions, because the updates are built from the stored rows, tombstones
+   * included (rule F2). It is called only for tables with views. The default is "all".
    */
   owed?(table: TableId): readonly Token[] | "all"
   /**
-   * What died before this second all replicas of the table have heard of, since they were repaired; 0: nobody knows. Asked of tables that purge
-   * only what is repaired; not to answer means 0.
+   * Returns the second before which all of the table's tombstones are known to be repaired, or 0 if that is unknown
+   * (the default). It is called only for tables that purge only repaired tombstones.
    */
   repairedBefore?(table: TableId): number
-  /** The second as of which a view that is not immediate is read: what was alive then must stay. Null: it is read as of now. */
+  /**
+   * Returns the second as of which a view that is not immediate is read, or null if it is read at the current time.
+   * Compaction must keep data that was live at that second.
+   */
   refreshedAt?(view: TableSchema): number | null
-  /** What died from this second on is kept whatever gc_grace_seconds says: a replica may have missed it. Not to answer means Infinity. */
+  /**
+   * Returns the second from which tombstones and expired cells are kept regardless of gc_grace_seconds, because a
+   * replica may have missed them. The default is Infinity.
+   */
   purgeableBefore?(table: TableId): number
-  /** The SSTable at `path` was written with a partition that is above the store's `partitionLimits`. */
+  /** Reports that the new SSTable at `path` has a partition that exceeds the store's `partitionLimits`. */
   largePartition?(table: TableSchema, path: string, partition: LargePartition): void
-  /** A compaction has ended well. */
+  /** Reports that a compaction completed successfully. */
   compacted?(record: CompactionRecord): void
-  /** Writes to the table are slowed from now on: its compaction is so many SSTables behind. */
+  /**
+   * Reports that the store has started to throttle writes to the table, because compaction is `sstablesBehind` SSTables
+   * behind.
+   */
   writesSlowed?(table: TableSchema, sstablesBehind: number): void
-  /** The commit log could not be written or synced or is damaged; or a write was refused because the disk is full, the first of a row. */
+  /**
+   * Reports that the commit log could not be written or synced, or is corrupt. It also reports the first of a series of
+   * writes that are rejected because the disk is full.
+   */
   logFailed?(error: Error): void
-  /** A data file is damaged, or the disk refused to read or write one. */
+  /** Reports that a data file is corrupt, or that reading or writing one failed. */
   diskFailed?(error: Error): void
 }
 
-/** Of a partition in one SSTable; its size is in bytes, before compression. */
+/** The size (in uncompressed bytes) and the tombstone count of a partition in one SSTable. */
 export type PartitionMeasures = Readonly<Record<"size" | "tombstones", number>>
 
 export interface LargePartition {
@@ -183,130 +238,167 @@ export interface LargePartition {
   readonly value: number
 }
 
-/** Notices whatever reaches a row of a view, also what changes nothing there, and purges of it. */
+/** Detects activity on one view row: any write to it, even one that changes nothing, and any purge of it. */
 export interface RowWatch {
   readonly isUntouched: boolean
   close(): void
 }
 
-/** A row of a view that is taken out, and the one in its place. */
+/** A view row to remove, and the row that replaces it. */
 export interface RowReplacement {
   readonly watch: RowWatch
-  /** Of the row: its partition, and its clustering as in row-format.ts. */
+  /** The row's partition key, and its clustering encoded as in row-format.ts. */
   readonly key: Buffer
   readonly clustering: Buffer
-  /** The other one, as a mutation; null: there is none. */
+  /** The replacement row as a mutation, or null if the row is only removed. */
   readonly mutation: Buffer | null
 }
 
-/** What a scrub of views asks of storage (docs/internals/views.md, section 6). */
+/** The storage operations that the view scrub needs (docs/internals/views.md, section 6). */
 export interface ScrubStore {
-  /** Opened before the row is read. */
+  /** Starts watching a view row. The caller must do this before it reads the row. */
   watch(view: TableId, key: Buffer, clustering: Buffer): RowWatch
-  /** Merges the entry into its row, in this very turn, if nothing has reached that yet. Null: something has, or there is no room. */
+  /**
+   * Applies the mutation in the current event loop iteration, provided that the watched row is untouched. Returns null
+   * if the row was touched or the store has no room for the write.
+   */
   applyUntouched(watch: RowWatch, mutation: Buffer): Maybe<LogPosition> | null
   /**
-   * Puts other rows in the place of those that nothing has reached, in one change; resolves with how many. For rows that say what is not
-   * so: merging would leave that in them. REQUIRES: no message is under way that could bring a row back (F3).
+   * Atomically replaces those of the rows that are still untouched, and resolves to their number. This repairs rows
+   * that hold wrong data, which a merge would keep. REQUIRES: no view update that could resurrect a row is in flight
+   * (rule F3).
    */
   replace(view: TableId, rows: readonly RowReplacement[]): Promise<number>
-  /** The next write to each large row sends its views the whole entry, not only what it adds. */
+  /** Makes the next write to each large row send the whole entry to its views, not only the added cells. */
   deriveInFull(): void
-  /** How many of the table's files have been left aside since the start, because they cannot be read. */
+  /** Returns how many of the table's SSTables have been quarantined as unreadable since the node started. */
   filesAside(table: TableId): number
-  /** Rises when something is written to the table, or lost. From 0 at each start. */
+  /**
+   * Returns a counter that increases whenever the table is written to or loses data. It starts at 0 when the node
+   * starts.
+   */
   changes(table: TableId): number
   /**
-   * The 4,096ths of the ring, numbered in token order, in which the table was written since the call that gave `mark`; and a new mark.
-   * Marks do not outlive the process.
+   * Returns the buckets in which the table was written since the call that returned `mark`, and a new mark. The ring is
+   * divided into 4,096 buckets, numbered in token order. Marks are not valid after a restart.
    */
   writtenSince(table: TableId, mark: number): { readonly buckets: readonly number[]; readonly mark: number }
-  /** Where writes came below what had been purged (F6): there the table's views may differ from it. */
+  /**
+   * Returns the ranges that received writes older than already purged tombstones (rule F6). In these ranges, the
+   * table's views may differ from the table.
+   */
   lateRanges(table: TableId): readonly TokenRange[]
-  /** A scrub that began after all writes in the range has put its views right. */
+  /**
+   * Removes a range from `lateRanges`. It is called once a view scrub that began after all writes in the range has
+   * repaired its views.
+   */
   forgetLate(table: TableId, range: TokenRange): void
 }
 
+/** The storage engine of one node: its commit log, memtables and SSTables. */
 export interface LocalStore {
   /**
-   * Applies the mutation atomically: one log record, then the memtables, so that the next read sees it. The record is in the
-   * log's buffer when this returns (or the promise resolves): call `writeOut` before an acknowledgement leaves the process.
-   * REQUIRES: every table named is known (else UnknownTableError, and nothing changes).
-   * A promise only when existing rows must be read from disk for `derive`, memtables are full, or the log is synced before each
-   * acknowledgement (commitlog_sync batch and group): then it resolves when the record is on the disk. Also when it deletes so many
-   * rows that `derive` is called for them in many turns: then it resolves when that is done, or after a second.
-   * Throws or rejects when the log has failed or the disk is full: before anything has changed, or with CommitLogError.
-   * `patienceMs`: it waits for room in the memtables no longer than this; 0 or left out: as long as the store lets writes wait.
+   * Applies the mutation atomically: appends one commit log record and updates the memtables, so that the next read
+   * sees it. When this returns (or the promise resolves), the record is in the log's buffer. The caller must call
+   * `writeOut` before an acknowledgement leaves the process.
+   *
+   * Returns a promise only in these cases:
+   * - `derive` needs existing rows that must be read from disk.
+   * - The memtables are full. The write waits for at most `timeoutMs`; if that is 0 or omitted, the store's own limit
+   *   applies.
+   * - commitlog_sync is batch or group. The promise resolves when the record is on disk.
+   * - The mutation deletes so many rows that `derive` runs over many event loop iterations. The promise resolves when
+   *   that is done, or after a second.
+   *
+   * Throws or rejects if the log has failed or the disk is full, either before any change or with CommitLogError.
+   * REQUIRES: the store knows every table in the mutation. Otherwise it throws UnknownTableError and changes nothing.
    */
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs?: number): Maybe<LogPosition>
   /**
-   * Hands buffered records to the operating system, so that a kill of the process loses none of them. Called by whoever sends
-   * acknowledgements, before they leave; cheap when there is nothing. The order within an event-loop turn: any number of
-   * `apply`, then one `writeOut`, then the socket writes. It also happens by itself at the turn's end. Throws when the log has
-   * failed: then no acknowledgement may be sent.
+   * Writes buffered commit log records to the operating system, so that they survive a kill of the process. Code that
+   * sends acknowledgements must call this first; it is cheap if nothing is buffered. The order within an event loop
+   * iteration is: any number of `apply` calls, one `writeOut`, then the socket writes. The store also calls it at the
+   * end of each iteration. Throws if the log has failed, and the caller must then send no acknowledgement.
    */
   writeOut(): void
-  /** Whether `writeOut` has something to do. */
+  /** Returns true if there are buffered records for `writeOut` to write. */
   hasUnwritten?(): boolean
-  /** A promise only when the disk must be read. The sink may start another read, but must not write: rows would move under the walk. */
+  /**
+   * Runs a read, and returns a promise only if it cannot finish at once. The sink may start another read, but must not
+   * write, because a write would move rows while the read iterates over them.
+   */
   read(command: ReadCommand, sink: RowSink): Maybe<void>
-  /** Hands the rows of a read that needs no merge to the sink at once. False: `read` has to do it, and what the sink got counts for nothing. */
+  /**
+   * Tries to serve a read synchronously on the direct path (direct-read.ts). If it returns false, the caller must
+   * discard what the sink received and use `read`.
+   */
   readDirect?(read: DirectRead, sink: DirectSink): boolean
   /**
-   * Names the rows whose vectors are nearest, in no order; rows that have changed since may be among them, and the same row twice. Null:
-   * the table's rows must be read and compared. Slow when it is asked for the first time.
+   * Finds the rows whose vectors are nearest to the query vector, in no particular order. The result may include
+   * duplicates and rows that have changed since. Resolves to null if the caller must scan the table instead. The first
+   * call for a table is slow.
    */
   nearest?(table: TableId, nearest: Nearest): Promise<NearestRows | null>
   cursor(table: TableId, range: TokenRange, from: CursorPosition | null): RowCursor
-  /** Calls `done` once the log is synced past `position`; while anyone waits the log syncs back to back, 2 ms apart unless one is urgent. */
+  /**
+   * Calls `done` once the commit log is synced past `position`. While any caller is waiting, the log syncs
+   * continuously, with a pause of 2 ms between syncs unless a caller is urgent.
+   */
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void
   hold(position: LogPosition): SegmentHold
-  /** Of the newest record: when it is durable, so is everything that a read can have seen. */
+  /**
+   * Returns the position of the newest commit log record. Once it is durable, so is everything that a read can have
+   * seen.
+   */
   lastPosition(): LogPosition
   /**
-   * The owner holds, or has discharged, the obligations that were found in the log at start. Until this is called the store
-   * keeps every log segment that has one. With `derive` it goes on with deletions of very many rows of which views had not
-   * been told wholly.
+   * Notifies the store that the caller has placed holds on, or completed, the obligations that replay found. Until
+   * then, the store keeps every log segment that contains one. The store then uses `derive` to resume large deletions
+   * whose view updates were not all derived before the restart.
    */
   obligationsTaken(derive: Derive): void
-  /** Deletions of very many rows that views have not been told of wholly. */
+  /** Returns the number of deferred deletions: large deletions whose view updates are not all derived yet. */
   untoldDeletions?(): number
   /**
-   * Calls `visit` for each obligation that a log segment has, in order: for an owner that did not keep them. REQUIRES: the segment
-   * is held. Rejects when it cannot be read. `bytes` is a copy, which `visit` may keep.
+   * Calls `visit` for each obligation in a log segment, in order, so that the caller can reload obligations that it did
+   * not keep in memory. `bytes` is a copy, which `visit` may keep. Rejects if the segment cannot be read. REQUIRES: the
+   * segment is held.
    */
   obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void>
-  /** Tables that were created, altered or dropped; called at start with all of them, before replay. Dropped tables' data is removed. */
+  /**
+   * Sets the list of tables, at startup before replay and whenever a table is created, altered or dropped. The data of
+   * dropped tables is removed.
+   */
   setTables(tables: readonly TableSchema[]): void
-  /** Absent: its views cannot be scrubbed. */
+  /** Absent if the store does not support view scrubs. */
   readonly scrub?: ScrubStore | undefined
-  /** Absent: no figures are kept of the groups of its views. */
+  /** Absent if the store does not support the cache of partial aggregates for aggregate views. */
   readonly entries?: EntryStore | undefined
   /** Drops all data of the table that was written before the call. Durable when the promise resolves. */
   truncate(table: TableId): Promise<void>
-  /** Writes memtables to SSTables; all tables when none is named. */
+  /** Flushes the table's memtables to SSTables, or those of all tables if `table` is omitted. */
   flush(table?: TableId): Promise<void>
-  /** Flushes nothing: syncs and closes the log. Safe to call twice. */
+  /** Syncs and closes the commit log, without flushing memtables. It is safe to call twice. */
   close(): Promise<void>
-  /** Figures for metrics, system tables and the curious. */
+  /** Returns the table's statistics, for metrics and system tables. */
   stats(table: TableId): TableStats
 }
 
-/** A compaction that runs. */
+/** A compaction in progress. */
 export interface RunningCompaction {
   /** 32 hexadecimal digits. */
   readonly id: string
   readonly table: TableId
-  /** Why these SSTables, in a word or two. */
+  /** A word or two that explain why these SSTables were chosen. */
   readonly reason: string
   readonly inputs: number
   readonly totalBytes: number
-  /** Of `totalBytes`, read so far. */
+  /** The part of `totalBytes` that has been read so far. */
   readonly doneBytes: number
   readonly startedAtMicros: number
 }
 
-/** A compaction that has ended. */
+/** A completed compaction. */
 export interface CompactionRecord {
   readonly id: string
   readonly keyspace: string
@@ -315,7 +407,7 @@ export interface CompactionRecord {
   readonly reason: string
   readonly bytesIn: number
   readonly bytesOut: number
-  /** At index n - 1: how many partitions were merged from n SSTables. */
+  /** Element n - 1 is the number of partitions that were merged from n SSTables. */
   readonly merged: readonly number[]
   readonly startedAtMicros: number
   readonly endedAtMicros: number
@@ -325,12 +417,17 @@ export interface TableStats {
   readonly memtableRows: number
   readonly memtableBytes: number
   readonly memtablePartitions: number
-  /** Memtables on their way to the disk. */
+  /** The number of memtables that are being flushed. */
   readonly flushing: number
   readonly sstables: number
-  /** By how many those over one token exceed what compaction would leave there. */
+  /**
+   * The compaction backlog: by how many the SSTables that overlap one token exceed what the strategy would leave there.
+   */
   readonly sstablesBehind: number
-  /** Unreadable SSTables that reads go without (disk_failure_policy best_effort). Unset: none. */
+  /**
+   * The number of quarantined SSTables, which are unreadable and which reads skip (disk_failure_policy best_effort).
+   * Unset means none.
+   */
   readonly filesAside?: number
   readonly diskBytes: number
 }

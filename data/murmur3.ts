@@ -1,16 +1,19 @@
-// Cassandra's Murmur3 partitioner: the first half of MurmurHash3 x64 128 with seed 0, with the tail bytes sign-extended
-// as Cassandra does, in 32-bit halves because BigInt costs ten times as much (docs/decisions/0002).
+// Cassandra's Murmur3 partitioner: the first half of MurmurHash3 x64 128 with seed 0. It computes with 32-bit halves,
+// because BigInt costs ten times as much (docs/decisions/0002).
 //
 // 1. Blocks of 16 bytes are mixed into h1 and h2. Most partition keys are shorter than a block.
-// 2. The last 0-15 bytes are XORed in as SIGNED bytes: a byte over 0x7f flips every bit above its place too. That is
-//    Cassandra's old mistake, and part of the hash ever since.
-// 3. The token is h1. Long.MIN_VALUE is the ring's start and no key's token, so it becomes Long.MAX_VALUE; only the
-//    empty key has it.
+// 2. The last 0-15 bytes are XORed in as SIGNED bytes, so a byte above 0x7f also flips all higher bits. This deviates
+//    from standard MurmurHash3, but Cassandra's tokens depend on it.
+// 3. The token is h1. Long.MIN_VALUE marks the start of the ring, so a hash with that value becomes Long.MAX_VALUE.
+//    Only the empty key has the token Long.MIN_VALUE.
 //
-// A 64-bit word is two int32: `High` and `Low`. A 64-bit product mod 2^64 is the lower halves' full product (`imul` gives
-// its lower word, `upperProduct` its upper one) plus the two crossed products in the upper word.
+// A 64-bit word is held in two int32 values, `High` and `Low`. A 64-bit product mod 2^64 is the full product of the low
+// halves (`imul` gives its low word, `upperProduct` its high word), plus the two cross products in the high word.
 
-/** Result of the last `murmur3Token`: module variables, because a pair object per call costs more than the hash. */
+/**
+ * The result of the last `murmur3Token` call. These are module variables because allocating a pair costs more than the
+ * hash.
+ */
 export let tokenHigh = 0
 export let tokenLow = 0
 
@@ -69,7 +72,7 @@ export function murmur3Token(source: Uint8Array, from: number, length: number): 
   finish(h1High, h1Low ^ length, h2High, h2Low ^ length)
 }
 
-// Second results of the helpers below, which TurboFan inlines.
+// The helpers below return their 64-bit result in these variables. TurboFan inlines the helpers.
 let mixedHigh = 0
 let mixedLow = 0
 
@@ -86,7 +89,7 @@ function upperProduct(a: number, b: number): number {
   return (Math.imul(a1, b1) + (middle >>> 16) + (other >>> 16) + (sum >>> 16)) | 0
 }
 
-/** A little-endian word. */
+/** Reads a little-endian 32-bit word. */
 function word(source: Uint8Array, at: number): number {
   return (
     (source[at] as number) |
@@ -150,7 +153,9 @@ function finish(h1High: number, h1Low: number, h2High: number, h2Low: number): v
   }
 }
 
-/** MurmurHash3's fmix64: k ^= k >>> 33; k *= 0xff51afd7ed558ccd; k ^= k >>> 33; k *= 0xc4ceb9fe1a85ec53; k ^= k >>> 33 */
+/**
+ * MurmurHash3's fmix64: k ^= k >>> 33; k *= 0xff51afd7ed558ccd; k ^= k >>> 33; k *= 0xc4ceb9fe1a85ec53; k ^= k >>> 33
+ */
 function finalMix(kHigh: number, kLow: number): void {
   const low = kLow ^ (kHigh >>> 1)
   const high2 = (upperProduct(low, 0xed558ccd) + Math.imul(kHigh, 0xed558ccd) + Math.imul(low, 0xff51afd7)) | 0

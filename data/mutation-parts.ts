@@ -6,7 +6,7 @@ import type { Deletion, RangeTombstone, Row } from "./row.ts"
 import { FLAG, decodeRangeTombstone, decodeRow, itemFlags } from "./row-format.ts"
 import type { TableId } from "./schema.ts"
 
-/** What a mutation says of one table. */
+/** The changes that a mutation makes to one table. */
 export interface DecodedUpdate {
   readonly table: TableId
   readonly deletion: Deletion | null

@@ -1,11 +1,12 @@
-// A mutation's updates as wholes: those of some tables without those of others. The layout is mutation.ts's.
+// Lists and filters the per-table updates of an encoded mutation without decoding their rows. mutation.ts describes the
+// layout.
 import { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
 import type { TableId } from "./schema.ts"
 
 const KEY_AT = 18
 
-/** Position of the first update; REQUIRES: a whole mutation. */
+/** Returns the offset of the first update. REQUIRES: `mutation` is a complete mutation. */
 export function updatesAt(mutation: Buffer): number {
   return KEY_AT + readUint16(mutation, 16)
 }
@@ -25,7 +26,8 @@ export function tablesOf(mutation: Buffer): TableId[] {
 }
 
 /**
- * The mutation without the updates that `keep` refuses; itself when none is refused, null when none is left.
+ * Returns a mutation with only the updates of tables that `keep` accepts. Returns `mutation` itself if it accepts all
+ * of them, and null if it accepts none.
  */
 export function keepUpdates(mutation: Buffer, keep: (table: TableId) => boolean): Buffer | null {
   const parts: Buffer[] = [mutation.subarray(0, updatesAt(mutation))]

@@ -6,7 +6,7 @@
 //   4       u8   version       1
 //   5       u8   reserved      0
 //   6       u16  updates
-//   8       i32  tokenHigh     Murmur3 token of the key, so that nobody computes it again
+//   8       i32  tokenHigh     Murmur3 token of the key, so that receivers need not compute it
 //   12      u32  tokenLow
 //   16      u16  keySize
 //   18      key                the partition key as Cassandra serialises it: the value itself, or for several columns
@@ -21,8 +21,7 @@
 //           items              row-format.ts: static row, then range tombstones, then rows, each in clustering order
 //
 // Versions: 1 this one. A worked example is testdata/mutation.hex.
-// What is bad about it: a table is named by a number that only this cluster knows; items of one update must be sorted
-// by whoever writes it.
+// Drawbacks: table ids are meaningful only within one cluster, and the writer must sort the items of each update.
 import type { Buffer } from "../runtime/pure.ts"
 import { assert } from "../runtime/pure.ts"
 import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "./bytes.ts"
@@ -35,14 +34,18 @@ import type { TableId } from "./schema.ts"
 export const MUTATION_VERSION = 1
 const KEY_AT = 18
 const UPDATE_HEADER = 10
-/** Bytes up to which a loop copies faster than the call of a native copy (measured: 4 bytes 14 ns against 60, 34 bytes 62 against 69). */
+/**
+ * Up to this many bytes, a loop is faster than a native copy (14 ns against 60 ns for 4 bytes, 62 against 69 for 34).
+ */
 const SHORT = 24
 
 /**
- * Writes one mutation after the other into one buffer. Order of calls:
- * begin, then for each table: beginUpdate, [partitionDeletion], items, endUpdate; then end.
- * Items are `row`/`rangeTombstone` from objects, or for a simple row without an object per cell:
- * beginSimpleRow, clusteringValue*, simpleHeader, value*, endRow.
+ * Encodes mutations back to back into one buffer. The order of calls is `begin`; for each table `beginUpdate`,
+ * optionally `partitionDeletion`, the items, and `endUpdate`; then `end`.
+ *
+ * `row` and `rangeTombstone` write an item from an object. To write a SIMPLE row (row-format.ts) without an object per
+ * cell, call `beginSimpleRow`, `clusteringValue` for each clustering column, `simpleHeader`, `value` for each cell, and
+ * `endRow`.
  */
 export class MutationWriter {
   readonly out: ByteWriter
@@ -63,7 +66,7 @@ export class MutationWriter {
     this.beginWithToken(source, from, to, tokenHigh, tokenLow)
   }
 
-  /** As `begin`, for a key whose token is known. */
+  /** Like `begin`, for a key whose token is already known. */
   beginWithToken(source: Buffer, from: number, to: number, high: number, low: number): void {
     const out = this.out
     this.#start = out.length
@@ -79,7 +82,7 @@ export class MutationWriter {
     out.copy(source, from, to)
   }
 
-  /** In the place of `begin`: copies a whole mutation, to which updates of other tables are to be added. */
+  /** An alternative to `begin` that copies a complete mutation, so that the caller can add updates for other tables. */
   beginFrom(mutation: Buffer): void {
     assert(readUint32(mutation, 0) === mutation.length, "one mutation is continued")
     this.#start = this.out.length
@@ -99,7 +102,7 @@ export class MutationWriter {
     buffer[at + 9] = 0
   }
 
-  /** REQUIRES: before the first item. */
+  /** Writes the update's partition deletion. REQUIRES: no item has been written for this update. */
   partitionDeletion(deletion: Deletion): void {
     assert(this.#itemsAt === 0, "a partition deletion comes before the items")
     this.out.buffer[this.#updateAt + 8] = 1
@@ -139,7 +142,7 @@ export class MutationWriter {
     this.value(source, from, length)
   }
 
-  /** `columns` is encodeColumnsHeader's. */
+  /** Ends the clustering, and writes the timestamp and the column ids. `columns` comes from encodeColumnsHeader. */
   simpleHeader(timestampHigh: number, timestampLow: number, columns: Buffer): void {
     const out = this.out
     setItemClusteringSize(out.buffer, this.#rowAt, out.length - this.#rowAt - 8)
@@ -155,7 +158,7 @@ export class MutationWriter {
     else for (let index = 0; index < length; index++) target[at + 4 + index] = source[from + index] as number
   }
 
-  /** Copies `source[from, to)`: several [bytes] values as they are. */
+  /** Copies `source[from, to)`, which holds several values that are already encoded as [bytes]. */
   values(source: Buffer, from: number, to: number): void {
     this.out.copy(source, from, to)
   }
@@ -177,7 +180,7 @@ export class MutationWriter {
     return this.out.view(this.#start)
   }
 
-  /** As `end`, without a view of the bytes: making one costs 0.1 us. */
+  /** Like `end`, but returns nothing. This saves the 0.1 us that creating a Buffer view costs. */
   finish(): void {
     const out = this.out
     out.patchUint32(this.#start, out.length - this.#start)
@@ -203,15 +206,18 @@ export function mutationTokenHigh(mutation: Buffer): number {
 export function mutationTokenLow(mutation: Buffer): number {
   return readUint32(mutation, 12)
 }
-/** A view. */
+/** Returns the mutation's partition key without copying it. */
 export function mutationKey(mutation: Buffer): Buffer {
   return mutation.subarray(KEY_AT, KEY_AT + readUint16(mutation, 16))
 }
 
 export interface MutationVisitor {
-  /** Bytes are views of the mutation. */
+  /** Begins the update of one table, which has `items` items. */
   update(table: TableId, deletion: Deletion | null, items: number): void
-  /** An item of the current update: a row or a range tombstone (itemFlags tells). */
+  /**
+   * Receives an item of the current update. `itemFlags` distinguishes rows from range tombstones. `bytes` is not a
+   * copy.
+   */
   item(bytes: Buffer, from: number, to: number): void
 }
 

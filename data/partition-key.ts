@@ -1,12 +1,12 @@
-// Partition keys as Cassandra serialises them: one column is the value itself, several are { u16 size, content, u8 0 }
-// each. The limit is 65,535 bytes in all, which the statement layer checks before it comes here.
+// Partition keys in Cassandra's serialization. A single-column key is the value itself. A composite key has { u16 size,
+// content, u8 0 } for each column. The statement layer enforces the limit of 65,535 bytes before a key gets here.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { CorruptionError } from "./bytes.ts"
 import type { TableSchema } from "./schema.ts"
 
 export const MAX_KEY_SIZE = 0xffff
 
-/** The values, in key order, as one key. With one value: a view of it. */
+/** Serializes the values, given in key order, as a partition key. A single value is returned without a copy. */
 export function serializePartitionKey(values: readonly Uint8Array[]): Buffer {
   const only = values.length === 1 ? values[0] : undefined
   if (only !== undefined)
@@ -27,7 +27,7 @@ export function serializePartitionKey(values: readonly Uint8Array[]): Buffer {
   return key
 }
 
-/** The values of a key of `columns` columns, as views. Throws CorruptionError. */
+/** Splits a key of `columns` columns into its values, without copying them. Throws CorruptionError. */
 export function splitPartitionKey(columns: number, key: Uint8Array): Buffer[] {
   const bytes = Buffer.isBuffer(key) ? key : Buffer.from(key.buffer, key.byteOffset, key.byteLength)
   if (columns === 1) return [bytes]
@@ -45,7 +45,7 @@ export function splitPartitionKey(columns: number, key: Uint8Array): Buffer[] {
   return values
 }
 
-/** The partition key's values, in key order, as views. Throws CorruptionError. */
+/** Splits a partition key of the table into its values, in key order, without copying them. Throws CorruptionError. */
 export function partitionKeyValues(table: TableSchema, key: Uint8Array): Buffer[] {
   return splitPartitionKey(table.partitionKey.length, key)
 }

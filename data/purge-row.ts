@@ -1,24 +1,33 @@
-// What is left of a merged row when everything dead is taken out that may go: for compactions, and for digests that must not show what
-// one replica has purged and another has not. Three kinds of things are dead: tombstones
-// and deletions, cells and markers that have expired, and in a view entries that readers can never see again.
+// Removes purgeable data from a merged row. Compaction uses this, and so do digests, which must not differ because one
+// replica has purged data and another has not. Three kinds of data are dead: tombstones and deletions, expired cells
+// and row markers, and view entries that can never become visible again.
 //
-// `mayGo(timestamp, second)` says whether something dead may go: it died before gc_grace_seconds ago, and nothing that it
-// shadows lies anywhere else (purger.ts). Rows that come out are canonical.
+// `PurgeRules.canPurge` decides whether dead data is purgeable. For compaction, that means that it died more than
+// gc_grace_seconds ago and shadows nothing outside the compaction (purger.ts). The returned rows are canonical.
 import { mergeEntries } from "./view-entry.ts"
 import { type ViewShape, viewShape } from "./view-shape.ts"
 import { CELL_KIND, type Cell, type Deletion, type Marker, type Row } from "./row.ts"
 import type { TableSchema } from "./schema.ts"
 
 export interface PurgeRules {
-  /** Whether what was deleted, or expired, at this second may go, and is not needed to shadow anything. */
+  /**
+   * Returns true if data with this timestamp that was deleted or expired at `second` is old enough to purge and shadows
+   * nothing.
+   */
   mayGo(timestampHigh: number, timestampLow: number, second: number): boolean
-  /** The same without regard to when it died. */
+  /** Returns true if data with this timestamp shadows nothing elsewhere, regardless of when it died. */
   isUnneeded(timestampHigh: number, timestampLow: number): boolean
-  /** Of views: entries that readers never see may go whatever is in them. */
+  /**
+   * Applies to views. If true, retractions (entries without a witness) may be purged even if they hold live context
+   * cells.
+   */
   readonly masks: boolean
 }
 
-/** The row without what may go; the same object when that is nothing, null when it is everything. REQUIRES: no view's row. */
+/**
+ * Returns the row without its purgeable data: the same object if there is none, and null if nothing remains. REQUIRES:
+ * the row is not a view entry.
+ */
 export function purgeRow(row: Row, rules: PurgeRules): Row | null {
   const marker = mayMarkerGo(row.marker, rules) ? null : row.marker
   const deletion = mayDeletionGo(row.deletion, rules) ? null : row.deletion
@@ -36,8 +45,8 @@ export function purgeRow(row: Row, rules: PurgeRules): Row | null {
 }
 
 /**
- * The same for an entry of a view. Its context says which of several versions counts, and stays whole as long as the entry
- * does: only an entry that nobody will see again goes, with everything in it.
+ * The equivalent of `purgeRow` for a view entry. The context decides which version of an entry wins a merge, so it is
+ * never purged in part. It is removed only with the whole entry, once that can never become visible again.
  */
 export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Row | null {
   const shape = viewShape(view)
@@ -48,7 +57,8 @@ export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Ro
   const marker = mayMarkerGo(entry.marker, rules) ? null : entry.marker
   const deletion = mayDeletionGo(entry.deletion, rules) ? null : entry.deletion
   const complexDeletions = entry.complexDeletions.filter((item) => !mayDeletionGo(item.deletion, rules))
-  // The context stays: none of it may go, or it would have expired. So does the witness, which is a plain cell.
+  // This filter keeps the context, since a purgeable context cell was handled above. It also keeps the witness, a plain
+  // cell.
   const cells = entry.cells.filter((cell) => !mayCellGo(cell, rules))
   if (
     marker === entry.marker &&
@@ -59,7 +69,7 @@ export function purgeEntry(view: TableSchema, entry: Row, rules: PurgeRules): Ro
     return entry
   if (marker === null && deletion === null && complexDeletions.length === 0 && cells.length === 1) return null
   const purged: Row = { ...entry, marker, deletion, complexDeletions, cells }
-  // The witness has the timestamp of the newest cell, which may be gone: merging sets it anew.
+  // The witness has the timestamp of the newest cell, which may have been purged. Merging recomputes it.
   return mergeEntries(view, [purged, purged])
 }
 
@@ -83,14 +93,19 @@ function mayCellGo(cell: Cell, rules: PurgeRules): boolean {
   return cell.kind !== CELL_KIND.plain && rules.mayGo(cell.timestampHigh, cell.timestampLow, cell.expiresAt)
 }
 
-/** A key or filter cell of it has expired for good: it is not seen again before a newer one comes, and then counts no more. */
+/**
+ * Returns true if a key or filter cell of the entry has expired and is purgeable. The entry is then invisible until a
+ * version with a newer context arrives, and that version supersedes it.
+ */
 function hasExpiredContext(entry: Row, shape: ViewShape, rules: PurgeRules): boolean {
   return entry.cells.some(
     (cell) => cell.path === null && shape.contextColumns.includes(cell.column) && mayCellGo(cell, rules),
   )
 }
 
-/** Nothing of it shadows anything elsewhere. The witness has no timestamp of its own. */
+/**
+ * Returns true if no part of the entry shadows data elsewhere. The witness only repeats another timestamp of the entry.
+ */
 function isWhollyUnneeded({ marker, deletion, complexDeletions, cells }: Row, rules: PurgeRules): boolean {
   const isUnneeded = ({ timestampHigh, timestampLow }: { timestampHigh: number; timestampLow: number }): boolean =>
     rules.isUnneeded(timestampHigh, timestampLow)
@@ -98,7 +113,7 @@ function isWhollyUnneeded({ marker, deletion, complexDeletions, cells }: Row, ru
   return complexDeletions.every((item) => isUnneeded(item.deletion)) && cells.every(isUnneeded)
 }
 
-/** A mask that is nothing but deletions and expired cells. */
+/** Returns true if a retraction consists only of purgeable deletions and expired cells. */
 function isWhollyDead(mask: Row, rules: PurgeRules): boolean {
   return (
     (mask.deletion === null || mayDeletionGo(mask.deletion, rules)) &&

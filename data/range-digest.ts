@@ -1,12 +1,15 @@
-// Digests of what this node has of a table in a token range, a leaf of the tree at a time (coordinator/repair/token-tree.ts).
+// Computes digests of this node's data for a table in a token range, one per Merkle tree leaf
+// (coordinator/repair/merkle-tree.ts).
 //
-// Replicas purge at different times. So nothing counts that any of them may have purged: what died before the CUT, which whoever compares
-// chooses for all. What is left is written in one form: equal clusterings by their key form, rows as they are when the dead parts
-// are taken out. A partition of which nothing is left is not there.
+// Replicas purge tombstones at different times, so a digest must exclude everything that any replica may have purged.
+// The node that compares the digests chooses one cutoff time for all replicas, and data that died before it is
+// excluded. The remaining data is hashed in canonical form, with clusterings in key form (key-forms.ts). A partition
+// with no remaining data is skipped.
 //
-// LAW (11): replicas that are equal but for what they have purged have equal digests.
+// LAW (11): replicas that differ only in what they have purged have equal digests.
 //
-// A walk goes on in the middle of a partition by telling of its deletions and its static row again: these count once.
+// When a cursor resumes within a partition, it repeats the partition's deletions and static row. They are hashed only
+// once.
 import { ByteReader, ByteWriter } from "./bytes.ts"
 import type { RowCursor, RowSink } from "./local-store.ts"
 import { purgeRow } from "./purge-row.ts"
@@ -19,40 +22,50 @@ import type { Token, TokenRange } from "./topology.ts"
 import { Buffer, md5 } from "../runtime/pure.ts"
 
 const ROWS_PER_STEP = 500
-/** A step ends after so many bytes, however few rows they are. */
+/** A cursor step ends after this many bytes, even if it has read fewer than ROWS_PER_STEP rows. */
 const BYTES_PER_STEP = 1 << 20
-/** Bytes hashed at once. A function of the rows alone, so that equal rows give equal digests on every node. */
+/**
+ * The buffer is hashed once it reaches this size. The boundaries depend only on the rows, so equal rows give equal
+ * digests on every node.
+ */
 const HASHED_AT_ONCE = 64 * 1024
 const NO_DIGEST = Buffer.alloc(16)
 const ITEM = { partition: 1, deletion: 2, rangeTombstone: 3, row: 4 } as const
 
-/** What one replica has in one leaf of a range. */
+/** The digest of one replica's data in one Merkle tree leaf. */
 export interface LeafDigest {
-  /** Index of the leaf among those of the order. */
+  /** The leaf's index in `RangeDigestSpec.leaves`. */
   readonly leaf: number
   /** 16 bytes. */
   readonly digest: Uint8Array
-  /** Rows and bytes of rows, dead ones included. */
+  /** The number of rows and their size in bytes, including dead rows. */
   readonly rows: number
   readonly bytes: number
 }
 
+/** Describes the digests to compute. */
 export interface DigestOrder {
-  /** It does not go over the seam of the ring. */
+  /** The token range, which must not wrap around. */
   readonly range: TokenRange
-  /** Its parts, in order. */
+  /** The subranges of `range`, in token order. Each gets its own digest. */
   readonly leaves: readonly TokenRange[]
-  /** Seconds. */
+  /** The cutoff, in seconds since 1970. Data that was deleted or expired before it is excluded. */
   readonly cut: number
 }
 
-/** A store that has workers make digests. */
+/** Implemented by a store that can compute digests in worker threads. */
 export interface FileDigests {
-  /** Of all that was applied before. Null: it takes longer than `patienceMs`. "declined": use `digestRange`. */
+  /**
+   * Computes digests that cover every write applied before the call. Resolves to null if that takes longer than
+   * `timeoutMs`, and to "declined" if the caller should use `digestRange` instead.
+   */
   digestFiles(table: TableId, order: DigestOrder, patienceMs: number): Promise<LeafDigest[] | null | "declined">
 }
 
-/** `cursor`: over the order's range; it is closed. Between steps waits for `pause`; null when that says to stop. */
+/**
+ * Computes the digests of the non-empty leaves. `cursor` must cover the spec's range, and is closed on return. The
+ * function awaits `pause` between steps; if that resolves to false, it stops and returns null.
+ */
 export async function digestRange(
   cursor: RowCursor,
   table: TableSchema,
@@ -83,9 +96,9 @@ class LeafDigests implements RowSink {
   #bytes = 0
   #stepBytes = 0
   #key: Buffer | null = null
-  /** It goes on from an earlier step. */
+  /** True if the current partition continues from an earlier cursor step. */
   #goesOn = false
-  /** Something of the partition counts. */
+  /** True once the current partition's key has been added to the digest. */
   #isTold = false
 
   constructor(table: TableSchema, leaves: readonly TokenRange[], cut: number) {
@@ -149,7 +162,7 @@ class LeafDigests implements RowSink {
 
   #row(bytes: Buffer, from: number, to: number): void {
     this.#begin(ITEM.row)
-    // Without the size, which is that of the clustering as it was written.
+    // Omit the item's size, because it depends on the clustering as it was written and not on its key form.
     this.#out.uint8(itemFlags(bytes, from))
     this.#sized(this.#formed(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from))))
     this.#out.copy(bytes, clusteringEnd(bytes, from), to)
@@ -188,7 +201,7 @@ class LeafDigests implements RowSink {
   #endLeaf(): void {
     if (this.#rows > 0 || this.#out.length > 0) {
       this.#fold()
-      // Where all is dead the leaf is as if it were empty.
+      // A leaf that holds only purgeable data is treated as empty.
       if (this.#digest !== NO_DIGEST)
         this.#found.push({ leaf: this.#leaf, digest: this.#digest, rows: this.#rows, bytes: this.#bytes })
     }

@@ -1,8 +1,10 @@
-// Range tombstones of one partition as a sorted list of disjoint ranges: what reads, merges and digests work with.
+// Keeps the range tombstones of one partition as a sorted list of disjoint ranges. Reads, merges and digests use this
+// form.
 //
-// A bound stands between rows: (prefix, side), side -1 before every row that starts with the prefix, +1 behind them.
-// An empty start is before everything, an empty end behind everything. Of overlapping tombstones the stronger deletion
-// holds in each part; neighbours with the same deletion are joined, so that equal sets of tombstones give equal lists.
+// A bound is a position between rows, written as (prefix, side). Side -1 is before all rows that start with the prefix,
+// and side +1 is after them. An empty start is before all rows, and an empty end is after all rows. Where tombstones
+// overlap, the stronger deletion wins. Adjacent ranges with the same deletion are joined, so that equivalent sets of
+// tombstones produce equal lists.
 import { Buffer } from "../runtime/pure.ts"
 import { replaceRange } from "./arrays.ts"
 import { componentCount } from "./comparator.ts"
@@ -17,7 +19,7 @@ export type CompareClustering = (
   bTo: number,
 ) => number
 
-/** Higher timestamp, then later local deletion time. */
+/** Orders deletions by timestamp, then by local deletion time. The greater deletion is called the stronger one. */
 export function compareDeletions(a: Deletion, b: Deletion): number {
   return (
     a.timestampHigh - b.timestampHigh || a.timestampLow - b.timestampLow || a.localDeletionTime - b.localDeletionTime
@@ -31,14 +33,14 @@ export function strongerDeletion(a: Deletion | null, b: Deletion | null): Deleti
   return compareDeletions(a, b) >= 0 ? a : b
 }
 
-/** A copy with bytes of its own, to keep beyond the call that lent the tombstone. */
+/** Returns a deep copy of the tombstone, which stays valid after the buffer that it was read from is reused. */
 export function ownTombstone({ start, startInclusive, end, endInclusive, deletion }: RangeTombstone): RangeTombstone {
   return { start: Buffer.from(start), startInclusive, end: Buffer.from(end), endInclusive, deletion }
 }
 
 export interface Bound {
   readonly prefix: Uint8Array
-  /** -1 before the rows of the prefix, +1 behind them. */
+  /** -1 for the position before all rows with the prefix, +1 for the position after them. */
   readonly side: number
 }
 
@@ -47,13 +49,13 @@ export function compareBounds(a: Bound, b: Bound, compare: CompareClustering): n
   if (order !== 0) return order
   const aComponents = componentCount(a.prefix, 0, a.prefix.length)
   const bComponents = componentCount(b.prefix, 0, b.prefix.length)
-  // The shorter prefix holds the longer one's rows: its side decides.
+  // The rows of the shorter prefix include those of the longer one, so the side of the shorter prefix decides.
   if (aComponents < bComponents) return a.side
   if (aComponents > bComponents) return -b.side
   return a.side - b.side
 }
 
-/** Order of a clustering (or longer prefix) and a bound: never 0. */
+/** Compares a clustering (or a prefix longer than the bound's) with a bound. The result is never 0. */
 export function compareToBound(
   clustering: Uint8Array,
   from: number,
@@ -86,8 +88,8 @@ interface Span {
 }
 
 /**
- * The disjoint form of the tombstones, in clustering order. Tombstones that are empty or not stronger than `covering`
- * (the partition's deletion) are dropped.
+ * Converts tombstones to disjoint ranges in clustering order. It drops tombstones that are empty or not stronger than
+ * `covering`, the partition deletion.
  */
 export function disjointRangeTombstones(
   tombstones: readonly RangeTombstone[],
@@ -122,7 +124,10 @@ export function disjointRangeTombstones(
   return result
 }
 
-/** In order, none empty or too weak, none meeting the next: as a list from an SSTable is, which needs no sorting then. */
+/**
+ * Returns true if the list is already in disjoint form, as a list from an SSTable is, and so needs no sorting: the
+ * tombstones are in order, none is empty or shadowed by `covering`, and none touches the next.
+ */
 function areApart(
   tombstones: readonly RangeTombstone[],
   covering: Deletion | null,
@@ -134,7 +139,7 @@ function areApart(
     const end = endBound(tombstone)
     if (behind !== null && compareBounds(behind, start, compare) >= 0) return false
     if (compareBounds(start, end, compare) >= 0) return false
-    // Open bounds have one form in a list.
+    // In the canonical form, an open (empty) bound is inclusive.
     if (
       (tombstone.start.length === 0 && !tombstone.startInclusive) ||
       (tombstone.end.length === 0 && !tombstone.endInclusive)
@@ -146,7 +151,10 @@ function areApart(
   return true
 }
 
-/** A closed span stays in the heap until it reaches the top. The top is always open. */
+/**
+ * Opens or closes a span in the heap. A closed span is removed lazily, when it reaches the top, so the top is always
+ * open.
+ */
 function toggle(heap: Span[], { opens, span }: Edge): void {
   if (!opens) {
     span.isClosed = true
@@ -179,7 +187,7 @@ function isStronger(a: Span, b: Span): boolean {
 }
 
 function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombstone {
-  // One form for an open bound, so that equal ranges have equal bytes.
+  // An open bound always comes out inclusive, so that equal ranges have equal bytes.
   return {
     start: start.prefix,
     startInclusive: start.side < 0,
@@ -189,7 +197,10 @@ function makeTombstone(start: Bound, end: Bound, deletion: Deletion): RangeTombs
   }
 }
 
-/** The deletion of the tombstone that covers the clustering, or null. REQUIRES: `tombstones` as `disjointRangeTombstones` gives them. */
+/**
+ * Returns the deletion of the tombstone that covers the clustering, or null. REQUIRES: `tombstones` is in the form that
+ * `disjointRangeTombstones` returns.
+ */
 export function coveringDeletion(
   tombstones: readonly RangeTombstone[],
   clustering: Uint8Array,
@@ -199,7 +210,7 @@ export function coveringDeletion(
 ): Deletion | null {
   let low = 0
   let high = tombstones.length
-  // The first tombstone whose end is behind the clustering.
+  // Find the first tombstone that ends after the clustering.
   while (low < high) {
     const middle = (low + high) >>> 1
     const { prefix, side } = endBound(tombstones[middle] as RangeTombstone)
@@ -212,7 +223,7 @@ export function coveringDeletion(
   return compareToBound(clustering, from, to, prefix, side, compare) > 0 ? candidate.deletion : null
 }
 
-/** Whether the tombstone touches a slice `(start, end)` of rows; bounds as in ClusteringSlice. */
+/** Returns true if the tombstone overlaps the slice. The slice's bounds work as in ClusteringSlice. */
 export function tombstoneTouches(tombstone: RangeTombstone, slice: Slice, compare: CompareClustering): boolean {
   return (
     compareBounds(startBound(tombstone), sliceEnd(slice), compare) < 0 &&
@@ -220,17 +231,25 @@ export function tombstoneTouches(tombstone: RangeTombstone, slice: Slice, compar
   )
 }
 
-/** Of disjoint tombstones, the index of the first that touches a slice of rows. */
+/**
+ * Returns the index of the first tombstone that ends after the start of the slice. REQUIRES: the list is disjoint and
+ * sorted.
+ */
 export function firstTouching(tombstones: readonly RangeTombstone[], slice: Slice, compare: CompareClustering): number {
   return firstIndex(tombstones, (tombstone) => compareBounds(sliceStart(slice), endBound(tombstone), compare) < 0)
 }
 
-/** The index of the first that lies behind the slice. */
+/**
+ * Returns the index of the first tombstone that lies entirely after the slice. REQUIRES: the list is disjoint and
+ * sorted.
+ */
 export function firstBehind(tombstones: readonly RangeTombstone[], slice: Slice, compare: CompareClustering): number {
   return firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), sliceEnd(slice), compare) >= 0)
 }
 
-/** As `addDisjoint` for each of `added`, but never much costlier than making the list again. */
+/**
+ * Has the same effect as calling `addDisjoint` for each of `added`, but rebuilds the list once that becomes cheaper.
+ */
 export function addAllDisjoint(
   tombstones: RangeTombstone[],
   added: readonly RangeTombstone[],
@@ -249,8 +268,8 @@ export function addAllDisjoint(
 }
 
 /**
- * Adds a tombstone to a list that `disjointRangeTombstones` gave for `covering`: the list becomes what it would give
- * with it. Returns how many tombstones it touched, which is what it costs.
+ * Adds a tombstone in place to a list that `disjointRangeTombstones` returned for `covering`, keeping it in that form.
+ * Returns the number of existing tombstones that it touched, as a measure of the cost.
  */
 export function addDisjoint(
   tombstones: RangeTombstone[],
@@ -260,7 +279,7 @@ export function addDisjoint(
 ): number {
   const start = startBound(added)
   const end = endBound(added)
-  // Neighbours that it meets are among them: they may join.
+  // The affected range includes adjacent tombstones, because they may be joined with the new one.
   const from = firstIndex(tombstones, (tombstone) => compareBounds(start, endBound(tombstone), compare) <= 0)
   const to = firstIndex(tombstones, (tombstone) => compareBounds(startBound(tombstone), end, compare) > 0)
   if (to < from) return 0
@@ -282,7 +301,10 @@ export function sliceEnd(slice: Slice): Bound {
   return { prefix: slice.end, side: slice.end.length === 0 || slice.endInclusive ? 1 : -1 }
 }
 
-/** The index of the first tombstone for which the test holds, as it does for all behind it. */
+/**
+ * Returns the index of the first tombstone for which `holds` is true, by binary search. REQUIRES: it is true for all
+ * later ones.
+ */
 function firstIndex(tombstones: readonly RangeTombstone[], holds: (tombstone: RangeTombstone) => boolean): number {
   let low = 0
   let high = tombstones.length

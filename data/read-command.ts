@@ -1,4 +1,5 @@
-// One read of one table, as it goes from the coordinator to a replica: a partition, or a token range in ring order.
+// A read of one table, as the coordinator sends it to a replica. It covers one partition, or a token range in ring
+// order.
 import { Buffer } from "../runtime/pure.ts"
 import type { IndexSchema, TableSchema } from "./schema.ts"
 import type { Token, TokenRange } from "./topology.ts"
@@ -12,59 +13,77 @@ export interface ClusteringSlice {
   readonly endInclusive: boolean
 }
 
-/** Which entries of an index name the rows wanted, and perhaps others: whoever asks compares what it gets. */
+/**
+ * Selects the index entries that point to the requested rows. They may also point to other rows, so the caller must
+ * filter the result.
+ */
 export interface IndexSearch {
   readonly index: IndexSchema
-  /** Of the index's hidden table, sorted: prefixes of class and term. */
+  /** Sorted slices of the index's hidden table. Their bounds are prefixes of the form (class, term). */
   readonly slices: readonly ClusteringSlice[]
-  /** Set when only one term is looked for: its entries come in the order of the ring. */
+  /** Set if the search is for a single term, whose entries are then in token order. */
   readonly term: Uint8Array | null
 }
 
 export interface ReadCommand {
   readonly table: TableSchema
-  /** The coordinator's clock at the start of the request: every replica judges liveness by it. */
+  /** The coordinator's time at the start of the request. Every replica uses it to decide what is live. */
   readonly nowSeconds: number
   readonly target:
     | { readonly kind: "partition"; readonly token: Token; readonly key: Uint8Array }
     | { readonly kind: "range"; readonly range: TokenRange }
   /**
-   * Rows wanted of each partition; null: all. Sorted and disjoint in clustering order (not reversed order); a single row
-   * is a slice with equal inclusive bounds. The static row is returned in any case when the table has static columns.
+   * The rows to read from each partition, or null for all rows. Slices are disjoint and sorted in clustering order,
+   * even for a reversed read. A single row is a slice with equal inclusive bounds. The static row, if any, is always
+   * returned.
    */
   readonly slices: readonly ClusteringSlice[] | null
-  /** Rows of a partition come in reverse clustering order. */
+  /** If true, the rows of a partition are returned in reverse clustering order. */
   readonly reversed: boolean
-  /** Stop after this many live rows in all, and of each partition. A partition that has only a live static row counts one. 2^31-1: no limit. */
+  /**
+   * The maximum number of live rows, in total and per partition. A partition with only a live static row counts as one
+   * row. NO_LIMIT (2^31-1) disables a limit.
+   */
   readonly limit: number
   readonly perPartitionLimit: number
   /**
-   * Paging: the last row that was seen. Partition reads: rows after `clustering` (in reading order) only. Range reads:
-   * rows after it in that partition, then the partitions after it. `clustering` null: the partition was finished.
+   * The paging position: the last row already returned. A partition read resumes after `clustering`, in reading order.
+   * A range read resumes there too, and continues with the following partitions. If `clustering` is null, the partition
+   * is finished.
    */
   readonly after: { readonly token: Token; readonly key: Uint8Array; readonly clustering: Uint8Array | null } | null
-  /** Read only rows that this search finds. For coordinators: a replica gets a command for the index and then one for the rows. */
+  /**
+   * Restricts the read to rows that this index search finds. Only the coordinator uses it: it sends replicas one
+   * command for the index and then one for the rows.
+   */
   readonly index?: IndexSearch | undefined
-  /** Of all rows only those nearest to a vector are wanted: others may be left out. For coordinators. */
+  /** Marks a vector search: rows other than the nearest ones may be left out. Only the coordinator uses it. */
   readonly nearest?: Nearest | undefined
-  /** For replicas: they answer with the names of their nearest rows, not with rows. */
+  /**
+   * The replica's part of a vector search: it responds with the primary keys of its nearest rows instead of with rows.
+   */
   readonly namesOf?: Nearest | undefined
-  /** Not the rows of the one slice are wanted but their figures, in spans of this level (coordinator/views/aggregates/figure-messages.ts). */
+  /**
+   * If set, the command requests partial aggregates for its single slice instead of rows. The value is the level of the
+   * spans (runs of entries) to aggregate; see coordinator/views/aggregates/spans.ts.
+   */
   readonly figures?: number | undefined
   /**
-   * Read one page only: each replica stops after examining about this many bytes, and the sink's `cut` is told where.
-   * Unset: the coordinator reads page after page and joins them.
+   * If set, only one page is read: each replica stops after examining about this many bytes, and the sink's `cut`
+   * receives the position. If unset, the coordinator reads page after page and joins them.
    */
   readonly pageBytes?: number
-  /** For another node's copy: clients' requests go first. */
+  /** Marks a read that streams data to another node. Client requests take priority over it. */
   readonly isBulk?: true
-  /** For a round of Paxos: a replica that is emptying the table refuses it. */
+  /** Marks the read of a Paxos round. A replica that is truncating the table rejects it. */
   readonly isSerial?: true
 }
 
 export const NO_LIMIT = 0x7fffffff
 
-/** The same command with bytes of its own, for a read that goes on when the message it came in is gone. */
+/**
+ * Returns a copy of the command with its own buffers, for a read that outlives the message that carried the command.
+ */
 export function ownReadCommand(command: ReadCommand): ReadCommand {
   const { target, slices, after } = command
   return {

@@ -1,16 +1,18 @@
-// Reconciliation: what several versions of the same row come to. docs/internals/reconcile.md numbers the laws (M1-M11) that the
-// tests hold this file to.
+// Reconciliation: merges several versions of a row into one. docs/internals/reconcile.md lists the laws (M1-M11) that
+// the tests check.
 //
-// 1. Cells of the same column and path: the greater one in a total order (`compareCells`) stays, alone.
-// 2. A deletion removes what has its timestamp or a lower one: the row's deletion everything in the row, a complex
-//    deletion the cells of its column. What a deletion removes is dropped, and so is a deletion that a stronger one covers.
-// 3. The clock is never asked. An expired cell stays an expiring cell until it is purged: if it turned into a tombstone,
-//    its rank would depend on when it was merged, and replicas that merged at different times would differ for good.
+// 1. Among cells with the same column and path, the greatest in a total order (`compareCells`) wins.
+// 2. A deletion shadows data with an equal or lower timestamp. A row deletion covers the whole row, and a complex
+//    deletion covers the cells of its column. Shadowed data is dropped, and so is a deletion that a stronger one
+//    covers.
+// 3. Merging never reads the clock. An expired cell stays an expiring cell until it is purged. If it became a
+//    tombstone, its rank would depend on when it was merged, and replicas that merged at different times would differ
+//    permanently.
 //
-// Rows that go in and come out are canonical: cells by column, then path as unsigned bytes (the paths of lists too: their
-// order for clients is made where they are read). Merging neither changes its arguments nor copies bytes.
+// Input and output rows are canonical: cells are sorted by column, then by path as unsigned bytes. That includes list
+// paths; the read path sorts list elements for clients. Merging neither modifies its arguments nor copies bytes.
 //
-// Not here: rows of views, which are entries (view-entry.ts); range tombstones among themselves (range-tombstones.ts).
+// View entries have their own merge (view-entry.ts), and so do range tombstones (range-tombstones.ts).
 import {
   compareDeletions,
   coveringDeletion as coveringRangeTombstone,
@@ -31,9 +33,9 @@ import { compareInt64 } from "./timestamp.ts"
 import { compareBytes } from "./types/operations.ts"
 
 /**
- * The total order of versions of one cell; the greatest wins. Timestamp; then tombstone over expiring over plain; then
- * the later expiry or local deletion time; then the larger value; then the larger TTL, which no reader can tell apart
- * but for TTL(). 0 only for cells with equal bytes.
+ * The total order on versions of one cell; the greatest wins. It compares the timestamp, then the kind (tombstone over
+ * expiring over plain), then the expiry or local deletion time, then the value, and last the TTL. Returns 0 only for
+ * cells with identical encodings.
  */
 export function compareCells(a: Cell, b: Cell): number {
   const times = compareInt64(a.timestampHigh, a.timestampLow, b.timestampHigh, b.timestampLow)
@@ -48,14 +50,17 @@ export function compareCells(a: Cell, b: Cell): number {
 
 type Timestamped = Pick<Cell, "timestampHigh" | "timestampLow">
 
-/** The same order for markers: one that expires is greater than one that does not. */
+/**
+ * Orders row markers like `compareCells`. At equal timestamps, an expiring marker is greater than one that does not
+ * expire.
+ */
 export function compareMarkers(a: Marker, b: Marker): number {
   const times = compareInt64(a.timestampHigh, a.timestampLow, b.timestampHigh, b.timestampLow)
   if (times !== 0) return times
   return a.expiresAt !== b.expiresAt ? a.expiresAt - b.expiresAt : a.ttlSeconds - b.ttlSeconds
 }
 
-/** By column, then path. */
+/** Orders cells by their position in a row: by column, then by path. */
 export function compareCellPlaces(a: Cell, b: Cell): number {
   if (a.column !== b.column) return a.column - b.column
   const x = a.path
@@ -64,7 +69,7 @@ export function compareCellPlaces(a: Cell, b: Cell): number {
   return compareBytes(x, 0, x.length, y, 0, y.length)
 }
 
-/** True when `deletion` removes what was written at the timestamp. */
+/** Returns true if `deletion` shadows data with the given timestamp. */
 export function removes(deletion: Deletion | null, timestampHigh: number, timestampLow: number): boolean {
   return (
     deletion !== null && compareInt64(timestampHigh, timestampLow, deletion.timestampHigh, deletion.timestampLow) <= 0
@@ -72,9 +77,9 @@ export function removes(deletion: Deletion | null, timestampHigh: number, timest
 }
 
 /**
- * The versions of one row as one; `covering` is the strongest partition or range deletion over the row, which is not
- * part of the result. Null when nothing is left. A single version of which nothing is removed comes back as it is.
- * REQUIRES: at least one version, all of the same clustering.
+ * Merges the versions of one row. `covering` is the strongest partition or range deletion over the row; it is applied,
+ * but is not part of the result. Returns null if nothing remains. A single version in which nothing is shadowed is
+ * returned as the same object. REQUIRES: there is at least one version, and all have equal clusterings.
  */
 export function mergeRows(rows: readonly Row[], covering: Deletion | null): Row | null {
   const first = rows[0] as Row
@@ -102,8 +107,9 @@ function union(rows: readonly Row[], from: number, to: number, clustering: Uint8
 }
 
 /**
- * Equal clusterings may have other bytes (1.5 and 1.50): those of the newest version are shown, of versions as new the greater.
- * Which versions met before makes no difference. REQUIRES: as mergeRows.
+ * Chooses the clustering bytes of a merged row, since equal clusterings can have different bytes (1.5 and 1.50). The
+ * newest version wins, and the greater bytes break a tie, so the result does not depend on the merge order. It has the
+ * same requirements as mergeRows.
  */
 export function shownClustering(rows: readonly Row[]): Uint8Array {
   const first = rows[0] as Row
@@ -127,7 +133,7 @@ function compareAges(a: Row, b: Row): number {
     : compareInt64(x.timestampHigh, x.timestampLow, y.timestampHigh, y.timestampLow)
 }
 
-/** Of anything in the row; null: there is nothing. */
+/** Returns the part of the row with the newest timestamp, or null if the row is empty. */
 function newestTimestamp({ marker, deletion, complexDeletions, cells }: Row): Timestamped | null {
   let newest: Timestamped | null = marker
   for (const next of [deletion, ...complexDeletions.map((complex) => complex.deletion), ...cells]) {
@@ -141,7 +147,10 @@ function newestTimestamp({ marker, deletion, complexDeletions, cells }: Row): Ti
   return newest
 }
 
-/** The row without what it or `covering` removes; the same object when nothing is. Null when nothing is left. */
+/**
+ * Drops the data that the row's own deletions or `covering` shadow. Returns the same object if there is none, and null
+ * if nothing remains.
+ */
 function normalise(row: Row, covering: Deletion | null): Row | null {
   if (row.deletion === null && covering === null && row.complexDeletions.length === 0) return isEmpty(row) ? null : row
   const strongest = strongerDeletion(row.deletion, covering)
@@ -175,7 +184,7 @@ function dropCovered(
   return kept.length === complexDeletions.length ? complexDeletions : kept
 }
 
-/** The same array when nothing is removed, which is nearly always. */
+/** Drops shadowed cells. Returns the same array if there are none, which is nearly always the case. */
 function dropRemoved(
   cells: readonly Cell[],
   strongest: Deletion | null,
@@ -210,7 +219,7 @@ export function complexDeletionOf(complexDeletions: readonly ComplexDeletion[], 
   return null
 }
 
-/** Merges two sorted lists; of cells in the same place the greater one. */
+/** Merges two sorted lists of cells. If both have a cell with the same column and path, the greater one wins. */
 export function mergeCells(a: readonly Cell[], b: readonly Cell[]): readonly Cell[] {
   if (a.length === 0) return b
   if (b.length === 0) return a
@@ -238,7 +247,7 @@ export function mergeCells(a: readonly Cell[], b: readonly Cell[]): readonly Cel
   return merged
 }
 
-/** Merges two lists sorted by column; of two deletions of a column the stronger one. */
+/** Merges two lists that are sorted by column. If both have a deletion for the same column, the stronger one wins. */
 export function mergeComplexDeletions(
   a: readonly ComplexDeletion[],
   b: readonly ComplexDeletion[],
@@ -253,7 +262,7 @@ export function mergeComplexDeletions(
   return [...byColumn.values()].toSorted((x, y) => x.column - y.column)
 }
 
-/** False for a tombstone and from the second on at which the cell expires. */
+/** Returns false for a tombstone, and for an expiring cell from the second at which it expires. */
 export function isLiveCell(cell: Cell, nowSeconds: number): boolean {
   return cell.kind === CELL_KIND.plain || (cell.kind === CELL_KIND.expiring && cell.expiresAt > nowSeconds)
 }
@@ -262,7 +271,10 @@ export function isLiveMarker(marker: Marker | null, nowSeconds: number): boolean
   return marker !== null && (marker.expiresAt === 0 || marker.expiresAt > nowSeconds)
 }
 
-/** Whether readers see the row: it has a live marker or a live cell. REQUIRES: the row is merged and of no view. */
+/**
+ * Returns true if readers see the row: it has a live marker or a live cell. REQUIRES: the row is merged and is not a
+ * view entry.
+ */
 export function isLive(row: Row, nowSeconds: number): boolean {
   if (isLiveMarker(row.marker, nowSeconds)) return true
   for (const cell of row.cells) {
@@ -271,14 +283,14 @@ export function isLive(row: Row, nowSeconds: number): boolean {
   return false
 }
 
-/** The tombstones in clustering order, disjoint, with the strongest deletion for each stretch. */
+/** Returns the tombstones as disjoint ranges in clustering order, each with the strongest deletion that covers it. */
 export function mergeRangeTombstones(table: TableSchema, tombstones: readonly RangeTombstone[]): RangeTombstone[] {
   return disjointRangeTombstones(tombstones, null, table.compareClustering)
 }
 
 /**
- * The strongest deletion over the row at `clustering`, its own excepted; null: none. REQUIRES: `tombstones` as
- * mergeRangeTombstones gives them. For a static row (which range tombstones do not touch) pass none.
+ * Returns the strongest partition or range deletion that covers the row at `clustering`, or null. Pass no tombstones
+ * for a static row, which range tombstones do not cover. REQUIRES: `tombstones` is disjoint and sorted.
  */
 export function coveringDeletion(
   table: TableSchema,
@@ -293,8 +305,9 @@ export function coveringDeletion(
 }
 
 /**
- * What of `merged` is not in `existing`: merging it into `existing` gives `merged`. Null when nothing lacks.
- * REQUIRES: `merged` is a merge of `existing` with others. Covering deletions are repaired on their own.
+ * Returns the part of `merged` that `existing` lacks, or null if it lacks nothing. Merging the result into `existing`
+ * gives `merged`. The caller repairs partition and range deletions separately. REQUIRES: `merged` is a merge of
+ * `existing` with other versions.
  */
 export function rowDifference(merged: Row, existing: Row | null): Row | null {
   if (existing === null) return merged

@@ -1,5 +1,6 @@
-// From descriptors to the schema that code works with. It runs once per schema change on every node, on the event loop: so what
-// is known of tables that have not changed is taken over. Descriptors are never changed in place.
+// Builds the resolved schema that code works with from the descriptors in the cluster metadata. Every node runs this on
+// the event loop for each schema change, so the resolved forms of unchanged tables are reused. Descriptors are never
+// modified in place, so an unchanged table has the same descriptor object.
 import { assert, md5, md5Text } from "../runtime/pure.ts"
 import { canonicalJson } from "./canonical-json.ts"
 import { clusteringComparator } from "./comparator.ts"
@@ -25,7 +26,9 @@ import { isImmediate } from "./view-maintenance.ts"
 
 type EvaluatorOf = TableSchema["evaluatorOf"]
 
-/** As resolved; `views` of a base table are its views' resolved forms. `virtual`: a table without storage. */
+/**
+ * Resolves one table or view. `views` are the resolved views of a base table. `virtual` marks a table without storage.
+ */
 export function resolveTable(
   descriptor: TableDescriptor,
   views: readonly TableSchema[] = [],
@@ -98,7 +101,10 @@ function resolveIndex(base: TableDescriptor, descriptor: IndexDescriptor): Index
   }
 }
 
-/** A keyspace with its views attached to their base tables. Those without views that `previous` has of the same descriptor are the same objects. */
+/**
+ * Resolves a keyspace and attaches its views to their base tables. A table without views is reused from `previous` if
+ * its descriptor is unchanged.
+ */
 export function resolveKeyspace(
   descriptor: KeyspaceDescriptor,
   virtual = false,
@@ -130,8 +136,9 @@ export function resolveKeyspace(
 }
 
 /**
- * The user's keyspaces and the system's, which every release brings itself; of one that was altered the descriptor says how it is replicated.
- * REQUIRES: `previous` was resolved with the same `evaluatorOf`.
+ * Resolves the user keyspaces and combines them with the system keyspaces, which are built into each release. If a
+ * system keyspace was altered, `descriptor` supplies its replication settings. REQUIRES: `previous` was resolved with
+ * the same `evaluatorOf`.
  */
 export function resolveSchema(
   descriptor: SchemaDescriptor,
@@ -169,7 +176,7 @@ export function resolveSchema(
   let version: string | undefined
   return {
     keyspaces,
-    // When asked for: a node that catches up passes most versions unseen.
+    // Computed lazily, because a node that catches up on the metadata log never uses most versions.
     get version() {
       return (version ??= schemaVersion(descriptor))
     },
@@ -178,7 +185,7 @@ export function resolveSchema(
   }
 }
 
-/** UUID text (version 3, as Cassandra's): a digest of the descriptors. */
+/** Computes the schema version: a digest of the descriptors, formatted as a version 3 UUID as in Cassandra. */
 export function schemaVersion(descriptor: SchemaDescriptor): string {
   const keyspaces = descriptor.keyspaces.toSorted((a, b) => (a.name < b.name ? -1 : 1))
   const digest = md5(

@@ -1,4 +1,5 @@
-// Roles and what they may, as plain data: part of the cluster metadata, JSON, no maps.
+// Roles and their permissions, as plain data. These types are serialized as JSON in the cluster metadata, so they
+// contain no Maps, and their property names are part of the format.
 import type { CidrGroup } from "./cidr.ts"
 
 export type Permission =
@@ -13,7 +14,7 @@ export type Permission =
   | "UNMASK"
   | "SELECT_MASKED"
 
-/** In the order in which Cassandra lists them. */
+/** All permissions, in the order in which Cassandra lists them. */
 export const PERMISSIONS: readonly Permission[] = [
   "CREATE",
   "ALTER",
@@ -27,7 +28,7 @@ export const PERMISSIONS: readonly Permission[] = [
   "SELECT_MASKED",
 ]
 
-/** On one resource, by its name: `data/ks/t`, `roles/r`, ... (cql/permissions/resources.ts). */
+/** A role's permissions on one resource, such as `data/ks/t` or `roles/r` (see cql/permissions/resources.ts). */
 export interface Grant {
   readonly resource: string
   /** Never empty; in the order of PERMISSIONS. */
@@ -38,39 +39,42 @@ export interface RoleDescriptor {
   readonly name: string
   readonly canLogin: boolean
   readonly isSuperuser: boolean
-  /** bcrypt's text; null: the role has no password, and nobody logs in with one. */
+  /** The bcrypt hash of the password. If null, the role has no password, and password logins fail. */
   readonly saltedHash: string | null
-  /** The roles granted to it. */
+  /** The names of the roles that are granted to this role. */
   readonly memberOf: readonly string[]
   readonly grants: readonly Grant[]
-  /** ACCESS TO DATACENTERS; null: all. */
+  /** The data centers in ACCESS TO DATACENTERS, or null for all. */
   readonly dataCenters: readonly string[] | null
-  /** ACCESS FROM CIDRS; absent or null: from everywhere. */
+  /** The groups in ACCESS FROM CIDRS. If absent or null, the role may connect from any address. */
   readonly cidrGroups?: readonly string[] | null
-  /** The roles epoch before its creation: tells roles of one name apart. Absent for the first role and older ones. */
+  /**
+   * The roles epoch just before this role was created. It distinguishes the role from a dropped role with the same
+   * name. It is absent for the initial role and for roles that older releases created.
+   */
   readonly createdAfter?: number
 }
 
-/** Seals the paging states of clients that may not see masked columns. Never shown to clients. */
+/** The secret that seals the paging states of clients that may not see masked columns. It is never sent to clients. */
 export interface PagingKey {
   readonly secret: string
-  /** Until then plain states are accepted too, for queries that began before the key existed. */
+  /** Unsealed paging states are also accepted until this time, for queries that began before the key existed. */
   readonly plainUntilMicros: number
 }
 
-/** ADD IDENTITY: who comes with a certificate of this name is this role. */
+/** A mapping created by ADD IDENTITY: a client whose certificate has this identity logs in as this role. */
 export interface RoleIdentity {
   readonly identity: string
   readonly role: string
 }
 
 export interface RolesDescriptor {
-  /** By name. */
+  /** Sorted by name. */
   readonly roles: readonly RoleDescriptor[]
   readonly identities: readonly RoleIdentity[]
-  /** Absent: none. */
+  /** Absent if there are no CIDR groups. */
   readonly cidrGroups?: readonly CidrGroup[]
-  /** Absent: paging states are not sealed yet. */
+  /** Absent while paging states are not yet sealed. */
   readonly pagingKey?: PagingKey
 }
 
@@ -80,7 +84,7 @@ export function findRole({ roles }: RolesDescriptor, name: string): RoleDescript
   return roles.find((role) => role.name === name) ?? null
 }
 
-/** In place of the one of that name, or added. */
+/** Returns a descriptor in which `role` is added, or replaces the role with the same name. */
 export function withRole(descriptor: RolesDescriptor, role: RoleDescriptor): RolesDescriptor {
   const others = descriptor.roles.filter(({ name }) => name !== role.name)
   return { ...descriptor, roles: [...others, role].sort((a, b) => (a.name < b.name ? -1 : 1)) }
@@ -110,7 +114,7 @@ function changed(
   }
 }
 
-/** Nobody has any permission on these any more: whatever gets their names next is another thing. */
+/** Removes all grants on dropped resources, so that a new resource with the same name does not inherit them. */
 export function withoutResources(descriptor: RolesDescriptor, isGone: (resource: string) => boolean): RolesDescriptor {
   if (!descriptor.roles.some(({ grants }) => grants.some(({ resource }) => isGone(resource)))) return descriptor
   return {
@@ -122,10 +126,10 @@ export function withoutResources(descriptor: RolesDescriptor, isGone: (resource:
   }
 }
 
-/** The role, those granted to it, those granted to these, ... */
+/** Returns the named role and all roles that are granted to it, directly or transitively. */
 export function rolesOf(descriptor: RolesDescriptor, name: string): RoleDescriptor[] {
   const found = new Map<string, RoleDescriptor>()
-  // Depth first, without recursion: a chain of grants has no limit.
+  // Search depth first with an explicit stack, because a chain of grants can be arbitrarily long.
   const pending = [name]
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     const role = found.has(next) ? null : findRole(descriptor, next)
@@ -136,9 +140,9 @@ export function rolesOf(descriptor: RolesDescriptor, name: string): RoleDescript
   return [...found.values()]
 }
 
-/** What differs between two sets of roles: what an entry of the metadata log carries. */
+/** The difference between two RolesDescriptors, as carried by an entry of the metadata log. */
 export interface RolesPatch {
-  /** New ones and those that are not as before. */
+  /** The roles that were added or modified. */
   readonly changed: readonly RoleDescriptor[]
   readonly dropped: readonly string[]
   readonly identities: readonly RoleIdentity[]
@@ -146,7 +150,10 @@ export interface RolesPatch {
   readonly pagingKey?: PagingKey
 }
 
-/** An existing paging key is kept, also when roles are restored from a backup. */
+/**
+ * Computes the patch from `before` to `after`. An existing paging key is kept, even when roles are restored from a
+ * backup.
+ */
 export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): RolesPatch {
   const pagingKey = before.pagingKey ?? after.pagingKey
   return {
@@ -158,7 +165,7 @@ export function rolesPatch(before: RolesDescriptor, after: RolesDescriptor): Rol
   }
 }
 
-/** REQUIRES: `before` is what the patch was made from. */
+/** Applies a patch. REQUIRES: the patch was computed from `before`. */
 export function patchRoles(
   before: RolesDescriptor,
   { changed: roles, dropped, ...whole }: RolesPatch,

@@ -1,5 +1,5 @@
-// The row format: the one binary form of a row, used by mutations, commit log, memtable, SSTables, internode messages
-// and hints. Everything is big-endian. Lengths come before content. The CRC belongs to the container.
+// The row format: the only binary encoding of a row, used by mutations, commit log, memtable, SSTables, internode
+// messages and hints. Everything is big-endian. Lengths come before content. The CRC belongs to the container.
 //
 // An item is a row, a static row or a range tombstone:
 //
@@ -7,15 +7,18 @@
 //   0       u32  size              of the whole item, this field included
 //   4       u8   flags             see FLAG
 //   5       u24  clusteringSize    bytes of the next field; range tombstone: of the start bound
-//   8       clustering             protocol [bytes] (i32 length, content) for each clustering column; none for a static row.
+//   8       clustering             protocol [bytes] (i32 length, content) for each clustering column; none for a static
+//                                  row.
 //                                  Rows of compact tables may lack the last columns: those have length -1
 //
-// then, for a SIMPLE row (every cell plain, all with one timestamp, which the marker shares if there is one; no deletion):
+// then, for a SIMPLE row (every cell plain, all with one timestamp, which the marker shares if there is one; no
+// deletion):
 //
 //           i64  timestamp         microseconds
 //           u16  columns
 //           u16  id                × columns, ascending
-//           [bytes]                × columns: the values as the protocol sends them, so that a client that selects these
+//           [bytes]                × columns: the values as the protocol sends them, so that a client that selects
+//                                  these
 //                                    columns gets them in one copy
 //
 // or, for any other row:
@@ -27,7 +30,8 @@
 //           u32  cells
 //           { u16 column, u8 kind | 0x80 if it has a path, i64 timestamp,
 //             [expiring: u32 ttlSeconds, u32 expiresAt] [tombstone: u32 localDeletionTime],
-//             [path: u16 size, content] }                               × cells, by column then path; a path of more than
+//             [path: u16 size, content] }                               × cells, by column then path; a path of more
+//                                                                       than
 //                                    65,535 bytes has 0xc0 in the place of 0x80, and a u32 size
 //           [bytes]                × cells that are not tombstones
 //
@@ -39,13 +43,14 @@
 //           end
 //           i64  timestamp, u32 localDeletionTime
 //
-// Canonical: equal rows have equal bytes. A row that can be SIMPLE must be; ids ascend; nothing is said twice.
+// The encoding is canonical: equal rows have equal bytes. A row that can be SIMPLE must be, ids ascend, and no cell or
+// deletion appears twice.
 //
-// Versions: the container's version covers this layout. 1: this one. Early builds know no long paths, and wrote none.
-// Releases that know no clusterings above 65,535 bytes wrote 0 at offset 5.
+// Versions: the container's version covers this layout. Version 1 is this one. Early releases neither read nor write
+// long paths. Releases that do not support clusterings above 65,535 bytes write 0 at offset 5.
 //
-// What is bad about it: a row of one cell has 20 bytes before its first value; the column ids are repeated in each row; a
-// general row must be walked to find one cell.
+// Drawbacks: a row with one cell has 20 bytes before its first value, the column ids are repeated in each row, and a
+// row that is not SIMPLE must be scanned to find one cell.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { type ByteReader, ByteWriter, readInt32, readUint16, readUint32 } from "./bytes.ts"
 import { itemClusteringSize, readClusteringSize, writeClusteringSize } from "./clustering-size.ts"
@@ -59,7 +64,7 @@ const LONG_PATH = 0x40
 const KIND_MASK = 0x3f
 const MAX_SHORT_PATH = 0xffff
 
-/** REQUIRES: `at` is the start of an item. */
+/** Returns the size of the item in bytes. REQUIRES: `at` is the start of an item. */
 export function itemSize(bytes: Buffer, at: number): number {
   return readUint32(bytes, at)
 }
@@ -73,7 +78,10 @@ export function clusteringStart(at: number): number {
 export function clusteringEnd(bytes: Buffer, at: number): number {
   return at + HEADER_SIZE + itemClusteringSize(bytes, at)
 }
-/** REQUIRES: a SIMPLE row. Where its timestamp, its columns header (u16 count, ids) and its values start. */
+/**
+ * This function and the next two return the offsets of the timestamp, the columns header (u16 count, then the ids) and
+ * the values of the row at `at`. REQUIRES: the row is SIMPLE.
+ */
 export function simpleTimestampAt(bytes: Buffer, at: number): number {
   return clusteringEnd(bytes, at)
 }
@@ -86,8 +94,8 @@ export function simpleValuesAt(bytes: Buffer, at: number): number {
 }
 
 /**
- * Whether `test` says so of some cell or complex deletion of the row at `at`: of its column and timestamp. Reads the bytes in place.
- * REQUIRES: no range tombstone.
+ * Returns true if `test` accepts the column and timestamp of any cell or complex deletion in the row at `at`. It reads
+ * the bytes without decoding the row. REQUIRES: the item is not a range tombstone.
  */
 export function someCell(
   bytes: Buffer,
@@ -121,22 +129,25 @@ export function someCell(
   return false
 }
 
-/** Of the byte that says what a cell is. */
+/** Extracts the CellKind from a cell's kind byte, which also holds the path flags. */
 export function cellKindOf(kindByte: number): number {
   return kindByte & KIND_MASK
 }
-/** Where a cell's header ends whose path, if it has one, starts at `at`. */
+/** Skips the path that starts at `at`, if the cell has one, and returns the end offset of the cell's header. */
 export function behindPath(bytes: Uint8Array, at: number, kindByte: number): number {
   if ((kindByte & HAS_PATH) === 0) return at
   return (kindByte & LONG_PATH) === 0 ? at + 2 + readUint16(bytes, at) : at + 4 + readUint32(bytes, at)
 }
 
-/** Where the content of the path begins whose header, with its size, is at `at`. REQUIRES: the cell has one. */
+/** Returns the offset of a path's content, given the offset of its size field. REQUIRES: the cell has a path. */
 export function pathContentAt(at: number, kindByte: number): number {
   return at + ((kindByte & LONG_PATH) === 0 ? 2 : 4)
 }
 
-/** The columns header of a simple row: u16 count, then the ids. Prepared once per statement. REQUIRES: ids ascend. */
+/**
+ * Encodes the columns header of a SIMPLE row: u16 count, then the ids. It is computed once per statement. REQUIRES: ids
+ * ascend.
+ */
 export function encodeColumnsHeader(ids: readonly number[]): Buffer {
   const header = Buffer.alloc(2 + 2 * ids.length)
   header.writeUInt16BE(ids.length, 0)
@@ -148,8 +159,8 @@ export function encodeColumnsHeader(ids: readonly number[]): Buffer {
 }
 
 /**
- * Stands for the value of a clustering column that a row lacks, as rows of compact tables may their last ones. Told by identity:
- * an empty value is something else.
+ * The placeholder for a missing clustering value; rows of compact tables may omit their last clustering columns.
+ * Compare it by identity (===), because an empty value is not a missing one.
  */
 export const MISSING_VALUE = Buffer.alloc(0)
 
@@ -167,7 +178,7 @@ export function encodeClustering(values: readonly Uint8Array[]): Buffer {
   return out
 }
 
-/** The values of an encoded clustering: views of `bytes`, or MISSING_VALUE. */
+/** Splits an encoded clustering into its values, without copying them. A missing value is returned as MISSING_VALUE. */
 export function decodeClustering(bytes: Uint8Array): Buffer[] {
   const source = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const values: Buffer[] = []
@@ -265,7 +276,10 @@ function encodeCellHeader(cell: Cell, out: ByteWriter): void {
   }
 }
 
-/** Reads the row at the reader's position and leaves it behind the row. Byte fields are views of the reader's buffer. Throws CorruptionError. */
+/**
+ * Decodes the row at the reader's position and advances the reader past it. Byte fields point into the reader's buffer.
+ * Throws CorruptionError.
+ */
 export function decodeRow(reader: ByteReader): Row {
   const start = reader.at
   const size = reader.uint32("row size")
@@ -385,7 +399,7 @@ export function decodeRangeTombstone(reader: ByteReader): RangeTombstone {
   return { start, startInclusive: (bounds & 1) !== 0, end, endInclusive: (bounds & 2) !== 0, deletion }
 }
 
-/** Encodes one row on its own. */
+/** Encodes one row into a new buffer. */
 export function rowBytes(row: Row): Buffer {
   const out = new ByteWriter(256)
   encodeRow(row, out)

@@ -1,7 +1,8 @@
-// Rows as mutations that say again what is stored: deletions and expired cells too. For imports of snapshots and for new owners.
+// Converts stored rows back into mutations of bounded size, including their tombstones and expired cells. Snapshot
+// import, streaming and read repair use this.
 //
-// A row that was written in many parts may be larger than any mutation can be: it comes back in parts as well. Each cell has its own
-// timestamp, so that the parts say together what the row said.
+// A row that was built up by many writes can exceed the maximum mutation size, so it is split over several mutations.
+// Each cell has its own timestamp, so applying all the parts reproduces the row.
 import { ByteReader } from "./bytes.ts"
 import { MutationWriter } from "./mutation.ts"
 import { decodeRow, itemSize, rowBytes } from "./row-format.ts"
@@ -10,19 +11,22 @@ import type { CellFilter, TableId } from "./schema.ts"
 import type { Token } from "./topology.ts"
 import type { Buffer } from "../runtime/pure.ts"
 
-/** A mutation is ended when it has so many: far below the largest that the log takes. */
+/** A mutation is ended at these limits, which are far below the largest mutation that the commit log accepts. */
 const MAX_ITEMS = 100
 const MAX_BYTES = 64 * 1024
-/** What a cell takes besides its value and path, at most. */
+/** An upper bound on the encoded size of a cell, excluding its value and path. */
 const CELL_BYTES = 32
 
 export interface RowMutation {
-  /** Valid until the next one is asked for. */
+  /** Valid until the next mutation is requested. */
   readonly mutation: Buffer
   readonly items: number
 }
 
-/** One mutation of a table's partition after the other. */
+/**
+ * Packs the contents of a table into mutations, one partition after another. Each generator yields the mutations that
+ * it completes.
+ */
 export class RowMutations {
   readonly #writer = new MutationWriter()
   readonly #table: TableId
@@ -32,14 +36,17 @@ export class RowMutations {
   #token: Token = { high: 0, low: 0 }
   #items = 0
 
-  /** `limitBytes`: the largest mutation that the table takes. `hidden`: cells that stay behind; null: none. */
+  /** `limitBytes` is the largest mutation that the table accepts. Cells that match `hidden`, if given, are left out. */
   constructor(table: TableId, limitBytes: number, hidden: CellFilter | null = null) {
     this.#table = table
     this.#hidden = hidden
     this.#mostBytes = Math.min(MAX_BYTES, limitBytes / 4)
   }
 
-  /** REQUIRES: what there was is taken. `key` is valid until the next partition. */
+  /**
+   * Starts a partition. `key` must stay valid until the next call. REQUIRES: `flush` has been run for the previous
+   * partition.
+   */
   partition(key: Buffer, token: Token): void {
     this.#key = key
     this.#token = token
@@ -65,7 +72,7 @@ export class RowMutations {
     if (left !== null) yield* this.#add(rowBytes(left), 0)
   }
 
-  /** Into the mutation at hand, the next one, or several. */
+  /** Adds a row to the current mutation, to a new one if it does not fit, or to several if it is too large for one. */
   *#add(bytes: Buffer, at: number): Generator<RowMutation> {
     const size = itemSize(bytes, at)
     if (this.#items > 0 && (this.#items >= MAX_ITEMS || this.#writer.out.length + size > this.#mostBytes))
@@ -82,7 +89,7 @@ export class RowMutations {
     }
   }
 
-  /** What is left of the partition. */
+  /** Yields the partition's last, partly filled mutation, if there is one. */
   *rest(): Generator<RowMutation> {
     if (this.#items > 0) yield this.#take()
   }
@@ -103,7 +110,10 @@ export class RowMutations {
   }
 }
 
-/** The row's cells in several rows. The first one has what else it says: a deletion hides nothing that comes behind it, or the cells would not be there. */
+/**
+ * Splits a row's cells over several rows of about `maxBytes`. The first also carries the row marker and the deletions.
+ * They cannot shadow cells in later parts, because a merged row holds no shadowed cells.
+ */
 function partsOf(row: Row, mostBytes: number): Row[] {
   const parts: Cell[][] = [[]]
   let bytes = 0

@@ -1,10 +1,13 @@
-// The times in a row's bytes, read in place.
+// Reads the timestamps, expiry times and local deletion times of an encoded row without decoding it.
 import type { Buffer } from "../runtime/pure.ts"
 import { readUint16, readUint32 } from "./bytes.ts"
 import { FLAG, behindPath, cellKindOf, clusteringEnd, itemFlags, simpleTimestampAt } from "./row-format.ts"
 import { CELL_KIND } from "./row.ts"
 
-/** Whether something in the row died before the second. Reads the bytes in place: most rows have nothing. */
+/**
+ * Returns true if anything in the row was deleted or expired before the second `before`. It avoids decoding the row,
+ * because most rows have no dead data.
+ */
 export function hasDead(bytes: Buffer, at: number, before: number): boolean {
   if ((itemFlags(bytes, at) & FLAG.simple) !== 0) return false
   let found = false
@@ -14,7 +17,10 @@ export function hasDead(bytes: Buffer, at: number, before: number): boolean {
   return found
 }
 
-/** Calls `visit` with each timestamp, and the second of its deletion or expiry; Infinity: neither. */
+/**
+ * Calls `visit` with each timestamp in the row and the matching local deletion time or expiry, in seconds. `second` is
+ * Infinity for data that is neither a tombstone nor expiring.
+ */
 export function visitTimes(
   bytes: Buffer,
   at: number,

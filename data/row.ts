@@ -1,5 +1,6 @@
-// Rows as objects: the form in which rows are merged, repaired and turned into view entries. Rows that are only stored
-// or passed on stay bytes (row-format.ts). Timestamps are exact 64-bit integers in two halves: high signed, low unsigned.
+// Rows as objects, the form in which they are merged, repaired and turned into view entries. Rows that are only stored
+// or forwarded stay encoded (row-format.ts). Timestamps are exact 64-bit integers in two halves: a signed high half and
+// an unsigned low half.
 
 /** Higher kinds win at equal timestamps: a tombstone over an expiring cell over a plain one. */
 export const CELL_KIND = { plain: 0, expiring: 1, tombstone: 2 } as const
@@ -14,25 +15,33 @@ export interface Deletion {
 
 export interface Cell {
   readonly column: number
-  /** Element of a collection: the serialised set element or map key, the list's timeuuid, a UDT field's index; null otherwise. */
+  /**
+   * The cell path in a multi-cell column: the serialized set element or map key, the list element's timeuuid, or the
+   * UDT field's index. It is null in other columns.
+   */
   readonly path: Uint8Array | null
   readonly kind: CellKind
   readonly timestampHigh: number
   readonly timestampLow: number
-  /** Expiring cells; 0 otherwise. */
+  /** The TTL of an expiring cell, and 0 for other kinds. */
   readonly ttlSeconds: number
-  /** Expiring: the second at which the cell is dead. Tombstone: its local deletion time. Plain: 0. */
+  /**
+   * The second at which an expiring cell expires, or the local deletion time of a tombstone. It is 0 for a plain cell.
+   */
   readonly expiresAt: number
-  /** Serialised value, possibly empty; null for a tombstone. */
+  /** The serialized value, which may be empty. It is null for a tombstone. */
   readonly value: Uint8Array | null
 }
 
-/** The row marker: what INSERT leaves so that a row with no other column exists. */
+/**
+ * The row marker (primary key liveness info in Cassandra). INSERT writes it so that a row exists even without other
+ * live cells.
+ */
 export interface Marker {
   readonly timestampHigh: number
   readonly timestampLow: number
   readonly ttlSeconds: number
-  /** 0: does not expire. */
+  /** The second at which the marker expires, or 0 if it does not expire. */
   readonly expiresAt: number
 }
 
@@ -47,17 +56,17 @@ export interface Row {
   readonly clustering: Uint8Array
   readonly marker: Marker | null
   readonly deletion: Deletion | null
-  /** By column id. */
+  /** Sorted by column id. */
   readonly complexDeletions: readonly ComplexDeletion[]
-  /** By column id, then path as unsigned bytes. */
+  /** Sorted by column id, then by path as unsigned bytes. */
   readonly cells: readonly Cell[]
 }
 
 export interface RangeTombstone {
-  /** Encoded clustering prefix; empty: from the beginning. */
+  /** An encoded clustering prefix. If empty, the range starts at the beginning of the partition. */
   readonly start: Uint8Array
   readonly startInclusive: boolean
-  /** Empty: to the end. */
+  /** An encoded clustering prefix. If empty, the range extends to the end of the partition. */
   readonly end: Uint8Array
   readonly endInclusive: boolean
   readonly deletion: Deletion

@@ -1,12 +1,12 @@
-// What a SASI index makes of a text: the terms that it keeps, and that a query for the text looks for. The options and what they
-// do are those of Cassandra's analyzers; an option of another analyzer has no effect.
+// SASI analyzers, which turn a text into the terms that are indexed or searched for. The options and their effects
+// match those of Cassandra's analyzers. An option that belongs to a different analyzer is ignored.
 import { snowballStemmer, stopWords } from "../runtime/pure.ts"
 import { splitWords } from "./word-breaks.ts"
 
 export type SasiOptions = Readonly<Record<string, string>>
 
 export interface SasiAnalyzer {
-  /** A text has several terms: LIKE looks for them, and = cannot. */
+  /** True if the analyzer splits a text into several terms. Such an index supports LIKE but not =. */
   readonly splits: boolean
   terms(text: string): readonly string[]
 }
@@ -19,13 +19,13 @@ export const SASI_ANALYZERS = {
   none: `${PACKAGE}NoOpAnalyzer`,
 } as const
 
-/** Words that are longer are left out. */
+/** Longer words are not indexed. */
 const MAX_WORD_LENGTH = 255
-/** To stem a word takes 30 us, and most words of a text are common ones. */
+/** The size of the stem cache. Stemming a word takes 30 us, and most words in a text are common ones. */
 const MAX_KNOWN_STEMS = 10_000
-/** Stems of longer words are not remembered. */
+/** Stems of longer words are not cached. */
 const MAX_KNOWN_WORD_LENGTH = 64
-/** Languages whose words are stemmed, by ISO 639-1. */
+/** The Snowball stemmer for each supported language, by ISO 639-1 code. */
 const STEMMERS: Readonly<Record<string, string>> = {
   da: "danish",
   de: "german",
@@ -43,17 +43,19 @@ const STEMMERS: Readonly<Record<string, string>> = {
   tr: "turkish",
 }
 
-/** As Java reads one: whatever is not "true" is false. */
+/** Parses a boolean option as Java does: anything but "true" (in any case) is false. */
 export function isTrue(option: string | undefined): boolean {
   return option?.toLowerCase() === "true"
 }
 
-/** What the options ask for, whether the column has texts or not. */
+/** Returns true if the options request analysis, whether or not the column has a text type. */
 export function isAnalyzed(options: SasiOptions): boolean {
   return options["analyzed"] === undefined ? options["analyzer_class"] !== undefined : isTrue(options["analyzed"])
 }
 
-/** Null: values are kept as they are. REQUIRES: options that were checked. */
+/**
+ * Returns the analyzer for the options, or null if values are indexed unchanged. REQUIRES: the options are validated.
+ */
 export function sasiAnalyzer(options: SasiOptions, isText: boolean): SasiAnalyzer | null {
   if (!isText || !isAnalyzed(options)) return null
   switch (options["analyzer_class"]) {
@@ -114,9 +116,9 @@ function stemmerOf(language: string): (word: string) => string {
     const known = stems.get(given)
     if (known !== undefined) return known
     const isKept = given.length <= MAX_KNOWN_WORD_LENGTH
-    // A copy: V8 keeps a whole text alive for as long as a slice of it.
+    // Copy the word before caching it, because V8 keeps a whole string alive as long as a slice of it is.
     const word = isKept ? given.split("").join("") : given
-    // Newer releases of the Russian stemmer do this themselves.
+    // Newer releases of the Russian Snowball stemmer make this replacement themselves.
     const found = stem(language === "ru" ? word.replaceAll("ё", "е") : word)
     if (stems.size >= MAX_KNOWN_STEMS) stems.clear()
     if (isKept) stems.set(word, found)
@@ -124,7 +126,7 @@ function stemmerOf(language: string): (word: string) => string {
   }
 }
 
-/** Lists of words are large: a schema is resolved more often than it is asked for them. */
+/** Defers `make` until first use. Word lists are large, and most resolved schemas never need them. */
 function lazily<T>(make: () => T): () => T {
   let made: T | undefined
   return () => (made ??= make())

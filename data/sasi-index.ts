@@ -1,13 +1,14 @@
-// SASI indexes: what one keeps of a value and which questions it is for. Their entries lie in a hidden table like those of all
-// indexes (index-table.ts), of two kinds:
+// SASI indexes: the entries that they store for a value, and the queries that they support. Like all indexes, they keep
+// their entries in a hidden table (index-table.ts). There are two kinds of entry:
 //
-// 1. Each term of a value is an entry, so that = finds one and LIKE 'a%' finds a range of them.
-// 2. In mode CONTAINS each character of a term begins another entry, of class `part`, with as much of the rest of the term as
-//    PART_BYTES allow. LIKE '%a%' and '%a' find a range of these.
+// 1. Each term of a value gets an entry, so that = looks up one term and LIKE 'a%' scans a range of terms.
+// 2. In CONTAINS mode, each suffix of a term also gets an entry, of class `part`, truncated to PART_BYTES. LIKE '%a%'
+//    and LIKE '%a' scan a range of these.
 //
-// A value that would make too many entries makes one of class `long`, which every search looks at. An empty value makes none:
-// these indexes do not find it.
-// What is bad about it: in mode CONTAINS a text of 100 characters makes 100 entries, each with the row's key.
+// A value that would produce too many entries gets an entry of class `long` in place of those that are left out. Every
+// search checks the entries of that class. An empty value gets no entry, so a SASI index cannot find it.
+//
+// Drawback: in CONTAINS mode, a text of 100 characters produces 100 entries, each of which repeats the row's key.
 import { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import { type SasiAnalyzer, type SasiOptions, isTrue, sasiAnalyzer } from "./sasi-analyzers.ts"
@@ -17,29 +18,35 @@ export const SASI_CLASS = "org.apache.cassandra.index.sasi.SASIIndex"
 export const SASI_MODES = ["PREFIX", "CONTAINS", "SPARSE"] as const
 export type SasiMode = (typeof SASI_MODES)[number]
 
-/** How LIKE compares: `a`, `a%`, `%a`, `%a%`. */
+/** The kind of LIKE pattern: `a`, `a%`, `%a` or `%a%`, in this order. */
 export type LikeForm = "matches" | "prefix" | "suffix" | "contains"
 
 export interface SasiIndex {
   readonly mode: SasiMode
-  /** Asked by LIKE; otherwise by < and >. */
+  /** True for an index on literals (texts), which is queried with LIKE. Other indexes are queried with < and >. */
   readonly isLiteral: boolean
   readonly analyzer: SasiAnalyzer | null
-  /** Whether bytes are in the order of the terms, so that those with a prefix lie together. */
+  /** True if terms sort by their bytes, so that all terms with a common prefix are adjacent. */
   readonly hasPrefixes: boolean
-  /** Whether the parts of terms are kept as well. */
+  /** True if the suffixes of terms are indexed too, as entries of class `part`. */
   readonly hasParts: boolean
 }
 
-/** The rest of a term that an entry of class `part` has. */
+/** The maximum length of the term suffix in an entry of class `part`. */
 export const PART_BYTES = 16
-/** A value with more entries than this, or a longer one, is not taken apart. */
+/**
+ * Limits on splitting a value into terms and suffixes. A value that is too large to split gets an entry of class
+ * `long`.
+ */
 const MAX_ENTRIES = 500
 const MAX_VALUE_BYTES = 32_768
 
 const isTextType = (type: CqlType): boolean => type.kind === "native" && (type.name === "text" || type.name === "ascii")
 
-/** `isReversed`: of a clustering column in descending order, whose texts Cassandra does not take for texts. REQUIRES: options that were checked. */
+/**
+ * Resolves the options of a SASI index. `isReversed` marks a descending clustering column, which Cassandra does not
+ * treat as text even if it has a text type. REQUIRES: the options are validated.
+ */
 export function sasiIndex(options: SasiOptions, type: CqlType, isReversed: boolean): SasiIndex {
   const isText = isTextType(type) && !isReversed
   const mode = sasiMode(options) ?? "PREFIX"
@@ -52,7 +59,7 @@ export function sasiIndex(options: SasiOptions, type: CqlType, isReversed: boole
   }
 }
 
-/** Undefined: there is no such mode. */
+/** Returns the index mode, or undefined if the `mode` option is invalid. */
 export function sasiMode(options: SasiOptions): SasiMode | undefined {
   const name = (options["mode"] ?? "PREFIX").toUpperCase()
   return SASI_MODES.find((mode) => mode === name)
@@ -75,7 +82,10 @@ export function servesLike({ mode, analyzer }: SasiIndex, form: LikeForm): boole
   }
 }
 
-/** What is kept of a value, or looked for: none for an empty one. Perhaps the value itself. */
+/**
+ * Returns the distinct terms of a value, for indexing or searching. An empty value has none. The result may contain
+ * `value` itself.
+ */
 export function sasiTerms({ analyzer }: SasiIndex, value: Uint8Array): readonly Uint8Array[] {
   if (analyzer === null) return value.length === 0 ? [] : [value]
   const terms = new Set(analyzer.terms(textOf(value)))
@@ -87,7 +97,7 @@ function textOf(value: Uint8Array): string {
   return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString("utf8")
 }
 
-/** Whether a term is one that LIKE looks for. */
+/** Returns true if `term` matches a LIKE pattern. `wanted` is the pattern without its % signs. */
 export function isLike(form: LikeForm, term: Buffer, wanted: Buffer): boolean {
   switch (form) {
     case "matches":
@@ -104,7 +114,7 @@ export function isLike(form: LikeForm, term: Buffer, wanted: Buffer): boolean {
 export interface SasiEntries {
   readonly terms: readonly Uint8Array[]
   readonly parts: readonly Uint8Array[]
-  /** Not all that could be asked for is among them. */
+  /** True if terms or suffixes were left out, so that the value needs an entry of class `long`. */
   readonly isCut: boolean
 }
 
@@ -125,7 +135,7 @@ function partsOf(terms: readonly Uint8Array[]): Buffer[] {
   for (const term of terms) {
     const bytes = Buffer.from(term.buffer, term.byteOffset, term.byteLength)
     for (let at = 0; at < bytes.length; at++) {
-      // What LIKE looks for begins with a character, so that nothing begins with the second byte of one.
+      // Skip UTF-8 continuation bytes, because a LIKE pattern always starts at a character boundary.
       if (((bytes[at] as number) & 0xc0) === 0x80) continue
       const part = bytes.subarray(at, at + PART_BYTES)
       parts.set(part.toString("latin1"), part)

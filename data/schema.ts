@@ -1,22 +1,37 @@
-// The schema as plain data. Descriptors are what the cluster metadata log carries and what is written to disk: JSON,
-// no maps, no cycles. `TableSchema` and `Schema` are the resolved forms that code works with, built from descriptors by
-// `resolveSchema`; they are immutable, and a change makes a new one.
+// The schema as plain data.
+//
+// Descriptors, and the types that they contain, are carried by the cluster metadata log and written to disk. They are
+// serialized as JSON, so they have no Maps or cycles, and their property names are part of the format. `TableSchema`
+// and `Schema` are the resolved forms that code works with. `resolveSchema` builds them from descriptors. They are
+// immutable, so a schema change creates new ones.
+//
+// docs/internals/views.md explains the context, witness and virtual columns of views.
 import type { Buffer } from "../runtime/pure.ts"
 import type { CqlType } from "./cql-type.ts"
 import type { SasiIndex } from "./sasi-index.ts"
 import type { Row } from "./row.ts"
 import type { KeyForm } from "./types/key-form.ts"
 
-/** Names a table in every byte format: given by the cluster metadata, unsigned 32 bits, never reused. 1-999 are the system's. */
+/**
+ * Identifies a table in all binary formats. It is an unsigned 32-bit number that the cluster metadata assigns and never
+ * reuses. System tables have the ids 1-999.
+ */
 export type TableId = number
 export const FIRST_USER_TABLE: TableId = 1000
 /** The position of a change in the cluster metadata log, from 1. */
 export type Epoch = number
-/** A column's number within its table: unsigned 16 bits, never reused but by a column that is dropped and added again (dropped-cells.ts). */
+/**
+ * Identifies a column within its table. It is an unsigned 16-bit number, which is reused only when a dropped column is
+ * added again (dropped-cells.ts).
+ */
 export type ColumnId = number
 
 export type ColumnKind = "partition_key" | "clustering" | "static" | "regular"
-/** What a hidden column is for: in a view what views.md says (3.1 and 3.2); in a compact table what the form asks for. No statement names them. */
+/**
+ * The purpose of a hidden column, which CQL statements cannot name. "context", "witness" and "virtual" are parts of a
+ * view entry (view-entry.ts). "source" holds an input of a view's computed column. "compact" is an implicit column of a
+ * COMPACT STORAGE table.
+ */
 export type HiddenRole = "context" | "witness" | "virtual" | "source" | "compact"
 
 export interface ColumnDescriptor {
@@ -24,15 +39,20 @@ export interface ColumnDescriptor {
   readonly name: string
   readonly type: CqlType
   readonly kind: ColumnKind
-  /** Index within the partition key or the clustering; -1 for others. */
+  /** The index within the partition key or the clustering, or -1 for a non-key column. */
   readonly position: number
-  /** In descending order: a clustering column, or one in the partition key of a view whose base has it so. */
+  /**
+   * True for a descending clustering column, and for a view's partition key column that is descending in the base
+   * table.
+   */
   readonly reversed: boolean
-  /** Set on hidden columns. */
+  /** The role of a hidden column, or null for an ordinary one. */
   readonly hidden: HiddenRole | null
-  /** MASKED WITH; absent: nothing. */
+  /** The column's MASKED WITH clause, if it has one. */
   readonly mask?: MaskDescriptor
-  /** Of a regular column of a view that has no cells: it is computed from other columns of the view when it is read. */
+  /**
+   * Set on a regular view column that stores no cells, and is instead computed from other view columns at read time.
+   */
   readonly computed?: Computation
 }
 
@@ -43,24 +63,27 @@ export interface Computation {
   readonly sources: readonly ColumnId[]
 }
 
-/** Takes the values of a computation's sources, and keeps no reference to them. Null: the result is null, or there is none. */
+/**
+ * Evaluates a computation on the values of its sources, and keeps no reference to them. Returns null if the result is
+ * null or cannot be computed.
+ */
 export type Evaluator = (values: readonly (Buffer | null)[]) => Buffer | null
 
-/** What a view computes from columns of its base for its key or its conditions. */
+/** A value that a view computes from base columns, for use in its key or its filters. */
 export interface ComputedColumn extends Computation {
-  /** From FIRST_COMPUTED_ID on. It stands where the id of a base column would. */
+  /** An id of at least FIRST_COMPUTED_ID, which is used wherever the id of a base column would be. */
   readonly id: ColumnId
   readonly type: CqlType
 }
 
-/** A function of the column's value. */
+/** A column mask (dynamic data masking): the function that is applied to the column's value. */
 export interface MaskDescriptor {
-  /** `system`, or the user's. */
+  /** The function's keyspace, which is `system` for a built-in function. */
   readonly keyspace: string
   readonly name: string
-  /** Behind the column's value. */
+  /** The types of the arguments that follow the column's value. */
   readonly argumentTypes: readonly CqlType[]
-  /** Serialised, in base64. */
+  /** The values of those arguments, serialized and in base64. */
   readonly arguments: readonly (string | null)[]
 }
 
@@ -86,63 +109,90 @@ export interface TableOptions {
   readonly extensions: Readonly<Record<string, string>>
 }
 
-/** When a view is brought up to date. */
+/** The options that control when a view is updated. */
 export interface ViewMaintenance {
-  /** query_rewrite: it may answer queries on its base table. Absent: no. */
+  /** The `query_rewrite` option: if set, the view may serve queries on its base table. */
   readonly rewritesQueries?: true
   readonly refresh: "immediate" | "on_demand" | { readonly everySeconds: number }
   readonly isSynchronous: boolean
-  /** Not filled, and not updated, until its first REFRESH. */
+  /** If true, the view is neither built nor updated until its first REFRESH. */
   readonly isDeferred: boolean
-  /** Readers are warned when the last refresh is older; 0: never. */
+  /** Readers get a warning if the last refresh is older than this. 0 disables the warning. */
   readonly maxStalenessSeconds: number
-  /** When it became immediate or ceased to be, or its deferred build began; since 1970. */
+  /**
+   * The time, in seconds since 1970, at which the view started or stopped being immediate, or its deferred build began.
+   */
   readonly sinceSeconds: number
 }
 
-/** How a view re-keys its base table. Columns of the base are named by their ids there. */
+/** The definition of a materialized view. Base columns are identified by their ids in the base table. */
 export interface ViewDescriptor {
   readonly baseTable: TableId
   readonly includeAllColumns: boolean
-  /** Absent: immediate and asynchronous. */
+  /** If absent, the view is immediate and asynchronous. */
   readonly maintenance?: ViewMaintenance
   /** The WHERE clause as CQL text, normalised. */
   readonly whereClause: string
-  /** Every primary key column of the view in key order (partition key, then clustering): the base column it holds. */
+  /** The base column for each primary key column of the view, in key order (partition key, then clustering). */
   readonly keyColumns: readonly ColumnId[]
-  /** K+ of views.md: the base's regular columns that are among `keyColumns` or are their sources, in that order. */
+  /**
+   * The new key columns (K+ in docs/internals/views.md): the regular base columns that are in `keyColumns` or are
+   * sources of a computed key column, in key order.
+   */
   readonly newKeyColumns: readonly ColumnId[]
-  /** Base column to view column, for every selected regular column (key columns are not among them). */
+  /** Maps each selected regular base column to its view column. Key columns are not included. */
   readonly selected: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
-  /** Context (K+, then the filter columns): base column to the hidden view column that holds its cell. */
+  /**
+   * Maps each context column (the new key columns, then the filter columns) to the hidden view column that holds its
+   * cell.
+   */
   readonly context: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
-  /** When K+ is empty: the base's unselected regular columns, shipped without value as evidence of life. */
+  /**
+   * Used if there are no new key columns. Maps each unselected regular base column to a hidden view column, which
+   * stores its cells without values so that they keep the view row alive.
+   */
   readonly virtual: readonly { readonly base: ColumnId; readonly view: ColumnId }[]
-  /** The hidden column of the witness bit W. */
+  /** The hidden column that holds the witness. */
   readonly witness: ColumnId
-  /** Conditions on base columns that the key does not imply; all must hold. `value` is the operand's serialised bytes in base64. */
+  /**
+   * The conditions on base columns that the key does not imply, all of which must hold. Each `value` is the serialized
+   * operand in base64.
+   */
   readonly filters: readonly ViewFilter[]
-  /** Those among `keyColumns` and `filters` that are computed. Absent: none. */
+  /** The computed columns that `keyColumns` and `filters` refer to, if any. */
   readonly computed?: readonly ComputedColumn[]
-  /** Absent: it selects columns of its base table under their own names. */
+  /** The definition as the user wrote it. It is absent if the view only selects base columns under their own names. */
   readonly written?: WrittenView
-  /** Of a view with JOIN. Its own rows are those of the left side. */
+  /** Set on a view with JOIN. The view itself stores the rows of the left side. */
   readonly join?: ViewJoin
-  /** Of the hidden view that holds the right side of a join: the view with the join. Operators see it, clients do not. */
+  /**
+   * Set on a hidden view, to the id of the view that it belongs to: the join whose right side it holds, or the view
+   * that it is a `copy` of. Operators see hidden views, but clients do not.
+   */
   readonly partOf?: TableId
-  /** Of a hidden copy of the view `partOf`, while that view is rebuilt (cql/schema/view-copies.ts). */
+  /** Set on a hidden copy of the view `partOf`, which exists while that view is rebuilt (cql/schema/view-copies.ts). */
   readonly copy?: ViewCopy
   /**
-   * 2: its rows depend on IS NOT NULL being applied outside the key, or on groups and joins comparing by value. Absent:
-   * neither makes a difference to this view, or it still follows the earlier rules (cql/schema/view-rules.ts).
+   * Set to 2 if the view's rows depend on version 2 of the view rules: IS NOT NULL applies outside the key, and groups
+   * and joins compare by value. It is absent if neither rule affects this view, or if the view still follows the
+   * earlier rules (cql/schema/view-rules.ts).
    */
   readonly rules?: 2
-  /** Only the values count towards the limit of its clustering. Absent: so do four bytes for each column. */
+  /**
+   * If set, only the values count towards the size limit of the view's clustering. Otherwise each column counts four
+   * more bytes.
+   */
   readonly longKeys?: true
-  /** Key columns of the view where values that are equal may have other bytes and the base tells its rows apart otherwise than a
-   * table with the view's key would. Absent: there are none, or the view is from a release that did not see to it. */
+  /**
+   * The key columns in which equal values can have different bytes, and which must be compared differently than in an
+   * ordinary table with the view's key (key-forms.ts). It is absent if there are none, or if a release without key
+   * forms created the view.
+   */
   readonly equalForms?: ViewEqualForms
-  /** Of a view with GROUP BY. Its rows are those of the base that count, and readers see what is computed of each group of them. Absent: readers see the rows. */
+  /**
+   * Set on an aggregate view. The view stores one entry per matching base row, and readers see one aggregated row per
+   * group.
+   */
   readonly groups?: ViewGroups
 }
 
@@ -151,73 +201,82 @@ export type ViewCopy = "successor" | "predecessor"
 export type JoinSide = "left" | "right"
 
 export interface ViewJoin {
-  /** LEFT JOIN. */
+  /** True for a LEFT JOIN. */
   readonly isOuter: boolean
-  /** The table behind JOIN. */
+  /** The table named after JOIN. */
   readonly rightTable: TableId
-  /** Has its rows by the joined columns: that table itself, or a hidden view of it. */
+  /**
+   * The table that holds the right side's rows, keyed by the join columns: either `rightTable` or a hidden view of it.
+   */
   readonly right: TableId
-  /** What the two tables are called in the view's texts. */
+  /** The names of the two tables in the view's CQL text. */
   readonly aliases: Readonly<Record<JoinSide, string>>
-  /** Behind FROM and behind ON, as CQL text. */
+  /** The FROM and ON clauses, as CQL text. */
   readonly from: string
   readonly on: string
-  /** What readers see, as a table has it. Ids are indexes. */
+  /** The columns that readers see, described like those of a table. A column's id is its index in this array. */
   readonly columns: readonly ColumnDescriptor[]
-  /** For each of these that is not computed, in their order: the column of a side that holds it. */
+  /** For each of `columns` that is not computed, in order: the side and the column that store it. */
   readonly origins: readonly { readonly shown: ColumnId; readonly side: JoinSide; readonly stored: ColumnId }[]
-  /** As in ViewEqualForms. */
+  /** The clustering columns in which equal values with different bytes are different rows, as in ViewEqualForms. */
   readonly apart: readonly ColumnId[]
 }
 
-/** A definition as it was given, before it was resolved to the base table. */
+/** A view definition as the user wrote it, before it was resolved against the base table. */
 export interface WrittenView {
-  /** The table or view behind FROM. `selectors` and the view's `whereClause` name its columns. */
+  /** The table or view in the FROM clause. `selectors` and the view's `whereClause` refer to its columns. */
   readonly from: TableId
-  /** `text AS name`. */
+  /** The select list. Each element stands for `text AS name`. */
   readonly selectors: readonly { readonly name: string; readonly text: string }[]
 }
 
 export interface ViewGroups {
-  /** What readers see, as a table has it: the columns that are grouped by are its primary key. */
+  /** The columns that readers see, described like those of a table. The GROUP BY columns form the primary key. */
   readonly columns: readonly ColumnDescriptor[]
-  /** For each of these columns what computes it from the view's rows, as CQL text. */
+  /** For each of `columns`, the CQL selector that computes it from the view's rows. */
   readonly selectors: readonly string[]
-  /** What a group must satisfy to be seen, as CQL text. Absent: nothing. */
+  /** The HAVING condition as CQL text, if there is one. */
   readonly having?: string
-  /** Without GROUP BY: the only key column is a constant, and all rows are one group. */
+  /** Set if the view has no GROUP BY. Its partition key is then a constant, and all rows form one group. */
   readonly isWhole?: true
 }
 
-/** Column ids of the view. */
+/**
+ * The key columns of a view that compare equal values with different bytes in a special way. Ids are those of the view.
+ */
 export interface ViewEqualForms {
   /**
-   * Columns of the view's partition key in which 1.5 and 1.50 name one partition: clustering columns of the base, and
-   * columns that are grouped or joined by.
+   * Partition key columns in which 1.5 and 1.50 identify the same partition: clustering columns of the base table, and
+   * GROUP BY or JOIN columns.
    */
   readonly joined: readonly ColumnId[]
-  /** The view's clustering columns that are of the base's partition key: 1.5 and 1.50 are two rows. */
+  /**
+   * Clustering columns in which 1.5 and 1.50 are different rows, because they come from the base table's partition key.
+   */
   readonly apart: readonly ColumnId[]
 }
 
 export interface ViewFilter {
   readonly column: ColumnId
   readonly operator: "=" | "<" | "<=" | ">" | ">=" | "IN" | "IS NOT NULL"
-  /** For IN the values as those of a list. */
+  /** The serialized operand in base64. For IN, it is a serialized list of the values. */
   readonly value: string
 }
 
-/** What of a column an index holds: its value, or parts of a collection. */
+/** The index target: a column's whole value, or one aspect of a collection. */
 export type IndexPart = "simple" | "keys" | "values" | "entries" | "full"
 
 export interface IndexDescriptor {
-  /** Of the hidden table that holds its entries (index-table.ts); from the same numbers as tables. */
+  /**
+   * The id of the hidden table that holds the index entries (index-table.ts). It comes from the same sequence as other
+   * table ids.
+   */
   readonly id: TableId
   readonly name: string
   readonly kind: "COMPOSITES" | "CUSTOM"
   readonly column: ColumnId
   readonly part: IndexPart
-  /** As given to CREATE INDEX, and `class_name` of CUSTOM ones. */
+  /** The options given to CREATE INDEX, plus `class_name` for a CUSTOM index. */
   readonly options: Readonly<Record<string, string>>
 }
 
@@ -231,22 +290,23 @@ export interface TableDescriptor {
   readonly nextColumnId: ColumnId
   readonly droppedColumns: readonly DroppedColumn[]
   readonly options: TableOptions
-  /** Non-null: this table is a materialized view. */
+  /** The view definition if this table is a materialized view, and null otherwise. */
   readonly view: ViewDescriptor | null
-  /** WITH COMPACT STORAGE. Absent: without. */
+  /** Set if the table was created WITH COMPACT STORAGE. */
   readonly compact?: true
   /**
-   * Sets and maps inside vectors are stored as the client bound them. Absent: the table has no such column, or it had
-   * one under a release that sorted them, and keeps sorting so that its rows are found by the same bound values.
+   * If set, sets and maps inside vectors are stored as the client bound them, without sorting. It is absent if the
+   * table has no such column, or had one under a release that sorted them. Such a table keeps sorting, so that the same
+   * bound values still find its rows.
    */
   readonly keepsVectors?: true
-  /** Its secondary indexes, by name; none when missing. */
+  /** The table's secondary indexes, sorted by name. Absent means none. */
   readonly indexes?: readonly IndexDescriptor[]
-  /** Set on the hidden table of an index: the table that is indexed. */
+  /** Set on the hidden table of an index, to the id of the indexed table. */
   readonly indexOf?: TableId
   /** Epoch of the last change of this table. */
   readonly epoch: Epoch
-  /** Rises with every TRUNCATE (of the base, for a view). */
+  /** Increases with every TRUNCATE of the table or, for a view, of its base table. */
   readonly truncationEpoch: Epoch
 }
 
@@ -263,28 +323,28 @@ export interface TypeDescriptor {
   readonly fields: readonly { readonly name: string; readonly type: CqlType }[]
 }
 
-/** A user-defined function. Several may have one name; the types of the arguments tell them apart. */
+/** A user-defined function. Overloads have the same name and different argument types. */
 export interface FunctionDescriptor {
   readonly name: string
   readonly argumentNames: readonly string[]
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** False: the function is null as soon as one argument is. */
+  /** False for RETURNS NULL ON NULL INPUT. */
   readonly calledOnNullInput: boolean
   readonly language: string
   readonly body: string
 }
 
-/** A user-defined aggregate. Its functions are of the same keyspace. */
+/** A user-defined aggregate. Its functions are in the same keyspace. */
 export interface AggregateDescriptor {
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** Called with the state and the arguments; gives the next state. */
+  /** The name of the SFUNC, which takes the state and the arguments and returns the next state. */
   readonly stateFunction: string
   readonly stateType: CqlType
   readonly finalFunction: string | null
-  /** The first state: serialised bytes in base64; null: null. */
+  /** The INITCOND, serialized and in base64, or null if the initial state is null. */
   readonly initialCondition: string | null
 }
 
@@ -295,15 +355,21 @@ export interface KeyspaceDescriptor {
   readonly replication: Readonly<Record<string, string>>
   readonly tables: readonly TableDescriptor[]
   readonly types: readonly TypeDescriptor[]
-  /** Absent: none, which keeps the digest of schemas that never had any. Sorted by name, then by the types of the arguments. */
+  /**
+   * Sorted by name, then by argument types. It is omitted when empty, so that it does not affect the digest of schemas
+   * that never had functions.
+   */
   readonly functions?: readonly FunctionDescriptor[]
   readonly aggregates?: readonly AggregateDescriptor[]
 }
 
-/** The whole user schema as the metadata log keeps it. System keyspaces are not in it: every release knows its own. */
+/**
+ * The whole user schema, as stored in the metadata log. System tables are not included, because they are built into
+ * each release.
+ */
 export interface SchemaDescriptor {
   readonly keyspaces: readonly KeyspaceDescriptor[]
-  /** The id the next table will get, from 1000. */
+  /** The id that the next table will get, starting at FIRST_USER_TABLE. */
   readonly nextTableId: TableId
 }
 
@@ -314,46 +380,54 @@ export type ColumnSchema = ColumnDescriptor
 export interface IndexSchema {
   readonly descriptor: IndexDescriptor
   readonly name: string
-  /** Of the table that is indexed. */
+  /** The indexed column of the base table. */
   readonly column: ColumnSchema
-  /** Of what is looked for: the column's type, or that of elements, keys or (key, value) pairs. */
+  /** The type of the index terms: the column's type, or the type of its elements, keys or (key, value) pairs. */
   readonly termType: CqlType
-  /** The hidden table of its entries. */
+  /** The hidden table that holds the index entries. */
   readonly table: TableSchema
-  /** Of class StorageAttachedIndex: allows more queries than the others. */
+  /** True for a StorageAttachedIndex (SAI), which supports more queries than other indexes. */
   readonly isStorageAttached: boolean
-  /** Of class SASIIndex; null: of another. */
+  /** The settings of a SASI index, or null for other indexes. */
   readonly sasi: SasiIndex | null
-  /** What is done to a text before it is compared; null: nothing. */
+  /** The transformations that are applied to a text before it is compared, or null if there are none. */
   readonly analyzer: { readonly caseSensitive: boolean; readonly normalize: boolean; readonly ascii: boolean } | null
 }
 
-/** Where equal values may have other bytes: see key-forms.ts. */
+/** A table's functions for normalizing keys in which equal values can have different bytes (see key-forms.ts). */
 export interface KeyForms {
-  /** Brings an encoded clustering, or a prefix of one, into its key form. Null: equal ones have equal bytes. */
+  /**
+   * Converts an encoded clustering or prefix to its key form. It is null if equal clusterings always have equal bytes.
+   */
   readonly clustering: ((clustering: Uint8Array) => Buffer) | null
-  /** Of views: the key form of each partition key column, null for those that go by bytes. Null: all do. */
+  /**
+   * For a view, the key form of each partition key column, or null for a column that is compared by bytes. The property
+   * is null if all columns are compared by bytes.
+   */
   readonly partition: readonly (KeyForm | null)[] | null
 }
 
-/** Cells that are left out of rows: see dropped-cells.ts. */
+/** Filters the cells of dropped columns out of rows (see dropped-cells.ts). */
 export interface CellFilter {
-  /** Whether a cell, or the deletion of a collection, with this timestamp is left out. */
+  /** Returns true if a cell or complex deletion with this column and timestamp is filtered out. */
   has(column: ColumnId, timestampHigh: number, timestampLow: number): boolean
-  /** Whether the row at `bytes[at, …)` has any. Reads it in place. */
+  /** Returns true if the row at `bytes[at, …)` has anything to filter out. It does not decode the row. */
   touches(bytes: Buffer, at: number): boolean
-  /** The row without them; the same object when there are none, null when nothing else was in it. */
+  /** Returns the filtered row: the same object if nothing is filtered out, and null if nothing remains. */
   filter(row: Row): Row | null
-  /** The same of the row at `bytes[at, …)`. */
+  /** Like `filter`, for the encoded row at `bytes[at, …)`. */
   filterAt(bytes: Buffer, at: number): Row | null
 }
 
 export interface DroppedCells {
-  /** What readers do not see. */
+  /** Matches the cells that readers do not see under the current schema. */
   readonly hidden: CellFilter
-  /** What no reader will ever see. */
+  /** Matches the cells that readers will not see under any later schema either, and that compaction may purge. */
   readonly gone: CellFilter
-  /** `hidden` without the columns that are dropped now, of which nobody asks for a value. Null: none was added again. */
+  /**
+   * Like `hidden`, but only for columns that were added again, since queries cannot select a column that is still
+   * dropped. It is null if no column was added again.
+   */
   readonly again: CellFilter | null
 }
 
@@ -366,30 +440,36 @@ export interface TableSchema {
   readonly kind: "table" | "view" | "virtual" | "index"
   readonly partitionKey: readonly ColumnSchema[]
   readonly clustering: readonly ColumnSchema[]
-  /** By name. */
+  /** The static columns, sorted by name. */
   readonly statics: readonly ColumnSchema[]
-  /** By name; without hidden columns. This is also the order of the ids at CREATE TABLE. */
+  /** The regular columns without hidden ones, sorted by name. CREATE TABLE assigns their ids in this order. */
   readonly regulars: readonly ColumnSchema[]
   readonly hidden: readonly ColumnSchema[]
-  /** Order of `SELECT *`: partition key, clustering, statics, regulars. */
+  /** The visible columns in the order of `SELECT *`: partition key, clustering, static, regular. */
   readonly columns: readonly ColumnSchema[]
   readonly columnByName: ReadonlyMap<string, ColumnSchema>
-  /** Indexed by column id; null for ids that are dropped or not used. Hidden columns are in it. */
+  /** All columns, including hidden ones, indexed by id. The element for a dropped or unused id is null. */
   readonly columnById: readonly (ColumnSchema | null)[]
-  /** Which cells do not count any more. Null: no column was ever dropped. */
+  /** The filters for cells of dropped columns, or null if no column was ever dropped. */
   readonly dropped: DroppedCells | null
   readonly view: ViewDescriptor | null
-  /** The views of this table, by name. */
+  /** The views of this table, sorted by name. */
   readonly views: readonly TableSchema[]
-  /** Those of them that every write updates; the others wait for a refresh. */
+  /** The views that every write updates. The others are updated only by a refresh. */
   readonly immediateViews: readonly TableSchema[]
-  /** By name. */
+  /** The secondary indexes, sorted by name. */
   readonly indexes: readonly IndexSchema[]
   readonly options: TableOptions
-  /** Orders two encoded clusterings of this table (see row-format.ts). Compares the components both have; a shorter prefix equals. */
+  /**
+   * Compares two encoded clusterings of this table (see row-format.ts). Only the components that both have are
+   * compared, so a prefix equals every clustering that starts with it.
+   */
   compareClustering(a: Uint8Array, aFrom: number, aTo: number, b: Uint8Array, bFrom: number, bTo: number): number
   readonly keyForms: KeyForms
-  /** Runs what views compute from this table's columns. Null in a schema that was resolved only to store rows. */
+  /**
+   * Returns the evaluator for a value that a view computes from this table's columns. It is null in a schema that was
+   * resolved only to store rows.
+   */
   readonly evaluatorOf: ((table: TableSchema, computation: Computation) => Evaluator) | null
 }
 
@@ -408,7 +488,10 @@ export interface KeyspaceSchema {
 
 export interface Schema {
   readonly keyspaces: ReadonlyMap<string, KeyspaceSchema>
-  /** UUID text: a digest of the descriptors, the same on every node that has the same schema. */
+  /**
+   * The schema version as UUID text. It is a digest of the descriptors, so nodes with the same schema have the same
+   * version.
+   */
   readonly version: string
   tableById(id: TableId): TableSchema | null
   table(keyspace: string, name: string): TableSchema | null

@@ -1,11 +1,11 @@
-// A table as readers see it: the groups of a view with GROUP BY in place of the rows that they are computed from,
-// and the joined rows of a view with JOIN in place of its left side.
+// The schema of a table as clients see it. It differs from the stored schema for two kinds of view. A view with GROUP
+// BY stores individual rows but shows groups, and a view with JOIN stores the left side but shows joined rows.
 import { resolveTable } from "./resolve-schema.ts"
 import type { TableSchema } from "./schema.ts"
 
 const shownTables = new WeakMap<TableSchema, TableSchema>()
 
-/** The table itself unless it is such a view. */
+/** Returns the client-visible schema, which is `table` itself unless it is a view with aggregates or a join. */
 export function shownTable(table: TableSchema): TableSchema {
   const { descriptor, view } = table
   const columns = (view?.groups ?? view?.join)?.columns
@@ -21,7 +21,10 @@ export function shownTable(table: TableSchema): TableSchema {
   return shown
 }
 
-/** Clients neither see nor name the view that holds the right side of a join, nor the copies of a rebuild. */
+/**
+ * Returns true for views that clients can neither see nor name: the right side of a join, and the copies made during a
+ * rebuild.
+ */
 export function isHiddenView({ view }: Pick<TableSchema, "view">): boolean {
   return view?.partOf !== undefined
 }

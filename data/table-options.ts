@@ -1,4 +1,4 @@
-// What a table has when CREATE TABLE says nothing: Cassandra 5.0's defaults.
+// The default table options, which match those of Cassandra 5.0.
 import type { TableOptions } from "./schema.ts"
 
 export const DEFAULT_TABLE_OPTIONS: TableOptions = Object.freeze({

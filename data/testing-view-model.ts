@@ -1,5 +1,7 @@
-// The model: entries as plain objects, written down from the specification alone.
+// A reference model of view entries as plain objects, written only from the specification (docs/internals/views.md).
 // view-entry.test.ts compares the projection and merge of real view entries with it.
+//
+// The names follow the specification: D is the deletion timestamp, M the row marker, W the witness, and c the cells.
 import { Buffer } from "../runtime/pure.ts"
 import { CELL_KIND, type CellKind } from "./row.ts"
 import type { BaseColumn, ViewDefinition } from "./testdata/view-tables.ts"

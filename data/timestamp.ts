@@ -1,6 +1,6 @@
-// 64-bit integers as two halves: `high` signed, `low` unsigned 32 bits. Timestamps are exact microseconds over the whole
-// int64 range (USING TIMESTAMP takes any), and so are tokens; doubles lose the last bits beyond 2^53 and BigInt is too
-// slow for the hot path.
+// 64-bit integers as two 32-bit halves: a signed `high` and an unsigned `low`. Timestamps (in microseconds) and tokens
+// must be exact over the whole int64 range, since USING TIMESTAMP accepts any value. Doubles lose precision beyond
+// 2^53, and BigInt is too slow for the hot path.
 
 const TWO_32 = 0x100000000
 
@@ -25,7 +25,7 @@ export function toNumber(high: number, low: number): number {
   return high * TWO_32 + low
 }
 
-/** For cold paths. */
+/** Converts to a bigint. This is too slow for hot paths. */
 export function toBigInt(high: number, low: number): bigint {
   return (BigInt(high) << 32n) | BigInt(low)
 }
@@ -40,18 +40,19 @@ export function lowOfBigInt(value: bigint): number {
   return Number(BigInt.asUintN(32, value))
 }
 
-/** The decimal text. */
+/** Formats the value as decimal text. */
 export function int64Text(high: number, low: number): string {
   if (high === 0 || (high === -1 && low !== 0)) return String(toNumber(high, low))
   return toBigInt(high, low).toString()
 }
 
-/** The earliest timestamp; no write can have it (it is Cassandra's "no timestamp"). */
+/** The minimum timestamp. No write can have it, because Cassandra uses it to mean "no timestamp". */
 export const MIN_HIGH = -0x80000000
 export const MIN_LOW = 0
 
 /**
- * Times that a node gives out keep rising while its clock steps back by up to this much. A larger step is a
- * correction, and they follow it: otherwise every key would get a future time until the clock had caught up.
+ * The times that a node issues keep increasing if its clock steps back by up to this much. A larger step is treated as
+ * a clock correction, and the issued times follow it. Otherwise every key would get a future time until the clock
+ * caught up.
  */
 export const MAX_CLOCK_STEP_BACK_MICROS = 10_000_000

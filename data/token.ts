@@ -1,6 +1,9 @@
-// Tokens: places on the ring of 64-bit integers. Ranges are (start, end] and wrap around. The minimum token as a bound is
-// no place but the seam of the ring: as a start it stands before every key, as an end behind every key. Only the empty
-// key (which a view may have) has it as its token, and belongs to the ranges that start at the seam or go over it.
+// Tokens, which are positions on the ring of 64-bit integers, and token ranges. A range is (start, end] and may wrap
+// around.
+//
+// As a bound, the minimum token marks the point where the ring wraps: as a start it is before every key, and as an end
+// it is after every key. Only the empty key (which a view may have) has the minimum token. That key belongs to the
+// ranges that start at the minimum token or wrap past it.
 import { compareInt64, highOfBigInt, int64Text, lowOfBigInt } from "./timestamp.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "./murmur3.ts"
 import type { Token, TokenRange } from "./topology.ts"
@@ -10,7 +13,7 @@ export const MAX_TOKEN: Token = Object.freeze({ high: 0x7fffffff, low: 0xfffffff
 /** The whole ring. */
 export const FULL_RANGE: TokenRange = Object.freeze({ start: MIN_TOKEN, end: MIN_TOKEN })
 
-/** The token of a serialised partition key as an object, for cold paths; hot ones use murmur3Token's two variables. */
+/** Returns the token of a serialized partition key. It allocates an object, so hot paths call murmur3Token instead. */
 export function tokenOf(key: Uint8Array): Token {
   murmur3Token(key, 0, key.length)
   return { high: tokenHigh, low: tokenLow }
@@ -24,12 +27,12 @@ export function equalTokens(a: Token, b: Token): boolean {
   return a.high === b.high && a.low === b.low
 }
 
-/** Decimal text, as system.local.tokens and the protocol show it. */
+/** Formats a token as decimal text, as system.local.tokens and the protocol show it. */
 export function formatToken(token: Token): string {
   return int64Text(token.high, token.low)
 }
 
-/** Null when the text is not a decimal 64-bit integer. */
+/** Parses a token. Returns null if the text is not a decimal 64-bit integer. */
 export function parseToken(text: string): Token | null {
   if (!/^[+-]?\d{1,19}$/.test(text)) return null
   const value = BigInt(text.startsWith("+") ? text.slice(1) : text)
@@ -37,7 +40,9 @@ export function parseToken(text: string): Token | null {
   return { high: highOfBigInt(value), low: lowOfBigInt(value) }
 }
 
-/** True when the range goes over the end of the ring: then it is (start, maximum] and [minimum, end]. */
+/**
+ * Returns true if the range wraps past the end of the ring. It then consists of (start, maximum] and [minimum, end].
+ */
 export function wrapsAround(range: TokenRange): boolean {
   return compareTokens(range.start, range.end) >= 0
 }
@@ -54,7 +59,7 @@ function isSeam(token: Token): boolean {
   return token.high === MIN_TOKEN.high && token.low === 0
 }
 
-/** The range as one or two ranges that do not go over the seam, in ring order: `start < end` holds for each. */
+/** Splits a range into at most two ranges that do not wrap around, in token order. Each has `start < end`. */
 export function unwrap(range: TokenRange): TokenRange[] {
   if (!wrapsAround(range)) return [range]
   const parts: TokenRange[] = []
@@ -63,7 +68,7 @@ export function unwrap(range: TokenRange): TokenRange[] {
   return parts
 }
 
-/** True when some token is in both. */
+/** Returns true if the ranges have a token in common. */
 export function rangesIntersect(a: TokenRange, b: TokenRange): boolean {
   for (const x of unwrap(a)) {
     for (const y of unwrap(b)) {
@@ -73,25 +78,31 @@ export function rangesIntersect(a: TokenRange, b: TokenRange): boolean {
   return false
 }
 
-/** The seam has nothing before it, and stays. */
+/** Returns the preceding token. The minimum token has no predecessor, and is returned unchanged. */
 export function tokenBefore(token: Token): Token {
   if (isSeam(token)) return token
   return token.low > 0 ? { high: token.high, low: token.low - 1 } : { high: token.high - 1, low: 0xffffffff }
 }
 
-/** The tokens that are in both; null: none. REQUIRES: neither wraps around. */
+/** Returns the intersection of two ranges, or null if it is empty. REQUIRES: neither range wraps around. */
 export function commonRange(a: TokenRange, b: TokenRange): TokenRange | null {
   const start = compareTokens(a.start, b.start) > 0 ? a.start : b.start
   const end = compareTokens(a.end, b.end) < 0 ? a.end : b.end
   return compareTokens(start, end) < 0 ? { start, end } : null
 }
 
-/** The range from the token on, the token included; null: nothing. REQUIRES: it does not wrap around. */
+/**
+ * Returns the part of the range from `token` (inclusive) to its end, or null if that is empty. REQUIRES: the range does
+ * not wrap around.
+ */
 export function restOf(range: TokenRange, token: Token): TokenRange | null {
   return commonRange(range, { start: tokenBefore(token), end: MAX_TOKEN })
 }
 
-/** From 0 to 1: how far a walk through the ranges has come at `token` in `ranges[index]`. REQUIRES: none wraps around. */
+/**
+ * Returns the progress, from 0 to 1, of a scan through `ranges` that has reached `token` in `ranges[index]`. REQUIRES:
+ * no range wraps around.
+ */
 export function fractionWalked(ranges: readonly TokenRange[], index: number, token: Token): number {
   let [walked, all] = [0, 0]
   for (const [at, { start, end }] of ranges.entries()) {

@@ -1,13 +1,19 @@
-// Who is in the cluster and who owns what, as plain data.
+// Cluster membership and token ownership, as plain data.
 import type { Epoch } from "./schema.ts"
 
-/** -2^63..2^63-1 as two halves: `high` signed, `low` unsigned 32 bits. */
+/**
+ * A token in -2^63..2^63-1, as a signed `high` and an unsigned `low` 32-bit half. Also serialized as JSON; property
+ * names are part of the format.
+ */
 export interface Token {
   readonly high: number
   readonly low: number
 }
 
-/** Tokens in (start, end]; `start >= end` wraps around; equal bounds are the whole ring. */
+/**
+ * The tokens in (start, end]. The range wraps around if `start >= end`, and equal bounds mean the whole ring. Also
+ * serialized as JSON; property names are part of the format.
+ */
 export interface TokenRange {
   readonly start: Token
   readonly end: Token
@@ -15,26 +21,30 @@ export interface TokenRange {
 
 export type NodeState = "joining" | "normal" | "leaving" | "left"
 
+/** A cluster member. Serialized as JSON in the cluster metadata; property names are part of the format. */
 export interface NodeDescriptor {
   readonly node: number
   readonly hostId: string
   readonly state: NodeState
   readonly dataCenter: string
   readonly rack: string
-  /** Where other nodes reach it. */
+  /** The address and port for internode connections. */
   readonly listenAddress: string
   readonly listenPort: number
-  /** Where clients reach it. */
+  /** The address and port for CQL clients. */
   readonly nativeAddress: string
   readonly nativePort: number
   readonly releaseVersion: string
-  /** Its FEATURE_LEVEL when it joined. Absent: a release without levels. */
+  /** The node's FEATURE_LEVEL when it joined. It is absent for a release without feature levels. */
   readonly featureLevel?: number
-  /** Decimal text, 64-bit signed. None: the node coordinates requests and owns nothing. */
+  /** The node's tokens as decimal text. A node without tokens coordinates requests but owns no data. */
   readonly tokens: readonly string[]
-  /** While it moves: the tokens that it is about to have instead. */
+  /** The tokens that will replace `tokens`, while the node is moving. */
   readonly nextTokens?: readonly string[]
-  /** An operator has given it up, and said what is to become of it. It never comes back, and nothing waits for it. */
+  /**
+   * Set once an operator has declared the node permanently lost, and chosen to remove or replace it. The node never
+   * rejoins, and no operation waits for it.
+   */
   readonly lost?: "remove" | "replace"
   /** Epoch of the last change of this node. */
   readonly epoch: Epoch
@@ -42,13 +52,19 @@ export interface NodeDescriptor {
 
 /** The replicas of one token in one keyspace. */
 export interface Placement {
-  /** In preference order of the ring. */
+  /** The replicas that serve reads, in ring preference order. */
   readonly read: readonly number[]
-  /** `read`, and the nodes that are about to own the token, or have just owned it. */
+  /**
+   * The replicas that receive writes: `read`, plus nodes that are about to own the token or have just stopped owning
+   * it.
+   */
   readonly write: readonly number[]
-  /** Those that are about to own it: they lack what was written before. */
+  /** The pending replicas, which are about to own the token and still lack earlier writes. */
   readonly pending: readonly number[]
-  /** The owners to be, or of before: a write must reach its level among them, too. The same as `read` where nothing moves. */
+  /**
+   * The other replica set during a range movement: the future owners, or the previous ones once reads have switched. A
+   * write must reach its consistency level in this set too. It equals `read` if the range is not moving.
+   */
   readonly next: readonly number[]
   /** Epoch of the last change of ownership of this range. */
   readonly since: Epoch

@@ -1,23 +1,23 @@
-// How near a vector of floats is to the one asked for, as the functions similarity_cosine, similarity_euclidean and
-// similarity_dot_product have it: greater is nearer.
+// The similarity between float vectors and a query vector, as the CQL functions similarity_cosine, similarity_euclidean
+// and similarity_dot_product define it. A greater similarity means a nearer vector.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ByteReader, ByteWriter } from "./bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "./clustering-size.ts"
 import type { Token } from "./topology.ts"
 
-/** Messages name them by their place here. */
+/** Internode messages identify a similarity function by its index in this array, so the order is part of the format. */
 export const SIMILARITIES = ["cosine", "euclidean", "dot_product"] as const
 export type Similarity = (typeof SIMILARITIES)[number]
 
-/** The rows wanted whose vectors are nearest to one. */
+/** A nearest-neighbour search for the `count` rows whose vectors are nearest to `wanted`. */
 export interface Nearest {
-  /** Id of the column that has the vectors. */
+  /** The id of the vector column. */
   readonly column: number
   readonly wanted: WantedVector
   readonly count: number
 }
 
-/** A row, and how near some version of its vector is. */
+/** The primary key of a candidate row, and the similarity of some version of its vector, which may be outdated. */
 export interface NearPlace {
   readonly token: Token
   readonly key: Buffer
@@ -25,7 +25,7 @@ export interface NearPlace {
   readonly similarity: number
 }
 
-/** i64 token, u16 key size, key, clustering size (clustering-size.ts), clustering. */
+/** Encodes a row's primary key: i64 token, u16 key size, key, clustering size (clustering-size.ts), clustering. */
 export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Array, out: ByteWriter): void {
   out.timestamp(token.high, token.low)
   out.uint16(key.length)
@@ -34,7 +34,9 @@ export function encodePlace(token: Token, key: Uint8Array, clustering: Uint8Arra
   out.bytes(clustering)
 }
 
-/** Key and clustering are views. Throws CorruptionError. */
+/**
+ * Decodes what `encodePlace` wrote. The key and the clustering point into the reader's buffer. Throws CorruptionError.
+ */
 export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
   const token = { high: reader.int32("token"), low: reader.uint32("token") }
   const key = reader.bytes(reader.uint16("key size"), "key")
@@ -43,22 +45,24 @@ export function decodePlace(reader: ByteReader, similarity: number): NearPlace {
 }
 
 /**
- * Sums are made in the order of the floats wherever they are made (runtime/packed-vectors.ts too): equal vectors must give
- * equal numbers to the last bit, since numbers decide which rows are read.
+ * The query vector of a search, with its similarity function.
+ *
+ * Every implementation, including runtime/packed-vectors.ts, must sum the terms in element order. Similarities decide
+ * which rows are read, so equal vectors must give bit-identical results.
  */
 export class WantedVector {
   readonly floats: Float32Array
   readonly similarity: Similarity
   readonly #length: number
 
-  /** `value`: as the protocol sends vectors. */
+  /** `value` is the vector in the native protocol's encoding. */
   constructor(value: Buffer, dimension: number, similarity: Similarity) {
     this.floats = Float32Array.from({ length: dimension }, (_, place) => value.readFloatBE(4 * place))
     this.similarity = similarity
     this.#length = this.floats.reduce((sum, float) => sum + float * float, 0)
   }
 
-  /** Sum of squares. */
+  /** The sum of squares, which is the squared length of the vector. */
   get length(): number {
     return this.#length
   }
@@ -66,10 +70,13 @@ export class WantedVector {
     return this.similarity === "euclidean"
   }
 
-  /** Of a vector as the protocol sends it. Null: it has no similarity (all zeros and cosine). */
+  /**
+   * Returns the similarity to a vector in the native protocol's encoding, or null if it is undefined (cosine with a
+   * zero vector).
+   */
   to(value: Buffer): number | null {
-    // One loop over a DataView: this is done for every row of a table, and with readFloatBE and a function for each term it was nine
-    // tenths of a search (30 us for 384 floats instead of 0.6).
+    // This runs for every row of a table, so it is a plain loop over a DataView. It takes 0.6 us for 384 floats,
+    // against 30 us with readFloatBE and a function call per term, which would be nine tenths of the search time.
     const { floats: wanted, isEuclidean } = this
     const floats = new DataView(value.buffer, value.byteOffset, value.length)
     let sum = 0
@@ -89,12 +96,15 @@ export class WantedVector {
     return this.ofSums(sum, length)
   }
 
-  /** Of a distance as graphs have it (runtime/vector-graph.ts). */
+  /** Converts a distance from the vector graph (runtime/vector-graph.ts) to a similarity. */
   ofDistance(distance: number): number {
     return this.isEuclidean ? 1 / (1 + distance) : 1 - distance / 2
   }
 
-  /** `sum`: the squared distance for euclidean similarity, otherwise the dot product; `length`: the vector's sum of squares. */
+  /**
+   * Computes the similarity from sums. `sum` is the squared distance for euclidean similarity, and the dot product
+   * otherwise. `length` is the other vector's sum of squares.
+   */
   ofSums(sum: number, length: number): number | null {
     if (this.similarity === "euclidean") return 1 / (1 + sum)
     if (this.similarity === "dot_product") return (1 + sum) / 2

@@ -1,23 +1,30 @@
-// View entries: what a base replica tells a view about one row, how entries merge, and when readers see them. Sections 1-3
-// of docs/internals/views.md say why; this file is those rules on real rows.
+// View entries: how a base replica derives them from a row, how they merge, and when readers see them. Sections 1-3 of
+// docs/internals/views.md give the reasons for these rules.
 //
-// An entry is a row of the view's table:
-//   deletion        D, the strongest deletion over the base row
-//   context cells   the base row's own cells of the K+ and filter columns, in hidden columns: the evidence
-//   witness         a cell in a hidden column: some single base replica had exactly this context, and it matched the key
-//   other cells     the selected columns; with no K+, also the unselected ones without their values (virtual, hidden)
-//   marker          only with no K+
-// An entry without witness is a mask: D and context, nothing else.
+// View rows are never deleted with tombstones. Instead, each carries the base cells that determine its key, and is
+// visible only while those cells match the key. A "new key column" is a regular base column in the view's primary key.
 //
-// 1. A base replica projects its own row for every key the row has, had or might have had (`keysToNotify`,
-//    `projectEntry`). It never sends a joined state.
-// 2. Entries merge by `mergeEntries`: the context is the greatest cell of each column; only versions with exactly that
-//    context contribute witness, marker and other cells; what D removes is dropped; without witness, or when D took a
-//    cell of the context, a mask is left. Any grouping and order gives the same bytes (law L1).
-// 3. `entryVisible` asks the clock, nothing before it does: merging and storage never look at expiry.
+// An entry is a row of the view's table, with these parts:
+//   deletion        the strongest deletion that covers the base row
+//   context cells   the base row's cells of the new key columns and filter columns, in hidden columns
+//   witness         a cell in a hidden column: one base replica had exactly this context, and it matched the key
+//   other cells     the selected columns; without new key columns, also the unselected ones, hidden and without
+//                   their values (virtual cells)
+//   row marker      only in views without new key columns
 //
-// The witness cell's own timestamp means nothing. It is the greatest of the entry, so that an entry of a simple base row
-// is a simple row too; it is set anew by every merge, and D does not remove it.
+// An entry without a witness is a retraction. It holds only the deletion and the context, and states that the base row
+// is not at this key.
+//
+// 1. A base replica projects its own row for every view key that the row has, had or might have had on another replica
+//    (`keysToNotify`, `projectEntry`). It never sends a row that was merged from several replicas' responses.
+// 2. `mergeEntries` merges versions. The merged context is the greatest cell of each context column. Only versions with
+//    exactly that context contribute their witness, marker and other cells. Data that the deletion shadows is dropped.
+//    The result is a retraction if it has no witness, or if the deletion shadows a context cell. Any order and grouping
+//    of merges gives the same bytes (law L1).
+// 3. Only readers use the clock (`entryVisible`). Projection and merging ignore expiry.
+//
+// The witness cell's timestamp has no meaning. It is set to the entry's greatest timestamp, so that a SIMPLE base row
+// (row-format.ts) produces a SIMPLE entry. Every merge recomputes it, and the deletion never shadows it.
 import { Buffer, assert } from "../runtime/pure.ts"
 import { nameOfViewKey, writtenClustering } from "./key-forms.ts"
 import type { RowView } from "./local-store.ts"
@@ -45,9 +52,9 @@ import { FIRST_COMPUTED_ID, type ViewShape, viewShape } from "./view-shape.ts"
 const NO_VALUE = Buffer.alloc(0)
 
 /**
- * The keys of the view that must hear of a write to one base row: each the full primary key's values in key order, as rows are
- * told apart by (key-forms.ts).
- * `incoming` is the mutation's part alone, with everything it says, also what loses. Expiry is ignored.
+ * Returns the view keys that a write to one base row must update. Each key is the list of the view's primary key
+ * values, in key order and normalized (key-forms.ts). `incoming` holds only the mutation's changes, including cells
+ * that lose the merge. Expiry is ignored.
  */
 export function keysToNotify(
   base: TableSchema,
@@ -66,7 +73,7 @@ export function keysToNotify(
     keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(existing.row, existing.row.deletion, column)))
   keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(merged.row, merged.row.deletion, column)))
   keys.add(keyOf(base, shape, primaryKey, (column) => keyValue(incoming.row, null, column)))
-  // Several new key columns: other replicas may have met each of this write's key cells alone.
+  // With several new key columns, other replicas may have seen any subset of this write's key cells.
   if (shape.newKeys.length > 1 && existing !== null)
     addSubstitutions(base, shape, primaryKey, existing.row, incoming.row, keys)
   return keys.keys
@@ -114,11 +121,11 @@ function equalKeys(a: readonly Uint8Array[], b: readonly Uint8Array[]): boolean 
   return a.length === b.length && a.every((value, index) => Buffer.compare(value, b[index] as Uint8Array) === 0)
 }
 
-// One write asks for the same row's key once for each view and each entry of it: the last answer is kept.
+// One write needs the same row's key for each view and each entry, so the last result is cached.
 let lastKeyRow: RowView | null = null
 let lastKeyValues: readonly Buffer[] = []
 
-/** The base row's primary key values by column: partition key, then clustering. */
+/** Returns the base row's primary key values: the partition key's, then the clustering's. */
 function baseKeyValues(base: TableSchema, row: RowView): readonly Buffer[] {
   if (row !== lastKeyRow) {
     lastKeyValues = [...partitionKeyValues(base, row.key), ...decodeClustering(row.row.clustering)]
@@ -127,7 +134,7 @@ function baseKeyValues(base: TableSchema, row: RowView): readonly Buffer[] {
   return lastKeyValues
 }
 
-/** Index in the base's primary key; -1 for other columns. */
+/** Returns the column's index in the base table's primary key, or -1 if it is not a key column. */
 function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
   const { kind, position } = base.columnById[column] ?? { kind: "regular", position: -1 }
   return kind === "partition_key" ? position : kind === "clustering" ? base.partitionKey.length + position : -1
@@ -135,7 +142,10 @@ function primaryKeyIndex(base: TableSchema, column: ColumnId): number {
 
 type CellValue = (column: ColumnId) => Buffer | null
 
-/** The value of a column of the view's key or filters. One that is computed is null as soon as one of its sources is. */
+/**
+ * Returns the value of a column that the view's key or filters use. A computed column is null if any of its sources is
+ * null.
+ */
 function columnValue(
   base: TableSchema,
   shape: ViewShape,
@@ -154,7 +164,8 @@ function columnValue(
   for (const source of computed.sources) {
     const value = columnValue(base, shape, primaryKey, source, cellValue)
     if (value === null) return null
-    // The clusterings 1.5 and 1.50 are one row. If they gave two keys, no cell would be evidence of the move.
+    // The clusterings 1.5 and 1.50 are the same row, so compute from the key form. If they produced two view keys, no
+    // context cell would record that the row had left one of them.
     const { kind, type } = base.columnById[source] as ColumnSchema
     values.push(kind === "clustering" ? (keyFormOf(type)?.(value) ?? value) : value)
   }
@@ -162,7 +173,7 @@ function columnValue(
   return base.evaluatorOf(base, computed)(values)
 }
 
-/** keyRaw: null unless every new key column has a value, and for a key that is too long to be one. */
+/** Builds the view key, without normalizing it. Returns null if a key column has no value or if the key is too long. */
 function keyOf(
   base: TableSchema,
   shape: ViewShape,
@@ -179,8 +190,8 @@ function keyOf(
 }
 
 /**
- * The bytes of the partition key or of the clustering when they are more than a row can have, else null. Clients are told so
- * when they write such a row; one that was there before its view is in no view.
+ * Returns the size of the view key's partition key or clustering if it exceeds the limit, and null otherwise. A client
+ * write that produces such a key is rejected. A row that existed before the view was created is left out of the view.
  */
 export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): number | null {
   const { partitionColumns, clusteringOverheadBytes } = shape
@@ -194,7 +205,9 @@ export function viewKeyExcess(key: readonly Uint8Array[], shape: ViewShape): num
   return partition > MAX_KEY_SIZE ? partition : clustering > MAX_KEY_SIZE ? clustering : null
 }
 
-/** The value of a cell that is there, no tombstone and not removed by `deletion`. */
+/**
+ * Returns the value of the column's cell, or null if the cell is missing, is a tombstone or is shadowed by `deletion`.
+ */
 function keyValue(row: Row, deletion: Deletion | null, column: ColumnId): Buffer | null {
   const cell = findCell(row, column)
   if (cell === null || cell.value === null || removes(deletion, cell.timestampHigh, cell.timestampLow)) return null
@@ -208,7 +221,10 @@ function findCell(row: Row, column: ColumnId): Cell | null {
   return null
 }
 
-/** False when some condition holds in none of the rows: then no replica can show the row because of this write. */
+/**
+ * Returns false if some filter holds in none of the rows. In that case, this write cannot make the row visible on any
+ * replica.
+ */
 function mayMatchFilters(
   base: TableSchema,
   shape: ViewShape,
@@ -228,10 +244,13 @@ function mayMatchFilters(
   return true
 }
 
-/** The entry that the base row makes at `viewKey`: the projection when the row matches the key, else a mask. */
+/**
+ * Builds the entry that the base row produces at `viewKey`: the projected row if it matches the key and the filters,
+ * and a retraction otherwise.
+ */
 export function projectEntry(base: TableSchema, view: TableSchema, row: RowView, viewKey: readonly Buffer[]): Row {
   const shape = viewShape(view)
-  // Already normal when it comes from storage; then this costs a glance.
+  // Drop shadowed data. A row from storage has none, and this call is then almost free.
   const source = mergeRows([row.row], null) ?? row.row
   const primaryKey = baseKeyValues(base, row)
   const key = keyOf(base, shape, primaryKey, (column) => keyValue(source, source.deletion, column))
@@ -251,13 +270,16 @@ export function projectEntry(base: TableSchema, view: TableSchema, row: RowView,
   }
 }
 
-/** No cells of collections: at most one cell for each column. */
+/** Returns true if no cell has a path, so that each column has at most one cell. */
 function isFlat(row: Row): boolean {
   for (const cell of row.cells) if (cell.path !== null) return false
   return true
 }
 
-/** By the view's columns, so that nothing needs sorting: half the cost of the general way, and nearly every row is flat. */
+/**
+ * Projects a row without collections. Iterating in view column order avoids the sort in `projectCells` and halves the
+ * cost. Nearly all rows take this path.
+ */
 function projectFlatCells(shape: ViewShape, source: Row, matches: boolean): Cell[] {
   const cells: Cell[] = []
   for (const { base, view, isVirtual } of matches ? shape.projections : shape.contextProjections) {
@@ -297,7 +319,7 @@ function projectCell(cell: Cell, column: ColumnId, isVirtual: boolean): Cell {
   }
 }
 
-/** Puts a cell in its place among sorted ones. */
+/** Inserts a cell into a list that is sorted by column. */
 function insertCell(cells: Cell[], cell: Cell): void {
   let at = cells.length
   while (at > 0 && (cells[at - 1] as Cell).column > cell.column) at--
@@ -346,8 +368,8 @@ function witnessCell(shape: ViewShape, cells: readonly Cell[], marker: Marker | 
 }
 
 /**
- * The entry that several versions of it make, in canonical form. One version comes back as it is.
- * REQUIRES: at least one, all of the same view key, as projected or merged.
+ * Merges the versions of an entry into canonical form. A single version is returned unchanged. REQUIRES: there is at
+ * least one version, all have the same view key, and each came from `projectEntry` or from a merge.
  */
 export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const first = rows[0] as Row
@@ -370,7 +392,7 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   const standing = context.filter(
     (cell) => cell !== null && !removes(deletion, cell.timestampHigh, cell.timestampLow),
   ) as Cell[]
-  // The witness says that this context matched the key; D may have taken a cell of it since.
+  // The witness shows that this context matched the key, but the deletion may have shadowed a context cell since.
   const matches = witnesses.length > 0 && standing.length === context.length
   if (!matches)
     return {
@@ -396,7 +418,10 @@ export function mergeEntries(view: TableSchema, rows: readonly Row[]): Row {
   }
 }
 
-/** Of an entry that nobody sees: the same whatever it was merged from. */
+/**
+ * Returns the clustering for an invisible entry. It is the key form, so that it does not depend on which versions were
+ * merged.
+ */
 function unseenClustering({ keyForms }: TableSchema, { clustering }: Row): Uint8Array {
   return keyForms.clustering === null ? clustering : keyForms.clustering(clustering)
 }
@@ -410,7 +435,9 @@ function greatestCell(rows: readonly Row[], column: ColumnId): Cell | null {
   return greatest
 }
 
-/** Whether the row's context is exactly this one: every cell with its timestamp, kind and expiry, not only its value. */
+/**
+ * Returns true if the row has exactly this context. Cells must match in timestamp, kind and expiry, not only in value.
+ */
 function hasContext(row: Row, shape: ViewShape, context: readonly (Cell | null)[]): boolean {
   return shape.contextColumns.every((column, index) => {
     const cell = findCell(row, column)
@@ -419,7 +446,7 @@ function hasContext(row: Row, shape: ViewShape, context: readonly (Cell | null)[
   })
 }
 
-/** Whether the entry carries the witness. Digests of views leave masks out. */
+/** Returns true if the entry has a witness, and so is not a retraction. Digests of views exclude retractions. */
 export function isWitnessed(view: TableSchema, entry: Row): boolean {
   return findCell(entry, viewShape(view).witness) !== null
 }
@@ -438,7 +465,8 @@ export function entryVisible(
     if (value === null || (keyIndex >= 0 && !isKeyValue(view, keyIndex, value, viewKey))) return false
   }
   for (const filter of shape.filters) {
-    // The witness vouches for what is computed from the context. Other filters see to it that the sources are live.
+    // The witness already shows that a computed filter held for this context. Other filters check that its sources are
+    // live.
     if (filter.baseColumn >= FIRST_COMPUTED_ID) continue
     const value =
       filter.contextColumn >= 0
@@ -456,12 +484,14 @@ export function entryVisible(
 function isKeyValue(view: TableSchema, index: number, value: Uint8Array, viewKey: readonly Uint8Array[]): boolean {
   const ofKey = viewKey[index] as Uint8Array
   if (Buffer.compare(value, ofKey) === 0) return true
-  // A partition that is named by value has the key form of the cell.
+  // A partition key that is normalized holds the key form of the cell's value (key-forms.ts).
   const form = view.keyForms.partition?.[index] ?? null
   return form !== null && form(Buffer.from(value)).equals(ofKey)
 }
 
-/** A visible entry without all that is dead, in canonical form: the same before and after a purge. */
+/**
+ * Returns a visible entry without its dead data, in canonical form. The result is the same before and after a purge.
+ */
 export function livePartOfEntry(view: TableSchema, entry: Row, nowSeconds: number): Row {
   const shape = viewShape(view)
   const marker = isLiveMarker(entry.marker, nowSeconds) ? entry.marker : null
@@ -476,8 +506,8 @@ function liveValue(entry: Row, column: ColumnId, nowSeconds: number): Uint8Array
 }
 
 /**
- * What readers see of the entry: an ordinary live row with a marker and the live cells of the selected columns, or null.
- * REQUIRES: the entry is merged.
+ * Converts an entry to the row that readers see: an ordinary row with a marker and the live cells of the selected
+ * columns. Returns null if the entry is not visible. REQUIRES: the entry is merged.
  */
 export function visibleRow(
   view: TableSchema,
@@ -491,7 +521,7 @@ export function visibleRow(
   return {
     isStatic: false,
     clustering: entry.clustering,
-    // The row is there whatever its cells say.
+    // The marker keeps the row live even if none of its selected cells is.
     marker: { timestampHigh: witness.timestampHigh, timestampLow: witness.timestampLow, ttlSeconds: 0, expiresAt: 0 },
     deletion: null,
     complexDeletions: [],

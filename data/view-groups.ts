@@ -1,4 +1,5 @@
-// Where the groups of a view with aggregates lie among its entries, and how storage lets their figures follow the entries.
+// Support for aggregate views: how entries form groups, and the storage interface that keeps cached partial aggregates
+// in step with the entries.
 import type { Buffer } from "../runtime/pure.ts"
 import type { ClusteringSlice } from "./read-command.ts"
 import type { ColumnSchema, TableId, TableSchema, ViewGroups } from "./schema.ts"
@@ -7,13 +8,19 @@ import { keyFormOf } from "./types/key-form.ts"
 
 const INDISTINCT: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
-/** A group is a partition key and the values of this many clustering columns. REQUIRES: the view has groups. */
+/**
+ * Returns the number of clustering columns that, with the partition key, identify a group. REQUIRES: the view has
+ * aggregates.
+ */
 export function groupDepth({ view }: TableSchema): number {
   const groups = view?.groups as ViewGroups
   return groups.columns.filter(({ kind }) => kind === "clustering").length
 }
 
-/** Whether a group's key may have several forms that clients can tell apart. They cannot with NaN and with true. */
+/**
+ * Returns true if a group's key can have several equal encodings that clients can distinguish, such as 1.5 and 1.50.
+ * Clients cannot distinguish the encodings of NaN or of true.
+ */
 export function showsWrittenKey(view: TableSchema): boolean {
   if (view.keyForms.clustering === null) return false
   const hasForms = ({ type }: ColumnSchema): boolean => keyFormOf(type) !== null
@@ -24,48 +31,68 @@ export function showsWrittenKey(view: TableSchema): boolean {
   )
 }
 
-/** The partition key, a text, of all entries of a view that aggregates a whole table. */
+/** The constant partition key (a text) of all entries in a view that aggregates a whole table. */
 export const WHOLE_TABLE_KEY = "all"
 
-/** Figures are kept for spans of entries on levels from 0 up. A span of this level is a whole group. */
+/**
+ * Partial aggregates are cached for spans (runs of consecutive entries) on levels from 0 up. A span on this level is a
+ * whole group.
+ */
 export const GROUP_LEVEL = 3
 
-/** Simulations make them small. Nodes whose sizes differ give the same answers, more slowly. */
+/**
+ * The sizes of the aggregate cache. Simulations make them small. Nodes with different sizes return the same results,
+ * but more slowly.
+ */
 export interface FigureSizes {
-  /** A span of level 0 has 2^leafBits entries on average, any other 2^fanoutBits spans of the level below. */
+  /**
+   * On average, a span on level 0 has 2^leafBits entries, and a higher span has 2^fanoutBits spans of the level below.
+   */
   readonly leafBits: number
   readonly fanoutBits: number
-  /** A replica answers with what it has when it has counted so many entries for one request. */
+  /** After a replica has aggregated this many entries for one request, it responds with what it has so far. */
   readonly entriesPerRead: number
-  /** Of all spans of a node. */
+  /** The memory limit for all cached spans on a node. */
   readonly mostBytes: number
 }
 
-/** Told once, in the same turn, what a write did to an entry. */
+/**
+ * Receives the effect of a write on one entry. Storage calls one of the methods once, in the same event loop iteration
+ * as the write.
+ */
 export interface EntryChange {
-  /** Each begins with the merged entry in the row format, and is valid during the call. Null: nothing is stored. */
+  /**
+   * Reports the entry before and after the write. Each buffer starts with the merged entry in the row format, and is
+   * valid only during the call. Null means that no entry is stored.
+   */
   changed(before: Buffer | null, after: Buffer | null): void
-  /** Storage cannot tell without waiting for the disk. */
+  /** Reports that storage cannot determine the change without waiting for the disk. */
   unknown(): void
 }
 
-/** Hears of everything that changes the entries of one view on this node. Must neither throw nor write. */
+/** Is notified of every change to the entries of one view on this node. Its methods must neither throw nor write. */
 export interface EntryObserver {
-  /** Before a write to an entry. Null: of no interest, and nothing is read for it. The bytes are valid until the change is told. */
+  /**
+   * Called before a write to an entry. If it returns null, storage does not read the entry or report the change. The
+   * arguments are valid until the change is reported.
+   */
   changing(key: Buffer, clustering: Buffer): EntryChange | null
-  /** Compaction has removed what was deleted or expired. Readers see no difference, unless they ask about the past. */
+  /** Reports that compaction has purged deleted or expired data. This affects only reads as of an earlier time. */
   purged(): void
-  /** Any entry may have changed: files came or went, or the view was emptied or dropped. The observer hears nothing more. */
+  /**
+   * Reports that any entry may have changed, because SSTables were added or removed, or the view was truncated or
+   * dropped. The observer gets no further calls.
+   */
   lost(): void
 }
 
-/** What the figures of groups ask of storage. Both throw UnknownTableError. */
+/** The storage operations that the aggregate cache needs. Both methods throw UnknownTableError. */
 export interface EntryStore {
-  /** In the place of the view's observer so far. */
+  /** Sets the view's observer, replacing any previous one. */
   observe(view: TableId, observer: EntryObserver): void
   /**
-   * Hands the merged entries of a slice to `visit`, in order and in this turn, until it returns false. Blocks while the disk is read.
-   * Throws CorruptFileError, DiskError.
+   * Passes the merged entries of a slice to `visit`, in order, until it returns false. The scan is synchronous, and
+   * blocks the event loop while it reads from disk. Throws CorruptFileError or DiskError.
    */
   scan(
     view: TableId,

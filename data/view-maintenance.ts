@@ -1,7 +1,7 @@
-// When a view is brought up to date (docs/reference/view-refresh.md): questions about the options that say so.
+// Accessors for the options that control when a view is updated (docs/reference/view-refresh.md).
 import type { ViewDescriptor, ViewMaintenance } from "./schema.ts"
 
-/** A table, resolved or not. */
+/** A TableDescriptor or a TableSchema, which may or may not be a view. */
 interface MaybeView {
   readonly view: ViewDescriptor | null
 }
@@ -18,13 +18,13 @@ export function maintenanceOf({ view }: MaybeView): ViewMaintenance {
   return view?.maintenance ?? DEFAULT_MAINTENANCE
 }
 
-/** Every write to the base table updates the view. */
+/** Returns true if every write to the base table updates the view. */
 export function isImmediate(view: MaybeView): boolean {
   const { refresh, isDeferred } = maintenanceOf(view)
   return refresh === "immediate" && !isDeferred
 }
 
-/** A write to the base table is acknowledged only when the view has it. */
+/** Returns true if a write to the base table is acknowledged only after the view has been updated. */
 export function isSynchronous(view: MaybeView): boolean {
   return maintenanceOf(view).isSynchronous && isImmediate(view)
 }

@@ -1,5 +1,6 @@
-// How old a message to a view may be when it arrives (rule F1 of docs/internals/views.md). Views purge what is dead twice as long after
-// it arrived (F3), so that no message that left before can still undo the purge: once for the message's age, once for clocks
-// that differ and messages that wait where they arrived.
+// The maximum age of a view update message; a receiver rejects older ones (rule F1 of docs/internals/views.md). A view
+// purges dead data only when twice this time has passed since the data arrived (rule F3), so that a delayed message
+// cannot resurrect a purged row. One period covers the age of the message, and the other covers clock skew and queueing
+// at the receiver.
 export const VIEW_MESSAGE_MAX_AGE_MS = 60_000
 export const VIEW_PURGE_AFTER_SECONDS = (2 * VIEW_MESSAGE_MAX_AGE_MS) / 1000

@@ -1,16 +1,17 @@
-// The part of a view that a job is about, as plain JSON: token ranges and clustering slices, of the view or of its base table.
+// The part of a view that a view job covers: token ranges and clustering slices of the view or of its base table.
 import { Buffer } from "../runtime/pure.ts"
 import { type ClusteringSlice, isInSlice } from "./read-command.ts"
 import type { TableSchema } from "./schema.ts"
 import { rangeContains, tokenOf } from "./token.ts"
 import type { TokenRange } from "./topology.ts"
 
+/** Serialized as JSON; property names are part of the format. */
 export interface ViewScope {
-  /** Whose keys these are. */
+  /** The table whose keys `ranges` and `slices` refer to. */
   readonly of: "view" | "base"
-  /** None wraps around. */
+  /** The token ranges, none of which wraps around. */
   readonly ranges: readonly TokenRange[]
-  /** Bounds in base64. Null: whole partitions. */
+  /** The clustering slices, with bounds in base64. Null selects whole partitions. */
   readonly slices:
     | readonly (Omit<ClusteringSlice, "start" | "end"> & { readonly start: string; readonly end: string })[]
     | null
@@ -29,7 +30,7 @@ export function viewScope(
   }
 }
 
-/** Whether a row of `table`, the one that the scope is of, lies in it. */
+/** Returns true if the row lies in the scope. REQUIRES: `table` is the table that `ViewScope.of` selects. */
 export function isInScope(
   { ranges, slices }: ViewScope,
   table: TableSchema,

@@ -1,31 +1,38 @@
-// A view's descriptor in the form that deriving and merging entries work with, made once per view.
+// Lookup tables that are computed once from a view's descriptor, for deriving and merging its entries. view-entry.ts
+// explains the terms context, witness, virtual cell and retraction.
 import { Buffer, assert } from "../runtime/pure.ts"
 import type { ColumnId, ComputedColumn, TableId, TableSchema, ViewDescriptor, ViewFilter } from "./schema.ts"
 import type { CqlType } from "./cql-type.ts"
 import { compareValues } from "./types/type-operations.ts"
 import { ValueParts } from "./types/value-parts.ts"
 
-/** Above the ids of stored columns. */
+/** The first id for computed columns. It is above the 16-bit ids of stored columns. */
 export const FIRST_COMPUTED_ID = 0x10000
 
-/** One condition of the WHERE clause beyond IS NOT NULL. */
+/** A condition of the WHERE clause that the view's key does not already imply. */
 export interface FilterShape {
   readonly baseColumn: ColumnId
-  /** Index in the view's key of a column that the view's key holds; -1 otherwise: then `contextColumn` holds it, unless it is computed. */
+  /**
+   * The column's index in the view's key, or -1 if it is not in the key. Then `contextColumn` holds its value, unless
+   * it is computed.
+   */
   readonly keyIndex: number
   readonly contextColumn: ColumnId
   accepts(value: Uint8Array): boolean
 }
 
-/** A K+ column: a regular column of the base in the view's key. */
+/** A new key column (K+ in docs/internals/views.md): a regular base column in the view's primary key. */
 export interface NewKeyShape {
   readonly baseColumn: ColumnId
-  /** -1: the key holds only what is computed from it. */
+  /** The column's index in the view's key, or -1 if the key holds only a value computed from it. */
   readonly keyIndex: number
   readonly contextColumn: ColumnId
 }
 
-/** What becomes of a base column's cell: a cell of the view's column; `isVirtual`: without its value. */
+/**
+ * Maps a base column to the view column that its cells are copied to. If `isVirtual` is set, they are copied without
+ * values.
+ */
 export interface Projection {
   readonly base: ColumnId
   readonly view: ColumnId
@@ -33,38 +40,40 @@ export interface Projection {
 }
 
 export interface ViewShape {
-  /** For every key column of the view, in key order, the base column it holds. */
+  /** The base column for each key column of the view, in key order. */
   readonly keyColumns: readonly ColumnId[]
-  /** How many of them make the view's partition key. */
+  /** The number of `keyColumns` that form the view's partition key. */
   readonly partitionColumns: number
-  /** What each clustering column counts towards the limit of the clustering, beside its value. */
+  /** The bytes that each clustering column counts towards the clustering size limit, in addition to its value. */
   readonly clusteringOverheadBytes: number
   readonly newKeys: readonly NewKeyShape[]
   readonly filters: readonly FilterShape[]
   /**
-   * IS NOT NULL on non-frozen columns: the view's columns, selected or virtual, that need a live element. Elements
-   * merge one by one and cannot be context, so only readers apply these conditions.
+   * The view columns (selected or virtual) that need a live element, because of IS NOT NULL on a non-frozen column.
+   * Elements merge individually and cannot be part of the context, so only readers apply these conditions.
    */
   readonly nonEmpty: readonly ColumnId[]
-  /** Those of `keyColumns` and of the filters' columns that are computed, by id. */
+  /** The computed columns among `keyColumns` and the filter columns, by id. */
   readonly computed: ReadonlyMap<ColumnId, ComputedColumn>
-  /** Base column to view column. */
+  /** These three maps take a base column id to a view column id. */
   readonly contextOf: ReadonlyMap<ColumnId, ColumnId>
   readonly selectedOf: ReadonlyMap<ColumnId, ColumnId>
   readonly virtualOf: ReadonlyMap<ColumnId, ColumnId>
-  /** View columns that hold the context, ascending. */
+  /** The view columns that hold the context, in ascending order. */
   readonly contextColumns: readonly ColumnId[]
   /** View columns that readers see. */
   readonly selectedColumns: ReadonlySet<ColumnId>
   readonly witness: ColumnId
-  /** All projections of an entry, and those of a mask (the context's); both by view column. */
+  /**
+   * The projections for a full entry and for a retraction, which has only the context. Both are sorted by view column.
+   */
   readonly projections: readonly Projection[]
   readonly contextProjections: readonly Projection[]
 }
 
 const shapes = new WeakMap<TableSchema, ViewShape>()
 
-/** REQUIRES: `view` is a view. */
+/** Returns the view's shape, which is cached. REQUIRES: `view` is a view. */
 export function viewShape(view: TableSchema): ViewShape {
   let shape = shapes.get(view)
   if (shape === undefined) {
@@ -79,7 +88,7 @@ function buildShape(view: TableSchema): ViewShape {
   assert(descriptor !== null, `${view.keyspace}.${view.name} is a view`)
   const contextOf = columnMap(descriptor.context)
   const contextProjections = projectionsOf(descriptor.context, false)
-  // A base column may be in the key twice; its first place counts.
+  // A base column may appear in the key twice. Reversing the list makes its first position win.
   const keyIndexOf = new Map(descriptor.keyColumns.map((id, index) => [id, index] as const).toReversed())
   const computed = new Map(descriptor.computed?.map((column) => [column.id, column]))
   const selectedOf = columnMap(descriptor.selected)
@@ -115,12 +124,15 @@ function buildShape(view: TableSchema): ViewShape {
   }
 }
 
-/** The base table, and the other table of a join. */
+/** Returns the ids of the view's base table and, for a join, of the right table. */
 export function baseTablesOf({ baseTable, join }: ViewDescriptor): TableId[] {
   return [...new Set([baseTable, join?.rightTable ?? baseTable])]
 }
 
-/** What a column of the view holds: a column of the base, or a computed key. Null: neither. Ids of key columns are their indexes. */
+/**
+ * Returns the id of the base column or computed key column that a view column holds, or null if it holds neither. The
+ * id of a view's key column equals its index in the key.
+ */
 export function baseColumnOf(descriptor: ViewDescriptor, id: ColumnId): ColumnId | null {
   let held = heldColumns.get(descriptor)
   if (held === undefined) {

@@ -1,5 +1,6 @@
-// Which entries of a view readers see (data/view-entry.ts says what an entry is). Most entries are SIMPLE rows: nothing in
-// them is deleted or expires, so that it is enough to compare the context's bytes with the key's. Others are decoded.
+// Decides which entries of a view readers see (view-entry.ts explains entries and visibility). Most entries are SIMPLE
+// rows (row-format.ts), in which nothing is deleted or expires. For those, it is enough to find the witness and compare
+// the context with the key, in place. Other entries are decoded.
 import type { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "./bytes.ts"
 import { partitionKeyValues } from "./partition-key.ts"
@@ -11,11 +12,17 @@ import { viewShape } from "./view-shape.ts"
 
 export class ViewVisibility {
   readonly view: TableSchema
-  /** The simple way fits this view: no filters, and one column of new key at most. */
+  /**
+   * True if the in-place check supports this view: it has no filters and at most one new key column, which is not part
+   * of a composite partition key.
+   */
   readonly #isPlain: boolean
   readonly #witness: number
   readonly #newKeys: number
-  /** The hidden column that holds the new key column, and where that is in the view's key; -1: the key is computed from it. */
+  /**
+   * The hidden column that holds the new key column's cell, and that column's index in the view's key. The index is -1
+   * if the key is computed from the column.
+   */
   readonly #context: number
   readonly #keyIndex: number
 
@@ -32,7 +39,7 @@ export class ViewVisibility {
     this.#isPlain = !hasFilters && newKeys.length <= 1 && !(inKey && view.partitionKey.length > 1)
   }
 
-  /** `bytes[from, ...)`: a merged row of the partition `key`. */
+  /** Returns true if readers see the merged entry at `bytes[from, ...)`, which belongs to the partition `key`. */
   isVisible(key: Buffer, bytes: Buffer, from: number, nowSeconds: number): boolean {
     if (this.#isPlain && (itemFlags(bytes, from) & FLAG.simple) !== 0) return this.#isSimpleVisible(key, bytes, from)
     const entry = decodeRow(new ByteReader(bytes, from))
@@ -61,11 +68,11 @@ export class ViewVisibility {
     return witnessed && evidence
   }
 
-  /** Is `bytes[start, start + length)` what the view's key holds at the new key column? */
+  /** Returns true if `bytes[start, start + length)` equals the value of the new key column in the view's key. */
   #equalsKey(key: Buffer, bytes: Buffer, from: number, start: number, length: number): boolean {
     if (this.#keyIndex < this.view.partitionKey.length) {
       if (equal(bytes, start, length, key, 0, key.length)) return true
-      // A partition that is named by value has the key form of the cell.
+      // A partition key that is normalized holds the key form of the cell's value (key-forms.ts).
       return this.view.keyForms.partition?.[0]?.(bytes.subarray(start, start + length)).equals(key) === true
     }
     let at = clusteringStart(from)

@@ -1,11 +1,12 @@
-// Splits a text into words by the rules of Unicode's Annex 29 (text segmentation), as search engines do: letters and digits that
-// belong together are a word (`O'Neil`, `3.14`, `foo_bar`), everything between words is dropped. Scripts that write no spaces
-// are split otherwise: Han and Hiragana into characters, those of Southeast Asia not at all.
+// Splits a text into words by the rules of Unicode Standard Annex 29 (text segmentation), as search engines do. Letters
+// and digits that belong together form a word (`O'Neil`, `3.14`, `foo_bar`), and everything between words is dropped.
+// Scripts without spaces are special: Han and Hiragana are split into characters, and Southeast Asian scripts are not
+// split.
 //
-// The words of a text are what an index keeps: the classes below are part of its format. They use properties of characters
-// that a newer Unicode only adds to.
+// Indexes store these words, so the character classes below are part of the index format. They use only character
+// properties that newer Unicode versions extend but do not change.
 
-/** What a character does in a word. */
+/** The word-break class of a character. */
 const KIND = {
   other: 0,
   letter: 1,
@@ -13,9 +14,9 @@ const KIND = {
   digit: 3,
   katakana: 4,
   connector: 5,
-  /** Marks belong to the character before them. */
+  /** Combining marks belong to the preceding character. */
   mark: 6,
-  /** Between two letters, between two digits, between either. */
+  /** Punctuation that continues a word if it stands between two letters, between two digits, or between either pair. */
   midLetter: 7,
   midDigit: 8,
   midBoth: 9,
@@ -27,7 +28,7 @@ const KIND = {
 } as const
 type Kind = (typeof KIND)[keyof typeof KIND]
 
-/** In this order: the first that fits. */
+/** The patterns are tried in order, and the first match wins. */
 const PATTERNS: readonly (readonly [RegExp, Kind])[] = [
   [
     /[\p{Script=Thai}\p{Script=Lao}\p{Script=Myanmar}\p{Script=Khmer}\p{Script=Tai_Le}\p{Script=New_Tai_Lue}\p{Script=Tai_Tham}\p{Script=Tai_Viet}]/u,
@@ -67,7 +68,10 @@ function kindOf(code: number): Kind {
   return ASCII[character] ?? PATTERNS.find(([pattern]) => pattern.test(character))?.[1] ?? KIND.other
 }
 
-/** Of the characters of 16 bits, one more than the kind; 0: not asked for yet. */
+/**
+ * A cache for the Basic Multilingual Plane. Each element is the character's kind plus one, or 0 if it is not computed
+ * yet.
+ */
 const known = new Uint8Array(0x10000)
 
 function knownKind(code: number): Kind {
@@ -81,7 +85,7 @@ function knownKind(code: number): Kind {
 
 const isLetter = (kind: Kind): boolean => kind === KIND.letter || kind === KIND.hebrew
 
-/** Whether `next` continues a word that has `previous` before it. */
+/** Returns true if a character of kind `next` continues a word that ends in kind `previous`. */
 function joins(previous: Kind, next: Kind): boolean {
   if (next === KIND.connector) return true
   if (next === KIND.katakana) return previous === KIND.katakana || previous === KIND.connector
@@ -89,7 +93,7 @@ function joins(previous: Kind, next: Kind): boolean {
   return previous === KIND.hebrew && next === KIND.singleQuote
 }
 
-/** Whether `middle` is inside a word when it stands between these two. */
+/** Returns true if punctuation of kind `middle` continues a word when it stands between `previous` and `next`. */
 function bridges(previous: Kind, middle: Kind, next: Kind): boolean {
   if (middle === KIND.doubleQuote) return previous === KIND.hebrew && next === KIND.hebrew
   const isBoth = middle === KIND.midBoth || middle === KIND.singleQuote
@@ -115,7 +119,9 @@ class Scan {
     this.#text = text
   }
 
-  /** Goes behind what begins here, one character at least. Returns whether it is a word. */
+  /**
+   * Advances past the segment that starts at `at`, by at least one character. Returns true if the segment is a word.
+   */
   word(): boolean {
     const first = this.#kind(this.at)
     if (first === KIND.southeastAsian) {
@@ -135,7 +141,7 @@ class Scan {
     }
   }
 
-  /** False for a word of connectors alone. */
+  /** Advances to the end of the current word. Returns false if it consists only of connectors, such as underscores. */
   #rest(first: Kind): boolean {
     let previous = first
     let isWord = first !== KIND.connector
@@ -165,7 +171,7 @@ class Scan {
     return at < this.#text.length ? knownKind(this.#text.codePointAt(at) as number) : KIND.other
   }
 
-  /** One character and its marks. */
+  /** Advances past one character and its combining marks. */
   #step(): void {
     this.#character()
     while (this.#kind(this.at) === KIND.mark) this.#character()

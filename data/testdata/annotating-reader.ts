@@ -1,4 +1,5 @@
-// A reader that notes what every byte was read as: how the annotated hexdumps beside this file are made.
+// A ByteReader that records the field name of every byte that it reads. It generates the annotated hexdumps in this
+// folder.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader } from "../bytes.ts"
 
@@ -8,7 +9,7 @@ export class AnnotatingReader extends ByteReader {
   readonly #lines: string[]
   readonly #indent: string
 
-  /** `parent`: the reader whose dump this one's lines are added to, indented. */
+  /** If `parent` is given, this reader's lines are indented and added to the parent's dump. */
   constructor(bytes: Uint8Array, from = 0, to = bytes.length, parent: AnnotatingReader | null = null) {
     super(bytes, from, to)
     this.#lines = parent === null ? [] : parent.#lines

@@ -52,7 +52,7 @@ const complexDeletions: fc.Arbitrary<ComplexDeletion[]> = fc
   .uniqueArray(fc.record({ column: fc.constantFrom(...COMPLEX_COLUMNS), deletion: arbitraryDeletion }, { noNullPrototype: true }), { selector: (item) => item.column, maxLength: 2 })
   .map((items) => items.toSorted((a, b) => a.column - b.column))
 
-/** A row that says something. It need not be normal: a deletion may remove its own cells. */
+/** Generates a non-empty row. The row need not be normalized: its deletions may shadow its own cells. */
 export function arbitraryRow(clustering: fc.Arbitrary<Uint8Array> = fc.constant(Buffer.alloc(0))): fc.Arbitrary<Row> {
   return fc
     .record({
@@ -66,7 +66,7 @@ export function arbitraryRow(clustering: fc.Arbitrary<Uint8Array> = fc.constant(
     .filter((row) => row.marker !== null || row.deletion !== null || row.complexDeletions.length > 0 || row.cells.length > 0)
 }
 
-/** A row that the format calls simple. */
+/** Generates a row that is SIMPLE as defined in row-format.ts. */
 export function arbitrarySimpleRow(clustering: fc.Arbitrary<Uint8Array> = fc.constant(Buffer.alloc(0))): fc.Arbitrary<Row> {
   return fc
     .tuple(clustering, timestamp, fc.boolean(), fc.array(fc.option(value), { minLength: 3, maxLength: 3 }))
@@ -96,7 +96,7 @@ export const arbitraryClustering: fc.Arbitrary<Buffer> = fc
   .tuple(fc.integer({ min: -1, max: 2 }), fc.option(fc.integer({ min: -1, max: 2 }), { freq: 3 }))
   .map(([a, b]) => encodeClustering([int(a), b === null ? MISSING_VALUE : int(b)]))
 
-/** Prefixes of them, the empty one too. */
+/** Prefixes of those clusterings, including the empty prefix. */
 const prefix: fc.Arbitrary<Buffer> = fc
   .array(fc.integer({ min: -1, max: 2 }), { maxLength: 2 })
   .map((values) => encodeClustering(values.map(int)))

@@ -1,6 +1,6 @@
-// A base table and views on it for tests: PRIMARY KEY (p, q), regular columns a, b, c, e, f, u (text) and m (map<text, text>,
-// a cell per entry). Every view's key is its K+ columns, then p, q (q, p without K+). With the key type decimal p, q and a are
-// decimals: equal ones may have other bytes.
+// A base table and views on it, for tests. The table has PRIMARY KEY (p, q), the text columns a, b, c, e, f and u, and
+// a non-frozen map<text, text> column m. A view's key is its new key columns followed by (p, q), or (q, p) if it has no
+// new key columns. With the key type "decimal", p, q and a are decimals, so equal values can have different bytes.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../cql-type.ts"
 import { viewEqualForms } from "../key-forms.ts"
@@ -40,7 +40,9 @@ export interface ViewDefinition {
   readonly filters?: readonly { readonly column: BaseColumn; readonly operator: ViewFilter["operator"]; readonly value: string }[]
 }
 
-/** As CREATE MATERIALIZED VIEW would lay it out. The first key column is the partition key. */
+/**
+ * Builds a view with the layout that CREATE MATERIALIZED VIEW would give it. The first key column is the partition key.
+ */
 export function makeView(definition: ViewDefinition, id = 1001, name = "view", keyType: KeyType = "text"): TableSchema {
   const { keys, select, filters = [] } = definition
   const keyNames: BaseColumn[] = keys.length > 0 ? [...keys, "p", "q"] : ["q", "p"]

@@ -1,12 +1,14 @@
-// The golden vectors of views (views-golden.json) as rows of the base table of view-tables.ts.
+// Loads the golden test vectors for views (views-golden.json), and converts their mutations to rows of the base table
+// in view-tables.ts.
 import { Buffer } from "../../runtime/pure.ts"
 import { CELL_KIND, type Cell, type Row } from "../row.ts"
 import { BASE_ID, type BaseColumn, type ViewDefinition } from "./view-tables.ts"
 import golden from "./views-golden.json" with { type: "json" }
 
+/** A mutation as stored in views-golden.json; property names are part of that file's format. */
 export interface VectorMutation {
   readonly ts: number
-  /** Second at which the TTL begins; 0 unless told. */
+  /** The second at which the TTL starts. The default is 0. */
   readonly at?: number
   readonly ttl?: number
   readonly insert?: boolean
@@ -15,20 +17,20 @@ export interface VectorMutation {
   readonly deleteRow?: boolean
 }
 
-/** View key values as JSON to the selected columns' values. */
+/** The visible rows of a view: maps each view key, as JSON, to the values of the selected columns. */
 export type Shown = Readonly<Record<string, Readonly<Record<string, string | null>>>>
 
 export interface Vector {
   readonly name: string
-  /** VA, VAB, ... */
+  /** The view's name in the file, such as VA or VAB. */
   readonly view: string
   readonly definition: ViewDefinition
   readonly mutations: readonly VectorMutation[]
-  /** At which second what is shown, when all mutations are there in whatever order. */
+  /** Pairs of a second and the rows visible at that second, after all mutations have been applied in any order. */
   readonly expected: readonly (readonly [number, Shown])[]
 }
 
-/** What the mutation says of the row at `clustering`. Seconds are shifted by `epochSeconds`. */
+/** Converts the mutation to a row at `clustering`. Expiry times are shifted by `epochSeconds`. */
 export function vectorRow(mutation: VectorMutation, clustering: Buffer, epochSeconds = 0): Row {
   const stamp = { timestampHigh: 0, timestampLow: mutation.ts }
   const expiresAt = mutation.ttl === undefined ? 0 : epochSeconds + (mutation.at ?? 0) + mutation.ttl
@@ -55,7 +57,7 @@ function definitionOf(view: { keys: string[]; select: string[]; where?: string }
   return { keys: view.keys as BaseColumn[], select: view.select as BaseColumn[], filters }
 }
 
-/** The file's values are numbers and texts; the table's columns are texts. */
+/** Converts the file's values, which are numbers and strings, to the strings that the table's text columns hold. */
 function shownOf(rows: Record<string, Record<string, unknown>>): Shown {
   const text = (value: unknown): string | null => (value === null ? null : String(value))
   return Object.fromEntries(

@@ -1,12 +1,13 @@
-// The one form that a value has once it is bound, whoever made its bytes: that of literals. Clients send the elements of sets and
-// maps in any order, also twice; as they come they would be other keys, other cells and other digests.
+// Converts bound values to their canonical form, which is the encoding that the equivalent literal would have. Clients
+// may send set elements and map entries in any order, and with duplicates. Stored unchanged, equal values would produce
+// different keys, cells and digests.
 //
-// 1. Elements of sets and keys of maps ascend, and no two are equal. Of equal ones the first stays, with the last value.
-// 2. A null in a tuple or user type has the size -1; clients may send any negative one.
-// 3. This holds at every depth, also inside tuples and user types, which Cassandra leaves as they come. Vectors stay as
-//    they come, as in Cassandra, in tables with `keepsVectors` (schema.ts).
+// 1. Set elements and map keys are sorted and unique. Of duplicates, the first key is kept, with the last value.
+// 2. A null field in a tuple or UDT has the size -1. Clients may send any negative size.
+// 3. These rules apply at every depth, including inside tuples and UDTs, which Cassandra stores unchanged. In tables
+//    with `keepsVectors` (schema.ts), vectors are stored unchanged, as in Cassandra.
 //
-// What stays as it comes: numbers with leading zeros (varint, decimal), tuples and user types without their last fields.
+// Numbers with leading zeros (varint, decimal), and tuples and UDTs that omit their last fields, are not changed.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../cql-type.ts"
 import { packCollection, sortedElements, unpackCollection } from "./collections.ts"
@@ -15,13 +16,18 @@ import { packMap, packVector, unpackVector } from "./pack-values.ts"
 import { packTuple, unpackTuple } from "./tuples.ts"
 import { compareValues } from "./type-operations.ts"
 
-/** The value in its one form: the same buffer when it is in it already. REQUIRES: it is valid. */
+/**
+ * Returns the canonical form of a value, or the same buffer if it is already canonical. REQUIRES: the value is valid.
+ */
 export type ToCanonicalForm = (bytes: Buffer) => Buffer
 
 const sortingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
 const keepingVectors = new WeakMap<CqlType, ToCanonicalForm | null>()
 
-/** Null when every valid value of the type is in its one form: all native types, and lists and vectors of them. */
+/**
+ * Returns the conversion for a type, or null if all its valid values are canonical: native types, and lists and vectors
+ * of them.
+ */
 export function canonicalFormOf(type: CqlType, keepsVectors: boolean = false): ToCanonicalForm | null {
   if (type.kind === "native") return null
   const known = keepsVectors ? keepingVectors : sortingVectors
@@ -84,7 +90,10 @@ function hasPlainNulls(bytes: Buffer): boolean {
   return true
 }
 
-/** `forms` go round. The same array when nothing changes. */
+/**
+ * Applies `forms` to the parts, cycling through them (key, value, key, ... for a map). Returns the same array if
+ * nothing changes.
+ */
 function formedParts<Part extends Buffer | null>(
   parts: readonly Part[],
   forms: readonly (ToCanonicalForm | null)[],
@@ -128,7 +137,10 @@ function sameOr(bytes: Buffer, formed: Buffer): Buffer {
   return formed.equals(bytes) ? bytes : formed
 }
 
-/** Whether the elements, or every other of them, ascend without two that are equal. Nearly all collections do: nothing is made for them. */
+/**
+ * Returns true if the set elements (stride 1) or map keys (stride 2) are strictly ascending. Nearly all collections
+ * are, and this check lets them pass without allocation.
+ */
 function ascends(bytes: Buffer, stride: 1 | 2, compare: ValueComparator): boolean {
   let previousFrom = -1
   let previousTo = -1

@@ -1,9 +1,10 @@
-// list, set and map as whole values: { i32 count, then for each element [bytes] (for a map: key, value) }. Sets are sorted
-// and without duplicates, maps sorted by key; encode sees to it, and reading trusts it, as Cassandra does.
+// The list, set and map types as whole values: an i32 count, then [bytes] for each element (for a map, key and value).
+// Sets are sorted and have no duplicates, and maps are sorted by key. `encode` sorts them, and readers rely on that
+// order, as in Cassandra.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, type ValueComparator, compareEmpty, int32At } from "./operations.ts"
 
-/** A collection value of serialised elements (for a map: key, value, key, value, ...). */
+/** Builds a collection value from serialized elements (for a map: key, value, key, value, ...). */
 export function packCollection(count: number, parts: readonly Uint8Array[]): Buffer {
   let size = 4
   for (const part of parts) size += 4 + part.length
@@ -17,7 +18,10 @@ export function packCollection(count: number, parts: readonly Uint8Array[]): Buf
   return bytes
 }
 
-/** The serialised elements of a valid collection value, as views (for a map: key, value, key, value, ...). */
+/**
+ * Splits a valid collection value into its serialized elements, without copying them (for a map: key, value, key,
+ * value, ...).
+ */
 export function unpackCollection(bytes: Buffer): Buffer[] {
   const parts: Buffer[] = []
   let at = 4
@@ -29,7 +33,10 @@ export function unpackCollection(bytes: Buffer): Buffer[] {
   return parts
 }
 
-/** As `unpackCollection`, of a list that is no stored value: those of ttl() and writetime() have nulls in them. */
+/**
+ * Like `unpackCollection`, but allows null elements. Stored lists have none, but the lists that ttl() and writetime()
+ * return do.
+ */
 export function unpackNullable(bytes: Buffer): (Buffer | null)[] {
   const parts: (Buffer | null)[] = []
   let at = 4
@@ -41,7 +48,7 @@ export function unpackNullable(bytes: Buffer): (Buffer | null)[] {
   return parts
 }
 
-/** Validates a collection whose elements go round `types` (one for a list or set, two for a map). */
+/** Validates a collection, cycling through `types` for its elements (one type for a list or set, two for a map). */
 function validateCollection(
   kind: string,
   types: readonly TypeOperations[],
@@ -69,7 +76,7 @@ function validateCollection(
   return at === to ? null : `Unexpected extraneous bytes after ${kind} value`
 }
 
-/** Element by element, then by count. */
+/** Compares collections element by element, then by element count. */
 function collectionComparator(types: readonly ValueComparator[]): ValueComparator {
   return (a, aFrom, aTo, b, bFrom, bTo) => {
     const empty = compareEmpty(aFrom, aTo, bFrom, bTo)

@@ -1,11 +1,11 @@
-// Values of Cassandra's CompositeType and DynamicCompositeType, from tables that older applications made. They are bytes to everybody but
-// the order of clusterings.
+// Cassandra's CompositeType and DynamicCompositeType, which tables of older applications use. Their values are treated
+// as blobs everywhere except in comparisons.
 //
-//   CompositeType          × components: u16 size, value, i8 end (0; 1 and -1 in bounds of slices)
-//   DynamicCompositeType   before each: u16 0x8000 | alias, or the size of a class name and the name
+//   CompositeType          per component: u16 size, value, i8 end-of-component (0; 1 or -1 in slice bounds)
+//   DynamicCompositeType   before each component: u16 0x8000 | alias, or the size of a class name and the name
 //
-// Literals are taken as they are, as in Cassandra, so that any bytes may be here. Those that are no composites come behind all that are,
-// in the order of their bytes.
+// As in Cassandra, literals are not validated, so a value may hold arbitrary bytes. Invalid composites sort after all
+// valid ones, in byte order.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CompositeOrder, CqlType } from "../cql-type.ts"
 import { type TypeOperations, type ValueComparator, compareBytes } from "./operations.ts"
@@ -15,9 +15,9 @@ const ALIAS = 0x8000
 export const MAX_COMPONENT_BYTES = 0xffff
 
 interface Component {
-  /** The alias of a dynamic one; 0: none. */
+  /** The alias of a dynamic component as a character code, or 0 if it has none. */
   readonly alias: number
-  /** The value is `bytes[from, to)`; where a class is named, the name is part of it. */
+  /** The value is `bytes[from, to)`. If the component names a class, this range includes the name. */
   readonly from: number
   readonly to: number
   readonly end: number
@@ -57,19 +57,23 @@ export function compositeOperations(
       const order = signOf(x, index) * typeOf(x, index).compare(a, x.from, x.to, b, y.from, y.to) || x.end - y.end
       if (order !== 0) return order
     }
-    // 1.5 and 1.50 are two values here: key-forms.ts knows nothing of what is inside.
+    // Break ties by bytes, so 1.5 and 1.50 are different values here. key-forms.ts cannot normalize the inside of a
+    // composite.
     return left.length - right.length || compareBytes(a, aFrom, aTo, b, bFrom, bTo)
   }
   return { ...BLOB, compare }
 }
 
-/** `alias`: a letter, in a dynamic composite. REQUIRES: at most MAX_COMPONENT_BYTES. */
+/**
+ * Encodes one component. `alias` is its letter in a dynamic composite, and null otherwise. REQUIRES: the value has at
+ * most MAX_COMPONENT_BYTES.
+ */
 export function packComponent(alias: string | null, value: Uint8Array, end: number): Buffer {
   const head = alias === null ? [] : [ALIAS >> 8, alias.charCodeAt(0)]
   return Buffer.concat([Uint8Array.from([...head, value.length >> 8, value.length]), value, Uint8Array.of(end)])
 }
 
-/** Null: the bytes are no composite. */
+/** Splits a composite into its components. Returns null if the bytes are not a valid composite. */
 function componentsOf(bytes: Uint8Array, start: number, stop: number, isDynamic: boolean): Component[] | null {
   const found: Component[] = []
   const uint16 = (at: number): number =>
@@ -80,7 +84,7 @@ function componentsOf(bytes: Uint8Array, start: number, stop: number, isDynamic:
     const name = isDynamic ? at + 2 : at
     const size = name + (hasAlias ? 0 : head)
     const to = size + 2 + uint16(size)
-    // Its last byte says where in a slice it ends.
+    // The end-of-component byte must follow the value.
     if (to >= stop) return null
     found.push({
       alias: hasAlias ? head & ~ALIAS : 0,

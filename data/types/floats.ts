@@ -62,7 +62,10 @@ function digits(magnitude: bigint): number {
   return magnitude.toString().length
 }
 
-/** By numeric value. The place of the first digit decides before anything is scaled up: scales go up to 2^31. */
+/**
+ * Compares decimals by numeric value. It first compares the positions of the leading digits, because scales go up to
+ * 2^31 and rescaling by that much would be too expensive.
+ */
 function compareDecimals(x: DecimalValue, y: DecimalValue): number {
   const sign = x.unscaled > 0n ? 1 : x.unscaled < 0n ? -1 : 0
   const otherSign = y.unscaled > 0n ? 1 : y.unscaled < 0n ? -1 : 0
@@ -72,7 +75,8 @@ function compareDecimals(x: DecimalValue, y: DecimalValue): number {
   const otherMagnitude = sign < 0 ? -y.unscaled : y.unscaled
   const places = digits(magnitude) - x.scale - (digits(otherMagnitude) - y.scale)
   if (places !== 0) return sign * places
-  // The same place of the first digit: the scales differ by no more than the counts of digits do.
+  // The leading digits are at the same position, so the scales differ only by the difference in digit counts. Rescaling
+  // is cheap.
   const scales = x.scale - y.scale
   const left = scales < 0 ? magnitude * 10n ** BigInt(-scales) : magnitude
   const right = scales > 0 ? otherMagnitude * 10n ** BigInt(scales) : otherMagnitude

@@ -2,8 +2,10 @@
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { type TypeOperations, compareBytes } from "./operations.ts"
 
-/** The bytes of an address as text; null when it is none. An IPv4 address may stand at the end of an IPv6 one; one mapped
- * into IPv6 (::ffff:a.b.c.d) is the IPv4 address. */
+/**
+ * Parses an IPv4 or IPv6 address, and returns null if the text is invalid. An IPv6 address may end in dotted IPv4
+ * notation. An IPv4-mapped address (::ffff:a.b.c.d) is returned as the 4-byte IPv4 address.
+ */
 export function parseInet(text: string): Buffer | null {
   if (!text.includes(":")) return parseInet4(text)
   const bytes = parseInet6(text)
@@ -39,7 +41,7 @@ function parseInet6(text: string): Buffer | null {
   return Buffer.from(all.map((group) => group.padStart(4, "0")).join(""), "hex")
 }
 
-/** As java.net.Inet6Address prints: all eight groups. It is what JSON and CAST show. */
+/** Formats an address as java.net.Inet6Address does, with all eight IPv6 groups. JSON output and CAST use this form. */
 export function formatInetInFull(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".")
   return Array.from({ length: 8 }, (_, group) =>
@@ -47,7 +49,10 @@ export function formatInetInFull(bytes: Uint8Array): string {
   ).join(":")
 }
 
-/** IPv4: dotted. IPv6: as RFC 5952 wants it, with the longest run of zero groups left out. */
+/**
+ * Formats an IPv4 address in dotted notation, and an IPv6 address as in RFC 5952, with the longest run of zero groups
+ * omitted.
+ */
 export function formatInet(bytes: Uint8Array): string {
   if (bytes.length === 4) return bytes.join(".")
   const groups: number[] = []

@@ -61,7 +61,7 @@ export const INT: TypeOperations = {
   vectorElementSize: 4,
 }
 
-/** Signed 64 bits. */
+/** Compares two serialized signed 64-bit integers. The empty value sorts first. */
 export function compareInt64Bytes(
   a: Uint8Array,
   aFrom: number,
@@ -93,7 +93,7 @@ export const BIGINT: TypeOperations = {
   vectorElementSize: 8,
 }
 
-/** A counter's value as clients see it; its context is storage's. */
+/** A counter's value as clients see it. counters.ts describes the stored shards. */
 export const COUNTER: TypeOperations = { ...BIGINT, vectorElementSize: null }
 
 /** The shortest two's complement form, at least one byte, as Java's BigInteger.toByteArray. */
@@ -116,7 +116,7 @@ export function decodeVarint(bytes: Uint8Array): bigint {
   return hex === "" ? 0n : BigInt.asIntN(bytes.length * 8, BigInt("0x" + hex))
 }
 
-/** Start of the number without the leading bytes that only repeat its sign. */
+/** Returns the offset at which the number starts after any redundant sign-extension bytes. */
 function significantFrom(bytes: Uint8Array, from: number, to: number): number {
   let at = from
   while (at + 1 < to) {

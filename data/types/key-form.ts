@@ -1,11 +1,11 @@
-// The one form of a key that stands for all values equal to it: 1.5 for 1.50 and 1.500. By it rows are told apart where bytes
-// are all there is to compare: in a token, a digest, an index entry.
+// Computes the key form of a value: one encoding that represents all values equal to it, such as 1.5 for 1.50 and
+// 1.500. The key form identifies rows where only bytes can be compared: in tokens, digests and index entries.
 //
-// INVARIANT: values with the same key form are equal (`compare` gives 0), and equal values have the same, with one exception: a
-// tuple or user type that lacks its last fields equals, as in Cassandra, both one with nulls there and one with empty texts,
-// which do not equal each other. It has the form of the first.
+// INVARIANT: two values have the same key form exactly if they are equal (`compare` returns 0), with one exception. As
+// in Cassandra, a tuple or UDT that omits its last fields equals both one with nulls there and one with empty texts
+// there, although those two differ. It gets the key form of the one with nulls.
 //
-// Not to be mixed up with canonical-form.ts, which says what becomes of a value that is stored: 1.50 stays 1.50.
+// canonical-form.ts does something else: it determines the bytes that are stored, and there 1.50 stays 1.50.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../cql-type.ts"
 import { packCollection, unpackCollection } from "./collections.ts"
@@ -14,7 +14,7 @@ import { decodeVarint, encodeVarint } from "./integers.ts"
 import { packVector, unpackVector } from "./pack-values.ts"
 import { packTuple, unpackTuple } from "./tuples.ts"
 
-/** REQUIRES: a valid value of the type. The same buffer when it is in its form. */
+/** Returns the key form of a value, which may be the same buffer. REQUIRES: the value is valid for its type. */
 export type KeyForm = (bytes: Buffer) => Buffer
 
 const LOWEST_SCALE = -(2 ** 31)
@@ -24,7 +24,7 @@ const DOUBLE_NAN = Buffer.from("7ff8000000000000", "hex")
 
 const NATIVE: Partial<Record<NativeTypeName, KeyForm>> = {
   boolean: (bytes) => ((bytes[0] as number) > 1 ? TRUE : bytes),
-  // Of all numbers only NaN has several forms: zero and minus zero differ.
+  // Among floating-point values, only NaN has several encodings. Zero and negative zero are different values.
   float: (bytes) => (Number.isNaN(bytes.readFloatBE(0)) ? FLOAT_NAN : bytes),
   double: (bytes) => (Number.isNaN(bytes.readDoubleBE(0)) ? DOUBLE_NAN : bytes),
   varint: (bytes) => encodeVarint(decodeVarint(bytes)),
@@ -33,7 +33,7 @@ const NATIVE: Partial<Record<NativeTypeName, KeyForm>> = {
 
 const known = new WeakMap<CqlType, KeyForm | null>()
 
-/** Null when equal values of the type have equal bytes: most types. */
+/** Returns the key form function for a type, or null if equal values always have equal bytes, as for most types. */
 export function keyFormOf(type: CqlType): KeyForm | null {
   let form = known.get(type)
   if (form === undefined) {
@@ -64,7 +64,10 @@ function build(type: CqlType): KeyForm | null {
   }
 }
 
-/** `forms` go round. The order of elements stays: it is that of their values. */
+/**
+ * Applies `forms` to the elements, cycling through them. The elements need no sorting, because normalizing keeps their
+ * order.
+ */
 function ofCollection(forms: readonly (KeyForm | null)[]): KeyForm | null {
   if (forms.every((form) => form === null)) return null
   return (bytes) => {
@@ -73,17 +76,17 @@ function ofCollection(forms: readonly (KeyForm | null)[]): KeyForm | null {
   }
 }
 
-/** Fields that are null at the end may as well be missing. */
+/** Normalizes a tuple or UDT. Trailing null fields are dropped, because they are equivalent to omitted fields. */
 function ofFields(forms: readonly (KeyForm | null)[]): KeyForm {
   return (bytes) => {
     const fields = unpackTuple(bytes).map((field, index) => (field === null ? null : (forms[index]?.(field) ?? field)))
-    // One stays: a value of no bytes is another one.
+    // Keep at least one field, because the empty value (zero bytes) is a different value.
     while (fields.length > 1 && fields.at(-1) === null) fields.pop()
     return packTuple(fields)
   }
 }
 
-/** Without zeros at the end, as far as the scale goes; zero has the scale 0. */
+/** Strips trailing zeros, as far as the range of the scale allows. Zero gets the scale 0. */
 function decimalForm(bytes: Buffer): Buffer {
   const { unscaled, scale } = decodeDecimal(bytes)
   if (unscaled === 0n) return DECIMAL.encode({ unscaled, scale: 0 })

@@ -1,11 +1,12 @@
-// What every CQL type can do, as one small object per type. Families of types live in files beside this one;
-// `type-operations.ts` finds the object for a type of the tree.
+// The operations that every CQL type supports: encode, decode, validate and compare. The other files in this folder
+// implement them for each family of types, and `type-operations.ts` looks up the implementation for a CqlType.
 import type { Buffer } from "../../runtime/pure.ts"
 
 /**
- * Values as code sees them, for system tables, literals and tests; the data path passes serialised bytes.
+ * A decoded value, for system tables, literals and tests. The data path passes serialized bytes instead.
  *
- *   ascii, text, inet, uuid, timeuuid   string        bigint, counter, varint, time, timestamp   bigint (encode: number too)
+ *   ascii, text, inet, uuid, timeuuid   string        bigint, counter, varint, time, timestamp   bigint (encode: number
+ *                                                     too)
  *   tinyint, smallint, int              number        date        number of days since 1970-01-01
  *   float, double                       number        decimal     DecimalValue
  *   boolean                             boolean       duration    DurationValue
@@ -41,7 +42,10 @@ export interface DurationValue {
   readonly nanoseconds: bigint
 }
 
-/** Cassandra's order of two serialised values. Negative, 0, positive. REQUIRES: both are valid. */
+/**
+ * Compares two serialized values in Cassandra's order, and returns a negative number, 0 or a positive number. REQUIRES:
+ * both are valid.
+ */
 export type ValueComparator = (
   a: Uint8Array,
   aFrom: number,
@@ -52,24 +56,30 @@ export type ValueComparator = (
 ) => number
 
 export interface TypeOperations {
-  /** Asserts that the value has the shape the type wants. */
+  /** Serializes a value. Asserts that it has the right shape for the type. */
   encode(value: CqlValue): Buffer
-  /** Null for the empty value of a type that has no empty ones (Cassandra lets an int be empty). REQUIRES: the bytes are valid. */
+  /**
+   * Decodes a value. Returns null for zero bytes if the type has no natural empty value (Cassandra allows an empty
+   * int). REQUIRES: the bytes are valid.
+   */
   decode(bytes: Buffer): CqlValue | null
-  /** Null when `bytes[from, to)` is a value of the type, else what is wrong with it in Cassandra's words. */
+  /** Returns null if `bytes[from, to)` is a valid value of the type, and Cassandra's error message otherwise. */
   validate(bytes: Uint8Array, from: number, to: number): string | null
   readonly compare: ValueComparator
-  /** Bytes of every element in a vector; null when each carries its size (Cassandra's choice, also for some types of one size). */
+  /**
+   * The fixed size of this type as a vector element, or null if each element is prefixed with its size. This follows
+   * Cassandra, which also prefixes some fixed-size types.
+   */
   readonly vectorElementSize: number | null
 }
 
-/** Orders an empty value before all others; null when neither is empty. */
+/** Orders an empty value before all others. Returns null if neither value is empty. */
 export function compareEmpty(aFrom: number, aTo: number, bFrom: number, bTo: number): number | null {
   if (aFrom < aTo && bFrom < bTo) return null
   return aFrom < aTo ? 1 : bFrom < bTo ? -1 : 0
 }
 
-/** Unsigned bytes, a prefix first. */
+/** Compares byte ranges lexicographically as unsigned bytes. A prefix sorts first. */
 export function compareBytes(
   a: Uint8Array,
   aFrom: number,
@@ -88,7 +98,7 @@ export function compareBytes(
   return sizes
 }
 
-/** A big-endian word, signed. */
+/** Reads a signed big-endian 32-bit integer. */
 export function int32At(bytes: Uint8Array, at: number): number {
   return (
     ((bytes[at] as number) << 24) |

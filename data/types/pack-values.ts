@@ -1,21 +1,27 @@
-// Maps and vectors of serialised elements.
+// Builds map and vector values from serialized elements, and splits vectors into them.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../cql-type.ts"
 import { packCollection } from "./collections.ts"
 import { compareValues, operationsOf } from "./type-operations.ts"
 import { packElements, unpackElements } from "./vector.ts"
 
-/** The elements one behind the other, each with its size in front unless all are of one size. */
+/**
+ * Builds a vector value by concatenating the elements. Each gets a size prefix unless the type has a fixed
+ * `vectorElementSize`.
+ */
 export function packVector(element: CqlType, parts: readonly Buffer[]): Buffer {
   return packElements(parts, operationsOf(element).vectorElementSize)
 }
 
-/** The serialised elements of a valid vector value, as views. */
+/** Splits a valid vector value into its serialized elements, without copying them. */
 export function unpackVector(element: CqlType, bytes: Buffer): Buffer[] {
   return unpackElements(bytes, operationsOf(element).vectorElementSize)
 }
 
-/** Sorted by key. Of equal keys the first stays, with the last value: 1.0 and 1.00 are equal and not the same. */
+/**
+ * Builds a map value, sorted by key. Of equal keys, the first is kept, with the last value. The choice matters because
+ * equal keys can have different bytes (1.0 and 1.00).
+ */
 export function packMap(keys: readonly Buffer[], items: readonly Buffer[], keyType: CqlType): Buffer {
   const compare = compareValues(keyType)
   const order = keys.map((_key, index) => index)

@@ -1,4 +1,4 @@
-// CQL's reserved words: names that are not to be had without quotes.
+// CQL's reserved words, which must be quoted to be used as identifiers.
 
 const RESERVED = new Set(
   (
@@ -8,7 +8,7 @@ const RESERVED = new Set(
   ).split(" "),
 )
 
-/** REQUIRES: lower case. */
+/** REQUIRES: `word` is in lower case. */
 export function isReservedWord(word: string): boolean {
   return RESERVED.has(word)
 }

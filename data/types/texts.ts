@@ -1,16 +1,19 @@
-// ascii, text, blob, boolean.
+// The ascii, text, blob and boolean types.
 import { Buffer, assert, isUtf8 } from "../../runtime/pure.ts"
 import { type TypeOperations, compareBytes, compareEmpty } from "./operations.ts"
 
-/** Texts from this size on are looked at in words. */
+/** Texts of at least this size are checked one 32-bit word at a time. */
 const LONG_BYTES = 16
 const HIGH_BITS = 0x80808080
 
-/** The bytes looked at last, and their memory as words: texts come many to a buffer, as the client's frames lie. */
+/**
+ * The buffer that was checked last, and an Int32Array over its memory. It is cached because consecutive texts usually
+ * come from the same buffer of client frames.
+ */
 let lastBytes: Uint8Array | null = null
 let lastWords: Int32Array = new Int32Array(0)
 
-/** Whether no byte is over 0x7f: four at a time, which takes 36 ns for 190 bytes instead of 180. */
+/** Returns true if no byte is above 0x7f. Checking four bytes at a time takes 36 ns instead of 180 ns for 190 bytes. */
 function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
   if (to - from < LONG_BYTES) return asciiEnd(bytes, from, to) === to
   if (bytes !== lastBytes) {
@@ -28,7 +31,7 @@ function isAscii(bytes: Uint8Array, from: number, to: number): boolean {
   return (bits & HIGH_BITS) === 0
 }
 
-/** Where the first byte over 0x7f is, or `to`. */
+/** Returns the offset of the first byte above 0x7f, or `to` if there is none. */
 function asciiEnd(bytes: Uint8Array, from: number, to: number): number {
   let at = from
   while (at < to && (bytes[at] as number) < 0x80) at++
@@ -43,7 +46,7 @@ export const ASCII: TypeOperations = {
   decode: (bytes) => bytes.toString("latin1"),
   validate(bytes, from, to) {
     const end = asciiEnd(bytes, from, to)
-    // Java prints the byte as it sees it: signed.
+    // Cassandra prints the byte as a signed Java byte.
     return end === to ? null : `Invalid byte for ascii: ${(bytes[end] as number) - 256}`
   },
   compare: compareBytes,

@@ -55,7 +55,7 @@ function fitsInt32(value: bigint): boolean {
   return BigInt.asIntN(32, value) === value
 }
 
-/** The three numbers, or null when the bytes end too early. */
+/** Reads the months, days and nanoseconds of a duration. Returns null if the bytes end too early. */
 function readParts(bytes: Uint8Array, from: number, to: number): [bigint, bigint, bigint] | null {
   const months = readSignedVint(bytes, from, to)
   const days = months === null ? null : readSignedVint(bytes, months.end, to)
@@ -89,7 +89,8 @@ export const DURATION: TypeOperations = {
       ? null
       : `The duration months, days and nanoseconds must be all of the same sign (${months}, ${days}, ${nanoseconds})`
   },
-  // Durations have no order (a month is no number of days); this one only tells equal from different.
+  // Durations have no order, because a month is not a fixed number of days. This comparator only serves to test
+  // equality.
   compare: compareBytes,
   vectorElementSize: null,
 }

@@ -1,5 +1,5 @@
-// tuple and user-defined type: [bytes] for each field in order, null as size -1. Fields at the end may be missing: values
-// written before a field was added stay valid.
+// Tuples and user-defined types. A value has [bytes] for each field in order, with size -1 for null. Trailing fields
+// may be missing, so values written before a field was added stay valid.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import {
   type CqlValue,
@@ -10,7 +10,7 @@ import {
   int32At,
 } from "./operations.ts"
 
-/** A tuple value of serialised fields. */
+/** Builds a tuple value from serialized fields. */
 export function packTuple(fields: readonly (Uint8Array | null)[]): Buffer {
   let size = 0
   for (const field of fields) size += 4 + (field?.length ?? 0)
@@ -26,7 +26,10 @@ export function packTuple(fields: readonly (Uint8Array | null)[]): Buffer {
   return bytes
 }
 
-/** The serialised fields of a valid tuple value, as views; missing ones at the end are not in the array. */
+/**
+ * Splits a valid tuple value into its serialized fields, without copying them. Missing trailing fields are not in the
+ * array.
+ */
 export function unpackTuple(bytes: Buffer): (Buffer | null)[] {
   const fields: (Buffer | null)[] = []
   let at = 0
@@ -39,7 +42,7 @@ export function unpackTuple(bytes: Buffer): (Buffer | null)[] {
   return fields
 }
 
-/** `describe` names field `index` as the message wants it. */
+/** Validates the fields of a tuple or UDT. `describe` returns the name of a field for the error message. */
 function validateFields(
   types: readonly TypeOperations[],
   describe: (index: number) => string,
@@ -63,7 +66,7 @@ function validateFields(
   return at === to ? null : `Invalid remaining data after end of ${kind} value`
 }
 
-/** True when some field from `at` on is not null. Cassandra counts an empty field at the end as null too. */
+/** Returns true if any field from `at` on is not null. Cassandra also treats an empty trailing field as null. */
 function hasField(bytes: Uint8Array, at: number, to: number): boolean {
   for (let next = at; next < to; next += 4) {
     if (int32At(bytes, next) > 0) return true
@@ -71,7 +74,9 @@ function hasField(bytes: Uint8Array, at: number, to: number): boolean {
   return false
 }
 
-/** Field by field, null before any value; fields that only one side has count only if they are not null. */
+/**
+ * Compares field by field, with null before any value. Fields that only one side has count only if they are not null.
+ */
 function tupleComparator(types: readonly ValueComparator[]): ValueComparator {
   return (a, aFrom, aTo, b, bFrom, bTo) => {
     const empty = compareEmpty(aFrom, aTo, bFrom, bTo)

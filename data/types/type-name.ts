@@ -1,10 +1,13 @@
-// Types as CQL text, the way system_schema.columns.type prints them, and back: `frozen<list<int>>`, `map<text, text>`,
-// `frozen<"Quoted">`. Freezing goes down: whatever is nested in a frozen type or a tuple is frozen too, and every level says
-// so, but for vectors: they have no other form, and what is in them says of itself whether it is frozen.
+// Prints and parses types as CQL text, in the form of system_schema.columns.type: `frozen<list<int>>`, `map<text,
+// text>`, `frozen<"Quoted">`.
+//
+// Every type nested in a frozen type or a tuple is frozen too, and is printed with `frozen<>` at each level. Vectors
+// are the exception: they are always frozen and are printed without `frozen<>`, and their element type does not inherit
+// it.
 import type { CqlType, NativeTypeName, UdtField } from "../cql-type.ts"
 import { isReservedWord } from "./reserved-words.ts"
 
-/** The one class beyond the language's types that has a name all the same. */
+/** The only custom type that is printed with a name (`empty`) instead of its class. */
 export const EMPTY_CLASS = "org.apache.cassandra.db.marshal.EmptyType"
 
 export const NATIVE_TYPE_NAMES: readonly NativeTypeName[] = [
@@ -34,12 +37,12 @@ const natives = new Map<string, CqlType>(
   NATIVE_TYPE_NAMES.map((name) => [name, Object.freeze({ kind: "native", name } as const)]),
 )
 
-/** The one object of a native type. */
+/** Returns the shared instance of a native type. */
 export function nativeType(name: NativeTypeName): CqlType {
   return natives.get(name) as CqlType
 }
 
-/** An identifier as CQL text: in double quotes unless it is lower case and no reserved word. */
+/** Formats an identifier as CQL text. It is double-quoted unless it is plain lower case and not a reserved word. */
 export function quoteIdentifier(name: string): string {
   return /^[a-z][a-z0-9_]*$/.test(name) && !isReservedWord(name) ? name : `"${name.replaceAll('"', '""')}"`
 }
@@ -71,12 +74,14 @@ function frozenName(frozen: boolean, name: string): string {
   return frozen ? `frozen<${name}>` : name
 }
 
-/** A type text that is none. */
+/** Thrown when a text is not a valid type. */
 export class TypeSyntaxError extends Error {
   override readonly name = "TypeSyntaxError"
 }
 
-/** What `parseType` asks for a name that is no native type; null: unknown. */
+/**
+ * The callback that `parseType` uses to resolve a name that is not a native type. It returns null for an unknown name.
+ */
 export type UdtLookup = (
   name: string,
 ) => { readonly keyspace: string; readonly name: string; readonly fields: readonly UdtField[] } | null
@@ -119,7 +124,7 @@ class TypeParser {
     if (this.#at !== this.#tokens.length) this.#fail("the end")
   }
 
-  /** Null when the name takes no parameters. */
+  /** Parses the parameters of a generic type. Returns null if `name` is not a generic type. */
   #parseGeneric(name: string, frozen: boolean): CqlType | null {
     switch (name) {
       case "frozen":

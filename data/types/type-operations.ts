@@ -1,4 +1,5 @@
-// Finds what a type of the tree can do. Objects are kept per type node: trees are frozen and live as long as their schema.
+// Looks up the TypeOperations for a CqlType. They are cached per type object, which is immutable and lives as long as
+// its schema.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError } from "../bytes.ts"
 import type { CqlType, NativeTypeName } from "../cql-type.ts"
@@ -40,7 +41,9 @@ const NATIVE: Readonly<Record<NativeTypeName, TypeOperations>> = {
 
 const known = new WeakMap<CqlType, TypeOperations>()
 
-/** Cheap, but kept by whoever needs it for each value. */
+/**
+ * Returns the operations for a type. The lookup is cheap, but callers that process many values should keep the result.
+ */
 export function operationsOf(type: CqlType): TypeOperations {
   if (type.kind === "native" && type.custom?.order === undefined) return NATIVE[type.name]
   let operations = known.get(type)
@@ -73,7 +76,7 @@ function buildOperations(type: CqlType): TypeOperations {
   }
 }
 
-/** Null when the bytes are a value of the type, else what is wrong in Cassandra's words. */
+/** Returns null if the bytes are a valid value of the type, and Cassandra's error message otherwise. */
 export function validate(type: CqlType, bytes: Uint8Array): string | null {
   return operationsOf(type).validate(bytes, 0, bytes.length)
 }
@@ -86,7 +89,7 @@ export function encodeValue(type: CqlType, value: CqlValue): Buffer {
   return operationsOf(type).encode(value)
 }
 
-/** Throws CorruptionError. */
+/** Validates and decodes a value. Throws CorruptionError if it is invalid. */
 export function decodeValue(type: CqlType, bytes: Buffer): CqlValue | null {
   const message = validate(type, bytes)
   if (message !== null) throw new CorruptionError(message, 0)

@@ -1,12 +1,14 @@
-// uuid and timeuuid: 16 bytes. A timeuuid (version 1) sorts by its time, whose parts stand in the wrong order
-// (time_low, time_mid, time_hi), then by the remaining bytes as SIGNED bytes, an old mistake that data on disk depends
-// on. A uuid sorts by version, then as its version does, then by unsigned bytes.
+// The uuid and timeuuid types, 16 bytes each.
+//
+// A timeuuid (version 1) sorts by its time, which is stored least significant part first (time_low, time_mid, time_hi).
+// Ties are broken by the remaining bytes as SIGNED bytes, a Cassandra quirk that data on disk depends on. A uuid sorts
+// by version, then by time if it is version 1, then by unsigned bytes.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, compareBytes, compareEmpty, int32At } from "./operations.ts"
 
 const TEXT_FORM = /^[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}$/i
 
-/** Null when the text is not a UUID. */
+/** Parses a UUID. Returns null if the text is not one. */
 export function parseUuid(text: string): Buffer | null {
   return TEXT_FORM.test(text) ? Buffer.from(text.replaceAll("-", ""), "hex") : null
 }
@@ -46,7 +48,7 @@ function compareTimes(a: Uint8Array, aFrom: number, b: Uint8Array, bFrom: number
   return low < otherLow ? -1 : low > otherLow ? 1 : 0
 }
 
-/** The order of timeuuids; also of the paths of list cells. */
+/** Compares two timeuuids. This is also the order of list elements, whose cell paths are timeuuids. */
 export function compareTimeuuids(
   a: Uint8Array,
   aFrom: number,

@@ -1,5 +1,6 @@
-// The parts of a collection or user type, for code that looks into one value many times: `m[1], m[2], ...` or
-// `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once, and sorted once it has been searched often.
+// The elements of a collection or the fields of a UDT, for code that searches one value many times, as in `m[1], m[2],
+// ...` or `IF l CONTAINS 1 AND l CONTAINS 2 ...`. The value is unpacked once. After several linear searches it is
+// sorted, and later searches are binary.
 import { partitionPoint } from "../arrays.ts"
 import type { CqlType } from "../cql-type.ts"
 import { unpackCollection } from "./collections.ts"
@@ -7,14 +8,16 @@ import { unpackTuple } from "./tuples.ts"
 import { compareValues } from "./type-operations.ts"
 import { type Buffer, assert } from "../../runtime/pure.ts"
 
-/** A few passes over the elements cost less than sorting them. */
+/** The number of linear searches before sorting. A few passes over the elements cost less than a sort. */
 const LINEAR_SEARCHES = 8
 
-/** A map's keys, or the elements of a list or set; or a map's values. */
+/** Selects a map's keys or its values. For a list or set, both select the elements. */
 export type Searched = "keys" | "values"
 
 export class ValueParts {
-  /** Views of the value. A map's keys and values alternate; only fields can be null. */
+  /**
+   * The serialized parts, which point into the value. A map's keys and values alternate. Only UDT fields can be null.
+   */
   readonly parts: readonly (Buffer | null)[]
   readonly #type: CqlType
   #searches = 0
@@ -26,7 +29,9 @@ export class ValueParts {
     this.parts = type.kind === "udt" ? unpackTuple(value) : unpackCollection(value)
   }
 
-  /** The position in `parts` of the first one that equals `wanted`, or -1. The stored order need not be sorted. */
+  /**
+   * Returns the position in `parts` of the first part that equals `wanted`, or -1. The stored value need not be sorted.
+   */
   find(searched: Searched, wanted: Uint8Array): number {
     const { first, stride, order } = this.#layout(searched)
     if (++this.#searches <= LINEAR_SEARCHES) {
@@ -75,7 +80,7 @@ export class ValueParts {
   }
 }
 
-/** Where the searched parts lie, and how the one at a position compares with a value. */
+/** The positions of the searched parts in `parts`, and a function that compares the part at a position with a value. */
 interface Layout {
   readonly first: number
   readonly stride: number

@@ -1,16 +1,20 @@
-// vector: the elements one after the other, each with its size as an unsigned vint in front if the type wants it.
+// The vector type. Its elements are stored back to back. Each is prefixed with its size as an unsigned vint, unless the
+// element type has a fixed `vectorElementSize`.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { type CqlValue, type TypeOperations, compareEmpty } from "./operations.ts"
 import { readUnsignedVint, unsignedVintSize, writeUnsignedVint } from "./vint.ts"
 
-/** A vector value of serialised elements of a type with this `vectorElementSize`. */
+/** Builds a vector value from serialized elements. `elementSize` is the element type's `vectorElementSize`. */
 export function packElements(parts: readonly Uint8Array[], elementSize: number | null): Buffer {
   return Buffer.concat(
     elementSize === null ? parts.flatMap((part) => [writeUnsignedVint(BigInt(part.length)), part]) : parts,
   )
 }
 
-/** The serialised elements of a valid vector value, as views; none of the empty value, which early releases stored. */
+/**
+ * Splits a valid vector value into its serialized elements, without copying them. The empty value, which early releases
+ * stored, has no elements.
+ */
 export function unpackElements(bytes: Buffer, elementSize: number | null): Buffer[] {
   const parts: Buffer[] = []
   for (let at = 0; at < bytes.length;) {
@@ -27,14 +31,14 @@ interface Span {
   readonly to: number
 }
 
-/** Where the element at `at` lies; null when the bytes end too early. */
+/** Returns the byte range of the element at `at`, or null if the bytes end too early. */
 function elementAt(bytes: Uint8Array, at: number, end: number, fixedSize: number | null): Span | null {
   const size = fixedSize === null ? readUnsignedVint(bytes, at, end) : { value: BigInt(fixedSize), end: at }
   if (size === null || size.value > BigInt(end - size.end)) return null
   return { from: size.end, to: size.end + Number(size.value) }
 }
 
-/** `name`: of the type, for messages. */
+/** Builds the operations for a vector type. `name` is the type's name, for error messages. */
 export function vectorOperations(element: TypeOperations, dimension: number, name: string): TypeOperations {
   const fixedSize = element.vectorElementSize
   const spans = (bytes: Uint8Array, from: number, to: number): Span[] => {
@@ -64,7 +68,8 @@ export function vectorOperations(element: TypeOperations, dimension: number, nam
       let at = from
       for (let index = 0; index < dimension; index++) {
         const span = elementAt(bytes, at, to, fixedSize)
-        // A size in more bytes than it needs would be another value of the same elements.
+        // Reject a size that is encoded in more bytes than it needs. Otherwise equal vectors could have different
+        // bytes.
         if (span === null || (fixedSize === null && span.from - at > unsignedVintSize(span.to - span.from)))
           return `Not enough bytes to read a ${name}`
         const message = element.validate(bytes, span.from, span.to)

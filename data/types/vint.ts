@@ -1,14 +1,15 @@
-// Cassandra's variable-length integers: the count of leading one bits of the first byte is the count of bytes that
-// follow; the remaining bits are the value, big-endian. Signed ones are zigzag first (0, -1, 1, -2, ... -> 0, 1, 2, 3).
+// Cassandra's variable-length integers. The number of leading one bits in the first byte is the number of bytes that
+// follow. The remaining bits are the value, big-endian. Signed values are zigzag-encoded first (0, -1, 1, -2, ...
+// become 0, 1, 2, 3).
 import { Buffer } from "../../runtime/pure.ts"
 
 export interface Vint {
   readonly value: bigint
-  /** Where the next thing starts. */
+  /** The offset just after the vint. */
   readonly end: number
 }
 
-/** Null when `bytes[from, to)` ends too early. */
+/** Reads an unsigned vint. Returns null if `bytes[from, to)` ends too early. */
 export function readUnsignedVint(bytes: Uint8Array, from: number, to: number): Vint | null {
   if (from >= to) return null
   const first = bytes[from] as number
@@ -26,7 +27,7 @@ export function readSignedVint(bytes: Uint8Array, from: number, to: number): Vin
   return vint === null ? null : { value: (vint.value >> 1n) ^ -(vint.value & 1n), end: vint.end }
 }
 
-/** Bytes that a length takes. */
+/** Returns the number of bytes that `value` takes as an unsigned vint. */
 export function unsignedVintSize(value: number): number {
   let size = 1
   while (size < 9 && value >= 2 ** (7 * size)) size++
