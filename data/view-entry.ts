@@ -1,8 +1,9 @@
 // View entries: how a base replica derives them from a row, how they merge, and when readers see them. Sections 1-3 of
 // docs/internals/views.md give the reasons for these rules.
 //
-// View rows are never deleted with tombstones. Instead, each carries the base cells that determine its key, and is
-// visible only while those cells match the key. A "new key column" is a regular base column in the view's primary key.
+// When a base row moves to another view key, no tombstone is written for the old view row. Instead, each view row
+// carries the base cells that determine its key, and is visible only while those cells match the key. A "new key
+// column" is a regular base column in the view's primary key.
 //
 // An entry is a row of the view's table, with these parts:
 //   deletion        the strongest deletion that covers the base row
