@@ -1,5 +1,5 @@
-// What the tests of views share: a base table with one view in a cluster of three nodes, and a store that does only what it
-// is told, when it is told.
+// What the tests of views share: a base table with one view in a cluster of three nodes, and a store that does only
+// what it is told, when it is told.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type { LocalStore, LogPosition, RowSink, RowView, SegmentHold } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -22,7 +22,10 @@ import { type MetadataState, applyChange, buildSnapshot, emptyState } from "../c
 
 export const VIEW_ID = 1001
 
-/** The metadata of nodes 1 to 3 (tokens 0, 100, 200; replication factor 3) with the base table and a view of it, as changes make it. */
+/**
+ * The metadata of nodes 1 to 3 (tokens 0, 100, 200; replication factor 3) with the base table and a view of it, as
+ * changes make it.
+ */
 export class TestMetadata {
   state: MetadataState
   snapshot: Snapshot

@@ -1,5 +1,5 @@
-// The views of one node, wired together: what a write derives, what is owed to whom, what arrives, what is built. Indexes
-// are built beside them: they too are made of rows that are there already.
+// The views of one node, wired together: what a write derives, what is owed to whom, what arrives, what is built.
+// Indexes are built beside them: they too are made of rows that are there already.
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { Derive, LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -135,13 +135,18 @@ export class ViewManager {
     this.#indexSweeper = new IndexSweeper({ store, metadata, clock, log, sizes })
   }
 
-  /** View entries this node still owes others; a deletion of very many rows counts as one until all of them are known. */
+  /**
+   * View entries this node still owes others; a deletion of very many rows counts as one until all of them are known.
+   */
   get pending(): number {
     const untold = this.#open ? (this.#options.store().untoldDeletions?.() ?? 0) : 0
     return this.#outbox.size + this.#replayed.length + this.#replayedSegments.size + untold
   }
 
-  /** View entries this node still owes others, by view; of those that are in the log alone only how many of all views there are. */
+  /**
+   * View entries this node still owes others, by view; of those that are in the log alone only how many of all views
+   * there are.
+   */
   pendingByView(): { readonly byView: ReadonlyMap<TableId, number>; readonly inLog: number } {
     const byView = new Map([...backlogByView(this.#outbox.obligations)].map(([view, { rows }]) => [view, rows]))
     return { byView, inLog: this.pending - this.#outbox.kept }
@@ -173,8 +178,8 @@ export class ViewManager {
   }
 
   /**
-   * StoreEvents.owed. While a view is being built everything is owed to it, and before `start` nobody knows what is (F2 of
-   * docs/internals/views.md).
+   * StoreEvents.owed. While a view is being built everything is owed to it, and before `start` nobody knows what is (F2
+   * of docs/internals/views.md).
    */
   owed(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options

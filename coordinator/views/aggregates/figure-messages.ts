@@ -1,19 +1,24 @@
-// Figures travel as ordinary reads do, with their timeouts, spare replicas and epochs.
+// The wire format in which a coordinator asks replicas for the partial aggregates of one group of a GROUP BY view.
+// These requests travel as ordinary reads, so they get the read path's timeouts, speculative retries and epoch checks.
 //
-// The question is a ReadCommand with `figures`, the level of the spans wanted, and one slice: a stretch of one group. A bound of the
-// slice is the group's prefix where the stretch reaches the group's edge, else the clustering of a boundary.
+// The request is a ReadCommand that names the level of the wanted spans (see spans.ts) and has one slice, which covers
+// a range of entries within one group. A bound of the slice is the group's prefix if the range reaches that edge of the
+// group. Otherwise it is the clustering of a span boundary.
 //
-// The answer is a read response (reads/read-response.ts) without partitions. Its rows are spans, one behind the other from the start of
-// the stretch. There is at least one; the last ends early when the replica has done enough for one request. Big-endian:
+// The response is a read response (reads/read-response.ts) without partitions. Its rows are consecutive spans, from the
+// start of the range. There is at least one. The last span ends before the range does if the replica has reached its
+// work limit for one request. Each span is laid out as follows, big-endian:
 //
-//   u32  size           of the span, this field included
-//   u16  endSize, end   its last clustering; empty: the group's end
+//   u32  size           of the span, including this field
+//   u16  endSize, end   the span's last clustering; empty for the end of the group
 //   16   fingerprint
 //   u64  rows, u64 failures
-//        a state for each aggregate of the view (cql/functions/accumulators.ts)
+//        one accumulator state for each aggregate of the view (cql/functions/accumulators.ts)
 //
-// Versions: the transport's handshake fixes them. A release without figures refuses the command, and the group's rows are read.
-// What is bad about it: every replica sends figures, though those of one are used.
+// Versions: negotiated by the transport's handshake. A release without partial aggregates rejects the command, and the
+// coordinator then reads the group's rows.
+//
+// Drawback: every replica sends its partial aggregates, although the coordinator uses those of only one.
 import { prefixOf } from "../../../cql/select/select-groups.ts"
 import { ByteReader, ByteWriter, lastingCopy } from "../../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../../data/clustering-size.ts"
@@ -26,23 +31,27 @@ import { Buffer, assert } from "../../../runtime/pure.ts"
 import { replayResponse } from "../../reads/read-response.ts"
 import type { Boundary, Span } from "./spans.ts"
 
-/** Consecutive entries of one group. */
+/** A range of consecutive view entries within one group. */
 export interface Stretch {
   readonly token: Token
   readonly key: Buffer
-  /** The clustering values that the group's entries share. */
+  /** The leading clustering values, which all entries of the group have in common. */
   readonly prefix: Buffer
   readonly start: Boundary
   readonly end: Boundary
 }
 
+/** A span as a replica sent it. It starts where the previous span of the response ends. */
 export interface SentSpan {
   readonly end: Boundary
-  /** For EntryCounter.read. They begin with the fingerprint. */
+  /** The encoded partial aggregate, which begins with the fingerprint. `EntryAggregator.read` decodes it. */
   readonly figures: Buffer
 }
 
-/** Copies what it returns. REQUIRES: a command for figures. */
+/**
+ * Returns the range that a read command asks for. The buffers are copies. REQUIRES: the command asks for partial
+ * aggregates.
+ */
 export function stretchOf({ table, target, slices }: ReadCommand): Stretch {
   const slice = slices?.[0]
   assert(target.kind === "partition" && slice !== undefined, "figures are asked of a slice of one partition")
@@ -68,6 +77,7 @@ export function sliceOf({ prefix, start, end }: Stretch): ClusteringSlice {
   }
 }
 
+/** Encodes the spans as the rows of a read response. */
 export function sendSpans(spans: readonly Span[], sink: RowSink): void {
   const out = new ByteWriter()
   for (const { end, figures } of spans) {
@@ -81,7 +91,7 @@ export function sendSpans(spans: readonly Span[], sink: RowSink): void {
   }
 }
 
-/** Views of the response. Throws CorruptionError. */
+/** Decodes the spans of a response. Their buffers point into `response`. Throws CorruptionError. */
 export function receivedSpans(response: Buffer): SentSpan[] {
   const spans: SentSpan[] = []
   replayResponse(
@@ -96,7 +106,7 @@ export function receivedSpans(response: Buffer): SentSpan[] {
   return spans
 }
 
-/** A sink that wants nothing else. */
+/** Returns a sink that passes each live row to `take` and ignores everything else. */
 export function liveRows(take: (bytes: Buffer, from: number, to: number) => void): RowSink {
   return {
     ignoresRangeTombstones: true,

@@ -1,7 +1,9 @@
-// The figures of a set of view entries: the view's aggregates over those that are visible, and a fingerprint of them.
+// Partial aggregates for views with GROUP BY. A partial aggregate summarizes a set of view entries: it holds the state
+// of each aggregate function (sum, max, ...) over the visible entries, and a fingerprint of those entries.
 //
-// Law L8: two invisible entries never merge into a visible one, and entries with the same live part merge to that part. So where
-// replicas have equal fingerprints, the figures of any of them are the figures of their merged entries.
+// The fingerprint lets a coordinator compare replicas without reading their entries. This relies on law L8: two
+// invisible entries never merge into a visible one, and entries with the same live part merge to that part. So if
+// replicas have equal fingerprints, the partial aggregate of any of them equals that of their merged entries.
 import { type Accumulator, type Sign, readCount, writeCount } from "../../../cql/functions/accumulators.ts"
 import type { AggregateCall, Scope } from "../../../cql/select/select-expression.ts"
 import { RowReader } from "../../../cql/select/select-row-reader.ts"
@@ -21,14 +23,20 @@ const LANES = 4
 export const FINGERPRINT_BYTES = 4 * LANES
 
 export class Figures implements GroupFigures {
-  /** Visible entries. */
+  /** The number of visible entries. */
   rows = 0
-  /** Of these, the ones for which an argument of an aggregate failed. While there is one, `states` are not all there is to say. */
+  /**
+   * The number of visible entries for which evaluating an aggregate's argument failed. Unless it is 0, `states` is
+   * incomplete.
+   */
   failures = 0
   readonly states: readonly Accumulator[]
-  /** The sum of the MD5 of each visible entry's live part, in four lanes of 32 bits. */
+  /** The sum of the MD5 hashes of the visible entries' live parts, in four lanes of 32 bits. */
   readonly fingerprint = [0, 0, 0, 0]
-  /** The figures hold for readers from this second on and before that one: nothing expires in between. Not sent. */
+  /**
+   * The aggregate is valid for reads at times in [fromSeconds, untilSeconds), because no cell expires within that
+   * interval. These two fields are not sent to other nodes.
+   */
   fromSeconds = 0
   untilSeconds = Infinity
 
@@ -40,14 +48,17 @@ export class Figures implements GroupFigures {
     return this.fromSeconds <= nowSeconds && nowSeconds < this.untilSeconds
   }
 
-  /** An estimate of its memory. */
+  /** The estimated memory use. */
   get bytes(): number {
     let bytes = 250
     for (const state of this.states) bytes += 80 + (state.extraBytes ?? 0)
     return bytes
   }
 
-  /** Adds other entries, or takes out some of its own. False: a minimum or maximum went with them, and these figures are useless. */
+  /**
+   * Adds the entries of `other` (sign 1) or subtracts them (sign -1). Returns false if the subtraction removed a
+   * minimum or maximum. The caller must then discard this aggregate.
+   */
   merge(other: Figures, sign: Sign): boolean {
     this.fromSeconds = Math.max(this.fromSeconds, other.fromSeconds)
     this.untilSeconds = Math.min(this.untilSeconds, other.untilSeconds)
@@ -82,7 +93,9 @@ export class Figures implements GroupFigures {
 
 const counters = new WeakMap<TableSchema, EntryCounter>()
 
-/** Makes figures of the entries of one view. */
+/**
+ * Computes partial aggregates from the stored entries of one view, by evaluating the view's aggregate calls on them.
+ */
 export class EntryCounter {
   readonly view: TableSchema
   readonly #calls: readonly AggregateCall[]
@@ -90,12 +103,14 @@ export class EntryCounter {
   readonly #scope: Scope
   readonly #visibility: ViewVisibility
   readonly #singles: Figures[] = []
-  /** For each call, the first one with the same argument: `sum(n)` and `max(n)` evaluate it once. */
+  /**
+   * For each call, the index of the first call with the same argument, so that `sum(n)` and `max(n)` evaluate `n` once.
+   */
   readonly #sameAs: readonly number[]
   readonly #arguments: (Uint8Array | null)[][]
   readonly #livePart = new ByteWriter()
 
-  /** REQUIRES: the view has groups. */
+  /** Returns the cached aggregator of the view. REQUIRES: the view has aggregates. */
   static of(view: TableSchema, schema: Schema): EntryCounter {
     const counter = counters.get(view) ?? new EntryCounter(view, schema)
     counters.set(view, counter)
@@ -118,12 +133,15 @@ export class EntryCounter {
     this.#visibility = new ViewVisibility(view)
   }
 
-  /** Of no entries. */
+  /** Returns the partial aggregate of no entries. */
   empty(): Figures {
     return new Figures(this.#calls.map((call) => call.function.newState() as Accumulator))
   }
 
-  /** Of one entry, valid until the slot is used again. Null: it changes no figures at any time, as a mask. */
+  /**
+   * Returns the partial aggregate of one entry. The object is reused by the next call with the same `slot`. Returns
+   * null if the entry contributes nothing at any read time, as is the case for a retraction.
+   */
   single(slot: 0 | 1, key: Buffer, entry: Buffer, nowSeconds: number): Figures | null {
     const figures = (this.#singles[slot] ??= this.empty())
     figures.reset()
@@ -131,7 +149,7 @@ export class EntryCounter {
     return figures.rows === 0 && figures.fromSeconds === 0 ? null : figures
   }
 
-  /** What `Figures.write` wrote. Throws CorruptionError. */
+  /** Decodes the output of `PartialAggregate.write`. Throws CorruptionError. */
   read(bytes: Buffer): Figures {
     const reader = new ByteReader(bytes)
     const figures = this.empty()
@@ -143,7 +161,7 @@ export class EntryCounter {
     return figures
   }
 
-  /** Adds the merged entry at `bytes[at, …)` of the partition `key`, as a reader at `nowSeconds` sees it. */
+  /** Adds the merged entry at `bytes[at, …)` of partition `key` to `into`, as a read at `nowSeconds` would see it. */
   add(into: Figures, key: Buffer, bytes: Buffer, at: number, nowSeconds: number): void {
     const entry = (itemFlags(bytes, at) & FLAG.simple) === 0 ? decodeRow(new ByteReader(bytes, at)) : null
     if (entry !== null) noteExpiries(into, entry, nowSeconds)
@@ -163,12 +181,13 @@ export class EntryCounter {
         into.states[index]?.add(values)
       }
     } catch {
-      // A division by zero, say. A write must not fail for it. Readers then scan the group.
+      // An argument failed, for example with a division by zero. That must not fail the write that got here, so it is
+      // only counted. Reads then fall back to scanning the group's rows.
       into.failures++
     }
   }
 
-  /** What is dead is left out, since each replica purges it at a time of its own. */
+  /** Encodes the entry for hashing. Dead cells are left out, because each replica purges them at a different time. */
   #encodeLivePart(entry: Row, nowSeconds: number): Buffer {
     this.#livePart.reset()
     encodeRow(livePartOfEntry(this.view, entry, nowSeconds), this.#livePart)
@@ -185,6 +204,7 @@ function wordOf(text: string, at: number): number {
   )
 }
 
+/** Narrows the interval in which the aggregate is valid, so that none of the row's expiry times lies within it. */
 function noteExpiries(figures: Figures, { marker, cells }: Row, nowSeconds: number): void {
   const note = (second: number): void => {
     if (second > nowSeconds) figures.untilSeconds = Math.min(figures.untilSeconds, second)

@@ -1,10 +1,16 @@
-// The figures of one group at a consistency level: those of the entries that a read at that level would merge.
+// The coordinator's side of reading one group of a GROUP BY view. It returns the aggregates of the entries that an
+// ordinary read at the same consistency level would merge, but transfers entries only where the replicas differ. The
+// search for differences works like the descent of a Merkle tree, over the spans of spans.ts:
 //
-// 1. As many replicas as the level needs are asked for the spans of a stretch; at first for the group as one span.
-// 2. A span that all of them have, with one fingerprint, gives its figures (law L8, figures.ts).
-// 3. What lies between such spans is asked for again, one level lower. Below level 0 its entries are read and merged as usual.
+// 1. The coordinator asks as many replicas as the consistency level needs for the spans of a range. The first request
+//    is for the whole group as one span.
+// 2. If all replicas return a span with the same fingerprint, its partial aggregate is added to the total (see law L8
+//    in partial-aggregate.ts).
+// 3. The ranges between such spans are requested again, one level lower. Below level 0, the entries themselves are read
+//    and merged as usual.
 //
-// The total is a sum of disjoint parts, each read at the level. No part is ever corrected, so writes between the rounds do no harm.
+// The total is a sum of disjoint parts, each read at the consistency level. No part is corrected afterwards, so writes
+// that arrive between the rounds do no harm.
 import { type Consistency, ReadFailureError, type RequestError, UnavailableError } from "../../../cql/errors.ts"
 import type { FiguresSink } from "../../../cql/select/view-aggregates.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
@@ -29,7 +35,7 @@ import { type SentSpan, type Stretch, liveRows, receivedSpans, sliceOf, stretchO
 import { EntryCounter, FINGERPRINT_BYTES, type Figures } from "./figures.ts"
 import { type Boundary, compareEnds } from "./spans.ts"
 
-/** The level below the lowest spans. */
+/** The pseudo-level below level 0, at which entries are read instead of spans. */
 const ENTRIES = -1
 
 export interface GroupReadParts {
@@ -51,10 +57,16 @@ export class GroupRead {
   readonly #counter: EntryCounter
   readonly #trace: Trace | null
   readonly #total: Figures
-  /** INVARIANT: these, the questions under way and what is in `#total` are the whole group, and do not overlap. */
+  /**
+   * The ranges that are still to be requested. INVARIANT: these, the requests in flight and the ranges already added to
+   * `#total` cover the whole group and do not overlap.
+   */
   readonly #open: Question[]
 
-  /** REQUIRES: a command for the figures of a whole group. Throws InvalidRequestError for a level that is not for reads. */
+  /**
+   * REQUIRES: the command asks for the aggregates of a whole group. Throws InvalidRequestError if the consistency level
+   * is not valid for reads.
+   */
   constructor(parts: GroupReadParts, command: ReadCommand, consistency: Consistency) {
     validateForRead(consistency)
     this.#parts = parts
@@ -75,7 +87,10 @@ export class GroupRead {
       )
   }
 
-  /** Null: the rows must be read. They give the reader the result, or the very error that it would get without figures. */
+  /**
+   * Resolves with null if a replica failed or an aggregate's argument did. The caller must then read the group's rows,
+   * which gives the client the same result or error as a read without partial aggregates.
+   */
   async #read(): Promise<Figures | null> {
     try {
       while (this.#open.length > 0) {
@@ -83,7 +98,8 @@ export class GroupRead {
         await Promise.all(
           questions.map((question) => (question.level === ENTRIES ? this.#merge(question) : this.#compare(question))),
         )
-        // This node's own answers come at once: others are served in between, also when a statement reads thousands of groups.
+        // The local replica responds synchronously. Yield to the event loop, so that a statement that reads thousands
+        // of groups does not starve other requests.
         await turnEnd(this.#parts.deps.clock)
       }
     } catch (error) {
@@ -93,6 +109,7 @@ export class GroupRead {
     return this.#total.failures === 0 ? this.#total : null
   }
 
+  /** Adds the spans on which the replicas agree to the total, and queues the other ranges one level lower. */
   async #compare(question: Question): Promise<void> {
     const { table } = this.#command
     let { start } = question
@@ -104,7 +121,10 @@ export class GroupRead {
     if (compareEnds(table, start, question.end) < 0) this.#open.push({ ...question, start })
   }
 
-  /** The answer of each replica that was needed. */
+  /**
+   * Sends the request and resolves with the spans of each replica that the consistency level needed. Retries if a
+   * replica has newer metadata.
+   */
   async #ask(question: Question): Promise<SentSpan[][]> {
     const { deps, view, exchanges, latency } = this.#parts
     const { keyspace } = this.#command.table
@@ -124,6 +144,9 @@ export class GroupRead {
     return this.#ask(question)
   }
 
+  /**
+   * Reads one page of the range's entries through the normal read path, adds them to the total, and queues the rest.
+   */
   #merge(question: Question): Promise<void> {
     const { deps, reads } = this.#parts
     this.#trace?.event("Fingerprint mismatch: replicas differ in a span of the group, reading its entries")
@@ -161,8 +184,9 @@ export class GroupRead {
 }
 
 /**
- * Cuts the answers where all of them have a boundary, and where the shortest ends. `figures`: of the part up to `end`, when it is one
- * span with one fingerprint everywhere; else null. Uses the answers up.
+ * Lines up the replicas' responses. It yields a part wherever all responses have a common boundary, and a last part
+ * where the shortest response ends. The part's `aggregate` is set if the part is a single span with the same
+ * fingerprint on every replica, and is null otherwise. Consumes the arrays in `answers`.
  */
 function* align(
   view: TableSchema,

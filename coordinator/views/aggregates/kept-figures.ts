@@ -1,5 +1,8 @@
-// A replica's figures of all groups that have been read (docs/reference/aggregates.md). They are in memory, within a budget, and follow each
-// write to an entry in the turn in which it is applied. Whatever cannot be followed drops the spans that it may have changed.
+// A replica's cache of partial aggregates for the groups of GROUP BY views that have been read
+// (docs/reference/aggregates.md). The cache is in memory and has a size limit.
+//
+// Each write to a view entry updates the cached spans synchronously, so the cache is never stale. If a change cannot be
+// applied incrementally, the spans that it may have affected are dropped, and the next read recomputes them.
 import { prefixOf } from "../../../cql/select/select-groups.ts"
 import type { RowSink } from "../../../data/local-store.ts"
 import type { ReadCommand } from "../../../data/read-command.ts"
@@ -14,14 +17,17 @@ import { EntryCounter } from "./figures.ts"
 import { SpanWalk } from "./span-walk.ts"
 import { FIGURE_SIZES, GroupSpans, rankOf } from "./spans.ts"
 
-/** Smaller entries cannot make a span much larger than it was weighed. */
+/**
+ * A write of a larger entry causes its spans' memory use to be estimated again. Smaller entries cannot change it by
+ * much.
+ */
 const LARGE_ENTRY_BYTES = 256
 
 interface KeptView {
   readonly counter: EntryCounter
   readonly depth: number
   readonly groups: Map<string, KeptGroup>
-  /** The newest form of the view that is known to have the columns of the counter's. */
+  /** The newest schema of the view that is known to have the same columns as the aggregator's. */
   checked: TableSchema
 }
 
@@ -29,19 +35,19 @@ interface KeptGroup {
   readonly view: KeptView
   readonly name: string
   readonly spans: GroupSpans
-  /** Its part of `KeptFigures.bytes`. */
+  /** This group's contribution to `AggregateCache.bytes`. */
   bytes: number
 }
 
 export class KeptFigures {
-  /** An estimate of their memory. */
+  /** The estimated memory use of the cache. */
   bytes = 0
-  /** Entries that were read to answer requests, since the start. */
+  /** The number of entries that were read from storage to serve requests, since the node started. */
   entriesCounted = 0
   readonly #deps: CoordinatorDeps
   readonly #sizes: FigureSizes
   readonly #views = new Map<TableId, KeptView>()
-  /** The least recently read first. */
+  /** All cached groups in LRU order, the least recently read first. */
   readonly #groups = new Set<KeptGroup>()
 
   constructor(deps: CoordinatorDeps) {
@@ -49,7 +55,10 @@ export class KeptFigures {
     this.#sizes = deps.figureSizes ?? FIGURE_SIZES
   }
 
-  /** Answers a command for spans of `level` (figure-messages.ts). Throws what the store throws, and Refusal. */
+  /**
+   * Serves a request for the spans of `level` (see aggregate-messages.ts). Throws the store's errors, or Refusal if the
+   * store cannot scan entries.
+   */
   read(command: ReadCommand, level: number, sink: RowSink): void {
     const {
       store: { entries },
@@ -60,14 +69,14 @@ export class KeptFigures {
     const stretch = stretchOf(command)
     const name = nameOf(view, stretch.key, stretch.prefix)
     const group = view.groups.get(name) ?? { view, name, spans: new GroupSpans(view.counter.view), bytes: 0 }
-    // A walk that fails leaves nothing behind.
+    // Take the group out of the cache during the walk, so that a walk that throws leaves no half-updated spans behind.
     const wasKept = this.#forget(group)
     group.spans.nowSeconds = command.nowSeconds
     const walk = new SpanWalk(entries, view.counter, group.spans, stretch, this.#sizes)
     sendSpans(walk.spans(level), sink)
     this.entriesCounted += walk.counted
     router.tracing.trace?.event(`Read the figures of a group, for which ${walk.counted} entries were counted`)
-    // A few entries are counted as fast as a message is sent.
+    // A small group is not worth caching: aggregating a few entries costs no more than sending the response.
     if (!wasKept && walk.counted < 2 ** (this.#sizes.leafBits - 2)) return
     view.groups.set(name, group)
     this.#groups.add(group)
@@ -118,14 +127,16 @@ export class KeptFigures {
   ): void {
     const removed = before === null ? null : counter.single(0, key, before, spans.nowSeconds)
     const added = after === null ? null : counter.single(1, key, after, spans.nowSeconds)
-    // A new boundary cuts the spans below its rank in two. They are counted again when somebody needs them.
+    // A new entry may be a span boundary, which splits the spans on the levels below its rank. Those spans are dropped
+    // and recomputed when a read needs them.
     const rank = before === null ? rankOf(counter.view.keyForms.clustering?.(clustering) ?? clustering, this.#sizes) : 0
     if (removed === null && added === null && rank === 0) return
     spans.change(
       clustering,
       (figures, level) => {
         if (level < rank || !figures.holdsAt(spans.nowSeconds)) return false
-        // The new one first: a maximum that stays or rises is never missing then.
+        // Add before subtracting. Otherwise a maximum that stays the same or rises would be removed, and the span
+        // dropped.
         if (added !== null) figures.merge(added, 1)
         return removed === null || figures.merge(removed, -1)
       },
@@ -133,7 +144,10 @@ export class KeptFigures {
     )
   }
 
-  /** These count cells that may be gone now, and could not be subtracted. */
+  /**
+   * Drops the spans that include cells which have expired since. Compaction may have purged those cells, and a later
+   * write could then not subtract them.
+   */
   #dropExpired(view: KeptView): void {
     const nowSeconds = this.#deps.clock.nowMicros() / 1e6
     for (const group of view.groups.values()) {
@@ -142,13 +156,16 @@ export class KeptFigures {
     }
   }
 
-  /** Low levels go first: they take most of the memory, and are needed only when replicas differ or a higher span was dropped. */
+  /**
+   * Evicts spans when the cache is over its limit. Low levels go first: they take most of the memory, and are needed
+   * only when replicas differ or a higher span was dropped.
+   */
   #makeRoom(): void {
     const { mostBytes } = this.#sizes
     if (this.bytes <= mostBytes) return
     for (let lowest = 0; lowest <= GROUP_LEVEL; lowest++) {
       for (const group of this.#groups) {
-        // Well below the budget, so that this is seldom done.
+        // Evict to well below the limit, so that eviction runs rarely.
         if (this.bytes <= 0.75 * mostBytes) return
         group.spans.drop((_figures, level) => level === lowest)
         this.#weigh(group)
@@ -156,6 +173,7 @@ export class KeptFigures {
     }
   }
 
+  /** Updates the estimate of the group's memory use, and removes the group if it has no spans left. */
   #weigh(group: KeptGroup): void {
     const bytes = 500 + group.name.length + group.spans.bytes
     this.bytes += bytes - group.bytes
@@ -163,7 +181,7 @@ export class KeptFigures {
     if (group.spans.bytes === 0) this.#forget(group)
   }
 
-  /** False: it was not kept. */
+  /** Removes the group from the cache. Returns false if it was not cached. */
   #forget(group: KeptGroup): boolean {
     this.bytes -= group.bytes
     group.bytes = 0
@@ -177,14 +195,17 @@ export class KeptFigures {
   }
 }
 
-/** The same for all entries of a group. */
+/** Returns the cache key of the group that an entry belongs to. */
 function nameOf({ counter, depth }: KeptView, key: Buffer, clustering: Buffer): string {
   if (depth === 0) return key.toString("latin1")
   const prefix = prefixOf(clustering, 0, depth)
   return (counter.view.keyForms.clustering?.(prefix) ?? prefix).toString("latin1") + key.toString("latin1")
 }
 
-/** Each change of the schema makes all tables anew. Figures outlive those that leave this as it is. */
+/**
+ * Returns a text that changes when the table's columns do. Every schema change creates new TableSchema objects for all
+ * tables, so the cache compares this text to survive unrelated changes.
+ */
 function columnsText({ descriptor }: TableSchema): string {
   return JSON.stringify([descriptor.columns, descriptor.droppedColumns])
 }

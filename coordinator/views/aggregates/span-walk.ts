@@ -1,5 +1,7 @@
-// One request for the spans of a stretch, answered within one turn, so that no write comes between counting a span and keeping it.
-// Spans that are kept are taken as they are. Missing ones are added up from the level below, and at the bottom counted from entries.
+// Serves one request for the partial aggregates of a range of entries, on a replica. Cached spans (spans.ts) are used
+// as they are. A missing span is summed from the level below, or on level 0 computed from the stored entries.
+//
+// The walk is synchronous, so that no write can arrive between computing a span and caching it.
 import { lastingCopy } from "../../../data/bytes.ts"
 import { clusteringEnd, clusteringStart } from "../../../data/row-format.ts"
 import { type EntryStore, type FigureSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
@@ -8,7 +10,7 @@ import type { EntryCounter } from "./figures.ts"
 import { type Boundary, type GroupSpans, type Span, compareEnds, rankOf } from "./spans.ts"
 
 export class SpanWalk {
-  /** Entries read so far. */
+  /** The number of entries read from storage so far. */
   counted = 0
   readonly #store: EntryStore
   readonly #counter: EntryCounter
@@ -24,12 +26,15 @@ export class SpanWalk {
     this.#sizes = sizes
   }
 
-  /** From the start of the stretch, at the group's `nowSeconds`. At least one; the last may end before the stretch does. */
+  /**
+   * Returns consecutive spans of `level` from the start of the range, as of the group's `nowSeconds`. There is at least
+   * one. The last one ends before the range does if the limit on entries per request was reached.
+   */
   spans(level: number): Span[] {
     return this.#run(level, this.#stretch.start, GROUP_LEVEL)
   }
 
-  /** Spans of `level`, until one ends where a span of level `within` does. */
+  /** Collects spans of `level` up to the next boundary of level `within`, the end of the range, or the work limit. */
   #run(level: number, from: Boundary, within: number): Span[] {
     const spans: Span[] = []
     for (let start = from; ;) {
@@ -47,7 +52,7 @@ export class SpanWalk {
     const fits = kept !== null && compareEnds(this.#counter.view, kept.end, this.#stretch.end) <= 0
     if (fits && kept.figures.holdsAt(group.nowSeconds)) return kept
     const span = level === 0 ? this.#count(start) : this.#addUp(level, start)
-    // One that begins or ends elsewhere serves this request alone.
+    // A span that does not begin and end on boundaries of its level is only used for this request, and is not cached.
     if (this.#bounds(start, level) && this.#bounds(span.end, level)) group.keep(level, span)
     return span
   }
@@ -69,7 +74,7 @@ export class SpanWalk {
       counter.add(figures, key, bytes, at, this.#group.nowSeconds)
       const written = bytes.subarray(clusteringStart(at), clusteringEnd(bytes, at))
       const clustering = keyForms.clustering?.(written) ?? written
-      // Keys can be chosen so that none is a boundary.
+      // A client could choose keys so that none is a boundary, so the scan also stops at a hard limit.
       if (++this.counted < 2 * this.#sizes.entriesPerRead && !this.#bounds(clustering, 0)) return true
       end = lastingCopy(clustering)
       return false
@@ -77,7 +82,7 @@ export class SpanWalk {
     return { start, end, figures }
   }
 
-  /** Whether spans of the level begin and end there. */
+  /** Whether `place` is a boundary between spans of `level`. */
   #bounds(place: Boundary, level: number): boolean {
     return place === null || rankOf(place, this.#sizes) > level
   }

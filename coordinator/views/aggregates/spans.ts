@@ -1,15 +1,17 @@
-// The figures that a replica keeps of one group: of spans of its entries, on four levels, like the lanes of a skip list.
+// The partial aggregates that a replica caches for one group of a GROUP BY view. Each covers a span, which is a run of
+// consecutive entries. Spans form four levels, like the lanes of a skip list:
 //
-//   level 3   |-----------------------------------------------|    the group
+//   level 3   |-----------------------------------------------|    the whole group
 //   level 2   |---------------------|-------------------------|    131,072 entries on average
 //   level 1   |-------|-------------|           |-------------|    4,096
 //   level 0   |---|---|--|     |----|----|---|--|------|------|    128
 //
-// A hash of an entry's clustering gives its rank, and an entry of rank r ends a span on the levels below r. So replicas cut a group
-// at the same places without talking, and their spans can be compared.
+// A hash of an entry's clustering determines its rank, and an entry of rank r ends a span on each level below r. All
+// replicas therefore split a group at the same places without coordination, and their spans can be compared.
 //
-// INVARIANT: the spans of a level are disjoint, and each has the figures of exactly the entries stored in it. No span depends on
-// another, so any may be missing or dropped: a read makes it again from the level below, or from the entries (span-walk.ts).
+// INVARIANT: the spans of a level are disjoint, and each holds the partial aggregate of exactly the entries stored
+// within it. No span depends on another, so any span may be missing or dropped. A read recomputes it from the level
+// below or from the entries (span-walk.ts).
 import { murmur3Token, tokenLow } from "../../../data/murmur3.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { type FigureSizes, GROUP_LEVEL } from "../../../data/view-groups.ts"
@@ -17,7 +19,10 @@ import type { Figures } from "./figures.ts"
 
 export const FIGURE_SIZES: FigureSizes = { leafBits: 7, fanoutBits: 5, entriesPerRead: 4096, mostBytes: 64 << 20 }
 
-/** The place behind the entry with this clustering, in key form. Null: the start or the end of the group. */
+/**
+ * The position just after the entry with this clustering, which is in key form (normalized, so that equal values have
+ * equal bytes). Null means the start or the end of the group.
+ */
 export type Boundary = Uint8Array | null
 
 export interface Span {
@@ -27,27 +32,28 @@ export interface Span {
 }
 
 interface KeptSpan extends Span {
-  /** As it was last weighed. */
+  /** The span's memory use when it was last estimated. */
   bytes: number
 }
 
-/** Of a clustering in key form: from 0 to GROUP_LEVEL. */
+/** Returns the rank of an entry, from 0 to GROUP_LEVEL, given its clustering in key form. */
 export function rankOf(clustering: Uint8Array, { leafBits, fanoutBits }: FigureSizes): number {
   murmur3Token(clustering, 0, clustering.length)
   const zeros = Math.clz32(tokenLow)
   return zeros < leafBits ? 0 : Math.min(GROUP_LEVEL, 1 + Math.floor((zeros - leafBits) / fanoutBits))
 }
 
-/** Orders two ends of spans. */
+/** Compares two span ends in clustering order. Null, the end of the group, sorts last. */
 export function compareEnds(view: TableSchema, a: Boundary, b: Boundary): number {
   if (a === null || b === null) return Number(a === null) - Number(b === null)
   return view.compareClustering(a, 0, a.length, b, 0, b.length)
 }
 
+/** The cached spans of one group: a sorted array for each level. */
 export class GroupSpans {
-  /** An estimate of the memory of all spans; 0: there is none. */
+  /** The estimated memory use of all spans. It is 0 only if there are none. */
   bytes = 0
-  /** The time of the last reader. Entries that are written are judged at it. */
+  /** The time of the latest read. Writes use it to decide whether an entry's cells have expired. */
   nowSeconds = 0
   readonly #view: TableSchema
   readonly #levels: KeptSpan[][] = Array.from({ length: GROUP_LEVEL + 1 }, () => [])
@@ -62,7 +68,7 @@ export class GroupSpans {
     return span !== undefined && compareEnds(this.#view, span.start, start) === 0 ? span : null
   }
 
-  /** In the place of those that it overlaps. */
+  /** Caches the span, replacing any spans of the level that it overlaps. */
   keep(level: number, span: Span): void {
     const spans = this.#levels[level] as KeptSpan[]
     const first = this.#firstEnding(spans, span.start, false)
@@ -73,7 +79,10 @@ export class GroupSpans {
     this.bytes += kept.bytes
   }
 
-  /** Calls `follow` for each span that the entry lies in, and drops those for which it returns false. `mayGrow`: they are weighed again. */
+  /**
+   * Calls `follow` for each span that contains the entry, and drops the spans for which it returns false. If `mayGrow`
+   * is set, the memory use of the remaining ones is estimated again.
+   */
   change(clustering: Uint8Array, follow: (figures: Figures, level: number) => boolean, mayGrow: boolean): void {
     for (let level = 0; level <= GROUP_LEVEL; level++) {
       const spans = this.#levels[level] as KeptSpan[]
@@ -99,7 +108,10 @@ export class GroupSpans {
     return span !== undefined && (span.start === null || compareEnds(this.#view, span.start, end) < 0)
   }
 
-  /** The index of the first span that ends behind `place` (null: the group's start), or also at it. */
+  /**
+   * Returns the index of the first span that ends after `place`, or also at it if `orAt` is set. A null `place` is the
+   * start of the group.
+   */
   #firstEnding(spans: readonly Span[], place: Boundary, orAt: boolean): number {
     let low = 0
     for (let high = place === null ? 0 : spans.length; low < high;) {

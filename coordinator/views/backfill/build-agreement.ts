@@ -1,11 +1,13 @@
-// Spares the building of a view the work of every replica sending every entry. Each range is built by the first of its
-// replicas; another replica whose rows in the range are the same owes nothing more, since whatever it would tell any view
-// key has been told. That is asked by digest, when the first has built the range. Whoever differs, or gets no answer,
-// builds the range itself. (views.md, 4.8, for a range at a time.)
+// An optimization of view builds that saves every base replica from sending every entry. The primary replica of a token
+// range builds it first. Each other replica then asks the primary for a digest of its base rows in the range. If the
+// digest equals its own, it skips the range, because it would send exactly the same entries. If the digests differ or
+// the primary does not respond, it builds the range itself. See section 4.8 of docs/internals/views.md.
 //
 // VERB.buildDigest: u32 view, i64 start token, i64 end token.
-// VERB.buildDigestAnswer, to the same request id: u8 state (0: not built yet, 1: built), 16 bytes of digest when built.
-// Versions: the transport's handshake fixes them. 1: this one.
+// VERB.buildDigestAnswer, with the same request id: u8 state (0: not built yet, 1: built), then a digest of 16 bytes if
+// built.
+//
+// Versions: negotiated by the transport's handshake. This is version 1.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -18,7 +20,7 @@ import { digestRows } from "../entries/row-walk.ts"
 
 const ANSWER_TIMEOUT_MS = 5000
 const ASK_AGAIN_MS = 100
-/** Unless the table is written to. */
+/** How long a digest is cached. A write to the table invalidates it sooner. */
 const DIGEST_KEPT_MS = 10_000
 
 type Answer =
@@ -36,10 +38,12 @@ export interface BuildAgreementOptions {
 
 export class BuildAgreement {
   readonly #options: BuildAgreementOptions
-  /** View to the ranges this node has built, as `nameOf`. */
+  /** The ranges that this node has built, by view id. Ranges are encoded by `nameOf`. */
   readonly #built = new Map<number, Set<string>>()
   readonly #asked = new Map<number, { readonly resolve: (answer: Answer) => void; readonly timer: Timer }>()
-  /** By base table and range: every view that is being built, and every other replica, wants the same one. */
+  /**
+   * Cached digests by base table and range. Every other replica asks for the same digest, for each view being built.
+   */
   readonly #digests = new Map<
     string,
     { readonly changes: number; readonly atMs: number; readonly digest: Promise<Buffer> }
@@ -52,7 +56,7 @@ export class BuildAgreement {
     options.router.handle(VERB.buildDigestAnswer, (message) => this.#answered(message))
   }
 
-  /** Every entry of the range is durable at its owners. */
+  /** Records that this node has built the range, which means that every entry is durable on its view replicas. */
   built(view: number, range: TokenRange): void {
     let ranges = this.#built.get(view)
     if (ranges === undefined) this.#built.set(view, (ranges = new Set()))
@@ -63,7 +67,11 @@ export class BuildAgreement {
     this.#built.delete(view)
   }
 
-  /** True when `node` has built the range from the rows that this node has too. `goesOn` false: nobody needs the answer any more. */
+  /**
+   * Waits until `node` has built the range, and resolves with true if it has the same base rows there as this node.
+   * Resolves with false if the rows differ, if `node` is down or does not respond, or if `shouldContinue` returns
+   * false.
+   */
   async hasBuilt(
     node: number,
     view: number,
@@ -120,7 +128,8 @@ export class BuildAgreement {
     const { schema, viewBuilds } = this.#options.metadata.current()
     const view = schema.tableById(viewId)
     const base = view?.view === null || view?.view === undefined ? null : schema.tableById(view.view.baseTable)
-    // A node that has built the whole view does not remember the ranges after a restart.
+    // The built ranges are lost on restart, so also check whether the metadata says that this node has built the whole
+    // view.
     const isBuilt =
       this.#built.get(viewId)?.has(nameOf(range)) === true ||
       viewBuilds.get(viewId)?.get(this.#options.router.self) === "SUCCESS"
@@ -128,7 +137,7 @@ export class BuildAgreement {
       this.#answer(from, requestId, null)
       return
     }
-    // A read that fails is not answered: the other builds the range itself.
+    // If the read fails, send no response. The requester times out and builds the range itself.
     this.#digest(base, range).then(
       (digest) => this.#answer(from, requestId, digest),
       () => undefined,

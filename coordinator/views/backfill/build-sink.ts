@@ -1,4 +1,6 @@
-// For each stored row of a base table, the obligation that a write of it would make to one view; for usual rows, the entry as well.
+// Turns the stored rows of a base table into updates for one view, during a backfill. For each row it produces the
+// obligation (pending view update) that a write of the row would create. For simple rows it also produces the finished
+// view entry, which saves reading the row a second time.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewOf } from "../../../data/flat-entry.ts"
 import { FlatRow } from "../../../data/flat-row.ts"
@@ -15,22 +17,29 @@ import { viewPartitionKey } from "../entries/entry-mutation.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 import { FlatObligations, encodeObligation } from "../entries/obligation.ts"
 
+/** Receives the view updates that a `BuildSink` produces. */
 export interface Debtor {
-  /** Whether the next obligation may come with its entry. */
+  /** Whether the sink accepts a finished entry along with the next obligation. */
   takesEntry(): boolean
-  /** As obligation.ts and mutation.ts lay them out; valid during the call. */
+  /**
+   * Receives an obligation and optionally its entry, encoded as in obligation.ts and mutation.ts. Both are valid only
+   * during the call.
+   */
   owe(obligation: ByteWriter, entry: ByteWriter | null): void
 }
 
 export class BuildSink implements RowSink {
-  /** Seen so far, and the token of the last partition. */
+  /** The number of rows seen so far. `token` is the token of the last partition. */
   rows = 0
   token: Token | null = null
   readonly #base: TableSchema
   readonly #view: TableSchema
   readonly #debtor: Debtor
   readonly #failedRows: FailedRows
-  /** Null: its rows go by objects. Those of compact tables may lack clustering values. */
+  /**
+   * The view's plan for the allocation-free path (flat-entry.ts), or null if rows must be decoded into objects. Compact
+   * tables always take the object path, because their rows may lack clustering values.
+   */
   readonly #flat: FlatView | null
   readonly #row = new FlatRow()
   readonly #parts = new KeyParts()
@@ -40,7 +49,10 @@ export class BuildSink implements RowSink {
   readonly #out = new ByteWriter()
   readonly #writer = new MutationWriter(256)
   #key: Buffer = Buffer.alloc(0)
-  /** Whether a row of this partition says all that its entry must: no deletion lies over it, no column was dropped. */
+  /**
+   * Whether an entry can be built from a row of this partition alone. That requires that no partition or range deletion
+   * applies and that the table has no dropped columns.
+   */
   #isPlain = false
 
   constructor(base: TableSchema, view: TableSchema, debtor: Debtor, failedRows: FailedRows) {
@@ -56,7 +68,10 @@ export class BuildSink implements RowSink {
     this.token = token
     this.#key = copyOf(key, 0, key.length)
   }
-  /** What a deletion covers is not among the merged cells, and only those make keys. */
+  /**
+   * The tombstone need not be kept to derive view keys: those come from the merged cells, which exclude the covered
+   * ones.
+   */
   rangeTombstone(): void {
     this.#isPlain = false
   }
@@ -75,7 +90,7 @@ export class BuildSink implements RowSink {
     const key = this.#key
     this.#parts.set(this.#base, key, 0, key.length, row)
     this.#keys.find(view, this.#parts, null, row, row)
-    // One state of a row has one key at most.
+    // A single state of a row maps to at most one view key.
     if (this.#keys.count === 0) return
     const keyRow = this.#keys.rows[0] as FlatRow
     const cell = this.#keys.cells[0] as number

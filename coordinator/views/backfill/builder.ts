@@ -1,16 +1,20 @@
-// Builds a view on a table that holds data: for every row of this node, the obligation that a write of it would make.
-// Writes that arrive meanwhile derive theirs by themselves, since the view is in the schema before the walk begins.
+// Backfills a new view from the rows that its base table already holds. For every local row it creates the obligation
+// (pending view update) that a write of the row would create. Concurrent writes create their own obligations, because
+// the view is in the schema before the scan begins.
 //
-// 1. The ranges of which this node is the first replica are walked; each is built when its obligations are discharged.
-// 2. For every other range it keeps (base-replicas.ts), the first replica is asked whether it has built the range from the same rows
-//    (build-agreement.ts); if not, this node walks it too.
-// 3. Then the view is built here, and the metadata log says so.
+// 1. The node scans the token ranges for which it is the primary replica. A range is built once all of its obligations
+//    are complete.
+// 2. For each other range that it replicates (base-replicas.ts), it asks the primary replica whether that has built the
+//    range from identical rows (build-agreement.ts). If not, this node scans the range too.
+// 3. The node records in the metadata log that it has built the view.
 //
-// A view that is not immediate hears of no writes. If the table was written during its build, or its replicas differ, a
-// row may have been told at two keys or at none: a repair follows, and the view counts as being built until it ends.
+// A view whose refresh mode is not `immediate` receives no updates from writes. If its table was written during the
+// build, or the base replicas differ, a row may end up at two view keys or at none. A repair job therefore follows, and
+// the view counts as building until that job ends.
 //
-// Every few seconds the walk waits until all that it has owed is discharged, and notes its place: a restart goes on from there, unless
-// the view or the owners of ranges have changed. Pause and rate are those of the job `build-ID` (job-pace.ts).
+// Every few seconds the scan waits until all of its obligations are complete and writes a checkpoint. After a restart
+// it resumes from there, unless the view or range ownership has changed. Operators can pause and throttle the build as
+// the job `build-ID` (job-throttle.ts).
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { fractionWalked, restOf, unwrap } from "../../../data/token.ts"
@@ -35,7 +39,10 @@ import { walkRows } from "../entries/row-walk.ts"
 import type { Shipments } from "./shipments.ts"
 import { allViews, baseTableOf, isUnchanged } from "../state/view-state.ts"
 
-/** The walk waits while more obligations than this are open: few enough that an owner takes them from one read of the row. */
+/**
+ * The scan waits while more obligations than this are pending. The limit is low enough that the outbox can serve all
+ * view replicas from one read of each row.
+ */
 const MAX_OPEN = 2000
 const RETRY_MS = 1000
 
@@ -49,28 +56,31 @@ export interface ViewBuilderOptions {
   readonly agreement: BuildAgreement
   readonly clock: Clock
   readonly file: CheckpointFile
-  /** See OpenWorkOptions. */
+  /** The limit on the size of pending updates. See `InFlightUpdatesOptions.maxOpenBytes`. */
   readonly maxOpenBytes: number
   readonly log: (line: string) => void
 }
 
 interface OwnedRange {
   readonly range: TokenRange
-  /** The replica that builds it. */
+  /** The range's primary replica, which builds it first. */
   readonly first: number
 }
 
+/**
+ * The position from which a build resumes after a restart. Serialized as JSON; property names are part of the format.
+ */
 interface BuildCheckpoint {
-  /** Of the metadata that the ranges were worked out from. */
+  /** The epoch of the metadata from which the ranges were computed. */
   readonly epoch: number
-  /** Among the ranges, in the order in which they are built. */
+  /** The index of the current range, in build order. */
   readonly index: number
   readonly token: Token
 }
 
 export class ViewBuilder {
   readonly #checkpoints: Checkpoints<BuildCheckpoint>
-  /** Of the builds that are running, by job id. */
+  /** The throttles of the running builds, by job id. */
   readonly #paces = new Map<string, JobPace>()
   readonly #options: ViewBuilderOptions
   readonly #watch: BuildWatch
@@ -93,7 +103,7 @@ export class ViewBuilder {
     this.#options.shipments.stop()
   }
 
-  /** By job id. */
+  /** Returns the progress of the running builds, by job id. */
   progress(): Record<string, JobProgress> {
     return Object.fromEntries([...this.#paces].map(([id, pace]) => [id, pace.progress]))
   }
@@ -127,13 +137,17 @@ export class ViewBuilder {
     await this.#options.metadata.propose({ kind: "viewBuild", view, node: this.#options.self, status })
   }
 
-  /** False when the view is dropped or deferred, or this node stopped, meanwhile. REQUIRES: it is wanted. */
+  /**
+   * Builds this node's part of the view. Resolves with false if the view is dropped or deferred meanwhile, or if this
+   * node stops. REQUIRES: `#isWanted` holds for the view.
+   */
   async #build(viewId: number, pace: JobPace): Promise<boolean> {
     const { self, metadata, agreement, clock, log } = this.#options
-    // Once told to stop it stays so: a range has been left unfinished.
+    // Once false, `shouldContinue` stays false, because a range has been left unfinished.
     let isWhole = true
     const goesOn = (): boolean => (isWhole &&= this.#isWanted(viewId))
-    // This node has joined since. Its rows are newer than the view's, which get to it by the move.
+    // The view has been refreshed before, so this node joined after it was built. Its base rows are newer than that
+    // refresh, so it does not build from them. It receives the view's entries by streaming instead.
     if (metadata.current().viewJobs.refreshed[viewId] !== undefined) return true
     await this.#report(viewId, "STARTED")
     const snapshot = metadata.current()
@@ -146,7 +160,8 @@ export class ViewBuilder {
     log(`${from === null ? "Starting new" : "Resuming"} view build of ${view.keyspace}.${view.name}`)
     const owned = this.#ownedRanges(base)
     const ranges = owned.map(({ range }) => range)
-    // Under another ring others may build other ranges, and would wait for this node as it does for them.
+    // Stop waiting for primary replicas when the ring changes. Nodes may then disagree on who is primary, and two of
+    // them could wait for each other forever.
     const mayWait = (): boolean => goesOn() && metadata.current().ringEpoch === snapshot.ringEpoch
     let [rows, savedMs] = [0, clock.monotonicMs()]
     const changes = (): number | undefined => this.#options.store().scrub?.changes(base.id)
@@ -181,7 +196,10 @@ export class ViewBuilder {
     return true
   }
 
-  /** Starts the repair that follows the build of a view that is not immediate, unless such a job is waiting already. */
+  /**
+   * Starts the catch-up repair that follows the build of a non-immediate view, unless a suitable job is already
+   * running.
+   */
   async #orderCatchUp(id: TableId, hasMoved: boolean): Promise<void> {
     const { metadata, clock } = this.#options
     const { schema, viewJobs } = metadata.current()
@@ -190,18 +208,22 @@ export class ViewBuilder {
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return
     const jobs = viewJobs.jobs.filter((job) => job.view === id && job.state === "running")
     const whole = jobs.filter(({ isByRow, kind, scope }) => isByRow === true && kind !== "prune" && scope === undefined)
-    // After a move only a catch-up keeps the one that goes by entry from working (jobs/job-share.ts).
+    // After a range movement the metadata log starts an entry-by-entry catch-up. Only another catch-up supersedes that
+    // one (jobs/job-task.ts), so an ordinary repair is not enough in that case.
     if (whole.some(({ isCatchUp }) => isCatchUp === true || !hasMoved)) return
     const startedAtMs = Math.floor(clock.nowMicros() / 1000)
     const order: JobOrder = { kind: "repair", view: id, isDryRun: false, isCatchUp: true, isByRow: true, startedAtMs }
     await metadata.propose({ kind: "viewJob", step: "start", order, control: {} })
   }
 
-  /** Owes the view this node's rows in these buckets once more. True when all is acknowledged. */
+  /**
+   * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all of them
+   * are acknowledged, and with false if it was stopped.
+   */
   async tellAgain(view: TableSchema, buckets: Buckets, pace: Pace, goesOn: () => boolean): Promise<boolean> {
     const base = this.#options.metadata.current().schema.tableById(view.view?.baseTable ?? 0)
     if (base === null) return false
-    // Once told to stop it stays so: a part has been left unfinished.
+    // Once false, this stays false, because a range has been left unfinished.
     let isWhole = true
     const parts = this.#ownedRanges(base).flatMap(({ range }) => partsWithin(range, buckets))
     const step = async (_: OpenWork, rows: number): Promise<boolean> => {
@@ -214,7 +236,10 @@ export class ViewBuilder {
     return isWhole
   }
 
-  /** Resolves with the number of rows once all obligations of the range are discharged. `step`: after some more rows; false stops. */
+  /**
+   * Scans one range and resolves with its number of rows once all of its obligations are complete. `step` is called
+   * after each page of rows, and stops the scan by returning false.
+   */
   async #buildRange(
     base: TableSchema,
     work: OpenWork,
@@ -232,7 +257,10 @@ export class ViewBuilder {
     return work.sink.rows
   }
 
-  /** First those that this node builds itself. None wraps around. */
+  /**
+   * Returns the ranges for which this node sends view updates, its primary ranges first. No range wraps around the
+   * ring.
+   */
   #ownedRanges(base: TableSchema): OwnedRange[] {
     const owned: OwnedRange[] = []
     const snapshot = this.#options.metadata.current()

@@ -1,4 +1,6 @@
-// What one walk over base rows owes a view and has not discharged yet: in shipments, and in the outbox.
+// Tracks the view updates that one scan of base rows has produced and that are not yet acknowledged, so that the scan
+// can wait when it gets too far ahead. An update that comes with its entry is sent in a backfill batch
+// (backfill-sender.ts). All other updates, and those of a failed batch, go through the outbox.
 import { type ByteWriter, copyOf } from "../../../data/bytes.ts"
 import { DEFAULT_SIZES } from "../../../data/internal-sizes.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -13,9 +15,12 @@ export interface OpenWorkOptions {
   readonly metadata: Pick<ClusterMetadata, "current">
   readonly outbox: Outbox
   readonly failedRows: FailedRows
-  /** Null: everything goes through the outbox, where it counts as backlog. */
+  /** Null sends every update through the outbox, where it counts towards the backlog. */
   readonly shipments: Shipments | null
-  /** Of the obligations and shipped entries that are open. The outbox bounds the entries that it builds itself. */
+  /**
+   * The limit on the size of unacknowledged obligations and batched entries. The outbox has its own limit for the
+   * entries that it builds.
+   */
   readonly maxOpenBytes?: number
 }
 
@@ -25,7 +30,9 @@ export class OpenWork implements Debtor {
   readonly #view: TableSchema
   readonly #options: OpenWorkOptions
   #gathering: Shipment | null = null
-  /** Owners that were too slow once would be sent everything twice. */
+  /**
+   * After one failed batch, all further updates use the outbox. Otherwise a slow replica would get every entry twice.
+   */
   #hasShipmentFailed = false
   #open = 0
   #openBytes = 0
@@ -60,7 +67,10 @@ export class OpenWork implements Debtor {
     } else this.#toOutbox(copyOf(obligation.buffer, 0, obligation.length))
   }
 
-  /** Resolves once at most `limit` obligations are open, within the limit in bytes. */
+  /**
+   * Sends the current batch, and resolves once at most `limit` updates are unacknowledged and they fit in
+   * `maxOpenBytes`.
+   */
   below(limit: number): Promise<void> | void {
     this.#ship()
     this.#limit = limit

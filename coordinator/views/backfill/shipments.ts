@@ -1,8 +1,12 @@
-// The first try of a build: entries that the walk has made go to their owners together, with one wait for all of them. The outbox would
-// keep an object for each and read its row a second time. Nothing is repeated here: of a shipment that is not taken whole by everybody,
-// in time and under unchanged ownership, each obligation goes to the outbox (open-work.ts).
+// The fast path of a view backfill. Entries that the scan has already built are sent to their view replicas in batches,
+// with one wait for each batch. This bypasses the outbox, which would keep an object for each entry and read its base
+// row a second time.
 //
-// The messages are the outbox's (delivery.ts), and leave as its do: when all that they were built from is durable.
+// There are no retries here. Unless every replica acknowledges the whole batch in time and range ownership is
+// unchanged, the caller hands the batch's obligations to the outbox (in-flight-updates.ts).
+//
+// The messages have the outbox's format (delivery.ts) and follow its rule: they are sent only after the base data that
+// they were built from is durable.
 import { ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
@@ -19,11 +23,14 @@ export interface ShipmentsOptions {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly delivery: Delivery
-  /** One that no other batch to this node has. */
+  /** Returns a batch number that no other batch to `target` has, including the outbox's batches. */
   readonly nextNumber: (target: number) => number
 }
 
-/** REQUIRES: all entries are built under `snapshot`, and are fewer than 65,536. */
+/**
+ * View entries grouped by the replica that must receive them, together with their obligations for the fallback to the
+ * outbox. REQUIRES: all entries are built under `snapshot`, and there are fewer than 65,536 of them.
+ */
 export class Shipment {
   readonly snapshot: Snapshot
   readonly keyspace: string
@@ -45,7 +52,7 @@ export class Shipment {
     return this.#ends.length
   }
 
-  /** Both are copied. */
+  /** Adds an entry for each replica of its view key. Both arguments are copied. */
   add(obligation: ByteWriter, entry: ByteWriter): void {
     this.#obligations.copy(obligation.buffer, 0, obligation.length)
     this.#ends.push(this.#obligations.length)
@@ -70,7 +77,7 @@ export class Shipment {
 export class Shipments {
   readonly #options: ShipmentsOptions
   readonly #writers = new BatchWriters()
-  /** By owner and number of the batch. */
+  /** The callbacks of the messages that await an acknowledgement, by replica and batch number. */
   readonly #awaited = new Map<string, (isTaken: boolean) => void>()
   #stopped = false
 
@@ -86,7 +93,7 @@ export class Shipments {
     return new Shipment(this.#options.current(), keyspace, this.#options.clock.nowMicros(), this.#writers)
   }
 
-  /** True: every entry is durable at all who own it now. */
+  /** Sends the batch. Resolves with true if every entry is durable on all of its current replicas. */
   async send(shipment: Shipment): Promise<boolean> {
     const { self, current, liveness, delivery, nextNumber } = this.#options
     const { snapshot, keyspace, builtAtMicros, byOwner } = shipment
@@ -110,7 +117,7 @@ export class Shipments {
     return !(await Promise.all(answers)).includes(false) && hasSameOwners()
   }
 
-  /** As Outbox.answered. */
+  /** Handles a replica's acknowledgement. Batch numbers that belong to the outbox are ignored. */
   answered(target: number, number: number, refused: readonly number[]): void {
     if (this.#awaited.size > 0) this.#awaited.get(`${target} ${number}`)?.(refused.length === 0)
   }

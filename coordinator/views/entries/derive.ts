@@ -1,6 +1,8 @@
-// The step between a base write and its views, under the row lock and before the one log append (views.md, section 2):
-// for every view the keys that must hear of this write. An entry for a key that this node owns itself goes into the
-// same record; for the other owners the record carries an obligation.
+// Derives view updates from a write on a base replica (docs/internals/views.md, section 2). It runs under the row lock,
+// before the write is appended to the commit log, and finds the view keys that the write affects in each view.
+//
+// If this node is a replica of such a key, the view entry goes into the same commit log record as the write. For the
+// key's other replicas the record carries an obligation (a pending view update), which the outbox delivers later.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, KeysToNotify, flatViewsOf } from "../../../data/flat-entry.ts"
 import type { FlatRow } from "../../../data/flat-row.ts"
@@ -15,12 +17,12 @@ import { viewPartitionKey, writeEntry } from "./entry-mutation.ts"
 import { FailedRows } from "./failed-rows.ts"
 import { FlatObligations, encodeObligation } from "./obligation.ts"
 
-/** Gives every obligation of this process a number of its own, below 2^32. */
+/** Numbers the obligations that this process creates. The numbers wrap around at 2^32. */
 export class ObligationCounter {
   readonly incarnation: number
   #last = 0
 
-  /** `incarnation`: differs from that of every earlier start of this node. */
+  /** `incarnation` identifies this start of the node, and differs from that of every earlier start. */
   constructor(incarnation: number) {
     this.incarnation = incarnation
   }
@@ -30,13 +32,17 @@ export class ObligationCounter {
   }
 }
 
-/** Receives the entries of writes that only add to a large row. It must copy both buffers. */
+/**
+ * Receives the partial entries of writes that only add to a large row (outbox/partial-entries.ts). It must copy both
+ * buffers.
+ */
 export interface PartialEntrySink {
   derived(record: Buffer, mutation: Buffer): void
 }
 
 const NO_PARTIALS: PartialEntrySink = { derived: () => undefined }
 
+/** Returns the callback that the storage engine calls for each row written to a table with views. */
 export function createDerive(
   self: number,
   current: () => Snapshot,
@@ -55,7 +61,7 @@ export function createDerive(
   return Object.assign(derive, { flat: new FlatDerivation(self, current, counter) })
 }
 
-/** Any row, any view: from objects. */
+/** The general derivation, which handles any row and any view by working on decoded row objects. */
 class PlainDerivation {
   readonly #self: number
   readonly #current: () => Snapshot
@@ -128,7 +134,10 @@ class PlainDerivation {
   }
 }
 
-/** The same without objects for usual rows of usual views (flat-entry.ts), which are nearly all: less than half the cost. */
+/**
+ * The fast path, which gives the same output as `ObjectDerivation` without allocating an object per row or cell. It
+ * handles simple rows of simple views (see flat-entry.ts), which covers nearly all writes, at less than half the cost.
+ */
 class FlatDerivation implements FlatDerive {
   readonly #self: number
   readonly #current: () => Snapshot

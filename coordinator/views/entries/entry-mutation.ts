@@ -1,4 +1,4 @@
-// A view entry as a mutation: what a base replica sends to a view replica, or applies itself.
+// Encodes a view entry as a mutation, which a base replica sends to a view replica or applies locally.
 import { MutationWriter } from "../../../data/mutation.ts"
 import { serializePartitionKey } from "../../../data/partition-key.ts"
 import type { RowView } from "../../../data/local-store.ts"
@@ -7,12 +7,15 @@ import { projectEntry } from "../../../data/view-entry.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Row } from "../../../data/row.ts"
 
-/** The partition of the view that a view key belongs to. */
+/** Returns the serialized partition key within a view row's full primary key. */
 export function viewPartitionKey(view: TableSchema, viewKey: readonly Uint8Array[]): Buffer {
   return serializePartitionKey(viewKey.slice(0, view.partitionKey.length))
 }
 
-/** Writes the entry that the base row `row` makes of the view key `viewKey`. The bytes are valid until the writer's next use. */
+/**
+ * Encodes the entry that the base row `row` produces at `viewKey`. The returned bytes are valid until the writer's next
+ * use.
+ */
 export function writeEntry(
   writer: MutationWriter,
   base: TableSchema,
@@ -28,6 +31,7 @@ export function writeEntry(
   return writer.end()
 }
 
+/** Encodes an existing entry as a mutation of the view partition `key`, in a new buffer. */
 export function mutationOf({ view, key }: { readonly view: TableSchema; readonly key: Buffer }, entry: Row): Buffer {
   const writer = new MutationWriter(512)
   writer.begin(key, 0, key.length)

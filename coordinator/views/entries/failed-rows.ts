@@ -1,10 +1,10 @@
-// Counts the base rows that a view leaves out because an expression of its key or of its WHERE failed for them.
+// Counts the base rows that are left out of a view because an expression in its key or WHERE clause failed for them.
 import { failedComputations } from "../../../cql/select/computation.ts"
 import type { RowView } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { keysToNotify } from "../../../data/view-entry.ts"
 
-/** Of one node, since it started. A row counts each time it is written, built or refreshed. */
+/** This node's counts by view, since it started. A row is counted each time it is written, backfilled or refreshed. */
 export class FailedRows {
   readonly #byView = new Map<TableId, number>()
 
@@ -12,7 +12,7 @@ export class FailedRows {
     return this.#byView.get(view) ?? 0
   }
 
-  /** As `keysToNotify`, and counts the row if the view leaves out its merged state because of a failure. */
+  /** Calls the `keysToNotify` function, and counts the row if an expression failed for its merged state. */
   keysToNotify(
     base: TableSchema,
     view: TableSchema,
@@ -22,7 +22,8 @@ export class FailedRows {
   ): ReturnType<typeof keysToNotify> {
     const failuresBefore = failedComputations()
     const keys = keysToNotify(base, view, existing, incoming, merged)
-    // The failure may be of an earlier state of the row. It is rare, so only then is the merged state computed again.
+    // The failure may come from the row's previous state. Failures are rare, so the merged state is evaluated on its
+    // own only after one.
     if (failedComputations() > failuresBefore && failsFor(base, view, merged)) {
       this.#byView.set(view.id, this.of(view.id) + 1)
     }

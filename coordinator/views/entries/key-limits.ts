@@ -1,5 +1,8 @@
-// Refuses rows that a view of their table could not hold, whose key there would be longer than a key may be, and values that
-// Cassandra's older indexes would not take. Only the client can be told; a replica takes whatever another one took.
+// Size checks on the coordinator. They reject a row whose key in one of the table's views would exceed the maximum key
+// size, and a value that Cassandra's legacy secondary indexes would not accept.
+//
+// The checks run on the coordinator because only the client can act on the error. A replica must accept any write that
+// another replica has accepted.
 import { InvalidRequestError } from "../../../cql/errors.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { MAX_SHORT_CLUSTERING, itemClusteringSize } from "../../../data/clustering-size.ts"
@@ -16,10 +19,12 @@ import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../cluster/features.ts"
 
 const NO_VALUE = Buffer.alloc(0)
-/** A mutation with everything of which a longer key can be made is longer than this; shorter ones need no check. */
+/** Mutations shorter than this cannot produce an oversized key, so they are not checked. */
 export const SUSPECT_BYTES = MAX_KEY_SIZE - 256
 
-/** Throws InvalidRequestError. `mutations`: `count` of them, one behind the other. */
+/**
+ * Throws InvalidRequestError for an oversized view key or index value. `mutations` holds `count` consecutive mutations.
+ */
 export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<Schema, "tableById">): void {
   if (mutations.length < SUSPECT_BYTES) return
   const reader = new ByteReader(mutations)
@@ -45,7 +50,9 @@ export function checkDerivedKeys(mutations: Buffer, count: number, schema: Pick<
   }
 }
 
-/** Throws InvalidRequestError for a clustering that a node of an older release would misread. */
+/**
+ * During a rolling upgrade, throws InvalidRequestError for a clustering so long that an older node would misread it.
+ */
 export function checkLongClusterings(mutations: Buffer, count: number, metadata: ClusterMetadata): void {
   const outdated = mutations.length < SUSPECT_BYTES ? null : metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return
@@ -62,7 +69,7 @@ export function checkLongClusterings(mutations: Buffer, count: number, metadata:
 
 function checkIndexes(table: TableSchema, key: Buffer, row: Row): void {
   for (const index of table.indexes) {
-    // Keys are short enough, or refused as keys.
+    // Primary key columns need no check here, because the limit on the size of keys already applies to them.
     if (index.isStorageAttached || index.column.kind === "partition_key" || index.column.kind === "clustering") continue
     visitTerms(table, index, key, row, (term) => {
       if (term.length < MAX_KEY_SIZE) return

@@ -1,28 +1,32 @@
-// An obligation: the duty of a base replica to tell the owners of one view key what its row is now (views.md, section 4).
-// It is written to the commit log in the record of the mutation that caused it, and read back at replay. The outbox keeps
-// these bytes, and nothing else of it until it is sent. Big-endian.
+// The binary format of an obligation. An obligation is a pending view update: it records that this base replica must
+// send the current state of one base row to the replicas of one view key (docs/internals/views.md, section 4).
+//
+// It is written to the commit log in the same record as the mutation that caused it, and is read back on replay. The
+// outbox keeps it in this encoded form until it is sent. Big-endian:
 //
 //   offset  field
 //   0       u8   version          2
-//   1       u8   flags            1: this node's own view row was written in the same record
+//   1       u8   flags            1: this node's own view entry was written in the same record
 //   2       u32  base             table id
 //   6       u32  incarnation      of the node that wrote it
-//   10      u32  counter          with the incarnation: names this obligation among all that the node ever wrote
-//   14      i32  tokenHigh        of the view's partition, so that nobody computes it again
+//   10      u32  counter          with the incarnation, unique among all obligations that the node has written
+//   14      i32  tokenHigh        of the view partition, stored to avoid hashing the key again
 //   18      u32  tokenLow
 //   22      u16  keySize
 //   24      key                   the base row's partition key
-//           u16  clusteringSize   longer if it needs to be: see data/clustering-size.ts
-//           clustering            the base row's, as in row-format.ts
+//           u16  clusteringSize   extended for long clusterings: see data/clustering-size.ts
+//           clustering            the base row's clustering, as in row-format.ts
 //           u32  view             table id
-//           viewKey               to the end: the view row's full primary key, [bytes] each
+//           viewKey               to the end: the view row's full primary key, each value as [bytes]
 //
-// View and view key come last and side by side: together they name what obligations are coalesced by.
+// The view id and the view key are adjacent and come last, because together they form the key by which the outbox
+// coalesces obligations. An obligation holds no cell values or timestamps: the entry is built from the base row as it
+// is at the time of sending.
 //
-// No value and no timestamp of the row: what is sent is built from the row as it is when it is sent.
-// Versions: 1 had the view further up and no token (never released); 2 this one. The log record around it carries length and
-// CRC. A worked example is testdata/obligation.hex.
-// What is bad about it: keys are repeated in every record although many obligations share them.
+// Versions: this is version 2. Version 1 had the view id further up and no token, and was never released. The enclosing
+// commit log record provides the length and the CRC. testdata/obligation.hex is an annotated example.
+//
+// Drawback: every obligation repeats its keys, although many obligations have the same ones.
 import type { Buffer } from "../../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, CorruptionError, readInt32, readUint16, readUint32 } from "../../../data/bytes.ts"
 import {
@@ -101,7 +105,10 @@ function encodeHeader(
   out.timestamp(tokenHigh, tokenLow)
 }
 
-/** Writes the obligations of one row after the other, without objects. `begin` for each base row, then `write` for each view key. */
+/**
+ * Encodes obligations without allocating objects. Call `begin` for each base row, then `write` for each of its view
+ * keys.
+ */
 export class FlatObligations {
   readonly #incarnation: number
   #base: TableId = 0
@@ -115,7 +122,7 @@ export class FlatObligations {
     this.#incarnation = incarnation
   }
 
-  /** `parts` are those of `row`. */
+  /** Starts a base row. `parts` must hold the primary key values of `row`. */
   begin(base: TableId, key: Buffer, keyStart: number, keyEnd: number, row: FlatRow, parts: KeyParts): void {
     this.#base = base
     this.#key = key
@@ -125,7 +132,9 @@ export class FlatObligations {
     this.#parts = parts
   }
 
-  /** The view key is (keyRow, cell): see flat-entry.ts. */
+  /**
+   * Encodes one obligation. `keyRow` and `cell` locate the base cell that the view adds to its key (see flat-entry.ts).
+   */
   write(
     out: ByteWriter,
     selfWritten: boolean,
@@ -148,12 +157,12 @@ export class FlatObligations {
   }
 }
 
-/** Byte fields are views of `bytes`. Throws CorruptionError. */
+/** Decodes an obligation. The buffers of the result point into `bytes`. Throws CorruptionError. */
 export function decodeObligation(bytes: Uint8Array): ObligationRecord {
   return readObligation(new ByteReader(bytes))
 }
 
-/** REQUIRES: the reader ends where the obligation does. */
+/** Decodes an obligation. REQUIRES: the reader ends where the obligation does. */
 export function readObligation(reader: ByteReader): ObligationRecord {
   const version = reader.uint8("obligation version")
   if (version !== VERSION) throw new CorruptionError(`expected obligation version ${VERSION}, found ${version}`, 0)
@@ -181,7 +190,10 @@ export function readObligation(reader: ByteReader): ObligationRecord {
   }
 }
 
-/** Throws CorruptionError unless whole [bytes] values follow `from`. `offset`: of the bytes, for the message. */
+/**
+ * Throws CorruptionError unless the bytes from `from` on are a sequence of complete [bytes] values. `offset` is added
+ * to the position that the error reports.
+ */
 function checkValues(bytes: Buffer, from: number, offset: number): void {
   let at = from
   while (at + 4 <= bytes.length) {
@@ -193,9 +205,9 @@ function checkValues(bytes: Buffer, from: number, offset: number): void {
     throw new CorruptionError("expected whole values of a view key", offset + Math.min(at, bytes.length))
 }
 
-// What follows reads an obligation where it lies. REQUIRES of all: bytes that `checkObligation` has let pass.
+// The accessors below read fields in place, without decoding. They require bytes that have passed `checkObligation`.
 
-/** Throws CorruptionError for what is no obligation of this version. */
+/** Throws CorruptionError unless the bytes are a well-formed obligation of the current version. */
 export function checkObligation(bytes: Buffer): void {
   const size = bytes.length
   if (size < KEY_AT || bytes[0] !== VERSION) {
@@ -220,7 +232,7 @@ export function tokenHighOf(bytes: Buffer): number {
 export function tokenLowOf(bytes: Buffer): number {
   return readUint32(bytes, 18)
 }
-/** The base row's partition key is bytes[keyStart, keyEndOf), its clustering bytes[clusteringStartOf, viewAt). */
+/** The base row's partition key is at [keyStart, keyEndOf), and its clustering at [clusteringStartOf, viewAt). */
 export const keyStart = KEY_AT
 export function keyEndOf(bytes: Buffer): number {
   return KEY_AT + readUint16(bytes, KEY_SIZE_AT)
@@ -234,11 +246,14 @@ export function viewAt(bytes: Buffer): number {
 export function viewOf(bytes: Buffer): TableId {
   return readUint32(bytes, viewAt(bytes))
 }
-/** Names (view, view key), and with it the base row, whose key is in the view's: what obligations are coalesced by. */
+/**
+ * Returns the key by which the outbox coalesces obligations: the view id and the view key. It also identifies the base
+ * row, because a view key contains the base row's primary key.
+ */
 export function nameOf(bytes: Buffer): string {
   return bytes.toString("latin1", viewAt(bytes))
 }
-/** Whether two obligations are of the same base row. */
+/** Whether two obligations refer to the same base row. */
 export function isSameRow(a: Buffer, b: Buffer): boolean {
   const end = viewAt(a)
   if (end !== viewAt(b) || baseOf(a) !== baseOf(b)) return false

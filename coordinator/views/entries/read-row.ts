@@ -1,4 +1,4 @@
-// Reads one local row with everything that covers it: what view entries are built from.
+// Reads one base row together with the partition and range deletions that cover it. View entries are built from this.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
 import { NO_LIMIT, type ReadCommand } from "../../../data/read-command.ts"
@@ -11,7 +11,10 @@ import { tokenOf } from "../../../data/token.ts"
 import type { Token } from "../../../data/topology.ts"
 import { Buffer, type Maybe, isPromise } from "../../../runtime/pure.ts"
 
-/** The row with `deletion` the strongest that covers it; null when there is no trace of it. `key` and `clustering` are kept. */
+/**
+ * Reads a row from the local store. Its `deletion` is the newest deletion that covers it. Returns null if there is
+ * neither a row nor a covering deletion. The result references `key` and `clustering` without copying them.
+ */
 export function readRowView(
   store: LocalStore,
   table: TableSchema,
@@ -23,7 +26,7 @@ export function readRowView(
   return isPromise(reading) ? reading.then(() => sink.result()) : sink.result()
 }
 
-/** The command whose answer OneRowSink takes. */
+/** Returns the command that reads one row. Its result is meant for a `OneRowSink`. */
 export function readOneRow(
   table: TableSchema,
   key: Uint8Array,
@@ -45,6 +48,7 @@ export function readOneRow(
   }
 }
 
+/** Collects the result of `readOneRow`, and folds any covering deletion into the row. */
 export class OneRowSink implements RowSink {
   readonly #table: TableSchema
   readonly #key: Uint8Array
@@ -68,7 +72,7 @@ export class OneRowSink implements RowSink {
     this.#tombstones.push(ownTombstone(tombstone))
   }
   row(bytes: Uint8Array, from: number, to: number): boolean {
-    // The bytes are the store's: the row is kept beyond this call, while it is sent.
+    // Copy the bytes. They belong to the store, and the row is used after this call returns.
     const row = decodeRow(new ByteReader(Buffer.from(bytes.subarray(from, to))))
     if (!row.isStatic) this.#row = row
     return true

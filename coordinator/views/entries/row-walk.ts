@@ -1,5 +1,5 @@
-// A walk over this node's rows of a table in a token range, a step at a time: what the view builder does twice, once to
-// make entries and once to compare with another replica.
+// Paged scans over this node's rows of a table in a token range. The view builder uses one scan to produce view
+// entries, and another to compute a digest that it compares with another replica's.
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
 import { ownTombstone } from "../../../data/range-tombstones.ts"
@@ -11,10 +11,16 @@ import type { Token, TokenRange } from "../../../data/topology.ts"
 import { Buffer, md5 } from "../../../runtime/pure.ts"
 
 const ROWS_PER_STEP = 250
-/** Bytes hashed at once. A function of the rows alone, so that equal rows give equal digests on every node. */
+/**
+ * The digest hashes its input in chunks of about this size. Chunk boundaries depend only on the rows, so that equal
+ * rows give equal digests on every node.
+ */
 const HASHED_AT_ONCE = 64 * 1024
 
-/** Hands the range to the sink; between steps waits for `pause`. False when `pause` says to stop. */
+/**
+ * Passes the rows of the range to the sink, and awaits `pause` after each page. Returns false if `pause` stopped the
+ * scan by returning false.
+ */
 export async function walkRows(
   store: LocalStore,
   table: TableSchema,
@@ -34,7 +40,7 @@ export async function walkRows(
   }
 }
 
-/** Hands on each row with what covers it; no static ones. */
+/** Calls back with each non-static row, after folding any covering partition or range deletion into it. */
 export class RowViewSink implements RowSink {
   readonly #table: TableSchema
   readonly #row: (view: RowView) => void
@@ -68,7 +74,10 @@ export class RowViewSink implements RowSink {
   partitionEnd(): void {}
 }
 
-/** 16 bytes that are equal on two replicas when they hold equal rows and deletions in the range (static rows aside). */
+/**
+ * Returns a digest of 16 bytes, which is equal on two replicas if they hold the same rows and deletions in the range.
+ * Static rows are ignored.
+ */
 export async function digestRows(store: LocalStore, table: TableSchema, range: TokenRange): Promise<Buffer> {
   const sink = new DigestSink()
   const cursor = store.cursor(table.id, range, null)
@@ -87,7 +96,7 @@ class DigestSink implements RowSink {
   #tokenLow = 0
 
   partition(token: Token, key: Uint8Array, deletion: Deletion | null): void {
-    // A partition that goes on after a step is announced again: its key counts once.
+    // The cursor announces a partition again when it continues on the next page. Hash its key only once.
     if (token.low === this.#tokenLow && this.#key.equals(key)) return
     this.#tokenLow = token.low
     this.#key = copyOf(key, 0, key.length)

@@ -1,10 +1,15 @@
-// Works off this node's dirty ranges (dirty-ranges.ts), once all owners of the view's keyspace are up and no range moves:
+// Repairs this node's dirty ranges: the base token buckets in which a view may differ from its table
+// (outbox/dirty-ranges.ts). It runs only while all replicas of the view's keyspace are up and no range movement is in
+// progress.
 //
-// 1. Every row of the untold buckets is owed again at its current key. These are ordinary messages: they age (F1) and count for F3.
-// 2. All nodes scrub the dirty buckets (dirty-scrubs.ts). Only that finds ghosts at keys that rows had before, and clears the marks.
+// 1. For buckets whose obligations were dropped, every row is sent again to its current view key. These are ordinary
+//    view messages, so their maximum age and the purge delay apply (rules F1 and F3 in docs/internals/views.md).
+// 2. All nodes scrub the dirty buckets (scrub/dirty-scrubs.ts). Only this step finds ghost rows at keys that a row has
+//    left, so only this step clears the marks.
 //
-// What fails is tried again after a pause that doubles: a row that never stops changing must not keep the cluster scrubbing.
-// Likewise, late writes (known-gaps.ts) are worked off once a minute at most. WAIT FOR VIEW skips both pauses.
+// A failed attempt is retried with exponential backoff, so that a row that never stops changing does not keep the
+// cluster scrubbing. For the same reason, late writes (scrub/known-gaps.ts) trigger a repair at most once a minute.
+// WAIT FOR VIEW skips both delays.
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
 import { type ReportBug, kindOfError } from "../../../runtime/bugs.ts"
@@ -19,7 +24,10 @@ import { allViews, baseTableOf } from "../state/view-state.ts"
 const LOOK_MS = 5000
 const LONGEST_PAUSE_MS = 3_600_000
 const LATE_PAUSE_MS = 60_000
-/** Late writes that never end keep the cluster scrubbing for a tenth of the time at most. */
+/**
+ * The pause after a repair, as a multiple of the repair's duration. A steady stream of late writes thus keeps the
+ * cluster scrubbing for at most a tenth of the time.
+ */
 const LATE_PAUSE_PER_WORK = 9
 
 export interface DirtyWorkOptions {
@@ -36,7 +44,7 @@ export class DirtyWork {
   readonly #options: DirtyWorkOptions
   readonly #running = new Map<TableId, Promise<boolean>>()
   readonly #pauses = new Map<TableId, { readonly ms: number; readonly untilMs: number }>()
-  /** By view: late writes alone start no work before this time. */
+  /** By view, the earliest time at which late writes alone may trigger the next repair. */
   readonly #lateDueMs = new Map<TableId, number>()
   #timer: Timer | null = null
   #unsubscribe: (() => void) | null = null
@@ -59,7 +67,10 @@ export class DirtyWork {
     this.#timer = null
   }
 
-  /** True when all that this node had marked of the view at the call is clean. False: it cannot be done now. */
+  /**
+   * Repairs the view's dirty ranges, after any repair of it that is already running. Resolves with true once everything
+   * that was marked at the time of the call is clean, and with false if that is not possible at the moment.
+   */
   workOff(view: TableId): Promise<boolean> {
     const work = Promise.resolve(this.#running.get(view))
       .then(() => this.#work(view))
@@ -77,7 +88,8 @@ export class DirtyWork {
       for (const { immediateViews } of tables.values())
         for (const { id } of immediateViews) since.set(id, snapshot.placement(name, 0, 0).since)
     }
-    // If the file is not written, the next start finds the older owners in it and marks again.
+    // A failure to write the file is harmless: the next start finds the older ownership epoch in it and marks the view
+    // again.
     views.dirty.ownersAre(since).catch((error: unknown) => this.#failed(error))
   }
 
@@ -107,7 +119,7 @@ export class DirtyWork {
     return isDue && gaps.of(view) !== 0n
   }
 
-  /** Null: the view cannot be worked on now. */
+  /** Returns the view if it can be repaired at the moment, and null otherwise. */
   #ready(id: TableId): TableSchema | null {
     const { metadata, liveness } = this.#options
     const snapshot = metadata.current()
@@ -127,7 +139,8 @@ export class DirtyWork {
     const startMs = clock.monotonicMs()
     const ownersSince = (): number => metadata.current().placement(view.keyspace, 0, 0).since
     const since = ownersSince()
-    // A whole move may come between two looks: whoever has left with it will never answer.
+    // A whole range movement can happen between two checks, and a node that left with it would never respond. So also
+    // stop when the ownership epoch changes.
     const goesOn = (): boolean => this.#ready(id) !== null && ownersSince() === since
     const claim = await views.gaps.claim(base, id)
     if (claim.untold !== 0n) {

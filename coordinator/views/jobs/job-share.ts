@@ -1,12 +1,14 @@
-// This node's share of one job: the entries of the view that lie here, then the base rows of which it is the first replica
-// (scrub/scrub-walk.ts). A job that brings a view up to date which is not immediate has only the base rows, and moves
-// each of them as a whole (scrub/row-refresh.ts).
+// This node's task in one view job (verify, repair, prune or refresh). The task checks the view entries stored on this
+// node, and then the base rows for which this node is the primary replica (scrub/scrub-walk.ts). A job that updates a
+// non-immediate view scans only the base rows, and updates all entries of each row together (scrub/row-refresh.ts).
 //
-// 1. The share is a list of steps, each a token range, which depends on nothing but the job and the owners of ranges. With other owners it
-//    begins again.
-// 2. While a node is down, ranges move or the view is being built, it waits. After an error it goes on from the last page.
-// 3. Steps that left entries unsettled are done again in another round, once those that are held have been replaced.
-// 4. What it has mended is made durable before a checkpoint, and before the metadata log is told of the end.
+// 1. The task is a list of steps, each of them a token range. The list depends only on the job and on range ownership.
+//    If ownership changes, the task restarts.
+// 2. The task waits while a node is down, ranges are moving or the view is being built. After an error it resumes from
+//    the last page.
+// 3. A step may leave entries unsettled: they could not be compared, or are held until they can be replaced
+//    (scrub/entry-scrub.ts). Such steps are repeated in another round, after the held entries have been replaced.
+// 4. Repairs are made durable before each checkpoint, and before the task reports its completion to the metadata log.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
 import { commonRange, fractionWalked, restOf } from "../../../data/token.ts"
@@ -30,7 +32,7 @@ import { baseTableOf, isUnchanged, storedViews } from "../state/view-state.ts"
 
 const RETRY_MS = 250
 const AFTER_ERROR_MS = 1000
-/** Rounds that settle nothing more before the rest is given up: a row may never stop changing. */
+/** The task gives up after this many rounds without progress, because a row may never stop changing. */
 const MAX_IDLE_ROUNDS = 2
 
 export interface ShareDeps {
@@ -43,28 +45,30 @@ export interface ShareDeps {
   readonly reportBug: ReportBug
 }
 
-/** JSON. */
+/** The position that a task has reached. Serialized as JSON in checkpoints; property names are part of the format. */
 interface Place {
   readonly ringEpoch: Epoch
-  /** Steps by their numbers: those that are left of this round, and those for the next. */
+  /** The indexes of the steps that remain in this round. `again` holds those to repeat in the next round. */
   readonly left: readonly number[]
   readonly again: readonly number[]
-  /** Reached in the first of `left`. */
+  /** The token reached within the first step of `left`. */
   readonly token: Token | null
   readonly counts: JobCounts
-  /** The fewest entries that a round has left unsettled; null in the first round. */
+  /** The lowest number of unsettled entries that any round has left. Null during the first round. */
   readonly leastUnsettled: number | null
   readonly idleRounds: number
 }
 
+/** The saved state of a task. Serialized as JSON; property names are part of the format. */
 export interface ShareCheckpoint {
   readonly place: Place
   readonly findings: readonly string[]
 }
 
+/** The progress of one node's task, sent to other nodes. Serialized as JSON; property names are part of the format. */
 export interface ShareReport extends JobProgress {
   readonly counts?: JobCounts
-  /** What it waits for; null: it works. */
+  /** The reason why the task is waiting, or null while it is working. */
   readonly waitsFor?: string | null
 }
 
@@ -74,9 +78,9 @@ interface Step extends TokenRange {
   readonly base: TableSchema
 }
 
-/** What a share goes by until a definition or an owner changes. */
+/** The task's plan, which is valid until a table definition or range ownership changes. */
 interface Work {
-  /** The view, or both sides of a join. */
+  /** The view itself, or for a join view the stored views of both sides. */
   readonly views: readonly TableSchema[]
   readonly within: Buckets
   readonly steps: readonly Step[]
@@ -84,7 +88,7 @@ interface Work {
 }
 
 export class JobShare {
-  /** Lines of JSON (scrub/scrub-finding.ts), in the order in which they were found. */
+  /** The mismatches as lines of JSON (scrub/scrub-finding.ts), in the order in which they were found. */
   readonly findings: Set<string>
   readonly #job: ViewJob
   readonly #deps: ShareDeps
@@ -95,7 +99,7 @@ export class JobShare {
   #savedMs: number
   #waitsFor: string | null = null
   #isStopped = false
-  /** Of the current round, if the job goes by row. */
+  /** The state of the current round if the job works row by row (`isByRow`), and null otherwise. */
   #refresh: RefreshRound | null = null
 
   constructor(job: ViewJob, deps: ShareDeps, checkpoints: Checkpoints<ShareCheckpoint>) {
@@ -117,7 +121,10 @@ export class JobShare {
     this.#isStopped = true
   }
 
-  /** Until `stop`: a share that is reported is owed again when owners change before the job has ended. */
+  /**
+   * Runs until `stop` is called. It keeps polling after the task is reported, because the task must be redone if range
+   * ownership changes before the whole job ends.
+   */
   async run(): Promise<void> {
     const { self, metadata, clock, reportBug } = this.#deps
     while (!this.#isStopped) {
@@ -137,7 +144,7 @@ export class JobShare {
     }
   }
 
-  /** Null: nothing can be done now. */
+  /** Plans the task for the given metadata. Returns null if the task has to wait or the view is gone. */
   #workOf(snapshot: Snapshot): Work | null {
     const { self, metadata, liveness } = this.#deps
     const { refresh } = this.#job
@@ -164,7 +171,7 @@ export class JobShare {
     return { views, within, steps, goesOn }
   }
 
-  /** False: interrupted. */
+  /** Runs rounds until all entries are settled or the task gives up. Resolves with false if it was interrupted. */
   async #rounds(work: Work): Promise<boolean> {
     for (;;) {
       for (const number of this.#place.left) {
@@ -177,7 +184,7 @@ export class JobShare {
       const idleRounds = this.#place.idleRounds + (isBetter ? 0 : 1)
       if (again.length === 0) return true
       if (idleRounds >= MAX_IDLE_ROUNDS) {
-        // The end of a catch-up says that the view has everything.
+        // A catch-up job never gives up, because its completion declares that the view is complete.
         if (this.#job.isCatchUp !== true) return true
         await this.#deps.clock.sleep(AFTER_ERROR_MS)
       }
@@ -232,14 +239,20 @@ export class JobShare {
     return walk.fromView(view, range, withKind)
   }
 
-  /** The catch-up that the metadata log starts after a move goes by entry. One that goes by row does its work. */
+  /**
+   * Whether this job is the entry-by-entry catch-up that the metadata log starts after a range movement, and a
+   * row-by-row catch-up of the same view makes it unnecessary.
+   */
   #isSuperseded(): boolean {
     const isCatchUp = (job: ViewJob): boolean => job.view === this.#job.view && job.isCatchUp === true
     if (!isCatchUp(this.#job) || this.#job.isByRow === true) return false
     return this.#deps.metadata.current().viewJobs.jobs.some((job) => isCatchUp(job) && job.isByRow === true)
   }
 
-  /** Adds what a page has found. What a later round, or a page that is read twice, finds again counts once. */
+  /**
+   * Adds one page's results to the totals. A mismatch that is found again, in a later round or on a page that is read
+   * twice, is counted only once.
+   */
   #note(number: number, token: Token, { checked, held, unsure, mismatches, findings }: ScrubCounts): void {
     for (const finding of findings) {
       if (this.findings.has(finding)) mismatches[mismatchIn(finding)]--
@@ -263,6 +276,7 @@ export class JobShare {
     this.#findingsBytes = 0
   }
 
+  /** Waits until the held entries have been replaced. Resolves with false if the task was interrupted. */
   async #untilReplaced({ views, goesOn }: Work): Promise<boolean> {
     const {
       clock,
@@ -292,7 +306,7 @@ export class JobShare {
     const { counts, ringEpoch } = this.#place
     if (this.#job.isDryRun && this.findings.size > 0) await this.#save()
     else await this.#durable()
-    // Only those of a dry run are asked for later.
+    // Clients fetch findings only for dry runs, so the others can be freed.
     if (!this.#job.isDryRun) this.#clearFindings()
     const atMs = Math.floor(clock.nowMicros() / 1000)
     await metadata.propose({ kind: "viewJob", step: "report", id: this.#job.id, node: self, counts, ringEpoch, atMs })

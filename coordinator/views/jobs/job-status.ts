@@ -1,4 +1,5 @@
-// Jobs as people see them: what the metadata says of each, put together with the progress that nodes report.
+// Builds the status of view jobs for operators, by combining each job's metadata with the progress that the nodes
+// report.
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -9,7 +10,10 @@ import { allViews, buildState } from "../state/view-state.ts"
 import type { ShareReport } from "./job-share.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
 
-/** JSON, under the names of the columns of system_views.view_jobs. Times are milliseconds since 1970. */
+/**
+ * A row of system_views.view_jobs. Times are milliseconds since the Unix epoch. Serialized as JSON; property names are
+ * the column names and part of the format.
+ */
 export interface JobStatus extends Partial<JobCounts> {
   readonly keyspace_name: string
   readonly view_name: string
@@ -19,7 +23,7 @@ export interface JobStatus extends Partial<JobCounts> {
   readonly dry_run: boolean
   readonly progress_percent: number
   readonly remaining_seconds: number | null
-  /** Null: no limit. */
+  /** The rate limit, or null if there is none. */
   readonly rows_per_second: number | null
   readonly waits_for: string | null
   readonly started_at?: number
@@ -29,8 +33,9 @@ export interface JobStatus extends Partial<JobCounts> {
 const NOT_BEGUN: ShareReport = { fraction: 0, remainingSeconds: null }
 const FINISHED: ShareReport = { fraction: 1, remainingSeconds: 0 }
 
+/** Lists the jobs of every view: its build, its background scrub, and the jobs that were started on it. */
 export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): JobStatus[] {
-  /** `known`: a node's share where the node need not say. */
+  /** Returns every node's task in the job. `known` supplies a task whose state is known without a progress report. */
   const sharesOf = (id: string, known: (node: number) => ShareReport | null): ShareReport[] =>
     [...snapshot.nodes.values()].map(({ node, listenAddress }) => {
       const silent =
@@ -77,7 +82,7 @@ export function jobStatuses(snapshot: Snapshot, reports: Answers<NodeReport>): J
   ])
 }
 
-/** It may still do something. */
+/** Whether the job may still do work. */
 export function isOpen({ state }: Pick<JobStatus, "state">): boolean {
   return state === "running" || state === "paused" || state === "idle"
 }

@@ -1,4 +1,5 @@
-// What only a node itself knows of views, and how the others ask for it: its backlog, its scrubs, the progress of its shares of jobs.
+// The view state that only each node knows about itself (its backlog, its scrub results and the progress of its job
+// tasks), and the broadcast request by which any node collects that state from the whole cluster.
 import type { TableId } from "../../../data/schema.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 import type { Mismatch } from "../../cluster/view-jobs.ts"
@@ -10,30 +11,34 @@ import type { ShareDeps, ShareReport } from "./job-share.ts"
 
 const ASK_TIMEOUT_MS = 2000
 
+/** One node's report on one view. Serialized as JSON; property names are part of the format. */
 export interface ViewReport extends ViewBacklog {
-  /** Of the last whole pass of the background scrub over the base table's views; 0: there was none. */
+  /** When the background scrub last finished a full pass over the base table's views, or 0 if it never has. */
   readonly scrubbedAtMicros: number
-  /** Found in this node's entries since it started, by scrubs and jobs that mend. */
+  /** The mismatches that scrubs and repairing jobs have found in this node's entries since it started. */
   readonly mismatches: Readonly<Record<Mismatch, number>>
-  /** Entries that wait to be replaced. */
+  /** The number of wrong entries that are waiting to be replaced. */
   readonly held: number
-  /** Rows that were left out here because an expression failed. Absent in the reports of older nodes. */
+  /** The number of rows that this node left out of the view because an expression failed. Older releases omit it. */
   readonly failedRows?: number
-  /** Of a view that is not immediate: a file of it was left aside here since the last refresh began. */
+  /**
+   * Whether this node has quarantined an SSTable of the view since the last refresh began. Relevant to non-immediate
+   * views only.
+   */
   readonly hasLostFiles?: boolean
 }
 
-/** JSON. */
+/** One node's report on all views. Serialized as JSON; property names are part of the format. */
 export interface NodeReport {
   readonly incarnation: number
-  /** See Outbox.lastVersion. */
+  /** The latest version that the node's outbox has assigned to an obligation (`Outbox.lastVersion`). */
   readonly lastVersion: number
   readonly views: Readonly<Record<TableId, ViewReport>>
-  /** By job id. */
+  /** The progress of the node's task in each job, by job id. */
   readonly shares: Readonly<Record<string, ShareReport>>
 }
 
-/** By node; null: it has not answered. */
+/** Responses by node id. The value is null for a node that did not respond. */
 export type Answers<T> = ReadonlyMap<number, T | null>
 
 export interface ReportDeps extends ShareDeps {
@@ -61,12 +66,14 @@ export function ownReport(
   }
 }
 
-/** One kind of question to all nodes, in JSON. */
+/**
+ * Sends one kind of JSON request to all nodes and collects their responses. It also serves that request on this node.
+ */
 export class Survey<Asked, Answer> {
   readonly #deps: ShareDeps
   readonly #kind: Question
 
-  /** `answer`: what this node says. */
+  /** `answer` computes this node's response to a request. */
   constructor(deps: ShareDeps, kind: Question, answer: (asked: Asked) => Answer) {
     this.#deps = deps
     this.#kind = kind

@@ -1,4 +1,6 @@
-// The next step in the rebuild of the views that follow outdated rules (docs/operations/view-rebuilds.md). Pure.
+// A pure function that picks the next step in rebuilding views that an older release defined under outdated rules
+// (docs/operations/view-rebuilds.md). A rebuild fills a hidden copy of the view, the successor, and then switches to
+// it. The old view is kept for a while as the predecessor, for paged reads that began before the switch.
 //
 //   the view                 its copies                            step
 //   stores the right rows    a successor                           drop the successor
@@ -6,8 +8,8 @@
 //                            a successor that is built             switch: the view becomes the predecessor
 //   either                   a predecessor that has expired        drop the predecessor
 //
-// A step follows from the metadata alone, so any leader can continue. The wanted descriptor is derived anew for every
-// step, so the switch carries over whatever ALTER has changed meanwhile.
+// Each step depends only on the metadata, so a new metadata leader can continue a rebuild. The target descriptor is
+// derived again for every step, so the switch preserves any ALTER made in the meantime.
 import {
   type Parts,
   asCopy,
@@ -42,7 +44,7 @@ export interface StepContext {
 
 export interface RebuildStep {
   readonly schema: SchemaDescriptor
-  /** For the log. */
+  /** A description of the step, for the log. */
   readonly text: string
 }
 
@@ -51,7 +53,9 @@ interface KeyspaceStep {
   readonly text: string
 }
 
-/** A view that is outdated or has a predecessor. */
+/**
+ * A view that is outdated or still has a successor or predecessor. `wanted` is its definition under the current rules.
+ */
 export interface Rebuild {
   readonly keyspace: KeyspaceDescriptor
   readonly current: Parts
@@ -72,7 +76,10 @@ export function isOutdated({ current, wanted }: Rebuild): boolean {
   return wanted.some((part, index) => part !== current[index])
 }
 
-/** Null: all rebuilds are waiting. REQUIRES: `rebuilds` are those of the snapshot's schema. */
+/**
+ * Returns the next schema change, or null if all rebuilds are waiting. REQUIRES: `rebuilds` come from the snapshot's
+ * schema.
+ */
 export function nextRebuildStep(rebuilds: readonly Rebuild[], context: StepContext): RebuildStep | null {
   const schema = context.snapshot.schemaDescriptor
   for (const rebuild of rebuilds) {
@@ -104,9 +111,10 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   }
   const { snapshot, nowSeconds } = context
   const state = buildState(snapshot, snapshot.schema.tableById(successor[0]?.id ?? 0) as TableSchema)
-  // A joining node is not counted in the state, but must have built a view before that stops following writes.
+  // Also wait for a range movement to end. `buildState` ignores a joining node, but that node must build the successor
+  // while it still receives every write.
   if (state === "building" || snapshot.move !== null) return null
-  // The successor has followed every write, so the switch counts as a refresh.
+  // The successor has received every write, so the switch counts as a refresh.
   const dated = maintenanceOf(view).refresh === "immediate" ? wanted : maintained(wanted, { sinceSeconds: nowSeconds })
   const next = renumbered(
     dated,
@@ -115,7 +123,10 @@ function stepOf(rebuild: Rebuild, context: StepContext): KeyspaceStep | null {
   return { next: withSwitchedView(keyspace, current, next), text: "has been rebuilt" }
 }
 
-/** It follows every write whatever the view's refresh option, so that it is never older than the view. */
+/**
+ * Creates the successor's descriptors. A successor is updated on every write regardless of the view's refresh option,
+ * so that it is never staler than the view.
+ */
 function newSuccessor({ current, wanted }: Rebuild, { snapshot }: StepContext): TableDescriptor[] {
   const ids = wanted.map((_, index) => snapshot.schemaDescriptor.nextTableId + index)
   const immediate = maintained(wanted, { refresh: "immediate", maxStalenessSeconds: 0 })
@@ -129,7 +140,10 @@ function maintained(parts: Parts, changes: Partial<ViewMaintenance>): TableDescr
   }))
 }
 
-/** Equal for views that store the same entries at the same time. Names, masks and storage options do not count. */
+/**
+ * Returns a text that is equal for views that store the same entries at the same time. It ignores names, column masks
+ * and storage options.
+ */
 function layoutOf(parts: Parts): string {
   return canonicalJson(
     parts.map((part) => {

@@ -1,5 +1,6 @@
-// Starts the refreshes of views with refresh = {'every': ...}. The leader of the metadata log does, from nothing but the metadata, so
-// that the schedule goes on whoever leads. Periods count from start to start; one that is missed is not made up for.
+// Starts the periodic refreshes of views with refresh = {'every': ...}. Only the leader of the metadata log starts
+// them. It decides from the metadata alone, so the schedule survives a change of leader. A period runs from the start
+// of one refresh to the start of the next, and missed periods are not made up for.
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { maintenanceOf } from "../../../data/view-maintenance.ts"
@@ -43,7 +44,8 @@ export class RefreshSchedule {
     const { metadata, clock, isLeader, reportBug } = this.#deps
     for (const view of this.#views) {
       if (!isLeader() || !isDue(metadata.current(), view, clock.nowMicros() / 1000)) continue
-      // While a replica is down the view stays due.
+      // If the refresh cannot start, for example because a replica is down, the view stays due and the next poll
+      // retries.
       await this.#refresh(view).catch((error: unknown) => {
         if (kindOfError(error) === "sharedState") throw error
         if (kindOfError(error) === "request") reportBug(error, `the scheduled refresh of ${view.keyspace}.${view.name}`)
@@ -61,7 +63,8 @@ function periodMs(view: TableSchema): number {
 function isDue(snapshot: Snapshot, view: TableSchema, nowMs: number): boolean {
   const jobs = snapshot.viewJobs.jobs.filter((job) => job.view === view.id && job.kind === "refresh" && !job.isDryRun)
   if (buildState(snapshot, view) !== "built" || jobs.some(({ state }) => state === "running")) return false
-  // One that was cancelled has used up its period.
+  // Count from the start of the latest refresh job even if it was cancelled, or a cancelled refresh would restart at
+  // once.
   return (
     nowMs -
       maxOf(

@@ -1,5 +1,6 @@
-// Jobs on views, on one node: starts and steers them through the metadata log (cluster/view-jobs.ts), and runs this node's share of each
-// (job-share.ts). Any node can be asked about any job.
+// The entry point for view jobs (verify, repair, prune and refresh) on one node. It starts, pauses and cancels jobs
+// through the metadata log (cluster/view-jobs.ts), and runs this node's task in each of them (job-task.ts). Any node
+// can report on any job.
 import { CONSISTENCY, InvalidRequestError, OverloadedError, UnavailableError } from "../../../cql/errors.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isHiddenView } from "../../../data/shown-table.ts"
@@ -31,21 +32,29 @@ export interface ViewJobsDeps extends ReportDeps {
 }
 
 export interface JobRequest extends Omit<JobOrder, "view" | "startedAtMs" | "refresh" | "isCatchUp" | "isByRow"> {
-  /** Of a refresh: everything counts as dirty. */
+  /** For a refresh: treat every token bucket as dirty (REFRESH ... COMPLETE). */
   readonly isComplete?: boolean
   readonly rowsPerSecond?: number
 }
 
-/** By node: how many of its findings the asker has had. */
+/** A paging cursor over a job's findings: by node id, how many of that node's findings the requester has received. */
 export type KnownFindings = Readonly<Record<string, number>>
 
+/**
+ * Asks a node which token buckets of a base table were written since its mark in `marks`. Serialized as JSON; property
+ * names are part of the format.
+ */
 interface WrittenQuestion {
   readonly base: TableId
-  /** Older releases do not send it. */
+  /** Older releases omit this field. */
   readonly view?: TableId
   readonly marks: WriteMarks
 }
 
+/**
+ * The node's new write mark and the buckets written since the old one. Serialized as JSON; property names are part of
+ * the format.
+ */
 interface Written {
   readonly mark: WriteMarks[string]
   readonly dirty: string
@@ -54,18 +63,21 @@ interface Written {
 export class ViewJobs {
   readonly #deps: ViewJobsDeps
   readonly #checkpoints: Checkpoints<ShareCheckpoint>
-  /** Also of jobs that have ended, as long as the metadata knows them. */
+  /** This node's tasks by job id. It includes jobs that have ended, for as long as the metadata lists them. */
   readonly #shares = new Map<string, JobShare>()
   readonly #reports: Survey<null, NodeReport>
   readonly #findings: Survey<{ readonly id: string; readonly known: KnownFindings }, string[]>
   readonly #written: Survey<WrittenQuestion, Written | null>
-  /** By view: how many of its files were left aside, and the write mark of the first refresh that began after that. */
+  /**
+   * By view: the number of its quarantined SSTables, and the write mark of the first refresh that began after the last
+   * of them was quarantined.
+   */
   readonly #losses = new Map<TableId, { readonly files: number; readonly mark: number }>()
   readonly #schedule: RefreshSchedule
   readonly #rebuilds: ViewRebuilds
   #unsubscribe: Unsubscribe | null = null
 
-  /** Registers its answers: before the router starts. */
+  /** Registers request handlers, so it must run before the router starts. */
   constructor(deps: ViewJobsDeps) {
     this.#deps = deps
     this.#checkpoints = new Checkpoints(deps.file, deps.log)
@@ -95,8 +107,8 @@ export class ViewJobs {
   }
 
   /**
-   * Starts a job and resolves with its id. Rejects with UnavailableError when a replica is down, and with InvalidRequestError,
-   * OverloadedError, MetadataUnavailableError; then there is no job.
+   * Starts a job and resolves with its id. Rejects with UnavailableError if a replica is down. It can also reject with
+   * InvalidRequestError, OverloadedError or MetadataUnavailableError. After a rejection there is no job.
    */
   async begin(view: TableSchema, { isComplete = false, rowsPerSecond, ...request }: JobRequest): Promise<string> {
     const { self, metadata, liveness } = this.#deps
@@ -122,15 +134,18 @@ export class ViewJobs {
     }
   }
 
-  /** Pauses or resumes a job, or sets its rate. Rejects with InvalidRequestError, MetadataUnavailableError. */
+  /** Pauses or resumes a job, or sets its rate. Rejects with InvalidRequestError or MetadataUnavailableError. */
   async control(id: string, control: JobControl): Promise<void> {
     const job = await this.#known(id)
-    // A build can be given its rate before it begins.
+    // The rate of a deferred build may be set before the build begins.
     if (!isOpen(job) && job.state !== "deferred") throw new InvalidRequestError(`Job ${id} is ${job.state}`)
     await this.#deps.metadata.propose({ kind: "viewJob", step: "control", id, control })
   }
 
-  /** What the job has mended stays. A view whose build is cancelled becomes a deferred one. Rejects as `control`. */
+  /**
+   * Cancels a job. The repairs that it has made remain. Cancelling a build turns the view into a deferred one. Rejects
+   * with InvalidRequestError or MetadataUnavailableError.
+   */
   async cancel(id: string): Promise<void> {
     const job = await this.#known(id)
     if (!isOpen(job)) throw new InvalidRequestError(`Job ${id} is ${job.state}`)
@@ -148,7 +163,10 @@ export class ViewJobs {
     await this.#deps.metadata.propose({ kind: "viewJob", step: "cancel", id, atMs: this.#nowMs() })
   }
 
-  /** The job when it has ended, or after `timeoutMs`. Rejects with InvalidRequestError when there is no such job any more. */
+  /**
+   * Resolves with the job's status once it has ended or `timeoutMs` has passed. Rejects with InvalidRequestError if the
+   * job no longer exists.
+   */
   async outcome(id: string, timeoutMs: number): Promise<JobStatus> {
     const { metadata, clock } = this.#deps
     const isRunning = (): boolean =>
@@ -162,12 +180,16 @@ export class ViewJobs {
       unsubscribe()
     }
     const snapshot = metadata.current()
-    // The next read may go to any node, and must be judged at the time of this refresh.
+    // Wait until all nodes know that the job has ended. The client's next read may go to any node, and that node must
+    // evaluate TTLs as of this refresh.
     if (!isRunning()) await metadata.waitForAll(snapshot.epoch, clock.monotonicMs() + SPREAD_TIMEOUT_MS)
     return named(jobStatuses(snapshot, await this.#reports.ask(null)), id)
   }
 
-  /** The next differing rows that a dry run has found, as lines of JSON; none when there are no more so far. */
+  /**
+   * Returns the next mismatches that a dry run has found, as lines of JSON, and the cursor for the next call. There are
+   * no lines if the caller has seen everything found so far.
+   */
   async findings(
     id: string,
     known: KnownFindings,
@@ -177,7 +199,7 @@ export class ViewJobs {
     return { lines: answers.flatMap(([, lines]) => lines ?? []), known: Object.fromEntries(counts) }
   }
 
-  /** See view-wait.ts. */
+  /** Implements WAIT FOR VIEW (see view-wait.ts). If the view is being rebuilt, it first waits for the rebuild. */
   waitFor(view: TableSchema, timeoutMs: number): Promise<void> {
     if (this.#rebuilds.isRebuilding(view)) {
       const { clock } = this.#deps
@@ -218,13 +240,17 @@ export class ViewJobs {
       this.#shares.set(job.id, share)
       void share.run()
     }
-    // At a start the metadata may be older than the checkpoints: a job that it lacks may be still to come.
+    // Just after a restart the local metadata may be older than the checkpoints. Keep the checkpoint of a job whose id
+    // contains an epoch that this node has not reached yet.
     this.#checkpoints.keepOnly((id) => states.get(id) === "running" || Number(id.split("-")[1]) > snapshot.epoch)
     this.#schedule.follow(snapshot)
     this.#rebuilds.follow(snapshot)
   }
 
-  /** Asks all nodes where the base table was written since the last refresh began. What is written from now on is the next one's. */
+  /**
+   * Asks all nodes which token buckets of the base table were written since the last refresh began. It also collects
+   * new write marks, so that later writes are left to the next refresh.
+   */
   async #dirty(view: TableSchema, isComplete: boolean, nowMs: number): Promise<Pick<JobOrder, "refresh">> {
     const { viewJobs, ringEpoch, nodes } = this.#deps.metadata.current()
     const last = viewJobs.refreshed[view.id]
@@ -245,7 +271,8 @@ export class ViewJobs {
     const since = marks[self]
     const written = store.scrub?.writtenSince(base, since?.[1] ?? 0)
     if (written === undefined) return null
-    // Marks are in memory alone: after a restart everything is dirty, which also covers whatever the node has lost.
+    // Write marks are kept only in memory. After a restart every bucket counts as dirty, which also covers any data
+    // that the node has lost.
     const isWhole = since?.[0] === incarnation && (view === undefined || !this.#hasLostFiles(view))
     const files = view === undefined ? 0 : (store.scrub?.filesAside(view) ?? 0)
     if (view !== undefined && files > (this.#losses.get(view)?.files ?? 0)) {
@@ -254,7 +281,10 @@ export class ViewJobs {
     return { mark: [incarnation, written.mark], dirty: bucketsText(isWhole ? bucketsAt(written.buckets) : ALL_BUCKETS) }
   }
 
-  /** Whether a view that is not immediate has lost a file here, and no refresh that began after that is done. */
+  /**
+   * Whether this node has quarantined an SSTable of a non-immediate view, and no refresh that began after that has
+   * finished.
+   */
   #hasLostFiles(view: TableId): boolean {
     const { self, incarnation, metadata, store } = this.#deps
     const files = store.scrub?.filesAside(view) ?? 0

@@ -1,5 +1,6 @@
-// Rebuilds the views that follow outdated rules, once every node is upgraded. The leader of the metadata log proposes
-// one step at a time (rebuild-steps.ts) as a schema change, which is refused if another change came first.
+// Rebuilds the views that an older release defined under outdated rules, once every node is upgraded. The leader of the
+// metadata log proposes one step at a time (rebuild-steps.ts) as a schema change, which is rejected if another schema
+// change came first.
 import { CONSISTENCY, ReadTimeoutError } from "../../../cql/errors.ts"
 import { visibleViews } from "../../../cql/schema/view-copies.ts"
 import { unappliedConditions } from "../../../cql/schema/view-rules.ts"
@@ -26,7 +27,7 @@ export class ViewRebuilds {
   /** The schema that `#rebuilds` were derived from. */
   #schema: SchemaDescriptor | null = null
   #rebuilds: readonly Rebuild[] = []
-  /** When this node, as the leader, first saw each predecessor. A new leader starts the lifetime again. */
+  /** When this node, as the leader, first saw each predecessor. A new leader restarts the lifetime. */
   readonly #seenAtMs = new Map<TableId, number>()
   /** Null while there is nothing to rebuild. */
   #timer: Timer | null = null
@@ -55,7 +56,7 @@ export class ViewRebuilds {
     )
   }
 
-  /** Resolves with the view that has this one's name after the rebuild. Rejects with ReadTimeoutError. */
+  /** Waits for the rebuild and resolves with the view that has replaced this one. Rejects with ReadTimeoutError. */
   async rebuilt(view: TableSchema, deadlineMs: number): Promise<TableSchema> {
     const { metadata, clock } = this.#deps
     while (this.isRebuilding(view)) {
@@ -65,7 +66,7 @@ export class ViewRebuilds {
       }
       await clock.sleep(WAIT_POLL_MS)
     }
-    // The client's next read may go to any node.
+    // Wait until all nodes know of the switch, because the client's next read may go to any of them.
     const { epoch, schema } = metadata.current()
     await metadata.waitForAll(epoch, deadlineMs)
     const now = schema.tableById(view.id)

@@ -1,4 +1,5 @@
-// How right each view is, over the whole cluster, from the metadata and the reports of all nodes.
+// Computes a view's cluster-wide health (backlog, staleness and mismatches) from the metadata and the reports of all
+// nodes.
 import { secondsText } from "../../../cql/schema/view-maintenance.ts"
 import { maxOf, minOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -8,7 +9,10 @@ import { sumCounts } from "../../cluster/view-jobs.ts"
 import { baseTableOf, buildState, isCatchingUp, refreshedAt, storedViews } from "../state/view-state.ts"
 import type { Answers, NodeReport } from "./node-reports.ts"
 
-/** A row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since 1970. */
+/**
+ * Returns a row of system_views.view_status (docs/operations/view-jobs.md). Times are milliseconds since the Unix
+ * epoch.
+ */
 export function viewStatus(
   snapshot: Snapshot,
   view: TableSchema,

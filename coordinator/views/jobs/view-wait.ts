@@ -1,6 +1,8 @@
-// WAIT FOR VIEW: until the view is built, and every base replica has delivered what it owed when the wait began. What is written later
-// is not waited for, so the wait ends under load, too. Dirty ranges are waited for in the same way, and their nodes are
-// asked to work them off at once.
+// Implements WAIT FOR VIEW. It polls all nodes until the view is built and every base replica has delivered the view
+// updates that were pending when the wait began. Later writes are not waited for, so the wait also ends under load.
+//
+// Dirty ranges (outbox/dirty-ranges.ts) are waited for in the same way, and the nodes that have them are asked to
+// repair them immediately.
 import { CONSISTENCY, InvalidRequestError, ReadTimeoutError } from "../../../cql/errors.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -14,7 +16,10 @@ import type { Answers, NodeReport } from "./node-reports.ts"
 const FIRST_PAUSE_MS = 5
 const LONGEST_PAUSE_MS = 500
 
-/** Rejects with ReadTimeoutError, which says what is missing; with InvalidRequestError when the view is deferred or gets dropped. */
+/**
+ * Resolves when the view has caught up. Rejects with a ReadTimeoutError that names the cause of the delay, or with
+ * InvalidRequestError if the view is deferred or gets dropped.
+ */
 export async function waitForView(
   { metadata, clock, scrubber }: Pick<ShareDeps, "metadata" | "clock" | "scrubber">,
   reports: () => Promise<Answers<NodeReport>>,
@@ -49,13 +54,14 @@ export function deferredError({ keyspace, name }: TableSchema): InvalidRequestEr
   )
 }
 
+/** The state of one WAIT FOR VIEW statement for one stored view. A join view can have two of these. */
 class ViewWait {
   readonly #view: TableSchema
-  /** Those that mend the view and were running at the start. */
+  /** The ids of the view's jobs, other than dry runs, that existed when the wait began. */
   readonly #jobs: readonly string[]
-  /** By node: the report whose obligations are waited for. */
+  /** By node, the report whose `lastVersion` defines which obligations are waited for. */
   readonly #first = new Map<number, NodeReport>()
-  /** By node: the first report in which none of these obligations was left. */
+  /** By node, the first report in which all of those obligations were gone. */
   readonly #told = new Map<number, NodeReport>()
   readonly #delivered = new Set<number>()
   readonly #hurry: (node: number) => void
@@ -66,7 +72,7 @@ class ViewWait {
     this.#jobs = viewJobs.jobs.filter((job) => job.view === view.id && !job.isDryRun).map(({ id }) => id)
   }
 
-  /** What is still waited for; null: nothing. */
+  /** Returns a description of what is still being waited for, or null if the wait is over. */
   missing(reports: Answers<NodeReport>, snapshot: Snapshot): string | null {
     const view = snapshot.schema.tableById(this.#view.id)
     if (view === null)
@@ -97,14 +103,16 @@ class ViewWait {
   #hasDelivered(node: number, report: NodeReport): boolean {
     const backlog = report.views[this.#view.id]
     if (backlog === undefined) return false
-    // Versions begin again with each start. What is in the log alone gets its versions when it is read.
+    // Take a new baseline if versions are not comparable: they restart with the node, and obligations that exist only
+    // in the commit log get their versions when they are read back.
     if (backlog.inLog > 0 || this.#first.get(node)?.incarnation !== report.incarnation) this.#first.delete(node)
     if (backlog.inLog > 0) return false
     const first = this.#first.get(node) ?? report
     this.#first.set(node, first)
     const isTold = backlog.oldestVersion === null || backlog.oldestVersion > first.lastVersion
     if (!isTold) return false
-    // Obligations may have become dirty ranges since the first report: only a claim made after they were gone counts.
+    // The obligations may have been converted to dirty ranges instead of being delivered. So only a repair whose claim
+    // was made after they disappeared counts.
     if (this.#told.get(node)?.incarnation !== report.incarnation) this.#told.set(node, report)
     const claimBefore = this.#told.get(node)?.views[this.#view.id]?.lastClaim ?? Infinity
     return backlog.dirtyBuckets === 0 || (backlog.lastScrubbedClaim ?? 0) > claimBefore

@@ -1,25 +1,34 @@
-// What one node owes a view, in figures.
+// Statistics on the view updates that one node has not delivered yet, for status reports and WAIT FOR VIEW.
 import type { TableId } from "../../../data/schema.ts"
 import type { ClaimCounts } from "./dirty-ranges.ts"
 import { viewOf } from "../entries/obligation.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
 export interface KeptBacklog {
-  /** Obligations in memory, and the size of their records. */
+  /** The number of obligations in memory. `bytes` is the total size of their records. */
   rows: number
   bytes: number
-  /** Of the oldest write that some owner has not heard of; null: there is none. */
+  /** The outbox version of the oldest write that some view replica has not acknowledged, or null if there is none. */
   oldestVersion: number | null
 }
 
-/** Reports of older releases lack the counts of claims. */
+/**
+ * One node's backlog for one view. Older releases omit the claim counts. Serialized as JSON; property names are part of
+ * the format.
+ */
 export interface ViewBacklog extends Readonly<KeptBacklog>, Partial<ClaimCounts> {
   readonly oldestAgeMs: number
-  /** False: something was read back from the log, or is there still, and may be older than `oldestAgeMs`. */
+  /**
+   * False if some obligations were read back from the commit log or are still only there. They may be older than
+   * `oldestAgeMs`.
+   */
   readonly isAgeKnown: boolean
-  /** Obligations that are in the log alone. Of all views: nobody knows whose they are. */
+  /**
+   * The number of obligations that exist only in the commit log. It covers all views, because their view is not known
+   * until they are read back.
+   */
   readonly inLog: number
-  /** Of 4,096, with those of known-gaps.ts. */
+  /** How many of the 4,096 token buckets are dirty, including those that scrub/known-gaps.ts reports. */
   readonly dirtyBuckets: number
 }
 

@@ -1,32 +1,40 @@
-// View messages between base replicas and view replicas. Big-endian, in the envelope of coordinator/requests/messages.ts.
+// The messages that carry view entries from base replicas to view replicas, and the receiver that applies them. Both
+// messages are big-endian and use the envelope of coordinator/requests/messages.ts.
 //
-// VERB.view: a batch of the outbox
+// VERB.view: one batch of entries
 //   offset  field
 //   0       u8   version        2
 //   1       u8   reserved       0
-//   2       u16  entries
-//   4       u32  incarnation    of the sender: a start of the node is not answered what an earlier one asked
-//   8       u32  epoch          of the sender's metadata when the first entry was built: what no entry is older than
-//   12      i64  builtAt        of the first entry, microseconds on the sender's clock
-//   20      u32  batch          the sender's number for it; answered as it is
-//   24      mutations           mutation.ts, × entries: one row of a view each
+//   2       u16  entries        the number of entries
+//   4       u32  incarnation    of the sender, so that it can ignore acks meant for an earlier start
+//   8       u32  epoch          of the sender's metadata when the first entry was built; no entry is older
+//   12      i64  builtAt        when the first entry was built, in microseconds on the sender's clock
+//   20      u32  batch          the sender's batch number, echoed in the ack
+//   24      mutations           one per entry, each with one view row (mutation.ts)
 //
-// VERB.viewAck: the answer to one batch
+// VERB.viewAck: the acknowledgement of one batch
 //   0       u8   version        2
 //   1       u8   reserved       0
-//   2       u16  refused        how many
-//   4       u32  incarnation    of the message that is answered
+//   2       u16  refused        the number of rejected entries
+//   4       u32  incarnation    copied from the batch
 //   8       u32  batch
-//   12      u16  index          × refused: entries to be built again; all others are durable here
+//   12      u16  index          one per rejected entry; all other entries are durable on the receiver
 //
-// A batch leaves when everything that its entries were built from is durable: a view must not hear of a write that
-// a loss of power takes back. That is the outbox's business.
+// The caller must not send a batch until the base data that it was built from is durable. Otherwise a power loss could
+// undo a write that the view has already seen.
 //
-// A receiver refuses what is older than VIEW_MESSAGE_MAX_AGE_MS (F1), what was built before it learnt of the last truncation, and what
-// was sent under an older ownership of the range (views.md, section 8). A view it knows was dropped is acknowledged. What its
-// store cannot take is refused, too.
-// Versions: 1 answered entries one by one (never released); 2 this one. What is bad about it: one slow entry holds up the answer
-// for the batch.
+// The sender builds a rejected entry again and resends it. The receiver rejects entries that
+//
+// - are older than VIEW_MESSAGE_MAX_AGE_MS, because the tombstones that supersede them may be purged (rule F1);
+// - were built before the sender knew of the last TRUNCATE, or under an older ownership of the range
+//   (docs/internals/views.md, section 8);
+// - its store cannot apply.
+//
+// Entries of a dropped view are acknowledged without being applied.
+//
+// Versions: this is version 2. Version 1 acknowledged entries one by one, and was never released.
+//
+// Drawback: one slow entry delays the acknowledgement of its whole batch.
 import { ByteReader, CorruptionError, readUint32 } from "../../../data/bytes.ts"
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../../data/mutation.ts"
@@ -47,13 +55,16 @@ import { type BatchHeader, RESEND_AFTER_MS } from "./outbox-batch.ts"
 
 const VERSION = 2
 const METADATA_WAIT_MS = 5000
-/** Where a mutation's first update stands behind its key, and the key's size: mutation.ts. */
+/**
+ * The offsets of the partition key's size and of the key within a mutation (mutation.ts). The first update follows the
+ * key.
+ */
 const KEY_SIZE_AT = 16
 const KEY_AT = 18
 const NOTHING_REFUSED: readonly number[] = []
 
 export interface ViewMessengerOptions {
-  /** Of this start of the node. */
+  /** Identifies this start of the node. */
   readonly incarnation: number
   readonly router: MessageRouter
   readonly store: () => LocalStore
@@ -61,20 +72,21 @@ export interface ViewMessengerOptions {
   readonly clock: Clock
   readonly voided: VoidedTables
   readonly waiting: WaitingRequests
-  /** As Outbox.answered. */
+  /** Called when `target` acknowledges a batch. `refused` holds the indexes of the entries that it rejected. */
   readonly answered: (target: number, batch: number, refused: readonly number[]) => void
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
 }
 
+/** Sends batches of view entries and their acknowledgements, and applies the batches that this node receives. */
 export class ViewMessenger implements Delivery {
   readonly #options: ViewMessengerOptions
-  /** By sender. */
+  /** The fences set by `refuseBuiltUntil`, by sender. */
   readonly #fences = new Map<number, { readonly micros: number; readonly setMs: number }>()
 
   constructor(options: ViewMessengerOptions) {
     this.#options = options
-    // Without the metadata nothing can be said: no answer, and the sender asks again.
+    // If this node cannot catch up to the sender's metadata epoch in time, it sends no ack, and the sender retries.
     options.router.handle(
       VERB.view,
       afterCatchUp(
@@ -88,7 +100,10 @@ export class ViewMessenger implements Delivery {
     options.router.handle(VERB.viewAck, (message) => this.#receiveAnswer(message))
   }
 
-  /** Refuses the node's batches that were built up to this time of its own clock. It builds their entries again. */
+  /**
+   * Sets a fence: this node rejects the batches that `node` built at or before `micros` on its own clock, and `node`
+   * then rebuilds their entries. A view scrub uses this to rule out old messages that are still in flight.
+   */
   refuseBuiltUntil(node: number, micros: number): void {
     const latest = this.#isFenced(node, micros) ? (this.#fences.get(node)?.micros ?? micros) : micros
     this.#fences.set(node, { micros: latest, setMs: this.#options.clock.monotonicMs() })
@@ -97,11 +112,15 @@ export class ViewMessenger implements Delivery {
   #isFenced(node: number, builtAtMicros: number): boolean {
     const fence = this.#fences.get(node)
     if (fence === undefined || builtAtMicros > fence.micros) return false
-    // Such batches are too old by now in any case. A sender whose clock was set back must not be refused for longer.
+    // A fence expires, because by then such batches are rejected as too old anyway. Otherwise a sender whose clock was
+    // set back could be rejected for a long time.
     return this.#options.clock.monotonicMs() - fence.setMs < 2 * VIEW_MESSAGE_MAX_AGE_MS
   }
 
-  /** What the network does not take is not answered, and sent again. */
+  /**
+   * Sends a batch, or applies it if the target is this node. A send failure is not reported: no ack arrives, and the
+   * outbox retries.
+   */
   transmit(batch: BatchHeader, bytes: Buffer): void {
     if (batch.trace === null) this.#transmit(batch, bytes)
     else this.#options.router.tracing.run(batch.trace, () => this.#transmit(batch, bytes))
@@ -110,7 +129,7 @@ export class ViewMessenger implements Delivery {
   #transmit(batch: BatchHeader, bytes: Buffer): void {
     const { router, incarnation, answered } = this.#options
     if (batch.target === router.self) {
-      // The sync took its time: this node may know more than when the entries were built.
+      // Local batches are validated too, because the metadata may have changed while the batch waited for the log sync.
       const accepts = this.#acceptance(router.self, batch.epoch, batch.builtAtMicros)
       this.#applyAll(bytes, 0, batch.entries, accepts, (refused) => answered(router.self, batch.number, refused))
       return
@@ -148,20 +167,21 @@ export class ViewMessenger implements Delivery {
     })
   }
 
-  /** Which entries of a batch are taken. */
+  /** Returns the predicate that decides which entries of a batch are accepted. */
   #acceptance(from: number, epoch: number, builtAtMicros: number): (mutation: Buffer) => boolean {
     const { clock, metadata, voided } = this.#options
     if (clock.nowMicros() - builtAtMicros > VIEW_MESSAGE_MAX_AGE_MS * 1000) return () => false
     if (this.#isFenced(from, builtAtMicros)) return () => false
     const snapshot = metadata.current()
-    // A TRUNCATE is at work: once it counts, entries are built of what is left.
+    // A TRUNCATE is in progress. Reject the entries of affected views, so that they are rebuilt from the rows that
+    // remain.
     if (voided.epoch !== 0)
       return (mutation) => !voided.has(viewIdOf(mutation)) && wasBuiltKnowing(mutation, epoch, snapshot)
-    // Nothing is newer than the epoch that both know.
+    // If both nodes are at the same epoch, the sender cannot have missed a truncation or a change of ownership.
     return epoch === snapshot.epoch ? () => true : (mutation) => wasBuiltKnowing(mutation, epoch, snapshot)
   }
 
-  /** Applies `entries` mutations from `at` on, and tells when those that were taken are durable. */
+  /** Applies the `entries` mutations that start at `at`, and calls `done` once the accepted ones are durable. */
   #applyAll(
     bytes: Buffer,
     at: number,
@@ -180,7 +200,7 @@ export class ViewMessenger implements Delivery {
       const mutation = bytes.subarray(from, end)
       from = end
       if (!accepts(mutation)) arrival.refused(index)
-      // A view that is dropped has nothing to take; the entry counts as delivered.
+      // An entry of a dropped view is skipped, and counts as delivered.
       else if (schema.tableById(viewIdOf(mutation)) !== null) this.#apply(store, mutation, index, arrival)
     }
     arrival.end()
@@ -201,7 +221,10 @@ export class ViewMessenger implements Delivery {
     }
   }
 
-  /** The store could not take an entry (its log has failed): it is refused, so that it is asked again. */
+  /**
+   * Handles an entry that the store could not apply, for example because its commit log has failed. The caller rejects
+   * the entry, so that the sender retries.
+   */
   #failed(error: unknown): void {
     const kind = kindOfError(error)
     if (kind === "sharedState") throw error
@@ -226,7 +249,7 @@ export class ViewMessenger implements Delivery {
       throw new CorruptionError(`expected view ack version ${VERSION}`, message.at)
     reader.uint8("reserved")
     const count = reader.uint16("refused")
-    // To an earlier start of this node: its numbers name other batches now.
+    // Ignore an ack meant for an earlier start of this node, because its batch numbers have been reused since.
     if (reader.uint32("incarnation") !== this.#options.incarnation) return
     const batch = reader.uint32("batch")
     const refused: number[] = []
@@ -235,12 +258,14 @@ export class ViewMessenger implements Delivery {
   }
 }
 
-/** REQUIRES: the mutation has one update. */
+/** Returns the id of the view that the mutation updates. REQUIRES: the mutation has exactly one update. */
 function viewIdOf(mutation: Buffer): number {
   return mutation.readUInt32BE(KEY_AT + mutation.readUInt16BE(KEY_SIZE_AT))
 }
 
-/** True when the entry was built knowing who owns its range and what was truncated. */
+/**
+ * Whether `epoch`, at which the entry was built, includes the view's last truncation and the last change of ownership.
+ */
 function wasBuiltKnowing(mutation: Buffer, epoch: number, snapshot: Snapshot): boolean {
   const view = snapshot.schema.tableById(viewIdOf(mutation))
   if (view === null) return true
@@ -248,7 +273,7 @@ function wasBuiltKnowing(mutation: Buffer, epoch: number, snapshot: Snapshot): b
   return epoch >= snapshot.placement(view.keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation)).since
 }
 
-/** The entries of one batch: answered together when the last of those taken is durable. */
+/** Tracks the entries of one received batch, and calls `done` once all accepted entries are durable. */
 class Arrival {
   readonly #store: LocalStore
   readonly #done: (refused: readonly number[]) => void

@@ -1,29 +1,37 @@
-// Where a view may differ from its base table although no obligation says so (docs/internals/views.md, section 5). By view, a set of buckets
-// of the base's tokens, so that the file has 2 KiB a view at most. The states of a bucket:
+// The durable record of where a view may differ from its base table although no obligation (pending view update) covers
+// the difference (docs/internals/views.md, section 5). For each view it stores sets of base token buckets (4,096 equal
+// slices of the ring), which bounds the file at 2 KiB per view. jobs/dirty-range-repair.ts repairs them.
 //
-//   clean    obligations say all that is owed
-//   untold   obligations were dropped: its rows must be sent again                        `mark`
-//   told     they were, but ghosts may remain at keys that the rows had before            `Claim.told`, `ownersAre`
-//            or nothing was dropped, but the view is known to differ                      `suspect`
-//   clean    a scrub in both directions, begun after the last mark, has left nothing      `Claim.scrubbed`
+// A bucket is in one of three states:
 //
-// INVARIANT: a bucket that is marked while it is being worked off stays as that mark left it.
+//   state         meaning                                                     entered through
+//   clean         obligations cover every pending update                      `Claim.scrubbed`
+//   needs resend  obligations were dropped, so its rows must be sent again    `mark`
+//   needs scrub   the rows were sent again, but ghost rows may remain at      `Claim.resent`, `updateOwners`
+//                 their old keys; or the view is otherwise known to differ    `suspect`
+//
+// A bucket becomes clean when a scrub in both directions, begun after the last mark, leaves nothing unresolved.
+//
+// INVARIANT: if a bucket is marked while it is being repaired, that repair does not clear the new mark.
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import { ALL_BUCKETS, type Buckets, bucketsText } from "../../cluster/ring-buckets.ts"
 
 export interface DirtyState {
   readonly dirty: Buckets
-  /** Among the dirty ones. */
+  /** The subset of `dirty` whose rows must be sent again. The name is also a key of the saved file. */
   readonly untold: Buckets
 }
 
-/** What was dirty when work on a view began. */
+/**
+ * A snapshot of a view's dirty buckets, taken when a repair begins. The repair calls `resent` after sending the rows
+ * again and `scrubbed` after the scrub. Both leave buckets that were marked after the claim untouched.
+ */
 export interface Claim extends DirtyState {
   told(): Promise<void>
   scrubbed(): Promise<void>
 }
 
-/** A small file that is replaced as a whole; `read` gives null when there is none. */
+/** A small file that is replaced as a whole. `read` returns null if it does not exist. */
 export interface DirtyFile {
   read(): unknown
   write(value: unknown): Promise<void>
@@ -32,30 +40,39 @@ export interface DirtyFile {
 interface ViewRecord {
   dirty: Buckets
   untold: Buckets
-  /** Since the last claim. Not saved: no claim outlives the process. */
+  /** The buckets marked since the last claim. They are not saved, because no claim outlives the process. */
   markedAgain: Buckets
-  /** Of the owners that the marks account for; 0: not known yet. */
+  /** The epoch of the range ownership that the marks account for, or 0 if it is not known yet. */
   ownersSince: Epoch
 }
 
-/** Claims are numbered from 1 at each start. */
+/**
+ * Lets WAIT FOR VIEW track the progress of repairs. Claims are numbered from 1 after each start. Serialized as JSON in
+ * node reports; property names are part of the format.
+ */
 export interface ClaimCounts {
   readonly lastClaim: number
-  /** Everything that was marked before this claim is clean, or was marked again. */
+  /**
+   * The latest claim whose scrub has finished. Every bucket marked before that claim is clean or has been marked again.
+   */
   readonly lastScrubbedClaim: number
 }
 
+/** The content of the file, by view id. Serialized as JSON; property names are part of the format. */
 type Saved = Record<string, { readonly dirty: string; readonly untold: string; readonly ownersSince: Epoch }>
 
 const CLEAN: DirtyState = { dirty: 0n, untold: 0n }
 
-/** Every promise resolves when the change is durable, and rejects with a DiskError. */
+/**
+ * The dirty token buckets of all views on this node. Each method that changes them returns a promise that resolves when
+ * the change is durable, or rejects with a DiskError.
+ */
 export class DirtyRanges {
   readonly #file: DirtyFile
   readonly #views = new Map<TableId, ViewRecord>()
   readonly #claims = new Map<TableId, ClaimCounts>()
   #saving: Promise<void> = Promise.resolve()
-  /** What the file holds; null: not known, after a write that failed. */
+  /** The current content of the file, or null if it is unknown after a failed write. */
   #savedText: string | null
 
   constructor(file: DirtyFile) {
@@ -71,7 +88,7 @@ export class DirtyRanges {
     return this.#views.get(view) ?? CLEAN
   }
 
-  /** Those with a dirty bucket. */
+  /** The views that have at least one dirty bucket. */
   get views(): TableId[] {
     return [...this.#views].filter(([, { dirty }]) => dirty !== 0n).map(([view]) => view)
   }
@@ -80,12 +97,13 @@ export class DirtyRanges {
     return this.#claims.get(view) ?? { lastClaim: 0, lastScrubbedClaim: 0 }
   }
 
+  /** Marks buckets whose obligations are being dropped. Their rows must be sent again, and then scrubbed. */
   mark(view: TableId, buckets: Buckets): Promise<void> {
     this.#record(view).untold |= buckets
     return this.suspect(view, buckets)
   }
 
-  /** The buckets need a scrub, but their rows need not be sent again. */
+  /** Marks buckets that need a scrub, but whose rows need not be sent again. */
   suspect(view: TableId, buckets: Buckets): Promise<void> {
     const record = this.#record(view)
     record.dirty |= buckets
@@ -94,8 +112,9 @@ export class DirtyRanges {
   }
 
   /**
-   * All views that there are, each with the epoch since which it has its owners. One whose owners have changed is dirty everywhere:
-   * whoever has gone, or has given up base rows, took its obligations and its own marks along.
+   * Takes all existing views, each with the epoch of its last change of range ownership. A view whose ownership has
+   * changed becomes dirty everywhere, because a node that left or gave up base rows took its obligations and marks with
+   * it.
    */
   ownersAre(views: ReadonlyMap<TableId, Epoch>): Promise<void> {
     for (const view of this.#views.keys()) if (!views.has(view)) this.#views.delete(view)
@@ -107,7 +126,7 @@ export class DirtyRanges {
     return this.#save()
   }
 
-  /** REQUIRES: earlier claims of the view are used no more. */
+  /** Begins a repair of the view. REQUIRES: earlier claims of the view are no longer used. */
   claim(view: TableId): Claim {
     const record = this.#record(view)
     record.markedAgain = 0n
@@ -131,7 +150,7 @@ export class DirtyRanges {
     return record
   }
 
-  /** One write at a time; those that wait behind it are served by the next. */
+  /** Saves the current state. Writes are serialized, and one write covers all changes made while it was waiting. */
   #save(): Promise<void> {
     const write = async (): Promise<void> => {
       const saved: Saved = {}

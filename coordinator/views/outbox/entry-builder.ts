@@ -1,8 +1,10 @@
-// Builds the entry of an obligation from the base row as it is now. Obligations of one row come one after the other (the old
-// key and the new one, of each view): the row is read once for all of them.
+// Builds the view entry for an obligation (pending view update) from the current state of its base row. A row's
+// obligations usually arrive consecutively (the old key and the new key, for each view), so the fast path reads the row
+// once for all of them.
 //
-// 1. Usual rows of usual views are read and projected without objects (flat-entry.ts).
-// 2. Whatever else there is goes by objects: collections, deletions over the row, blocks that must be waited for.
+// 1. The fast path reads and projects simple rows of simple views without allocating objects (flat-entry.ts).
+// 2. The general path decodes the row into objects. It handles collections, rows covered by a deletion, and reads that
+//    must wait for the disk.
 import type { DirectRead, DirectSink } from "../../../data/direct-read.ts"
 import { readInt32 } from "../../../data/bytes.ts"
 import { FlatEntryWriter, type FlatView, KeyParts, flatViewOf } from "../../../data/flat-entry.ts"
@@ -30,7 +32,10 @@ import { readRowView } from "../entries/read-row.ts"
 const FIRST_ROW_BYTES = 1024
 const NO_BYTES = Buffer.alloc(0)
 
-/** `null`: nothing is known of the row any more. Bytes are valid until the next entry is built. */
+/**
+ * An entry encoded as a mutation, valid until the next entry is built. Null if the store no longer has any trace of the
+ * row.
+ */
 export type BuiltEntry = Buffer | null
 
 export class EntryBuilder {
@@ -39,22 +44,25 @@ export class EntryBuilder {
   readonly #entries = new FlatEntryWriter()
   readonly #parts = new KeyParts()
   readonly #row = new FlatRow()
-  /** A key as flat-entry.ts wants it: a row with one cell. */
+  /** The view key in the form that flat-entry.ts expects: a row with a single cell. */
   readonly #key = new FlatRow()
   readonly #reader = new RowReader()
-  /** The obligation whose row #row is, in this round; null: none. */
+  /** The obligation whose base row is loaded in `#row` in this round, or null. */
   #rowOf: Buffer | null = null
 
   constructor(store: () => LocalStore) {
     this.#store = store
   }
 
-  /** Rows may have changed since the last entry was built. */
+  /** Discards the cached base row. Call it whenever rows may have changed since the last entry was built. */
   newRound(): void {
     this.#rowOf = null
   }
 
-  /** A promise when the disk must be read. REQUIRES: the obligation is of these tables. */
+  /**
+   * Builds the entry, and returns a promise if the row must be read from disk. REQUIRES: the obligation refers to these
+   * tables.
+   */
   build(obligation: Buffer, base: TableSchema, view: TableSchema): Maybe<BuiltEntry> {
     const usual = flatViewOf(base, view)
     if (usual !== null && this.#readRow(obligation, base)) return this.#project(obligation, usual)
@@ -68,7 +76,7 @@ export class EntryBuilder {
     if (isPromise(row)) {
       return row.then((read) => {
         const entry = this.#write(obligation, base, view, read)
-        // Another one may be built before the caller's turn comes.
+        // Copy the entry, because another one may overwrite the shared buffer before the caller resumes.
         return entry === null ? null : Buffer.from(entry)
       })
     }
@@ -81,7 +89,7 @@ export class EntryBuilder {
     return writeEntry(this.#writer, base, view, row, decodeObligation(obligation).viewKey)
   }
 
-  /** Brings the obligation's row into #row; false when it must be read the other way. */
+  /** Loads the obligation's base row into `#row`. Returns false if the row needs the general path. */
   #readRow(obligation: Buffer, base: TableSchema): boolean {
     if (this.#rowOf !== null && isSameRow(this.#rowOf, obligation)) return true
     this.#rowOf = null
@@ -110,7 +118,10 @@ export class EntryBuilder {
     return writer.out.view()
   }
 
-  /** Points #key's cell at the new key column's value in the obligation's view key; -1 for a view that has none. */
+  /**
+   * Points the cell of `#key` at the value of the column that the view adds to its key, within the obligation. Returns
+   * the cell's index, which is 0, or -1 if the view adds no column.
+   */
   #takeKey(obligation: Buffer, view: FlatView): number {
     if (view.newKey < 0) return -1
     let at = viewAt(obligation) + 4
@@ -120,7 +131,10 @@ export class EntryBuilder {
   }
 }
 
-/** Reads one row by the store's short way. The object is the request and takes the answer. */
+/**
+ * Reads one row through the store's direct read path. To avoid allocations, the object is both the request and the
+ * sink.
+ */
 class RowReader implements DirectRead, DirectSink {
   table!: TableSchema
   tokenHigh = 0
@@ -130,14 +144,17 @@ class RowReader implements DirectRead, DirectSink {
   readonly isOneRow = true
   readonly reversed = false
   readonly after = null
-  /** Nothing has expired at it: dead cells are told as well. */
+  /** No cell has expired at time 0, so expired cells are returned too. The view must receive them. */
   readonly nowSeconds = 0
-  /** An entry says when its cells were written, and which are deleted. */
+  /** A view entry needs the exact timestamp of each cell, and the tombstones. */
   readonly isExact = true
   #bytes = Buffer.alloc(FIRST_ROW_BYTES)
   #isFound = false
 
-  /** The row's item at 0, valid until the next call; null when it is not to be had so, or has nothing but deletions. */
+  /**
+   * Returns a buffer with the row at offset 0, valid until the next call. Returns null if the direct path cannot serve
+   * the read, or if the row contains only deletions.
+   */
   read(store: LocalStore, base: TableSchema, obligation: Buffer): Buffer | null {
     if (store.readDirect === undefined) return null
     this.#isFound = false
@@ -159,7 +176,7 @@ class RowReader implements DirectRead, DirectSink {
     this.#isFound = true
     return false
   }
-  /** Older cells count, too. */
+  /** The store must always consult older data too, because the entry needs all cells of the row. */
   answersAlone(): boolean {
     return false
   }

@@ -1,5 +1,8 @@
-// Keeps the log segments that open obligations have their records in. An obligation holds one segment: that of its first
-// record, and of a newer one once that is durable, for only then does the log need the older no more.
+// Prevents the deletion of commit log segments that contain pending obligations (view updates), so that the obligations
+// survive a restart.
+//
+// Each obligation holds one segment, at first the one with its first record. When a newer record replaces it, the hold
+// moves to the newer segment only after that record is durable. Until then a power loss would need the older record.
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"
 import type { Obligation, SharedHold } from "./outbox-obligation.ts"
@@ -13,9 +16,12 @@ export class LogHolds {
   readonly #store: () => LocalStore
   readonly #clock: Clock
   readonly #bySegment = new Map<number, SharedHold>()
-  /** The last one asked for: nearly always the one asked for next. */
+  /** The most recently used hold, which is nearly always the next one needed. */
   #last: SharedHold | null = null
-  /** Obligations with a newer record in another segment, of this turn: they wait for one sync together. */
+  /**
+   * The holds to move to a newer segment, collected during this event loop iteration so that they wait for one sync
+   * together.
+   */
   #moves: Move[] = []
   #movesPosition: LogPosition | null = null
 
@@ -28,14 +34,14 @@ export class LogHolds {
     return this.#bySegment.keys()
   }
 
-  /** The obligation has a record at the position. */
+  /** Notes that the obligation has a record at `position`, and takes or moves its hold accordingly. */
   keep(obligation: Obligation, position: LogPosition): void {
     const { hold } = obligation
     if (hold === null) obligation.hold = this.#take(position)
     else if (hold.segment !== position.segment) this.#move(obligation, position)
   }
 
-  /** The obligation is discharged. */
+  /** Releases the hold of an obligation that has left the outbox. */
   letGo(obligation: Obligation): void {
     if (obligation.hold !== null) this.#release(obligation.hold)
     obligation.hold = null
@@ -53,7 +59,7 @@ export class LogHolds {
     this.#store().onDurable(this.#movesPosition as LogPosition, () => {
       for (const { obligation, to } of moves) {
         const from = obligation.hold
-        // It has ended meanwhile.
+        // The obligation ended while the sync was in progress, so the new hold is not needed.
         if (from === null) this.#release(to)
         else {
           obligation.hold = to

@@ -1,38 +1,42 @@
-// Entries on their way to one owner, in one message: which obligations they are of, in which version, and their bytes.
+// A batch of view entries for one view replica, sent as one message. It records the obligation and version behind each
+// entry, so that the acknowledgement can be matched to them.
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { Buffer } from "../../../runtime/pure.ts"
 import type { TracePart } from "../../requests/trace.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
-/** An entry that is not answered by then is built and sent again; nobody waits for the old one. */
+/** An entry that is not acknowledged within this time is built and sent again. */
 export const RESEND_AFTER_MS = 2000
-/** A batch with more leaves before all that is ready is built: it is what one turn of the receiver's loop takes. */
+/**
+ * A batch that exceeds this size is sealed even if more entries are ready. This bounds the receiver's work in one event
+ * loop iteration.
+ */
 export const MAX_BATCH_BYTES = 256 * 1024
-/** Bytes are needed from building until sending only. */
+/** Limits on the buffer pool. It can be small, because a batch needs its buffer only until it is sent. */
 const MAX_IDLE_WRITERS = 16
 const MAX_IDLE_BYTES = 1 << 20
 
-/** What a message says before its entries. */
+/** The fields of a batch that are needed to send it, apart from its entries. */
 export type BatchHeader = Pick<OutboxBatch, "target" | "number" | "entries" | "builtAtMicros" | "epoch" | "trace">
 
 export class OutboxBatch {
   readonly target: number
-  /** Names the batch among all to this target since the node started: what an answer says. */
+  /** Identifies the batch among all batches to this target since the node started. The acknowledgement echoes it. */
   readonly number: number
-  /** When the first entry was built, and at which metadata epoch. */
+  /** The time at which the first entry was built. `epoch` is the metadata epoch at that time. */
   readonly builtAtMicros: number
   readonly epoch: number
   readonly obligations: Obligation[] = []
-  /** Of each obligation when its entry was built. */
+  /** The version that each obligation had when its entry was built. */
   readonly versions: number[] = []
-  /** Mutations one behind the other; null when they have been sent. */
+  /** The entries as consecutive mutations, or null after they have been sent. */
   bytes: ByteWriter | null
-  /** Of its entries, in bytes. */
+  /** The total size of the entries in bytes. */
   size = 0
   sentMs = 0
-  /** Of one of the obligations that are traced. */
+  /** The trace of one of the batch's traced obligations, if there is any. */
   trace: TracePart | null = null
-  /** Given up: what it holds was sent again. An answer counts all the same. */
+  /** Whether the batch has timed out and its obligations were queued again. A late acknowledgement still counts. */
   isExpired = false
 
   constructor(target: number, number: number, builtAtMicros: number, epoch: number, bytes: ByteWriter) {
@@ -59,7 +63,7 @@ export class OutboxBatch {
   }
 }
 
-/** Buffers of batches, used again. */
+/** A pool of buffers for batches. */
 export class BatchWriters {
   readonly #idle: ByteWriter[] = []
 

@@ -1,18 +1,19 @@
-// An obligation as the outbox keeps it. Its states, and the one method that leads to each:
+// The outbox's in-memory state for one obligation (a pending view update). The states, with the methods that lead to
+// them:
 //
-//   unresolved   it has a new record (`renew`); who owns the view key is looked up at the end of the turn
-//   owed         the owners in `missing` have not acknowledged `version` (`resolve`, `changeOwners`)
-//   discharged   every owner has what was told, or there is nothing to tell (`discharge`)
-//   parked       who is missing is down, and the log alone remembers it: overflow.ts (`park`)
+//   unresolved  it has a new record; its view replicas are looked up at the end of the event loop iteration (`renew`)
+//   pending     the replicas in `missing` have not acknowledged `version` (`resolve`, `changeOwners`)
+//   completed   every replica has acknowledged it, or there is nothing to send (`complete`)
+//   parked      all missing replicas are down, and only the commit log keeps it; see overflow.ts (`park`)
 //
-// The last two are the end: it is in the outbox no more, though queues and batches may still name it. One that is owed is, for
-// each missing owner, in one place of that owner's queue: target-queue.ts lists these.
+// The last two states are final. The obligation has then left the outbox, although queues and batches may still refer
+// to it. While it is pending, the queue of each missing replica has it in one of the stages listed in target-queue.ts.
 import { minOf } from "../../../data/arrays.ts"
 import type { SegmentHold } from "../../../data/local-store.ts"
 import { type Buffer, assert } from "../../../runtime/pure.ts"
 import type { TracePart } from "../../requests/trace.ts"
 
-/** One log segment's hold, shared by the obligations in it. */
+/** A reference-counted hold on one commit log segment, shared by the obligations whose records are in it. */
 export interface SharedHold {
   readonly segment: number
   readonly hold: SegmentHold
@@ -22,31 +23,37 @@ export interface SharedHold {
 const STATE = { unresolved: 0, owed: 1, discharged: 2, parked: 3 } as const
 type State = (typeof STATE)[keyof typeof STATE]
 
-/** Nobody adds to it. */
+/** A shared empty list, which must never be modified. */
 const NOBODY: number[] = []
 
 export class Obligation {
-  /** See nameOf in obligation.ts. */
+  /** The key by which the outbox coalesces obligations: the view id and the view key (`nameOf` in obligation.ts). */
   readonly name: string
-  /** Its newest record, as obligation.ts lays it out. */
+  /** The newest commit log record of this obligation, in the format of obligation.ts. */
   bytes: Buffer
-  /** Different for each record. An acknowledgement counts for the version that was sent. */
+  /** Increases with each new record. An acknowledgement counts only for the version that was sent. */
   version: number
-  /** Who owned the view key when `missing` was made or last corrected. */
+  /** The replicas of the view key, as of the last time `missing` was computed or corrected. */
   owners: readonly number[] = NOBODY
-  /** Owners that have not acknowledged `version`; nobody unless it is owed. */
+  /** The replicas that have not acknowledged `version`. Empty unless the state is pending. */
   missing: number[] = NOBODY
-  /** Targets in whose queues it waits. */
+  /** The nodes in whose queues this obligation is waiting. */
   readonly waitsFor: number[] = []
-  /** Of the segment of its newest durable record, or of its first. Null: it is in no log, since a view builder made it. */
+  /**
+   * The hold on the segment with its newest durable record, or else its first record. Null if the obligation is not in
+   * the commit log because the view builder created it.
+   */
   hold: SharedHold | null = null
-  /** Of the write that it is from, if that is traced: ends with it. */
+  /** The trace of the originating write, if that is traced. This part of the trace ends when the obligation does. */
   trace: TracePart | null = null
-  /** The view builder's, who waits for its end. */
+  /** The view builder's callback, called when the obligation completes. */
   onDone: (() => void) | null = null
   #state: State = STATE.unresolved
   readonly #firstVersion: number
-  /** By owner, the newest earlier version that it has acknowledged: a row that changes all the time is never discharged, and yet told. */
+  /**
+   * By replica, the newest earlier version that it has acknowledged. The obligation of a row that changes constantly
+   * may never complete, and this records that its replicas are keeping up nevertheless.
+   */
   #earlier: Map<number, number> | null = null
 
   constructor(name: string, bytes: Buffer, version: number) {
@@ -56,17 +63,17 @@ export class Obligation {
     this.#firstVersion = version
   }
 
-  /** The newest version that the target is known to have; 0: none. */
+  /** Returns the newest version that the target is known to have, or 0 if there is none. */
   versionAt(target: number): number {
     const isAcknowledged = this.#state === STATE.owed && this.owners.includes(target) && !this.missing.includes(target)
     return isAcknowledged || this.#state === STATE.discharged ? this.version : (this.#earlier?.get(target) ?? 0)
   }
-  /** Every owner has all versions below this one. */
+  /** The oldest version that some replica may still lack. Every replica has all versions below it. */
   get oldestUntold(): number {
     if (this.#earlier === null) return this.#firstVersion
     return Math.max(this.#firstVersion, 1 + minOf(this.owners.map((owner) => this.versionAt(owner))))
   }
-  /** The target has acknowledged a version that is not the newest: that discharges nothing. */
+  /** Records that the target has acknowledged an outdated version. That does not complete the obligation. */
   noteEarlier(target: number, version: number): void {
     if (version > (this.#earlier?.get(target) ?? 0)) (this.#earlier ??= new Map()).set(target, version)
   }
@@ -74,20 +81,20 @@ export class Obligation {
   get isUnresolved(): boolean {
     return this.#state === STATE.unresolved
   }
-  /** Neither discharged nor parked. */
+  /** Whether the obligation is neither completed nor parked. */
   get isOpen(): boolean {
     return this.#state <= STATE.owed
   }
-  /** Somebody has still to acknowledge this version. */
+  /** Whether `version` is the current version and some replica has not acknowledged it yet. */
   isOwed(version: number): boolean {
     return this.#state === STATE.owed && this.version === version
   }
-  /** Whether the target has still to acknowledge this version. */
+  /** Whether `version` is the current version and the target has not acknowledged it yet. */
   isOwedTo(target: number, version = this.version): boolean {
     return this.isOwed(version) && this.missing.includes(target)
   }
 
-  /** A newer record: all owners must hear of the row again. */
+  /** Replaces the record with a newer one. All replicas must then receive the row again. */
   renew(bytes: Buffer, version: number): void {
     assert(this.isOpen, "an obligation that ended is not renewed: there is a new one")
     if (this.#state === STATE.owed)
@@ -97,20 +104,23 @@ export class Obligation {
     this.missing = NOBODY
     this.#state = STATE.unresolved
   }
-  /** Its owners are known, and these of them have not heard of it. */
+  /** Sets the replicas of the view key, and those among them that still need the entry. */
   resolve(owners: readonly number[], missing: number[]): void {
     assert(this.isUnresolved && missing.length > 0, "owners are looked up once for each record")
     this.owners = owners
     this.missing = missing
     this.#state = STATE.owed
   }
-  /** Others own the view key now. */
+  /** Updates the replicas after a change of range ownership. */
   changeOwners(owners: readonly number[], missing: number[]): void {
     assert(this.#state === STATE.owed, "only what is owed has owners to change")
     this.owners = owners
     this.missing = missing
   }
-  /** REQUIRES: isOwedTo the target. True when nobody is missing any more: it must be discharged. */
+  /**
+   * Records the target's acknowledgement. Returns true if it was the last one, in which case the caller must complete
+   * the obligation. REQUIRES: `isPendingFor(target)`.
+   */
   acknowledge(target: number): boolean {
     this.missing.splice(this.missing.indexOf(target), 1)
     return this.missing.length === 0
@@ -133,7 +143,7 @@ export class Obligation {
     this.missing = NOBODY
   }
 
-  /** What holds between any two events. */
+  /** Asserts the invariants that hold between any two events. */
   check(): void {
     assert(this.isOpen, "what is in the outbox is open")
     assert(this.missing.length > 0 === (this.#state === STATE.owed), "somebody is missing exactly when it is owed")

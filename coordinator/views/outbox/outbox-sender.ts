@@ -1,6 +1,6 @@
-// From obligations to messages: an entry is built from the base row as it is now and added to the batch that is gathered for each
-// owner; when all is built the batches are sealed, and they leave when everything that they were built from is durable. One sync
-// serves all of them.
+// Turns the outbox's obligations (pending view updates) into messages. It builds each entry from the current base row
+// and adds it to the open batch of each view replica. When the outbox has no more entries to build, the batches are
+// sealed. They are sent once all base data that they were built from is durable, so one log sync serves all of them.
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Clock } from "../../../runtime/clock.ts"
@@ -13,9 +13,12 @@ import type { Obligation } from "./outbox-obligation.ts"
 import type { PartialEntries } from "./partial-entries.ts"
 import type { TargetQueue } from "./target-queue.ts"
 
-/** How batches reach their owners: see delivery.ts. What cannot be sent now is not answered, and sent again. */
+/**
+ * The transport for batches, implemented in delivery.ts. A batch that cannot be sent gets no ack, and the outbox
+ * retries it.
+ */
 export interface Delivery {
-  /** Sends the batch, or applies it when the target is this node. Its bytes are the caller's again afterwards. */
+  /** Sends the batch, or applies it if the target is this node. The caller may reuse `bytes` after the call. */
   transmit(batch: BatchHeader, bytes: Buffer): void
 }
 
@@ -29,13 +32,16 @@ export interface SenderOptions {
 }
 
 export interface SenderEvents {
-  /** Batches have left, or something was built late. */
+  /**
+   * Called when batches have been sent, or when an entry was built after a disk read. The outbox may then have more to
+   * do.
+   */
   left(): void
-  /** Nobody needs to hear of the obligation. */
+  /** Called when the obligation needs no message, because its view or its base row no longer exists. */
   nothingToTell(obligation: Obligation): void
 }
 
-/** Syncs that are waited for at once, when there is more to build than a turn's measure meanwhile. */
+/** The limit on log syncs awaited at once. More than one is awaited only if a large backlog builds up during a sync. */
 const MAX_SYNCS = 4
 
 export class OutboxSender {
@@ -43,7 +49,7 @@ export class OutboxSender {
   readonly #events: SenderEvents
   readonly #builder: EntryBuilder
   readonly #writers = new BatchWriters()
-  /** They wait for the disk. */
+  /** Batches that are complete but have not been passed to `send` yet. */
   #sealed: OutboxBatch[] = []
   #syncs = 0
   #stopped = false
@@ -54,7 +60,7 @@ export class OutboxSender {
     this.#builder = new EntryBuilder(options.store)
   }
 
-  /** No sync is waited for. */
+  /** Whether no batches are waiting for a log sync. */
   get isIdle(): boolean {
     return this.#syncs === 0
   }
@@ -68,18 +74,21 @@ export class OutboxSender {
     this.#stopped = true
   }
 
-  /** Base rows may have changed since something was built. */
+  /** Discards the cached base row. Call it whenever rows may have changed since the last entry was built. */
   newRound(): void {
     this.#builder.newRound()
   }
 
-  /** Makes of the base row what each of these owners must hear, and adds it to its batch. REQUIRES: it is owed to them. */
+  /**
+   * Builds the obligation's entry and adds it to the open batch of each of these queues. REQUIRES: the obligation is
+   * pending for their targets.
+   */
   build(obligation: Obligation, queues: readonly TargetQueue[]): void {
     const { schema, epoch } = this.#options.current()
     const base = schema.tableById(baseOf(obligation.bytes))
     const view = schema.tableById(viewOf(obligation.bytes))
     if (base === null || view === null) {
-      // The view or its base was dropped.
+      // The view or its base table was dropped.
       this.#events.nothingToTell(obligation)
       return
     }
@@ -89,13 +98,13 @@ export class OutboxSender {
     else this.#built(obligation, entry, queues)
   }
 
-  /** The base row must be read from the disk. */
+  /** Waits for an entry whose base row is being read from disk. */
   #await(obligation: Obligation, entry: Promise<Buffer | null>, queues: readonly TargetQueue[]): void {
     const { version } = obligation
     for (const queue of queues) queue.reads(obligation)
     const read = (then: () => void): void => {
       for (const queue of queues) queue.hasRead(obligation)
-      // Otherwise it has ended, or has a newer record and is built again.
+      // Skip an obligation that has ended meanwhile, or that has a newer record and will be built again.
       if (!this.#stopped && obligation.isOwed(version)) then()
     }
     entry.then(
@@ -104,13 +113,13 @@ export class OutboxSender {
           this.#built(obligation, built, queues)
           this.#events.left()
         }),
-      // The row cannot be read now (a disk error): it is tried again.
+      // The row could not be read, for example after a disk error. Retry at the next sweep.
       () => read(() => queues.forEach((queue) => queue.waitLonger(obligation))),
     )
   }
 
   #built(obligation: Obligation, entry: Buffer | null, queues: readonly TargetQueue[]): void {
-    // Nothing is known of the row any more (its table was truncated).
+    // The store has no trace of the row, because its table was truncated.
     if (entry === null) this.#events.nothingToTell(obligation)
     else this.#gather(obligation, entry, queues)
   }
@@ -124,7 +133,7 @@ export class OutboxSender {
     }
   }
 
-  /** Sends what was gathered once all that it was built from is durable. */
+  /** Seals the open batches, and sends all sealed ones once the base data that they were built from is durable. */
   send(queues: Iterable<TargetQueue>): void {
     for (const queue of queues) if (queue.gathering !== null) this.#seal(queue, queue.gathering)
     const batches = this.#sealed
@@ -132,7 +141,8 @@ export class OutboxSender {
     this.#sealed = []
     this.#syncs++
     const store = this.#options.store()
-    // Of the newest record there is, not of the obligations' own: a row may have been read with what came later (4.2).
+    // Wait for the end of the log, not just for the obligations' own records. A row may have been read with later
+    // writes in it, and the view must not see a write that a power loss could undo (docs/internals/views.md, 4.2).
     store.onDurable(store.lastPosition(), () => {
       this.#syncs--
       for (const batch of batches) this.#transmit(batch)

@@ -1,25 +1,32 @@
-// The obligations of one base replica that are not discharged yet, and their delivery (views.md, section 4).
+// The outbox holds a base replica's obligations (pending view updates) and delivers them to the view replicas, retrying
+// until each is acknowledged (docs/internals/views.md, section 4). The code calls the replicas of a view key its
+// owners.
 //
-// 1. `add` takes an obligation from a log record (or from the builder). One per (view, base row, view key): a newer one
-//    takes the older one's place, with a version of its own and all targets again.
-// 2. At the end of the turn an entry is built from the base row as it is then, once, and added to the batch that is gathered
-//    for each owner of the view key. While a sync is waited for nothing is built, so that what changes meanwhile is told once.
-// 3. When all is built the batches are sealed. They leave when everything that they were built from is durable: the records of
-//    their obligations, and whatever else the rows held. One sync serves all of them.
-// 4. An owner answers for a whole batch when it has it on its disk. The answer counts for each obligation that still has the
-//    version that was sent. With the last owner's the obligation is discharged and its log segment free.
-// 5. What is not answered in time, was refused, or could not be sent, is built and sent again; for an owner that is
-//    down: when it is up. When ownership changes, new owners are owed everything that is still open.
+// 1. `add` takes an obligation from a commit log record, and `addBuilt` from the view builder. There is at most one per
+//    view, base row and view key. A newer one replaces the older one, gets a new version, and must reach all replicas
+//    again.
+// 2. At the end of the event loop iteration, the entry is built once from the current base row and added to the open
+//    batch of each replica. Little is built while a log sync is awaited, so a row that changes often is sent once per
+//    sync.
+// 3. The batches are then sealed. They are sent once everything that they were built from is durable: the records of
+//    their obligations and any other writes to those rows. One sync serves all batches.
+// 4. A replica acknowledges a batch once it is durable there. The ack counts for each obligation that still has the
+//    version that was sent. The last replica's ack completes the obligation and releases its log segment.
+// 5. An entry that times out or is rejected is built and sent again. For a replica that is down, that happens when it
+//    comes back. When range ownership changes, every open obligation also goes to the new replicas.
 //
-// What state an obligation is in is said in outbox-obligation.ts, and where it is meanwhile in target-queue.ts; 2 and 3 are
-// outbox-sender.ts's.
+// outbox-obligation.ts describes an obligation's states, target-queue.ts the queues, and outbox-sender.ts steps 2 and
+// 3. The order of sending does not matter, because view entries merge commutatively.
 //
-// INVARIANT: an obligation is here or in a dirty range, or every owner of its view key acknowledged a state at least as new as the one it
-// was made for. INVARIANT: some log segment that is held has a record of every obligation here that has a record, and a durable
-// one if one of its records is durable. Order of sending is irrelevant.
+// INVARIANT: every obligation is here or in a dirty range, unless all replicas of its view key have acknowledged a row
+// state at least as new as the one that caused it.
 //
-// Its memory is bounded (overflow.ts). What is owed to nobody but owners that are down stays in the log alone when a quarter of
-// MAX_OPEN is taken, until one of them is up; and above MAX_OPEN anything new does. It is read back when half is free.
+// INVARIANT: for every obligation here that was logged, a held segment contains one of its records, and a durable one
+// if any of its records is durable.
+//
+// Memory is bounded (overflow.ts). Above a quarter of MAX_OPEN, obligations that wait only for replicas that are down
+// are parked: they are kept only in the commit log until one of those replicas is up. Above MAX_OPEN, new obligations
+// are kept only in the log too. They are read back when at least half of the limit is free.
 import { maxOf } from "../../../data/arrays.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore, LogPosition } from "../../../data/local-store.ts"
@@ -50,19 +57,30 @@ import { PartialEntries } from "./partial-entries.ts"
 import { TargetQueue } from "./target-queue.ts"
 import { VersionTimes } from "./version-times.ts"
 
-/** An answer that comes later than this does not count: receivers refuse what is so old (VIEW_MESSAGE_MAX_AGE_MS). */
+/**
+ * An unacknowledged batch is forgotten after this time, and a later ack is ignored. Receivers reject batches this old
+ * anyway (VIEW_MESSAGE_MAX_AGE_MS).
+ */
 const FORGET_AFTER_MS = 90_000
-/** Listing more than this would hold up requests: it hashes a key for each. */
+/**
+ * The most obligations that `pendingTokensOf` examines. It hashes a key for each, so more would stall client requests.
+ */
 const MAX_LISTED = 10_000
-/** Parked in one turn. */
+/** Bounds the work of parking obligations in one event loop iteration. */
 const MAX_PARKED_PER_TURN = 1000
-/** Obligations in memory, 300 to 400 bytes each; a segment that is read back comes on top. */
+/**
+ * The limit on obligations in memory, at 300 to 400 bytes each. Reading a log segment back can exceed it by one
+ * segment.
+ */
 export const MAX_OPEN = 200_000
-/** An obligation with a longer record counts as several. */
+/** An obligation with a longer record counts as several towards MAX_OPEN. */
 const USUAL_RECORD_BYTES = 256
-/** Entries on the way to one owner: more wait here. Some four batches, so that neither side waits for the other's syncs. */
+/**
+ * The limit on unacknowledged entries per replica. It allows about four batches, so that neither side idles during the
+ * other's log sync.
+ */
 const WINDOW = 8192
-/** Resolved ones kept in the list before it is copied. */
+/** The `#ready` array is compacted once this many of its elements have been consumed. */
 const MAX_TAKEN = 10_000
 
 export interface OutboxOptions {
@@ -72,15 +90,15 @@ export interface OutboxOptions {
   readonly liveness: Liveness
   readonly clock: Clock
   readonly delivery: Delivery
-  /** Obligations kept in memory. */
+  /** The limit on obligations in memory, normally MAX_OPEN. */
   readonly maxOpen: number
   readonly backlog: Backlog
   readonly sizes?: InternalSizes
-  /** Those that the derivation of writes fills. */
+  /** The partial entries that the write path produces (partial-entries.ts). */
   readonly partials?: PartialEntries
 }
 
-/** How much of MAX_OPEN is taken by so many obligations with records of so many bytes. */
+/** Returns how much `count` obligations, whose records total `bytes`, count towards MAX_OPEN. */
 export function loadOf(count: number, bytes: number): number {
   return Math.max(count, Math.floor(bytes / USUAL_RECORD_BYTES))
 }
@@ -90,13 +108,13 @@ export class Outbox {
   readonly #options: OutboxOptions
   readonly #sender: OutboxSender
   readonly #byName = new Map<string, Obligation>()
-  /** Of the records in #byName. */
+  /** The total size of the records in `#byName`. */
   #bytes = 0
   readonly #sizes: InternalSizes
   readonly #partials: PartialEntries
   #lastVersion = 0
   readonly #holds: LogHolds
-  /** Those at [#firstReady, …) are to be resolved. */
+  /** The queue of unresolved obligations. Its live part starts at `#firstReady`. */
   #ready: Obligation[] = []
   #firstReady = 0
   #pumpIsSet = false
@@ -123,27 +141,36 @@ export class Outbox {
     return loadOf(this.#byName.size, this.#bytes)
   }
 
-  /** Obligations not discharged; of those that are in the log alone, how often they were passed over. */
+  /**
+   * The number of obligations that are not complete. One that exists only in the commit log may be counted once per
+   * record.
+   */
   get size(): number {
     return this.#byName.size + this.#overflow.size
   }
 
-  /** Of these, how many are in memory. */
+  /** The number of obligations in memory. */
   get kept(): number {
     return this.#byName.size
   }
 
-  /** Those in memory. */
+  /** The obligations in memory. */
   get obligations(): Iterable<Obligation> {
     return this.#byName.values()
   }
 
-  /** Every record that is taken gets the next version, from 1 at each start. */
+  /**
+   * The latest version assigned. Each record that the outbox takes gets the next version, starting from 1 after a
+   * restart.
+   */
   get lastVersion(): number {
     return this.#lastVersion
   }
 
-  /** What the slowest owner that is up has still to take. */
+  /**
+   * The back-pressure signal: the longest queue of any live view replica, plus updates not yet queued. Replicas that
+   * are down are excluded, so that an outage does not throttle writes.
+   */
   get pressing(): number {
     const queued = [...this.#queues.values()]
       .filter(({ target }) => this.#isUp(target))
@@ -151,7 +178,10 @@ export class Outbox {
     return maxOf(queued, 0) + this.#ready.length - this.#firstReady + this.#overflow.untold
   }
 
-  /** Tokens of the base table's partitions with rows about which something is owed (F2); "all" when they are not known, or too many to list. */
+  /**
+   * Returns the tokens of the base partitions that have pending view updates, or "all" if they are unknown or too many
+   * to list. Compaction must not purge their tombstones, which the views still have to receive (rule F2).
+   */
   owedOf(base: TableId): readonly Token[] | "all" {
     if (this.#overflow.size > 0 || this.#byName.size > MAX_LISTED) return "all"
     const tokens: Token[] = []
@@ -176,16 +206,19 @@ export class Outbox {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  /** An obligation of a log record; `bytes` is kept. Null: there was no room, and it is in the log alone. Throws CorruptionError. */
+  /**
+   * Adds an obligation from a commit log record, and keeps `bytes` without copying. Returns null if memory is full and
+   * the obligation stays only in the log. Throws CorruptionError.
+   */
   add(bytes: Uint8Array, position: LogPosition, trace: Trace | null = null): Obligation | null {
     const own = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     checkObligation(own)
     const name = nameOf(own)
     const partial = this.#partials.take(own)
-    // One that is known takes no more room.
+    // Replacing an existing obligation takes no extra memory, so it is allowed even at the limit.
     if (this.#load >= this.#maxOpen && !this.#byName.has(name)) this.#overflow.pass(position.segment)
     else {
-      // An earlier record of the row may be in the log alone: then its owners need the whole entry.
+      // If anything has overflowed, an earlier update of this row may be unsent, and the replicas need the whole entry.
       const obligation = this.#upsert(name, own, this.#overflow.size === 0 ? partial : null)
       this.#holds.keep(obligation, position)
       if (trace !== null) this.#trace(obligation, trace)
@@ -194,19 +227,24 @@ export class Outbox {
     return null
   }
 
-  /** One that is told together with a newer one ends there. */
+  /** Attaches a write's trace to the obligation. The trace of an earlier write that was coalesced into it ends here. */
   #trace(obligation: Obligation, trace: Trace): void {
     obligation.trace?.end()
     obligation.trace = trace.fork()
     obligation.trace?.event("Telling the owners of a view of the changed row")
   }
 
-  /** All obligations of a log segment are owed, but are not read yet. REQUIRES: the segment is there. */
+  /**
+   * Registers a commit log segment whose obligations are all pending but have not been read. REQUIRES: the segment
+   * exists.
+   */
   addSegment(segment: number): void {
     this.#overflow.pass(segment)
   }
 
-  /** One of a segment that is read again. A newer record of it, if there is one, says all that this says. */
+  /**
+   * Adds an obligation from a segment that is being read back, unless the outbox already has one for the same view key.
+   */
   #addAgain(bytes: Uint8Array, position: LogPosition): void {
     const own = bytes as Buffer
     checkObligation(own)
@@ -225,7 +263,9 @@ export class Outbox {
     )
   }
 
-  /** Owners that are down cost a bounded part of the log. */
+  /**
+   * Bounds the commit log that is kept for replicas that are down, by converting the oldest segments to dirty ranges.
+   */
   #boundLog(): void {
     if (this.#stopped || this.size === 0 || !this.#overflow.isOverLimit(this.#holds.segments)) return
     this.#park(0)
@@ -235,7 +275,10 @@ export class Outbox {
     )
   }
 
-  /** Lets go of what waits for nobody but owners that are down, while more than `kept` are in memory. */
+  /**
+   * Evicts obligations that wait only for replicas that are down, until the load is at most `kept`. They remain in the
+   * commit log.
+   */
   #park(kept: number): void {
     let left = MAX_PARKED_PER_TURN
     for (const queue of this.#queues.values()) {
@@ -245,11 +288,12 @@ export class Outbox {
         if (obligation === null) break
         if (!obligation.isOwedTo(queue.target)) continue
         const { hold, missing } = obligation
-        // What a builder waits for stays: it is not in the log, or the builder would not hear of its end.
+        // An obligation that a view builder waits for stays in memory. It may not be in the log, and its callback would
+        // be lost.
         if (hold === null || obligation.onDone !== null || missing.some((target) => this.#isUp(target)))
           queue.wait(obligation)
         else {
-          // First noted there: the segment is held at every moment.
+          // Register with the overflow before releasing the obligation's hold, so that the segment is held throughout.
           this.#overflow.park(hold.segment, missing)
           obligation.park()
           this.#forget(obligation)
@@ -258,7 +302,10 @@ export class Outbox {
     }
   }
 
-  /** An obligation of the view builder: in memory only, since an unfinished build goes on from before it. `onDone` when it is discharged. */
+  /**
+   * Adds an obligation from the view builder, and calls `onDone` when it completes. It is not logged, because an
+   * interrupted build resumes from an earlier checkpoint.
+   */
   addBuilt(bytes: Buffer, onDone: () => void): void {
     const obligation = this.#upsert(nameOf(bytes), bytes)
     const before = obligation.onDone
@@ -271,7 +318,10 @@ export class Outbox {
           }
   }
 
-  /** `target` has answered a batch: it has made all of it durable but the entries at `refused`, which it wants built again. */
+  /**
+   * Handles the ack of a batch. `target` has made all entries durable except those at the indexes in `refused`, which
+   * must be built and sent again.
+   */
   answered(target: number, number: number, refused: readonly number[]): void {
     const queue = this.#queues.get(target)
     const batch = queue?.answered(number) ?? null
@@ -281,7 +331,7 @@ export class Outbox {
       const obligation = obligations[index] as Obligation
       if (obligation.version !== versions[index] && !refused.includes(index))
         obligation.noteEarlier(target, versions[index] as number)
-      // An answer to an older entry says nothing of what the row is now.
+      // An ack for an older version must not complete the obligation, or the view would keep the older row.
       if (!obligation.isOwedTo(target, versions[index])) continue
       if (refused.length > 0 && refused.includes(index)) queue.waitLonger(obligation)
       else if (obligation.acknowledge(target)) this.#discharge(obligation)
@@ -289,19 +339,20 @@ export class Outbox {
     if (queue.isWaiting) this.#pumpSoon()
   }
 
-  /** For a batch that is sent past the outbox: its answer means nothing here. */
+  /** Allocates a batch number for a backfill batch, which bypasses the outbox. The outbox ignores its ack. */
   nextNumber(target: number): number {
     return this.#queue(target).nextNumber()
   }
 
-  /** A target is up (again). */
+  /** Resumes sending when a node comes up. */
   nodeUp(_target: number): void {
     this.#pumpSoon()
   }
 
   /**
-   * The metadata has changed. New owners of a view key are owed what is open, who owns it no more is owed nothing, and
-   * nothing is owed to views that are dropped (views.md, section 8). Called before anything is sent under the new epoch.
+   * Applies a metadata change to the open obligations. New replicas of a view key are added, former replicas are
+   * removed, and the obligations of dropped views are completed (docs/internals/views.md, section 8). It must be called
+   * before anything is sent under the new epoch.
    */
   metadataChanged(next: Snapshot, previous: Snapshot): void {
     if (next.schema === previous.schema && haveEqualOwners(next, previous)) return
@@ -330,7 +381,10 @@ export class Outbox {
     this.#pumpSoon()
   }
 
-  /** `partial`: see partial-entries.ts. */
+  /**
+   * Creates or renews the obligation, and queues it to be resolved. `partial` is the write's partial entry, if it has
+   * one (partial-entries.ts).
+   */
   #upsert(name: string, bytes: Buffer, partial: Buffer | null = null): Obligation {
     const version = ++this.#lastVersion
     let obligation = this.#byName.get(name)
@@ -356,13 +410,20 @@ export class Outbox {
     })
   }
 
-  /** What changes while a sync is waited for is better told afterwards, once; but not when that would hold up much. */
+  /**
+   * Whether to build entries now. While a log sync is awaited, building is postponed so that repeated changes to a row
+   * are sent once, unless a large backlog has built up.
+   */
   get #mayBuild(): boolean {
     if (this.#sender.isIdle) return true
     return this.#sender.mayWaitMore && this.#ready.length - this.#firstReady >= this.#sizes.viewEntriesPerTurn
   }
 
-  /** Builds what is ready and what waits for an owner with room, up to a turn's measure; comes back for the rest, then seals. */
+  /**
+   * Builds entries for the unresolved obligations, then for those queued for replicas whose window has room. It builds
+   * a bounded number per event loop iteration and reschedules itself for the rest. Finally it seals and sends the
+   * batches.
+   */
   #pump(): void {
     this.#sender.newRound()
     let left = this.#sizes.viewEntriesPerTurn
@@ -397,9 +458,12 @@ export class Outbox {
     return target === this.#options.self || this.#options.liveness.isAlive(target)
   }
 
-  /** Finds the owners now, sends to those that have room, lets it wait for the others. */
+  /**
+   * Looks up the replicas of the view key. It builds the entry for those that can take it now, and queues it for the
+   * others.
+   */
   #resolve(obligation: Obligation): void {
-    // Discharged since it was listed: its view was dropped.
+    // The obligation was completed while it was queued, because its view was dropped.
     if (!obligation.isUnresolved) return
     const { self, current } = this.#options
     const { bytes } = obligation
@@ -440,7 +504,7 @@ export class Outbox {
     obligation.onDone?.()
   }
 
-  /** REQUIRES: it has ended. */
+  /** Removes the obligation from memory and releases its log segment. REQUIRES: it is completed or parked. */
   #forget(obligation: Obligation): void {
     this.#byName.delete(obligation.name)
     this.#bytes -= obligation.bytes.length
@@ -449,7 +513,10 @@ export class Outbox {
     this.#holds.letGo(obligation)
   }
 
-  /** Entries that were not answered in time, or were refused, wait for their owner again. */
+  /**
+   * Periodic maintenance: it bounds the retained log, reads overflowed obligations back, and requeues entries that
+   * timed out or were rejected.
+   */
   #sweep(): void {
     this.#boundLog()
     this.#makeUseOfRoom()
@@ -466,10 +533,13 @@ export class Outbox {
     this.#pumpSoon()
   }
 
-  /** What holds between any two events, for simulations: nobody who must hear of a row is forgotten. Returns how many it looked at. */
+  /**
+   * Asserts, for simulations, that no obligation has been lost: each is queued or in flight for every replica that
+   * still needs it. Returns the number of obligations checked.
+   */
   check(): number {
     if (this.#byName.size === 0) return 0
-    // Made when first asked for: simulations spend a tenth of their time here.
+    // These sets are built lazily, because simulations spend a tenth of their time in this method.
     let listed: Set<Obligation> | undefined
     const expected: (Set<Obligation> | undefined)[] = []
     for (const obligation of this.#byName.values()) {
@@ -489,7 +559,10 @@ export class Outbox {
   }
 }
 
-/** Every keyspace of both has the same owners everywhere: placements say when they changed last. */
+/**
+ * Whether range ownership is the same in both snapshots for every keyspace. A placement's `since` is the epoch of the
+ * keyspace's last ownership change.
+ */
 function haveEqualOwners(next: Snapshot, previous: Snapshot): boolean {
   for (const name of next.schema.keyspaces.keys())
     if (next.placement(name, 0, 0).since !== previous.placement(name, 0, 0).since) return false

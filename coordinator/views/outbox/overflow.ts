@@ -1,16 +1,18 @@
-// Obligations that are not kept in memory. Nothing of them is kept but the number of their log segment, which is held: they are in
-// it. Of two kinds:
+// Tracks the obligations (pending view updates) that the outbox does not keep in memory. They are already in the commit
+// log, so only their segment numbers are recorded, and those segments are held. There are two kinds:
 //
-//   untold   there was no room for them; nobody has been told
-//   parked   every owner that is up has been told; the others are down, and may be for long
+//   unsent   the outbox was full when they arrived, so no replica has received them
+//   parked   all live replicas have acknowledged them; the others are down, possibly for a long time
 //
-// When there is room the oldest segment with untold ones, or with some that are parked for an owner that is up by now, is
-// read, and all its obligations are owed once more, also those that were discharged long since: telling twice changes nothing.
+// When the outbox has room, it reads back the oldest segment that has unsent obligations, or parked ones for a replica
+// that is up again. All obligations in that segment become pending again, even those completed long ago. That is
+// harmless, because view updates are idempotent. Parked obligations are read back at the rate limit for catching up.
 //
-// What was parked is handed on at the pace of a backlog. Where too many segments are held, one with nothing but parked obligations is
-// collapsed: the base rows that it names are marked dirty (dirty-ranges.ts), and it is let go.
+// When too many segments are held, one that has only parked obligations is collapsed: the token buckets of its base
+// rows are marked dirty (dirty-ranges.ts), and the segment is released.
 //
-// INVARIANT: a segment with an obligation that is neither in memory, discharged, nor in a durable dirty range is here, and held.
+// INVARIANT: a segment is registered and held here if it has an obligation that is not in memory, not complete, and not
+// covered by a durable dirty range.
 import type { LocalStore, LogPosition, SegmentHold } from "../../../data/local-store.ts"
 import type { TableId } from "../../../data/schema.ts"
 import { tokenOf } from "../../../data/token.ts"
@@ -22,27 +24,28 @@ import { checkObligation, keyEndOf, keyStart, viewOf } from "../entries/obligati
 
 const HANDED_AT_ONCE = 250
 
-/** What is kept for owners that are away, and how fast they get it. */
+/** The limits on the backlog that is kept for replicas that are down, and on the rate at which they catch up. */
 export interface Backlog {
-  /** Log segments that obligations may hold. */
+  /** The most commit log segments that obligations may hold before old ones are collapsed into dirty ranges. */
   readonly maxSegments: number
   readonly dirty: Pick<DirtyRanges, "mark">
   readonly pace: Pace
 }
 
+/** A held commit log segment that contains obligations which are not in memory. */
 interface Passed {
   readonly hold: SegmentHold
   count: number
   untoldCount: number
   isUntold: boolean
-  /** Whom its parked ones wait for. */
+  /** The replicas that the segment's parked obligations are waiting for. */
   readonly targets: Set<number>
 }
 
 export class Overflow {
   readonly #store: () => LocalStore
   readonly #backlog: Backlog
-  /** By segment, in the order in which they came. */
+  /** The held segments by number, in insertion order. */
   readonly #segments = new Map<number, Passed>()
   #count = 0
   #isReading = false
@@ -52,39 +55,46 @@ export class Overflow {
     this.#store = store
   }
 
-  /** How many obligations were passed over; one that was for several records counts as often. */
+  /**
+   * The number of obligations that exist only in the log. Repeated updates of the same view key may be counted
+   * separately.
+   */
   get size(): number {
     return this.#count
   }
 
-  /** Of these, those for which there was no room; without the segment that is being read. */
+  /** The number of unsent obligations, not counting the segment that is being read. */
   get untold(): number {
     let count = 0
     for (const passed of this.#segments.values()) count += passed.untoldCount
     return count
   }
 
-  /** There was no room for an obligation of this segment. */
+  /** Records that the outbox had no room for an obligation in this segment. */
   pass(segment: number): void {
     const passed = this.#at(segment)
     passed.isUntold = true
     passed.untoldCount++
   }
 
-  /** An obligation of this segment is owed to nobody but these, who are down. */
+  /** Records an obligation in this segment that is pending only for `targets`, all of which are down. */
   park(segment: number, targets: readonly number[]): void {
     const passed = this.#at(segment)
     for (const target of targets) passed.targets.add(target)
   }
 
-  /** Owners have changed: whoever waited for one that is none any more must look for another. */
+  /**
+   * Makes every segment eligible for reading after a change of range ownership. A parked obligation may be waiting for
+   * a node that is no longer a replica, and must go to the new one.
+   */
   ownersChanged(): void {
     for (const passed of this.#segments.values()) passed.isUntold = true
   }
 
   /**
-   * Reads the oldest segment that has something to tell and gives `take` its obligations with their position; does nothing while
-   * one is being read. `taken` when all were and the segment's hold is let go; nothing is lost when it cannot be read now.
+   * Reads back the oldest segment that has something to send, and passes each of its obligations to `take`. It then
+   * releases the segment and calls `taken`. If the read fails, the segment stays registered. Does nothing while another
+   * segment is being read.
    */
   readNext(
     isAlive: (node: number) => boolean,
@@ -99,12 +109,15 @@ export class Overflow {
     }
   }
 
-  /** Whether too much of the log is held, here and by `others`. */
+  /** Whether the segments held here and those in `others` together exceed the limit. */
   isOverLimit(others: Iterable<number>): boolean {
     return new Set([...this.#segments.keys(), ...others]).size > this.#backlog.maxSegments
   }
 
-  /** Collapses the oldest segment that waits for nobody who is up; does nothing while one is being read. */
+  /**
+   * Converts the oldest segment that waits only for replicas that are down into dirty ranges, and then calls
+   * `collapsed`. Does nothing while another segment is being read.
+   */
   collapseNext(isAlive: (node: number) => boolean, collapsed: () => void): void {
     if (this.#isReading) return
     const active = this.#store().lastPosition().segment
@@ -132,7 +145,7 @@ export class Overflow {
     take: (bytes: Uint8Array, position: LogPosition) => void,
   ): Promise<void> {
     const position = { segment, offset: 0 }
-    // Owners that are up wait for these: they are no backlog.
+    // Live replicas are waiting for unsent obligations, so the catch-up rate limit does not apply to them.
     if (isUntold) return this.#store().obligationsIn(segment, (bytes) => take(bytes, position))
     const found: Uint8Array[] = []
     await this.#store().obligationsIn(segment, (bytes) => found.push(bytes))
@@ -143,10 +156,11 @@ export class Overflow {
     }
   }
 
-  /** The segment is let go when `work` has succeeded. */
+  /** Runs `work` on the segment, and releases the segment only if that succeeds. */
   #read(segment: number, passed: Passed, work: () => Promise<void>, taken: () => void): void {
     this.#isReading = true
-    // What is passed over from now on is counted, and held, apart: the reading may be past its place.
+    // Obligations that overflow into this segment from here on get a new record and hold, because the read may miss
+    // them.
     this.#segments.delete(segment)
     work().then(
       () => {

@@ -1,7 +1,9 @@
-// Entries that hold only what a write added to a large row, with the row's context (docs/internals/views.md, 4.4). An owner that
-// has acknowledged all earlier versions of an obligation is sent these, and the base row is not read.
+// An optimization for large rows. A partial entry holds only the cells that one write added, plus the row's context,
+// that is, its view key and filter cells (docs/internals/views.md, 4.4). A view replica that has acknowledged all
+// earlier versions of the obligation is sent the partial entry, and the base row is not read. An append to a collection
+// thus costs the same regardless of the collection's size.
 //
-// They are in memory alone, and may be dropped at any time: the whole entry is sent then.
+// Partial entries exist only in memory and may be dropped at any time. The whole entry is then sent instead.
 import { ByteReader } from "../../../data/bytes.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
 import type { Row } from "../../../data/row.ts"
@@ -15,30 +17,36 @@ import { mutationOf } from "../entries/entry-mutation.ts"
 
 const MAX_BYTES = 16 << 20
 const MAX_RUN_BYTES = 512 << 10
-/** The memory that an entry takes beside its bytes. */
+/** The memory that an entry takes in addition to its bytes. */
 const ENTRY_OVERHEAD_BYTES = 200
 
-/** The latest versions of an obligation, all of which are additions. */
+/** The partial entries for an obligation's most recent consecutive versions, all of which only added to the row. */
 interface Run {
-  /** A truncation or another schema makes the entries void. */
+  /**
+   * The metadata epoch of the entries. They are unusable at another epoch, since a truncation or schema change may have
+   * happened.
+   */
   readonly epoch: Epoch
-  /** The version before the run; 0: every owner had acknowledged all that came before. */
+  /** The last version before the run, or 0 if every replica had acknowledged all earlier versions. */
   readonly after: number
-  /** Mutations, by ascending version. */
+  /** The partial entries as mutations, in ascending order of version. */
   readonly entries: { readonly version: number; readonly mutation: Buffer }[]
   bytes: number
 }
 
 export class PartialEntries {
-  /** By the record of their obligation, between the derivation of a write and its log append. */
+  /**
+   * Partial entries by the encoded record of their obligation. They wait here between a write's derivation and its log
+   * append.
+   */
   readonly #derived = new Map<string, Buffer>()
   #derivedBytes = 0
   readonly #runs = new Map<Obligation, Run>()
   #bytes = 0
 
-  /** The mutation is copied. */
+  /** Stores a copy of a write's partial entry until the outbox calls `take`. */
   derived(record: Buffer, mutation: Buffer): void {
-    // Writes that fail after their derivation leave theirs behind.
+    // A write that fails after its derivation never takes its entry, so clear the map when it grows too large.
     if (this.#derived.size === 0 || this.#derivedBytes > MAX_BYTES) {
       this.#derived.clear()
       this.#derivedBytes = 0
@@ -47,7 +55,7 @@ export class PartialEntries {
     this.#derivedBytes += record.length + mutation.length + ENTRY_OVERHEAD_BYTES
   }
 
-  /** Removes the entry that was derived with this record; null: there is none. */
+  /** Removes and returns the partial entry that was derived with this obligation record, or null if there is none. */
   take(record: Buffer): Buffer | null {
     if (this.#derived.size === 0) return null
     const name = record.toString("latin1")
@@ -56,7 +64,10 @@ export class PartialEntries {
     return mutation
   }
 
-  /** The obligation's current version is an addition. `before`: its previous version, 0 if it is new. */
+  /**
+   * Records the partial entry for the obligation's current version. `before` is its previous version, or 0 if it is
+   * new.
+   */
   add(obligation: Obligation, before: number, mutation: Buffer, epoch: Epoch): void {
     const known = this.#runs.get(obligation)
     const bytes = mutation.length + ENTRY_OVERHEAD_BYTES
@@ -69,14 +80,17 @@ export class PartialEntries {
     this.#bytes += bytes
   }
 
-  /** The obligation has ended, or has a version that is no addition. */
+  /** Drops the obligation's partial entries, because it has ended or its newest version needs the whole entry. */
   forget(obligation: Obligation): void {
     if (this.#runs.size === 0) return
     this.#bytes -= this.#runs.get(obligation)?.bytes ?? 0
     this.#runs.delete(obligation)
   }
 
-  /** One mutation with all that these owners lack; null: they need the whole entry. REQUIRES: it is owed to them. */
+  /**
+   * Returns one mutation that merges all additions that these replicas lack, or null if they need the whole entry.
+   * REQUIRES: the obligation is pending for them.
+   */
   build(obligation: Obligation, owners: readonly TargetQueue[], view: TableSchema, epoch: Epoch): Buffer | null {
     const run = this.#runs.size === 0 ? undefined : this.#runs.get(obligation)
     if (run === undefined || run.epoch !== epoch) return null

@@ -1,9 +1,13 @@
-// Views with synchronous_updates (docs/internals/views.md, 4.7): a base replica acknowledges a client's write only when, for each view key that it
-// touches, as many owners have the entry as the write's consistency level asks for.
+// Implements views with synchronous_updates (docs/internals/views.md, 4.7). A base replica acknowledges a client's
+// write only when, for each affected view key, enough view replicas have the entry to satisfy the write's consistency
+// level.
 //
-// 1. Before the write is applied, a waiter is put under its partition key. It collects the obligations that arise for that key.
-// 2. After each answer of an owner the waiters are looked at. An answer counts when it is for that version or a newer one.
-// 3. At its deadline a waiter fails the write. The obligations stay: the view gets the row later, as it does after any timeout.
+// 1. Before the write is applied, a waiter is registered under its partition key. The waiter collects the obligations
+//    (pending view updates) that are created for that key.
+// 2. The waiters are checked after each ack from a view replica. An ack counts if it is for the collected version or a
+//    newer one.
+// 3. A waiter that reaches its deadline fails the write with a timeout. The obligations remain, so the view still gets
+//    the row later.
 import type { Consistency } from "../../../cql/errors.ts"
 import { mutationKey } from "../../../data/mutation.ts"
 import { tablesOf } from "../../../data/mutation-updates.ts"
@@ -24,7 +28,7 @@ const LOOK_MS = 50
 
 interface Awaited {
   readonly bytes: Buffer
-  /** Null: there was no room for it, so that nobody will say when it has arrived. */
+  /** Null if the outbox was full. The delivery then cannot be tracked, and only this node's own entry counts. */
   readonly obligation: Obligation | null
   readonly version: number
 }
@@ -35,9 +39,9 @@ interface Waiter {
   readonly level: Consistency
   readonly deadlineMs: number
   readonly awaited: Awaited[]
-  /** More obligations of its write may come. */
+  /** Whether the write may still create more obligations. */
   isCollecting: boolean
-  /** Null until the write is applied. */
+  /** Completes or fails the wait. It is null until the write has been applied. */
   end: ((error: ViewTimeoutError | null) => void) | null
 }
 
@@ -51,7 +55,7 @@ export class SynchronousViews implements ViewWaits {
   readonly #byKey = new Map<string, Set<Waiter>>()
   #isTicking = false
 
-  /** `isDeleting`: a deletion of very many rows has not made all of its obligations yet. */
+  /** `isDeleting` returns true while a deferred deletion of many rows has not yet created all of its obligations. */
   constructor(cluster: ClusterView, clock: Clock, isDeleting: () => boolean) {
     this.#cluster = cluster
     this.#clock = clock
@@ -78,7 +82,7 @@ export class SynchronousViews implements ViewWaits {
     this.#byKey.set(waiter.key, others.add(waiter))
     try {
       const applied = apply()
-      // Only a write that had to wait can be such a deletion.
+      // A write that was applied synchronously cannot be a deferred deletion, so it has created all of its obligations.
       if (typeof applied === "boolean") waiter.isCollecting = false
       if (!(await applied)) return false
       await new Promise<void>((resolve, reject) => {
@@ -93,7 +97,7 @@ export class SynchronousViews implements ViewWaits {
     }
   }
 
-  /** The outbox has taken an obligation of a write. */
+  /** Called for each obligation that a write has added to the outbox. */
   added(record: Uint8Array, obligation: Obligation | null): void {
     if (this.#byKey.size === 0) return
     const bytes = Buffer.from(record.buffer, record.byteOffset, record.byteLength)
@@ -106,7 +110,7 @@ export class SynchronousViews implements ViewWaits {
     }
   }
 
-  /** An owner has answered, or time has passed. */
+  /** Ends the waits that are satisfied or have timed out. Called after each ack and periodically. */
   look(): void {
     if (this.#byKey.size === 0) return
     const nowMs = this.#clock.monotonicMs()
@@ -137,7 +141,7 @@ export class SynchronousViews implements ViewWaits {
     else if (nowMs >= waiter.deadlineMs) end(new ViewTimeoutError(level, 0, 1))
   }
 
-  /** Null: enough owners have the entry. */
+  /** Returns null if enough view replicas have the entry, and otherwise the counts for the timeout error. */
   #shortfall(
     { bytes, obligation, version }: Awaited,
     level: Consistency,

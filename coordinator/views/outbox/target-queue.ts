@@ -1,40 +1,48 @@
-// What waits for one owner of view keys, and what is on the way to it. The window bounds how much work one turn of the
-// event loop makes for either side. An obligation that is owed to the owner is in one of these places, and where it leaves one
-// it comes to the next:
+// The outbox's send queue and flow-control window for one view replica. The window limits the entries in flight, and
+// with that the work that one event loop iteration causes on either side.
 //
-//   waiting     until there is room and the owner is up                       wait, take
-//   being read  its base row comes from the disk                              reads, hasRead
-//   in a batch  that is gathered, waits for the disk, or for its answer        OutboxBatch.add, answered, expire
-//   refused     by the owner, or by this node's disk: until the next sweep     waitLonger, readmit
+// An obligation that is pending for this replica is always in one of these stages:
+//
+//   stage       meaning                                                       methods
+//   waiting     queued until the window has room and the replica is up        wait, take
+//   being read  its base row is being read from disk                          readStarted, readEnded
+//   in a batch  the batch is open, awaits a log sync, or awaits its ack       OutboxBatch.add, acknowledged, expire
+//   failed      rejected or unreadable, and held back until the next sweep    retryLater, readmit
 import type { OutboxBatch } from "./outbox-batch.ts"
 import type { Obligation } from "./outbox-obligation.ts"
 
-/** Taken ones kept in the list before it is copied. */
+/** The `#waiting` array is compacted once this many of its elements have been consumed. */
 const MAX_TAKEN = 10_000
 const FIRST_EXPECTED_BYTES = 1 << 20
 const LEAST_EXPECTED_BYTES = 16 << 10
 
 export class TargetQueue {
   readonly target: number
-  /** Entries are added to it until it is sealed. */
+  /** The open batch, to which entries are added until it is sealed. */
   gathering: OutboxBatch | null = null
   readonly #window: number
-  /** Those at [#first, …), longest first; some of them wait no more. Not a Set: taking its first costs what was taken before. */
+  /**
+   * A FIFO queue whose live part starts at `#first`. It may contain obligations that have ended. It is an array because
+   * repeatedly removing the first element of a Set gets slower with each removal.
+   */
   #waiting: Obligation[] = []
   #first = 0
-  /** Among them, at most so many are discharged. */
+  /** An upper bound on the number of ended obligations in `#waiting`. */
   #gone = 0
-  /** Refused: they wait from the next `readmit` on. */
+  /** Obligations that failed, and that the next `readmit` queues again. */
   readonly #refused = new Set<Obligation>()
-  /** How many reads of each are under way. */
+  /** The number of disk reads in progress for each obligation. */
   readonly #reading = new Map<Obligation, number>()
-  /** By number, oldest first; expired ones are in it until they are answered or forgotten. */
+  /** Sealed batches by number, oldest first. A batch that has timed out stays until it is acknowledged or forgotten. */
   readonly #batches = new Map<number, OutboxBatch>()
   #lastNumber = 0
   #inFlight = 0
   readonly #windowBytes: number
   #inFlightBytes = 0
-  /** What an entry counts as while its row is being read: it rises with a large entry, and halves with others. */
+  /**
+   * The size assumed for an entry while its row is being read. It jumps to the size of a large entry, and halves with
+   * each smaller one.
+   */
   #expectedBytes: number
 
   constructor(target: number, window: number, windowBytes = Infinity) {
@@ -44,7 +52,7 @@ export class TargetQueue {
     this.#window = window
   }
 
-  /** Entries that were built and are not answered. */
+  /** The number of entries that have been built and are neither acknowledged nor timed out. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -78,7 +86,10 @@ export class TargetQueue {
     else this.#reading.delete(obligation)
   }
 
-  /** Those that will be heard of here, each as it is now: for `Outbox.check`, since it looks into every batch. */
+  /**
+   * Returns the obligations whose current version is in any stage of this queue. It scans every batch, so it is meant
+   * only for `Outbox.check`.
+   */
   expected(): Set<Obligation> {
     const expected = new Set(this.#refused)
     for (const obligation of this.#reading.keys()) expected.add(obligation)
@@ -90,7 +101,9 @@ export class TargetQueue {
     return expected
   }
 
-  /** The one that waits longest, which may be discharged by now; null when none does. */
+  /**
+   * Removes and returns the oldest waiting obligation, which may have ended meanwhile. Returns null if none is waiting.
+   */
   take(): Obligation | null {
     if (this.#first === this.#waiting.length) return null
     const obligation = this.#waiting[this.#first++] as Obligation
@@ -103,7 +116,10 @@ export class TargetQueue {
     return obligation
   }
 
-  /** One that waits here is discharged, or parked. */
+  /**
+   * Notes that a waiting obligation was completed or parked. Compacts the queue once many such obligations have
+   * accumulated.
+   */
   gone(): void {
     this.#gone++
     if (this.#gone < MAX_TAKEN || this.#gone * 2 < this.#waiting.length - this.#first) return
@@ -112,31 +128,34 @@ export class TargetQueue {
     this.#gone = 0
   }
 
-  /** How many wait, those that are gone among them. */
+  /** The number of waiting obligations, including ended ones that have not been removed yet. */
   get length(): number {
     return this.#waiting.length - this.#first
   }
 
-  /** The number of the next batch: 32 bits, as messages carry it. */
+  /** Allocates the next batch number, which wraps around at 32 bits to fit the wire format. */
   nextNumber(): number {
     this.#lastNumber = (this.#lastNumber + 1) >>> 0
     return this.#lastNumber
   }
 
-  /** An entry was added to the gathering batch. */
+  /** Counts an entry that was added to the open batch against the window. */
   added(bytes = 0): void {
     this.#inFlight++
     this.#inFlightBytes += bytes
     this.#expectedBytes = Math.max(bytes, this.#expectedBytes >>> 1, LEAST_EXPECTED_BYTES)
   }
 
-  /** The batch is complete and leaves when it may. */
+  /** Registers a sealed batch and starts its timeout. */
   sealed(batch: OutboxBatch, nowMs: number): void {
     batch.sentMs = nowMs
     this.#batches.set(batch.number, batch)
   }
 
-  /** The batch that is answered; null when it is not known (any more). */
+  /**
+   * Removes and returns the batch with this number, and frees its part of the window. Returns null if the batch is
+   * unknown.
+   */
   answered(number: number): OutboxBatch | null {
     const batch = this.#batches.get(number)
     if (batch === undefined) return null
@@ -145,7 +164,10 @@ export class TargetQueue {
     return batch
   }
 
-  /** Batches sealed before `beforeMs` and not answered: each is told once, and its room is free. Those before `forgetMs` are forgotten. */
+  /**
+   * Times out the unacknowledged batches sealed before `beforeMs`: each is returned once, and its part of the window is
+   * freed. Batches sealed before `forgetMs` are removed altogether.
+   */
   expire(beforeMs: number, forgetMs: number): OutboxBatch[] {
     const expired: OutboxBatch[] = []
     for (const batch of this.#batches.values()) {

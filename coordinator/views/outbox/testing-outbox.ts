@@ -1,4 +1,4 @@
-// For tests: an outbox with a store, a network and owners that do only what the test says.
+// A test fixture: a real outbox with a fake store, network and view replicas, all controlled by the test.
 import { ByteReader, ByteWriter } from "../../../data/bytes.ts"
 import type { LogPosition } from "../../../data/local-store.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
@@ -13,7 +13,7 @@ import type { BatchHeader } from "./outbox-batch.ts"
 import type { Delivery } from "./outbox-sender.ts"
 import { FakeStore, TestMetadata, VIEW_ID, baseRow } from "../testing.ts"
 
-/** The view's column b. */
+/** The id of the view's column b. */
 const B = new TestMetadata().view.columnByName.get("b")?.id
 
 export interface Sent {
@@ -21,18 +21,18 @@ export interface Sent {
   readonly batch: number
   readonly index: number
   readonly key: string
-  /** The value of column b, as it was when the entry was made. */
+  /** The value that column b had when the entry was built. */
   readonly b: string | null
 }
 
-/** Node 1's outbox; node 1 is an owner of every view key, as 2 and 3 are. */
+/** The outbox of node 1 and its environment. Nodes 1, 2 and 3 are replicas of every view key. */
 export class Setting implements Delivery {
   readonly clock = new SimulatedClock()
   readonly store = new FakeStore()
   readonly metadata = new TestMetadata()
   readonly alive = new Set([2, 3])
   sent: Sent[] = []
-  /** Entries of each batch. */
+  /** The number of entries in each batch that was sent. */
   batches: number[] = []
   readonly outbox: Outbox
   #counter = 0
@@ -56,7 +56,7 @@ export class Setting implements Delivery {
       this.#note(batch, index, bytes.subarray(at))
   }
 
-  /** A record that says that the view key `a` must hear of row p/q. */
+  /** Logs an obligation to send the base row (p, q) to the view key `a`, and adds it to the outbox. */
   add(
     a: string,
     {
@@ -99,7 +99,9 @@ export class Setting implements Delivery {
   refuse(sent: readonly Sent[]): void {
     this.#answer(sent, true)
   }
-  /** Answers the batches that these are in: each as a whole, or refusing these. */
+  /**
+   * Acknowledges the batches that contain these entries. If `refused` is set, these entries are reported as rejected.
+   */
   #answer(sent: readonly Sent[], refused: boolean): void {
     const batches = new Map<string, Sent[]>()
     for (const each of sent)
@@ -109,11 +111,12 @@ export class Setting implements Delivery {
       this.outbox.answered(target, batch, refused ? entries.map(({ index }) => index) : [])
     }
   }
+  /** Advances the simulated clock, and then checks the outbox's invariants. */
   async pass(ms = 0): Promise<void> {
     await this.clock.run(this.clock.scheduler.nowMicros / 1000 + ms)
     this.outbox.check()
   }
-  /** What was sent since the last call, as "target key=b". */
+  /** Returns and clears the entries sent so far, each formatted as "target key=b". */
   take(): string[] {
     const texts = this.sent.map(({ target, key, b }) => `${target} ${key}=${b}`)
     this.sent = []

@@ -1,30 +1,34 @@
-// When the outbox gave out which version, from samples: obligations have an age without a look at the clock for each.
+// Estimates the age of the outbox's obligations from their version numbers. The outbox samples its latest version
+// periodically, which avoids reading the clock for every obligation.
 
 const MAX_SAMPLES = 1024
 
 export class VersionTimes {
-  /** Ascending. At `atMs` no version above `last` had been given out. */
+  /** Samples in ascending order. At the time `atMs`, no version above `last` had been assigned. */
   #samples: { readonly last: number; atMs: number }[] = []
   #readBackUpTo = 0
   #nothingInLogMs: number | null = null
 
-  /** Versions up to this one may stand for records of any age. */
+  /** Notes that versions up to this one may belong to records read back from the commit log, whose age is unknown. */
   readBack(version: number): void {
     this.#readBackUpTo = version
   }
 
-  /** `isAnyInLog`: some obligations are in the log alone. */
+  /** Takes a sample. `isAnyInLog` is true if some obligations exist only in the commit log. */
   note(last: number, atMs: number, isAnyInLog: boolean): void {
     if (!isAnyInLog || this.#nothingInLogMs === null) this.#nothingInLogMs = atMs
     const newest = this.#samples.at(-1)
     if (newest?.last === last) newest.atMs = atMs
     else this.#samples.push({ last, atMs })
-    // The older half gets coarser; the first sample stays.
+    // Drop every second sample of the older half, always keeping the first.
     if (this.#samples.length > MAX_SAMPLES)
       this.#samples = this.#samples.filter((_, index) => index % 2 === 0 || index > MAX_SAMPLES / 2)
   }
 
-  /** `oldest`: the oldest version that is owed, if any. A known age is too high rather than too low. */
+  /**
+   * Estimates the age of the oldest pending version, `oldest`, which is null if nothing is pending. A known age errs on
+   * the high side.
+   */
   ageOf(
     oldest: number | null,
     isAnyInLog: boolean,

@@ -1,9 +1,10 @@
-// A row of a base table on which all of its replicas agree. Only such a row may tell a view anything (docs/internals/views.md, section 0): a merge of
-// several answers was perhaps never the row of any of them, and nobody would hide it later.
+// A row of a base table on which all of its replicas agree. Only such a row may tell a view anything
+// (docs/internals/views.md, section 0): a merge of several answers was perhaps never the row of any of them, and nobody
+// would hide it later.
 //
-// A read at ALL repairs who is behind, and waits for that. Two of them with the same result, one behind the other, show that each replica
-// has held exactly this row: the second found nothing more anywhere, and everybody had all of the first. Between them everybody syncs: no loss of
-// power takes back what the view is told.
+// A read at ALL repairs who is behind, and waits for that. Two of them with the same result, one behind the other, show
+// that each replica has held exactly this row: the second found nothing more anywhere, and everybody had all of the
+// first. Between them everybody syncs: no loss of power takes back what the view is told.
 import { CONSISTENCY, type Consistency, type RequestError } from "../../../cql/errors.ts"
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { RowSink, RowView } from "../../../data/local-store.ts"
@@ -48,7 +49,9 @@ export class AgreedRows {
     this.#options = options
   }
 
-  /** The merged row, or null when there is no trace of it. Rejects with a RequestError when a replica does not answer. */
+  /**
+   * The merged row, or null when there is no trace of it. Rejects with a RequestError when a replica does not answer.
+   */
   async merged(base: TableSchema, key: Buffer, clustering: Buffer): Promise<RowView | null> {
     const sink = new OneRowSink(base, key, tokenOf(key), clustering)
     await this.read(readOneRow(base, key, clustering, this.nowSeconds), sink)

@@ -1,5 +1,6 @@
-// SELECT ... WITH CHECK: each row that a view gives is looked up in the base table, at the same consistency level, and the client gets
-// what the base row says. Ghosts are left out and stale cells replaced. Rows that the view lacks are not found, and nothing is mended.
+// SELECT ... WITH CHECK: each row that a view gives is looked up in the base table, at the same consistency level, and
+// the client gets what the base row says. Ghosts are left out and stale cells replaced. Rows that the view lacks are
+// not found, and nothing is mended.
 import type { Consistency } from "../../../cql/errors.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import type { RowSink } from "../../../data/local-store.ts"

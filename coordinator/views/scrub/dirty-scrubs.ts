@@ -1,11 +1,13 @@
-// Scrubs of dirty ranges. Ghosts of a base range can lie on any node, so whoever has a mark asks all nodes for their shares, again
-// and again under one ticket, until each is done. A node serves all tickets that wait for a view by one pass over their union:
+// Scrubs of dirty ranges. Ghosts of a base range can lie on any node, so whoever has a mark asks all nodes for their
+// shares, again and again under one ticket, until each is done. A node serves all tickets that wait for a view by one
+// pass over their union:
 // the replicas of a range have the same marks at about the same time.
 //
 // Entries that must be replaced do not wait until older messages have aged (F3). The node raises a fence instead:
 // it asks every node for the time on its clock, and refuses that node's batches that were built until then.
 //
-// INVARIANT: a ticket is done only by a pass that began after it came, left nothing undecided, and whose mends are durable.
+// INVARIANT: a ticket is done only by a pass that began after it came, left nothing undecided, and whose mends are
+// durable.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import type { Clock } from "../../../runtime/clock.ts"

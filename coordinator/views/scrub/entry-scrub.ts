@@ -1,11 +1,12 @@
 // Looks at one entry of this node's part of a view, and mends it (docs/internals/views.md, section 6). In this order:
 //
-// 1. The entry is watched, then read; then the base row, from all of its replicas (agreed-row.ts). The other way round the entry
-//    could know of a write that the base was not asked about, and lose it.
-// 2. Judged (scrub-verdict.ts). What the entry lacks is merged into it if nothing has reached it since 1: otherwise what is merged
-//    could be older than a deletion that came and was purged meanwhile.
-// 3. An entry that says too much is held for twice the age of a message (F3). If nothing has reached it by then, no message that was built
-//    before is under way, and the base row, read anew, takes its place. A fence (dirty-scrubs.ts) ends the wait.
+// 1. The entry is watched, then read; then the base row, from all of its replicas (agreed-row.ts). The other way round
+//    the entry could know of a write that the base was not asked about, and lose it.
+// 2. Judged (scrub-verdict.ts). What the entry lacks is merged into it if nothing has reached it since 1: otherwise
+//    what is merged could be older than a deletion that came and was purged meanwhile.
+// 3. An entry that says too much is held for twice the age of a message (F3). If nothing has reached it by then, no
+//    message that was built before is under way, and the base row, read anew, takes its place. A fence
+//    (dirty-scrubs.ts) ends the wait.
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { nameOfViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
@@ -41,8 +42,8 @@ export interface EntryPlace {
 }
 
 /**
- * `wrong`: it differs, and was to be left as it is. `held`: it will be replaced. `unsure`: something came between, or a replica does not
- * answer.
+ * `wrong`: it differs, and was to be left as it is. `held`: it will be replaced. `unsure`: something came between, or a
+ * replica does not answer.
  */
 export type Outcome = "right" | "mended" | "held" | "wrong" | "unsure"
 
@@ -229,7 +230,8 @@ export class EntryScrub {
   /** The entry that the base row makes at this place; null: nobody has a trace of the row. */
   async #wanted(place: EntryPlace, base: TableSchema): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(base, place)
-    // Where no replica tells the view anything, none need have held the row: the next refresh masks it, and busy rows get refreshed too.
+    // Where no replica tells the view anything, none need have held the row: the next refresh masks it, and busy rows
+    // get refreshed too.
     const { rows } = this.#options
     const row = await (isImmediate(place.view)
       ? rows.agreed(base, key, clustering)

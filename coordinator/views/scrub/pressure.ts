@@ -1,12 +1,14 @@
-// Back pressure from views on their base tables (docs/operations/view-jobs.md). A node's level is what it owes to owners that are up, as a part of
-// the bound. While that is high it tells the others, and every coordinator goes by the highest level that it has heard of lately:
+// Back pressure from views on their base tables (docs/operations/view-jobs.md). A node's level is what it owes to
+// owners that are up, as a part of the bound. While that is high it tells the others, and every coordinator goes by the
+// highest level that it has heard of lately:
 //
 //   below a tenth   nothing happens
-//   up to 1         answers to writes are delayed, with the square of the excess: clients with bounded concurrency slow down
+//   up to 1         answers to writes are delayed, with the square of the excess: clients with bounded concurrency slow
+//                   down
 //   from 1 on       writes are refused with Overloaded, before anything is written
 //
-// Only clients' writes to tables with immediate views are touched. Replicas take all that they are sent, so nothing is dropped. An owner
-// that is down makes no pressure: slowing clients would not help it.
+// Only clients' writes to tables with immediate views are touched. Replicas take all that they are sent, so nothing is
+// dropped. An owner that is down makes no pressure: slowing clients would not help it.
 import { OverloadedError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"

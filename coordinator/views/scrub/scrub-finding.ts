@@ -1,9 +1,11 @@
 // A row of a view that differs from its base table, as `belvedere view verify` prints it: one line of JSON.
 //
-//   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2}, "view": {"b": {"value": 5, "writetime": 17}}, "base": {"b": …}}
+//   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2}, "view": {"b": {"value": 5, "writetime": 17}},
+//   "base": {"b": …}}
 //
-// `view` is what the replica has, `base` what the base table says; null: there is no such row. `writetimes` has the newest timestamp
-// of either side, deletions and cells of the key included: of a ghost it says when the row left the key.
+// `view` is what the replica has, `base` what the base table says; null: there is no such row. `writetimes` has the
+// newest timestamp of either side, deletions and cells of the key included: of a ghost it says when the row left the
+// key.
 import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"

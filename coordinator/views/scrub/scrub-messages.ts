@@ -1,4 +1,5 @@
-// Questions between nodes that scrub, and their answers. Big-endian, in the envelope of coordinator/requests/messages.ts.
+// Questions between nodes that scrub, and their answers. Big-endian, in the envelope of
+// coordinator/requests/messages.ts.
 //
 // VERB.scrub
 //   0       u8   kind           see QUESTION
@@ -6,8 +7,10 @@
 //
 // VERB.scrubAnswer, to the same request id: the answer's payload.
 //
-//   sync      nothing                                    nothing, once all that the node has applied so far is on its disk
-//   compare   u8 flags (scrub-walk.ts), mutations        JSON: ScrubCounts. The entries that base rows make: is there what they say?
+//   sync      nothing                                    nothing, once all that the node has applied so far is on its
+//                                                        disk
+//   compare   u8 flags (scrub-walk.ts), mutations        JSON: ScrubCounts. The entries that base rows make: is there
+//                                                        what they say?
 //   owes      nothing                                    u8: whether the node owes any view anything
 //   report, findings, written: JSON                      JSON: see jobs/view-jobs.ts
 //   pressure  f32 level of the sender (pressure.ts)      nothing
@@ -16,7 +19,8 @@
 //   fence     nothing                                    f64: the node's clock in microseconds (dirty-scrubs.ts)
 //   hurry     u32 view: WAIT FOR VIEW waits for it       nothing
 //
-// An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not answered.
+// An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not
+// answered.
 // Versions: the transport's handshake fixes them. 1: this one. What is bad about it: JSON, for what is asked seldom.
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import type { NodeId } from "../../../runtime/network.ts"

@@ -1,7 +1,8 @@
 // One pass of this node over its share of a base table's views: from each view, then from the base (scrub-walk.ts).
 //
-// It goes range by range, in an order that the metadata gives, so that a place in it can be remembered and gone on from. While ranges
-// move to other nodes, or a view is being built, nobody can say what is right: then there is no pass.
+// It goes range by range, in an order that the metadata gives, so that a place in it can be remembered and gone on
+// from. While ranges move to other nodes, or a view is being built, nobody can say what is right: then there is no
+// pass.
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens, restOf, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"

@@ -1,4 +1,5 @@
-// What a scrub makes of an entry, given the one that the base replicas agree on (docs/internals/views.md, section 6). Pure.
+// What a scrub makes of an entry, given the one that the base replicas agree on (docs/internals/views.md, section 6).
+// Pure.
 //
 //   right     readers see the same of both, now and later
 //   behind    merging the wanted entry into it mends it, as the message that it lacks would have
@@ -6,8 +7,9 @@
 //
 // What is dead for so long that it may be purged counts on neither side: one replica has it still, another not.
 //
-// Masks lie at every key that a row ever had, and are told nothing more when the row has left the key: one that knows less than the base
-// is right. One that knows more is so only if a purge explains it, since such a mask would hide what is written later.
+// Masks lie at every key that a row ever had, and are told nothing more when the row has left the key: one that knows
+// less than the base is right. One that knows more is so only if a purge explains it, since such a mask would hide what
+// is written later.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { compareCells, removes } from "../../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row.ts"
@@ -20,7 +22,10 @@ import type { Mismatch } from "../../cluster/view-jobs.ts"
 
 export type Verdict = "right" | "behind" | "ahead"
 
-/** Null: there is none. `purgeable`: what died before this second may be purged anywhere. REQUIRES: merged entries of one key. */
+/**
+ * Null: there is none. `purgeable`: what died before this second may be purged anywhere. REQUIRES: merged entries of
+ * one key.
+ */
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
   const seen = seenPart(view, entry, purgeable)
   const wantedPart = seenPart(view, wanted, purgeable)

@@ -1,11 +1,12 @@
 // One node's share of a scrub: two walks (docs/internals/views.md, section 6).
 //
 //   from the view   every entry that lies here is compared with its base row: ghosts, and rows that are stale
-//   from the base   every row of the ranges of which this node is the first replica; the owners of its view key are asked whether they
+//   from the base   every row of the ranges of which this node is the first replica; the owners of its view key are
+//                   asked whether they
 //                   have what it says: rows that are missing
 //
-// Both look quickly first: an entry that was read before the base row and is right needs nothing. Only what differs is looked at with care
-// (entry-scrub.ts), by the node that has it.
+// Both look quickly first: an entry that was read before the base row and is right needs nothing. Only what differs is
+// looked at with care (entry-scrub.ts), by the node that has it.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
@@ -32,7 +33,10 @@ import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
 const AT_ONCE = 8
-/** Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to arrive. */
+/**
+ * Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to
+ * arrive.
+ */
 const LOOKS_MS = [100, 500, 2000]
 const OWES_TIMEOUT_MS = 1000
 /** Flags of QUESTION.compare. `given`: the entries count as they are, and the owner does not read their base rows. */
@@ -102,7 +106,10 @@ export interface WalkOrder {
   readonly within: Buckets
   /** False: the entry is passed over. */
   readonly wants?: (place: EntryPlace) => boolean
-  /** `ghosts`: nothing else is looked for. `absent`: owners pass over the entries that they have, since they walk these themselves. */
+  /**
+   * `ghosts`: nothing else is looked for. `absent`: owners pass over the entries that they have, since they walk these
+   * themselves.
+   */
   readonly only?: "ghosts" | "absent"
   /** Base rows read at once. */
   readonly concurrency?: number | undefined

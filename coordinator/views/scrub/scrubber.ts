@@ -1,12 +1,12 @@
-// Compares views with their base tables, always and at a low rate, and mends what differs (docs/internals/views.md, section 6). Each node does its
-// share: scrub-pass.ts.
+// Compares views with their base tables, always and at a low rate, and mends what differs (docs/internals/views.md,
+// section 6). Each node does its share: scrub-pass.ts.
 //
-// 1. A base table with views is gone through when something was written to it or to its views since the last whole pass began, or a node came
-//    back since: it may have lost something. Otherwise nothing is done.
-// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so. It is the job `scrub-ID`, which
-//    can be paused or given another rate (job-pace.ts).
-// 3. Where a pass is, is kept in a file now and then: a restart goes on from there. What was written before the restart counts as new,
-//    so that another pass follows.
+// 1. A base table with views is gone through when something was written to it or to its views since the last whole pass
+//    began, or a node came back since: it may have lost something. Otherwise nothing is done.
+// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so. It is the job `scrub-ID`,
+//    which can be paused or given another rate (job-pace.ts).
+// 3. Where a pass is, is kept in a file now and then: a restart goes on from there. What was written before the restart
+//    counts as new, so that another pass follows.
 //
 // On demand a view is gone through by all nodes at once and without pauses: ../jobs/.
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"

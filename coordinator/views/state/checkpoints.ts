@@ -1,5 +1,5 @@
-// How far this node's jobs have come, by job id, in one small file. A checkpoint only saves work: where the file cannot be read or
-// written, jobs go on from an earlier place.
+// How far this node's jobs have come, by job id, in one small file. A checkpoint only saves work: where the file cannot
+// be read or written, jobs go on from an earlier place.
 import { kindOfError } from "../../../runtime/bugs.ts"
 
 /** Between two checkpoints of a job. */

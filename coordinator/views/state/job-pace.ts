@@ -61,7 +61,10 @@ export class JobPace {
       this.#samples = [...this.#samples.slice(-1), { fraction, atMs }]
   }
 
-  /** Waits until `rows` more are within the rate, and while the job is paused. Resolves with `goesOn`, at once when that is false. */
+  /**
+   * Waits until `rows` more are within the rate, and while the job is paused. Resolves with `goesOn`, at once when that
+   * is false.
+   */
   async rest(rows: number, goesOn: () => boolean): Promise<boolean> {
     const clock = this.#clock
     // Rows that are in memory are walked without a wait: clients must get their turn.

@@ -32,7 +32,10 @@ export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): 
   return isBuilt ? "built" : "building"
 }
 
-/** When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate, or deferred. */
+/**
+ * When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate,
+ * or deferred.
+ */
 export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number | null {
   const { isDeferred, sinceSeconds } = maintenanceOf(view)
   return isImmediate(view) || isDeferred ? null : (viewJobs.refreshed[view.id]?.atSeconds ?? sinceSeconds)
