@@ -1,4 +1,4 @@
-// Opens one node's storage: takes the data directory, loads what the manifest names, replays the commit log.
+// Opens a node's storage: locks the data directory, opens the SSTables in the manifest, and replays the commit log.
 import type { Clock } from "../runtime/clock.ts"
 import { type Disk, DiskError } from "../runtime/disk.ts"
 import type { Jobs } from "../runtime/jobs.ts"
@@ -30,9 +30,9 @@ export interface StoreParts {
   readonly disk: Disk
   readonly clock: Clock
   readonly jobs: Jobs
-  /** Absent: searches compare all vectors, however many. */
+  /** Creates the graph index for approximate vector search. If absent, searches compare all vectors. */
   readonly createVectorGraph?: CreateVectorGraph
-  /** Of this node alone; made when it is missing. */
+  /** The node's own data directory, which is created if it is missing. */
   readonly directory: string
   readonly hostId: string
   readonly clusterName: string
@@ -41,8 +41,9 @@ export interface StoreParts {
 }
 
 /**
- * Resolves when everything that was acknowledged is readable again; obligations found in the log have been reported by then.
- * Rejects with DataDirectoryError, CorruptFileError, UnknownTableError or DiskError.
+ * Opens the store. Resolves when every acknowledged write is readable again, and all obligations (pending view updates)
+ * in the commit log have been reported. Rejects with DataDirectoryError, CorruptFileError, UnknownTableError or
+ * DiskError.
  */
 export async function openStore(parts: StoreParts): Promise<Store> {
   const { disk, clock, jobs, events, createVectorGraph = () => null } = parts
@@ -59,7 +60,7 @@ export async function openStore(parts: StoreParts): Promise<Store> {
     const wasDropped = droppedTables(options, manifest)
     await forgetDropped(manifest, tables, wasDropped, directory.manifestPath)
     removeOrphans(directory, manifest, (error) => events.failed?.(error))
-    // The process before may have been killed between making a table's directory and syncing its name; files in it count already.
+    // The previous process may have been killed after creating a table's directory but before syncing its entry.
     await syncDirectory(disk, directory.tablesPath)
     const goesOnWithout = options.diskFailurePolicy === "best_effort" || options.diskFailurePolicy === "ignore"
     openSSTables(directory, manifest, tables, cache, pace, goesOnWithout ? (error) => events.diskFailed?.(error) : null)
@@ -118,7 +119,7 @@ function openCommitLog(
   scanned: ScannedLog,
   shortenLog: () => void,
 ): CommitLog {
-  // Segments that a power loss took must not come back as new ones: the manifest may speak of them.
+  // Never reuse the number of a segment that a power loss removed, because the manifest may still refer to it.
   const nextSegment = manifest.state.tables.reduce(
     (next, { replayFrom }) => Math.max(next, replayFrom.segment + 1),
     scanned.nextSegment,
@@ -142,7 +143,10 @@ function openCommitLog(
   )
 }
 
-/** Takes tables that were dropped while this node was down out of the manifest. Throws UnknownTableError for those that never were. */
+/**
+ * Removes from the manifest the tables that were dropped while this node was down. Throws UnknownTableError for a table
+ * that neither exists nor was dropped.
+ */
 async function forgetDropped(
   manifest: Manifest,
   tables: ReadonlyMap<TableId, TableStore>,
@@ -155,8 +159,8 @@ async function forgetDropped(
 }
 
 /**
- * Files that a crash left and that no manifest names: of unfinished flushes and compactions, and of dropped tables. None of them does
- * harm: what the disk keeps is reported, and the next start tries again.
+ * Removes files that the manifest does not list: leftovers of interrupted flushes and compactions, and of dropped
+ * tables. They are harmless, so a failed removal is only reported, and the next start retries it.
  */
 function removeOrphans(
   { disk, tablesPath }: DataDirectory,
@@ -184,7 +188,10 @@ function removeOrphans(
   }
 }
 
-/** `leftAside` is told of files that cannot be opened; null: they end the start. */
+/**
+ * Opens the live SSTables and restores each table's state from the manifest. A file that cannot be opened is
+ * quarantined and reported to `onQuarantined`. If that is null, the start fails instead.
+ */
 function openSSTables(
   directory: DataDirectory,
   manifest: Manifest,

@@ -1,4 +1,4 @@
-// The rows of a snapshot as mutations that say what its SSTables say.
+// Converts the SSTables of a snapshot to equivalent mutations, for importing the snapshot.
 import type { Disk } from "../runtime/disk.ts"
 import type { RangeTombstone } from "../data/row.ts"
 import { type RowMutation, RowMutations } from "../data/row-parts.ts"
@@ -18,8 +18,8 @@ import type { SnapshotInfo } from "./directory/snapshots.ts"
 const CACHE_BYTES = 1 << 20
 
 /**
- * `table`: the one that the mutations are for; `limitBytes`: the largest that it takes; `ranges`: partitions outside
- * them are skipped. Throws CorruptFileError, DiskError.
+ * Yields the snapshot's data as mutations for `table`, which accepts mutations of up to `limitBytes`. Skips partitions
+ * outside `ranges`. Throws CorruptFileError or DiskError.
  */
 export function* mutationsOf(
   disk: Disk,
@@ -29,7 +29,7 @@ export function* mutationsOf(
   limitBytes: number,
   ranges: readonly TokenRange[] = [FULL_RANGE],
 ): Generator<RowMutation> {
-  // In another table the ids of dropped columns may be those of others.
+  // When importing into another table, omit dropped columns, because their ids may belong to other columns there.
   const hidden = info.table.id === table.id ? null : (resolveTable(info.table).dropped?.hidden ?? null)
   const mutations = new RowMutations(table.id, limitBytes, hidden)
   for (const { number } of info.sstables) {

@@ -1,8 +1,8 @@
-// What an operator does with a store: flush, compact, verify, and snapshots taken, listed, cleared and brought back.
+// The operator's commands on a store: flush, compact, clean up, verify, and take, list, clear and import snapshots.
 //
-// A snapshot is brought back row by row through the same door as every write, with the timestamps it has: what is newer
-// stays, and what follows from rows (views, indexes, the log) follows. Whoever wants exactly what the snapshot holds
-// truncates first. What is bad about it: it costs as much as writing the data again.
+// A snapshot is imported row by row through the normal write path, with its original timestamps. Newer data therefore
+// wins, and views, indexes and the commit log are updated as for any write. To get exactly the snapshot's contents,
+// truncate the table first. Drawback: an import costs as much as writing the data again.
 import { kindOfError } from "../runtime/bugs.ts"
 import { type Buffer, type Maybe, assert } from "../runtime/pure.ts"
 import { pushAll } from "../data/arrays.ts"
@@ -26,15 +26,15 @@ import type { TableStore } from "./tables/table-store.ts"
 import type {} from "./jobs/verify.ts"
 import { TurnBudget } from "../runtime/turn-budget.ts"
 
-/** Rows that are applied before others get their turn. */
+/** The number of rows that an import applies before it yields to the event loop. */
 const ROWS_PER_TURN = 200
 
-/** For large deletions to be told to views. */
+/** How long a snapshot waits for deferred deletions to complete. */
 const SNAPSHOT_WAIT_MS = 30_000
 
 export interface SnapshotTable {
   readonly id: TableId
-  /** For people who look into the snapshot; null: not known. */
+  /** The CREATE statement, saved for operators who inspect the snapshot. Null if it is not available. */
   readonly createStatement: string | null
 }
 
@@ -46,11 +46,11 @@ export interface SSTableFigures {
   readonly bytes: number
   /** Microseconds between the oldest and the newest timestamp in it. */
   readonly spanMicros: number
-  /** Before compression. */
+  /** The size before compression. */
   readonly plainBytes: number
   readonly partitions: number
   readonly tombstones: number
-  /** Of its Bloom filter: on the disk, and in memory outside the cache. */
+  /** The size of the Bloom filter on disk, and its resident size outside the block cache. */
   readonly filterBytes: number
   readonly filterResidentBytes: number
 }
@@ -70,13 +70,13 @@ export class StoreOperations implements FileDigests {
     await Promise.all(tables.map((id) => this.#files.flush(this.#table(id))))
   }
 
-  /** Merges each table's SSTables, what is in memory with them, as far as its strategy allows. */
+  /** Flushes each table and runs a major compaction, which merges its SSTables as far as its strategy allows. */
   async compact(tables: readonly TableId[]): Promise<void> {
     await this.flush(tables)
     for (const id of tables) await this.#files.compact(this.#table(id))
   }
 
-  /** Removes everything of the table that lies outside of the ranges. */
+  /** Removes all of the table's data that lies outside the owned ranges. */
   async cleanUp(table: TableId, owned: () => readonly TokenRange[]): Promise<void> {
     try {
       await this.flush([table])
@@ -89,17 +89,17 @@ export class StoreOperations implements FileDigests {
     await this.#files.cleanUp(this.#table(table), owned)
   }
 
-  /** Writes each SSTable anew, in today's format and with the table's present compression. */
+  /** Rewrites each SSTable in the current format, with the table's current compression settings. */
   async rewrite(table: TableId): Promise<void> {
     await this.flush([table])
     await this.#files.cleanUp(this.#table(table), () => null)
   }
 
-  /** Rows of the table are about to be read elsewhere and brought here. To be called when that has ended: what it returns. */
+  /** Suspends purging before rows are streamed into the table. Call the returned function when streaming has ended. */
   beginCopy(table: TableId): () => void {
     return this.#files.beginCopy(this.#table(table))
   }
-  /** Brings such rows into the table, as an SSTable. REQUIRES: nothing follows from them, neither entries of views nor of indexes. */
+  /** Adds streamed rows to the table as a new SSTable. REQUIRES: the table has no views or indexes to update. */
   async ingest(id: TableId, rows: readonly CopiedRows[]): Promise<void> {
     const table = this.#table(id)
     assert(
@@ -118,7 +118,7 @@ export class StoreOperations implements FileDigests {
     return { blocks: cache.figures, indexBlocks: cache.index.figures, filterBlocks: cache.filters.figures }
   }
 
-  /** Of the table's live SSTables. */
+  /** Returns statistics for each of the table's live SSTables. */
   sstableFigures(table: TableId): SSTableFigures[] {
     return this.#table(table).sstables.map(({ bytes, filter, statistics }) => ({
       bytes,
@@ -131,7 +131,7 @@ export class StoreOperations implements FileDigests {
     }))
   }
 
-  /** Paths of the table's files that may hold the token, newest first. */
+  /** Returns the paths of the table's SSTables that may hold the token, newest first. */
   sstablesWith(table: TableId, { high, low }: Token): string[] {
     return this.#table(table)
       .sstables.filter(({ filter }) => filter.mayContain(high, low))
@@ -144,7 +144,7 @@ export class StoreOperations implements FileDigests {
   compactionOptions(table: TableId): CompactionOptions {
     return optionsOf(this.#table(table))
   }
-  /** Until the store is closed. REQUIRES: the options are valid. */
+  /** Overrides compaction options on this node until the store is closed. REQUIRES: the options are valid. */
   overrideCompaction(id: TableId, options: Readonly<Record<string, string>>): void {
     const table = this.#table(id)
     table.compactionOverrides = { ...table.compactionOverrides, ...options }
@@ -155,13 +155,13 @@ export class StoreOperations implements FileDigests {
     return this.#files.runningCompactions()
   }
 
-  /** Reads every byte of the tables' SSTables, as they are now. */
+  /** Reads and checks every byte of the tables' current SSTables. */
   async verify(tables: readonly TableId[]): Promise<readonly VerifiedFile[]> {
     const signal = new AbortController().signal
     const files: VerifiedFile[] = []
     for (const id of tables) {
       const table = this.#table(id)
-      // A compaction that ends meanwhile would take them away, and a file that is missing is damage.
+      // Pin the files. A compaction could otherwise remove one, which would be reported as corruption.
       pushAll(
         files,
         await this.#files.withFiles(table, (paths) =>
@@ -172,7 +172,10 @@ export class StoreOperations implements FileDigests {
     return files
   }
 
-  /** Of one moment for all the tables. `isFlushed`: with what is in memory. Throws SnapshotError, DiskError. */
+  /**
+   * Takes a snapshot of all the tables at one point in time. If `isFlushed` is set, flushes their memtables first.
+   * Throws SnapshotError or DiskError.
+   */
   async snapshot(
     name: string,
     tables: readonly SnapshotTable[],
@@ -180,8 +183,9 @@ export class StoreOperations implements FileDigests {
   ): Promise<void> {
     if (options.isFlushed) {
       const untilMs = this.#state.clock.monotonicMs() + SNAPSHOT_WAIT_MS
-      // Another one may come while one is waited for. The flush begins in the turn in which there is none, in any of the tables:
-      // otherwise the files would have what was written since a deletion, and what was deleted.
+      // Start the flush in a turn of the event loop in which no table has a deferred deletion. Otherwise the snapshot
+      // would contain the deleted rows as well as later writes. Loop, because another deletion may arrive during the
+      // wait.
       for (let telling = this.#withholding(tables); telling !== undefined; telling = this.#withholding(tables))
         await this.#told(telling, untilMs)
       await this.flush(tables.map(({ id }) => id))
@@ -196,7 +200,7 @@ export class StoreOperations implements FileDigests {
   #withholding(tables: readonly SnapshotTable[]): TableStore | undefined {
     return tables.map(({ id }) => this.#table(id)).find(({ withheld }) => withheld.all.length > 0)
   }
-  /** Resolves when what the table withholds now is told. Throws SnapshotError when that takes too long. */
+  /** Resolves when the table's current deferred deletions are complete. Throws SnapshotError at `untilMs`. */
   async #told({ schema, withheld }: TableStore, untilMs: number): Promise<void> {
     const { clock } = this.#state
     const isTold = await Promise.race([
@@ -217,21 +221,24 @@ export class StoreOperations implements FileDigests {
     return this.#snapshots.list()
   }
 
-  /** `name` null: of every name. Returns how many tables' snapshots there were. */
+  /**
+   * Removes the chosen snapshots with this name, or with any name if it is null. Returns how many table snapshots it
+   * removed.
+   */
   clearSnapshots(name: string | null, isChosen: (info: SnapshotInfo) => boolean): Promise<number> {
     return this.#snapshots.clear(name, isChosen)
   }
 
-  /** Bytes that would be free without the snapshot: of files that the table does not use any more. */
+  /** The bytes that clearing the snapshot would free: the size of its SSTables that are no longer live. */
   trueSize({ table, sstables }: SnapshotInfo): number {
     const live = new Set(this.#state.tables.get(table.id)?.sstables.map(({ number }) => number))
     return sstables.filter(({ number }) => !live.has(number)).reduce((sum, { bytes }) => sum + bytes, 0)
   }
 
   /**
-   * Applies the rows of a snapshot of table `from` to `table`, through `apply`, which is this store's with whatever belongs
-   * to a write. The two may be one table, or one that was dropped and its successor, whose columns must be the same.
-   * Throws SnapshotError, CorruptFileError.
+   * Imports a snapshot of table `from` into `table`, passing each mutation to `apply`, which must be this store's full
+   * write path. The two may be the same table, or a dropped table and its successor with the same columns. Throws
+   * SnapshotError or CorruptFileError.
    */
   async importSnapshot(
     name: string,
@@ -249,7 +256,7 @@ export class StoreOperations implements FileDigests {
     checkColumns(info.table, schema.descriptor)
     let rows = 0
     const budget = new TurnBudget(this.#state.clock, ROWS_PER_TURN)
-    // As large as those of clients may be.
+    // This is the same limit as for mutations from clients.
     const limitBytes = this.#state.options.commitlogSegmentBytes / 2
     for (const { mutation, items } of mutationsOf(
       this.#state.disk,
@@ -272,7 +279,7 @@ export class StoreOperations implements FileDigests {
   }
 }
 
-/** Rows name their columns by id: those of the snapshot must mean the same now, or be of columns that are dropped. */
+/** Rows refer to columns by id, so each id in the snapshot must still mean the same column, or a dropped one. */
 function checkColumns(then: TableDescriptor, now: TableDescriptor): void {
   const dropped = new Set(now.droppedColumns.map(({ id }) => id))
   for (const column of then.columns) {

@@ -1,12 +1,12 @@
-// One node's storage: LocalStore over a commit log, memtables and SSTables.
+// A node's storage engine: an implementation of LocalStore with a commit log, memtables and SSTables.
 //
-// A write: check the bytes; if a table of it has views, derive what the record carries; append one record; apply it to the
-// memtables. From the read of the existing rows to the memtables all of this is one synchronous stretch, so that the row
-// needs no lock: blocks that are missing are brought into the cache before the stretch begins, and what may have changed
-// meanwhile does not matter, because everything is looked at again in it.
+// A write validates the mutation, derives view updates if one of its tables has views, appends one commit log record,
+// and applies it to the memtables. Everything from reading the existing rows to updating the memtables is synchronous,
+// so rows need no locks. Uncached blocks are prefetched beforehand. Changes during the prefetch do no harm, because the
+// synchronous part reads everything again.
 //
-// A read merges memtables and SSTables newest first, also in one stretch unless it is long (read-run.ts), after missing blocks
-// have been brought in.
+// A read merges memtables and SSTables, newest first. It also prefetches missing blocks and then runs synchronously,
+// unless it is long enough to be split into chunks (read/read-run.ts).
 import { ofSharedState } from "../runtime/bugs.ts"
 import { turnEnd } from "../runtime/clock.ts"
 import { Buffer, type Maybe } from "../runtime/pure.ts"
@@ -68,11 +68,11 @@ export class Store implements LocalStore {
   readonly #space: MemorySpace
   readonly #files: TableFiles
   readonly #writes: DerivedWrites
-  /** Reads that are not running; a sink may start another read. */
+  /** A pool of idle ReadRuns. Several may be needed at once, because a sink may start another read. */
   readonly #idleRuns: ReadRun[] = []
   readonly #directReader: DirectReader
   readonly #nearestReader: NearestReader
-  /** Of log segments with obligations that the owner has not taken yet. */
+  /** Holds on replayed commit log segments whose obligations the outbox has not taken over yet. */
   readonly #replayHolds: SegmentHold[]
   readonly #failures: ReadFailures
   #isClosed = false
@@ -98,17 +98,18 @@ export class Store implements LocalStore {
   }
 
   apply(mutation: MutationBytes, source: ApplySource, derive: Derive | null, patienceMs = 0): Maybe<LogPosition> {
-    // Whoever has read before it writes, a step of Paxos for one, may come back from the disk when the node has stopped.
+    // A caller that reads before it writes, such as a Paxos step, may finish its disk read after the node has stopped.
     if (this.#isClosed) throw new WriteRefusedError("the store is being closed")
     const bytes = asBuffer(mutation)
     const hasViews = checkMutation(bytes, 0, this.#tables)
-    // Durable when everything before it is.
+    // The entry is a duplicate, so it is durable once everything that is already in the commit log is.
     if (source === "view" && isKnownEntry(bytes, this.#tables)) {
       this.scrub.reached(bytes)
       return this.#log.last
     }
     if (this.#space.isOverfull) return this.#applyWithRoom(bytes, source, derive, patienceMs)
-    // Entries of views are owed already, and the scrub counts on their being applied at once. Their base table is slowed instead.
+    // Never throttle view entries: their base write was already accepted, and the view scrub relies on them being
+    // applied immediately. Writes to the base table are throttled instead.
     if (this.#files.throttle.isOn && source !== "view") {
       const admitted = this.#files.throttle.admit(bytes, patienceMs)
       if (admitted !== null) return this.#applyLater(admitted, bytes, source, derive)
@@ -121,16 +122,17 @@ export class Store implements LocalStore {
     return this.#keep(bytes)
   }
 
-  /** Brings the blocks of the rows that the mutation changes into the cache. Null: they are there. */
+  /** Prefetches the blocks of the rows that the mutation changes. Returns null if they are already cached. */
   #loadExistingRows(borrowed: Buffer): Promise<void> | null {
-    // `bringIn` asks again after each wait. By then the caller has reused its buffer, and a table may be gone.
+    // `bringIn` calls back after each wait. By then the caller has reused its buffer, and a table may have been
+    // dropped.
     const mutation = Buffer.from(borrowed.subarray(0, readUint32(borrowed, 0)))
     return bringIn((into) => {
       if (tablesOf(mutation).every((id) => this.#tables.has(id))) addMissingForDerive(mutation, this.#tables, into)
     })
   }
 
-  /** Waits until the memtables have room; not for ever (tables/waiting-writes.ts). */
+  /** Applies the mutation once the memtables have room. The wait is bounded (tables/waiting-writes.ts). */
   async #applyWithRoom(
     bytes: Buffer,
     source: ApplySource,
@@ -140,14 +142,17 @@ export class Store implements LocalStore {
     const waiting = this.#takeAlong(bytes)
     const { copy } = waiting
     const sinceMs = this.#state.clock.monotonicMs()
-    // Others that waited may have taken the room.
+    // Loop, because other waiting writes may have taken the room.
     while (this.#space.isOverfull) await this.#files.room(copy.length, sinceMs, patienceMs)
-    // Often it is a TRUNCATE that has made the room.
+    // Often it is a TRUNCATE that has freed the room, and its table must not receive this write.
     const left = this.#leftOf(waiting)
     return left === copy ? this.apply(copy, source, derive) : this.#applyRest(left, source, derive)
   }
 
-  /** Tables and data may have changed when the wait is over: everything is done from the start, once more without waiting. */
+  /**
+   * Applies the mutation after `wait`, without throttling or prefetching again. It is validated again, because tables
+   * and data may have changed.
+   */
   async #applyLater(
     wait: Promise<void>,
     bytes: Buffer,
@@ -165,22 +170,28 @@ export class Store implements LocalStore {
     return this.#keep(copy)
   }
 
-  /** What a write keeps while it waits: its bytes, and of which generation its tables are. */
+  /** Copies a mutation that has to wait, and records its tables' generations in order to detect a truncation. */
   #takeAlong(bytes: Buffer): WaitingMutation {
     const copy = Buffer.from(bytes.subarray(0, bytes.readUInt32BE(0)))
     return { copy, generations: new Map(tablesOf(copy).map((id) => [id, this.#tables.get(id)?.generation])) }
   }
-  /** What a TRUNCATE was to remove must not come behind it: the mutation without that, itself when nothing was truncated. */
+  /**
+   * Removes the updates to tables that were truncated or dropped during the wait, since they would survive the
+   * TRUNCATE. Returns the same buffer if there were none, and null if nothing remains.
+   */
   #leftOf({ copy, generations }: WaitingMutation): Buffer | null {
     return keepUpdates(copy, (id) => generations.get(id) === this.#tables.get(id)?.generation)
   }
-  /** The other tables' part is as good as ever. */
+  /** Applies the updates to the remaining tables, and then reports the truncation to the caller. */
   async #applyRest(left: Buffer | null, source: ApplySource, derive: Derive | null): Promise<never> {
     if (left !== null) await this.apply(left, source, derive)
     throw new TableTruncatedError()
   }
 
-  /** Until here a mutation that breaks something has changed nothing. From here on the log and the memtables may be half changed. */
+  /**
+   * Logs and applies a mutation that needs no view updates. Unlike an earlier error, an error here may leave the commit
+   * log and the memtables partly changed.
+   */
   #keep(bytes: Buffer): Maybe<LogPosition> {
     try {
       const position = this.#log.append(bytes, 0, readUint32(bytes, 0), null)
@@ -309,11 +320,11 @@ export class Store implements LocalStore {
     await Promise.all(tables.map((each) => this.#files.flush(each)))
   }
 
-  /** Merges the table's SSTables, as far as its strategy allows, and purges what may be purged. */
+  /** Runs a major compaction: merges the table's SSTables as far as its strategy allows, and purges what it can. */
   async compact(table: TableId): Promise<void> {
     await this.#files.compact(this.#table(table, "a compaction"))
   }
-  /** Those that run now. */
+  /** Returns the running compactions. */
   compactions(): readonly RunningCompaction[] {
     return this.#files.runningCompactions()
   }
@@ -350,7 +361,7 @@ export class Store implements LocalStore {
     })
   }
 
-  /** While the disk is slow, what a page of a walk needs is brought into the page cache first. */
+  /** Runs a range read. While the disk is slow, first prefetches the data for one page into the page cache. */
   #range(table: TableStore, command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): Maybe<void> {
     const { target } = command
     if (target.kind !== "range" || table.sstables.length === 0 || !this.#state.pace.shouldWait())
@@ -370,15 +381,15 @@ export class Store implements LocalStore {
   }
 
   /**
-   * The other shares of a long read, each in a turn of its own: others are served in between. The run is not used
-   * again: any number may be under way, and each keeps its largest row alive.
+   * Runs the remaining chunks of a long read, one per turn of the event loop, so that other requests are served. The
+   * run is not returned to the pool: any number may be in progress, and each retains its largest row.
    */
   async #runOn(run: ReadRun, command: ReadCommand): Promise<void> {
     do await turnEnd(this.#state.clock)
     while (!this.#runShare(run, command))
   }
 
-  /** False: there is more. A run that fails is not used again. */
+  /** Runs one chunk of a read, and returns false if more remain. A run that throws is not reused. */
   #runShare(run: ReadRun, command: ReadCommand): boolean {
     const table = this.#table(command.table.id, "a read")
     if (this.#areFilesClosed && table.sstables.length > 0) throw new StoreClosedError("the store is closed")

@@ -1,4 +1,4 @@
-// A machine with one store on a simulated disk, for tests of what the disk does to it.
+// A simulated machine with one store, for tests of disk faults, kills and power losses.
 import type { Jobs } from "../runtime/jobs.ts"
 import type { SimulatedDisk } from "../runtime/simulated/simulated-disk.ts"
 import { type Simulation, createSimulation } from "../runtime/simulated/simulation.ts"
@@ -36,7 +36,7 @@ export class Machine {
     await this.simulation.run(() => done)
     return settled
   }
-  /** Jobs do not begin until it is told to resume, or are aborted. */
+  /** Keeps jobs from starting until `resume` is called or they are aborted. */
   hangJobs(): { resume(): void } {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#hanging = promise
@@ -88,19 +88,19 @@ export class Machine {
   }
 }
 
-/** The rows of a partition, as text. */
+/** Returns the rows of a partition as text. */
 export function values(store: Store, key = "k"): string[] {
   const sink = new TextSink()
   void store.read(commandOf({ table: TABLE, key }), sink)
   return sink.lines.filter((line) => line.includes("=")).map((line) => line.trim())
 }
 
-/** The segments that there are; not the spares. */
+/** Returns the file names of the commit log segments, without spares. */
 export function logs(machine: Machine): string[] {
   return machine.disk.list(LOG).filter((name) => name.endsWith(".log"))
 }
 
-/** Where the chunks of a segment start, and its end. */
+/** Returns the start offset of each chunk in a segment, followed by the end of the last. */
 export function chunkStarts(bytes: Buffer, segment: number): number[] {
   const starts = [SEGMENT_HEADER_BYTES]
   for (
@@ -112,7 +112,7 @@ export function chunkStarts(bytes: Buffer, segment: number): number[] {
   return starts
 }
 
-/** Rows of the table. */
+/** Counts the rows of the test table. */
 export async function rowCount(store: Store): Promise<number> {
   const sink = new TextSink()
   await store.read(commandOf({ table: TABLE }), sink)

@@ -28,7 +28,7 @@ export interface Read {
   readonly limit: number
   readonly perPartitionLimit: number
   readonly nowSeconds: number
-  /** Rows per page; 0: all at once. */
+  /** The number of rows per page, or 0 to read everything at once. */
   readonly page: number
 }
 
@@ -98,7 +98,7 @@ export class Model {
       : { marker, deletion, setDeletion, cells }
   }
 
-  /** Lines as TextSink has them, without range tombstones. */
+  /** Returns the expected result of a read as TextSink would print it, without range tombstones. */
   read(read: Read): string[] {
     const lines: string[] = []
     let left = read.limit
@@ -127,7 +127,7 @@ export class Model {
       found.push(rowLine(String(clustering), row, read.nowSeconds))
     }
     const deletion = this.partitionDeletion(key)
-    // A tombstone may cover only what lies between two rows of this test, or outside of all.
+    // Probe half-integers too: a range tombstone may cover only the gap between two rows, or lie outside all of them.
     const points = Array.from({ length: 2 * CLUSTERINGS + 2 }, (_, index) => index / 2 - 1).filter(
       (point) => read.slices?.some(([start, end]) => point >= start && point <= end) ?? true,
     )

@@ -1,5 +1,5 @@
-// A store on the simulated disk for the tests of compaction and purging: deletions at seconds of the test's choice, what
-// readers see, and what is left in the files.
+// A store on a simulated disk, for tests of compaction and purging. Tests can write deletions with chosen local
+// deletion times, and inspect both what readers see and what is still stored.
 import type { StoreEvents } from "../data/local-store.ts"
 import { MutationWriter } from "../data/mutation.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -100,11 +100,11 @@ export class StoreRig {
     await this.simulation.run(() => done, { maxMs: 10_000_000 })
     return settled
   }
-  /** Lets seconds pass, with whatever runs in the background. */
+  /** Advances simulated time, letting background work run. */
   async pass(seconds: number): Promise<void> {
     await this.settle(this.process.clock.sleep(seconds * 1000))
   }
-  /** Lets compactions come to an end. */
+  /** Advances simulated time until no compaction is running. */
   async quiet(): Promise<void> {
     await this.pass(1)
     while (this.store.compactions().length > 0) await this.pass(1)
@@ -116,13 +116,13 @@ export class StoreRig {
     void this.store.apply(bytes, "client", null)
   }
 
-  /** Everything stored, dead or alive, as the read path hands it on. */
+  /** Returns all stored data, including tombstones and expired cells, as the read path emits it. */
   raw(table: TableSchema = this.tables[0] as TableSchema): string[] {
     const sink = new TextSink()
     void this.store.read(commandOf({ table, nowSeconds: this.nowSeconds }), sink)
     return sink.lines
   }
-  /** What readers see at a second: live rows with their live cells. */
+  /** Returns what readers see at the given time: live rows with their live cells. */
   visible(nowSeconds: number, table: TableSchema = this.tables[0] as TableSchema): string[] {
     const sink = new VisibleSink(nowSeconds)
     void this.store.read(commandOf({ table, nowSeconds }), sink)
@@ -158,7 +158,7 @@ class VisibleSink extends TextSink {
   override partitionEnd(): void {}
 }
 
-/** One thing in a write, at a timestamp and, for what dies, a second. */
+/** One item of a test write. For tombstones and expiring data, `second` is the local deletion or expiry time. */
 export type Item =
   | { readonly kind: "value" | "marker"; readonly clustering: number; readonly column: number; readonly value: string }
   | {

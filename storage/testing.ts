@@ -1,4 +1,4 @@
-// What the tests of storage share: a table, mutations, and a sink that writes down what it is told.
+// Fixtures for the storage tests: a table, builders for mutations and reads, and a sink that records results as text.
 import { Buffer } from "../runtime/pure.ts"
 import { ByteReader } from "../data/bytes.ts"
 import type { CqlType, NativeTypeName } from "../data/cql-type.ts"
@@ -27,10 +27,13 @@ function column(
   return { id, name, type: { kind: "native", name: type }, kind, position, reversed, hidden: null }
 }
 
-/** Nothing is ever purged: tests write deletions at times of their own. */
+/** A gc_grace_seconds so long that nothing is purged, because tests write deletions with arbitrary times. */
 const NEVER_PURGED_SECONDS = 2 ** 31 - 1
 
-/** CREATE TABLE t (key text, clustering int, fixed text STATIC, a text, b text, c set<text>, PRIMARY KEY (key, clustering)). */
+/**
+ * CREATE TABLE t (key text, clustering int, fixed text STATIC, a text, b text, c set<text>, PRIMARY KEY (key,
+ * clustering)).
+ */
 export function testTable({
   id = 1000,
   reversed = false,
@@ -66,7 +69,7 @@ export function testTable({
   )
 }
 
-/** The encoded clustering (or bound) of an integer; none: the open bound. */
+/** Encodes an integer as a clustering or bound. Null gives the open bound. */
 export function clusteringOf(value: number | null): Buffer {
   if (value === null) return Buffer.alloc(0)
   const bytes = Buffer.alloc(4)
@@ -90,20 +93,20 @@ export function deletionAt(timestamp: number, localDeletionTime = timestamp): De
 export interface CellSpec {
   readonly column: number
   readonly path?: string
-  /** Absent: a tombstone. */
+  /** If absent, the cell is a tombstone. */
   readonly value?: string
   readonly ttl?: number
   readonly expiresAt?: number
 }
 
 export interface RowSpec {
-  /** Null: the static row. */
+  /** Null for the static row. */
   readonly clustering: number | null
   readonly timestamp: number
   readonly marker?: boolean
   /** Deletes the row at this timestamp. */
   readonly deletion?: number
-  /** Deletes what the set column held, at this timestamp. */
+  /** Deletes the contents of the set column at this timestamp. */
   readonly setDeletion?: number
   readonly cells?: readonly CellSpec[]
 }
@@ -156,14 +159,14 @@ export function mutationOf({ key, table, deletion, tombstones = [], rows = [] }:
   return Buffer.from(writer.end())
 }
 
-/** A row with one cell in column `a`. */
+/** Returns a mutation that writes one row with one cell, in column `a`. */
 export function simplePut(key: string, clustering: number, timestamp: number, value: string): Buffer {
   return mutationOf({ key, rows: [{ clustering, timestamp, marker: true, cells: [{ column: COLUMN.a, value }] }] })
 }
 
 export interface ReadSpec {
   readonly table: TableSchema
-  /** Null: the whole ring. */
+  /** The partition key, or null for a range read. */
   readonly key?: string | null
   readonly range?: TokenRange
   readonly slices?: readonly ClusteringSlice[] | null
@@ -198,10 +201,10 @@ export function commandOf({
   }
 }
 
-/** Writes down what it is told, one line per call. */
+/** A RowSink that records each call as one line of text. */
 export class TextSink implements RowSink {
   readonly lines: string[] = []
-  /** The last row (not a static one), to go on from. */
+  /** The position of the last non-static row, from which the next page resumes. */
   after: NonNullable<ReadCommand["after"]> | null = null
   #token: Token = { high: 0, low: 0 }
   #key: Buffer = Buffer.alloc(0)

@@ -1,7 +1,10 @@
-// The usual case of derive-rows.ts without an object per row or cell: rows of cells only, written to a partition without
-// deletions, and views that take them so (FlatDerive). What is not usual is left to the general way, row by row.
+// The fast path for deriving view updates from a base table write. It gives the same result as derive-rows.ts, but
+// allocates no object per row or cell. It handles the common case: rows that contain only cells, written to a partition
+// without range or partition tombstones, in a table whose views all support FlatDerive. Any other row falls back to
+// derive-rows.ts.
 //
-// INVARIANT: nothing is written between reading a row and deriving from it; FlatRows point at the row where it lies.
+// INVARIANT: nothing is written between reading a row and deriving from it, because a FlatRow points at the stored
+// bytes instead of copying them.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FlatRow } from "../../data/flat-row.ts"
@@ -17,16 +20,22 @@ import { byteOf, intOf, slabOf } from "../memtable/slab.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
-/** Of the row as it is: nothing anywhere; read into #existing; in several places, or of another kind. */
+/**
+ * The outcome of looking for the existing row in the active memtable:
+ * - `nothing`: the row exists nowhere.
+ * - `usual`: the row was read into `#existing`.
+ * - `elsewhere`: a full merge is needed, because the row may be in other sources or cannot be read as a FlatRow.
+ */
 const FOUND = { nothing: 0, usual: 1, elsewhere: 2 } as const
 type Found = (typeof FOUND)[keyof typeof FOUND]
 
+/** Derives view updates one row at a time, reusing three FlatRows for the existing, incoming and merged row. */
 export class FlatDerivation {
   readonly #existing = new FlatRow()
   readonly #incoming = new FlatRow()
   readonly #merged = new FlatRow()
 
-  /** Whether the update can be derived here, rows that `row` says no to excepted. */
+  /** Whether the fast path can handle this update. `row` may still decline individual rows. */
   takes(
     bytes: Buffer,
     update: number,
@@ -58,7 +67,10 @@ export class FlatDerivation {
     return true
   }
 
-  /** Derives from the row `bytes[item, …)` of the mutation at 0; false, and nothing done, when it must be done the general way. `merge` is closed before and after. */
+  /**
+   * Derives view updates from the row at offset `item` of the mutation that starts at offset 0. Returns false, with
+   * nothing written to `out`, if the row needs the general path. `merge` is closed before and after the call.
+   */
   row(
     bytes: Buffer,
     item: number,
@@ -69,7 +81,8 @@ export class FlatDerivation {
   ): boolean {
     const incoming = this.#incoming
     if (!readFlatRow(incoming, bytes, item)) return false
-    // It ends like one without its last clustering columns (compact tables): no key of a view. An int of -1 ends like it, and pays for it.
+    // A compact table's row may omit its last clustering columns, and then has no view key. Its clustering ends in -1,
+    // so send it to the general path. An int value of -1 looks the same and takes the slower path too.
     if (table.schema.clustering.length > 1 && readInt32(bytes, incoming.clusteringEnd - 4) === -1) return false
     const { dropped } = table.schema
     if (dropped !== null && dropped.hidden.touches(bytes, item)) return false
@@ -100,7 +113,7 @@ export class FlatDerivation {
     }
   }
 
-  /** Looks for the row where it nearly always is: in the memtable as one fragment, or nowhere. */
+  /** Looks up the existing row without a merge. Nearly always it is a single fragment in the memtable, or absent. */
   #findInMemtable(bytes: Buffer, item: number, table: TableStore): Found {
     const { active, flushing, sstables } = table
     const tokenHigh = readInt32(bytes, MUTATION_TOKEN_AT)
@@ -133,7 +146,7 @@ export class FlatDerivation {
       if (existing === null) merged.normalise(incoming)
       else merged.merge(existing, incoming, table.schema.keyForms.clustering !== null)
     }
-    // A row of the mutation with nothing in it touches nothing.
+    // An empty row in the mutation has no effect on views.
     if (!merged.isEmpty)
       derive.row(table.schema, bytes, MUTATION_KEY_AT, keyEnd(bytes, 0), existing, incoming, merged, out)
     return true

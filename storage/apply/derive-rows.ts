@@ -1,10 +1,12 @@
-// Calls a Derive for every row that a mutation touches in tables with views: for each row it writes, and for each row that
-// exists here and that one of its range or partition deletions covers. Rows are objects here, which costs more than twice what
-// the usual case does: that is derive-flat.ts's. A write to a table without views never comes by.
+// Derives view updates from a base table write. It calls a `Derive` callback for every row that the mutation writes,
+// and for every local row that one of its range or partition tombstones covers. Writes to tables without views never
+// get here. This general path decodes rows into objects, which costs more than twice as much as the fast path in
+// derive-flat.ts.
 //
-// When very many rows are covered they are left to large-deletions.ts, which comes back for them a share at a time. Until they are
-// all told their deletion is withheld: "existing" is a row as it was before it, and the deletion counts as a part of whatever is
-// written to the row meanwhile. So a view hears of both at once from whoever comes first, and nothing of a key is forgotten.
+// A tombstone that covers very many rows is left to large-deletions.ts, which processes them in chunks. Until it has
+// finished, the deletion is deferred: the "existing" row is the row as it was before the deletion, and the deletion is
+// treated as part of any write to that row in the meantime. The view therefore learns of both changes together, whether
+// the write or the chunk reaches the row first, and no old view key is missed.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { Derive, DerivedWriter, ObligationWriter, RowView } from "../../data/local-store.ts"
@@ -43,20 +45,23 @@ import type { WithheldDeletion } from "../tables/withheld-deletions.ts"
 
 const KEPT_BYTES = 1 << 20
 
-/** Collects what a Derive adds to the record. Reused from mutation to mutation. */
+/**
+ * Collects what a `Derive` adds to a mutation's commit log record: view entries that this node stores itself, and
+ * obligations (pending view updates for other nodes). One instance is reused for all mutations.
+ */
 export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExtras {
   readonly #entryWriter = new MutationWriter(64)
   readonly entries = this.#entryWriter.out
   readonly obligations = new ByteWriter(64)
   entryCount = 0
   obligationCount = 0
-  /** Some of the entries were handed over, not written here. */
+  /** True if some entries were passed in already encoded, through `entry`, and so must be validated. */
   mustCheckEntries = false
   #obligationAt = 0
   readonly flat = new FlatDerivation()
-  /** For the reads of existing rows; a new one for each write costs 0.5 us. */
+  /** Reads existing rows. It is reused because a new one for each write would cost 0.5 us. */
   readonly merge = new PartitionMerge()
-  /** For the deletions over them that are withheld. */
+  /** Reads the deferred deletions that cover those rows. */
   readonly withheld = new PartitionMerge()
   readonly contexts: RowContexts
 
@@ -64,14 +69,14 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
     this.contexts = contexts
   }
 
-  /** Bytes that it adds to the record. */
+  /** The number of bytes that this adds to the commit log record. */
   get size(): number {
     return this.entries.length + this.obligations.length
   }
   reset(): void {
     this.entries.reset()
     this.obligations.reset()
-    // A deletion of a huge partition must not keep its memory for ever.
+    // Deleting a huge partition grows these buffers. Shrink them, or the memory would stay allocated.
     if (this.entries.buffer.length > KEPT_BYTES) this.entries.shrink(64)
     if (this.obligations.buffer.length > KEPT_BYTES) this.obligations.shrink(64)
     this.entryCount = 0
@@ -105,26 +110,29 @@ export class DerivedRecord implements ObligationWriter, DerivedWriter, RecordExt
   }
 }
 
-/** One update of a mutation, decoded. */
+/** One table's update within a mutation, decoded. */
 interface DecodedUpdate {
   readonly deletion: Deletion | null
   readonly rows: readonly Row[]
   readonly tombstones: readonly RangeTombstone[]
 }
 
-/** How far a walk over covered rows goes in one turn of the event loop. */
+/** Limits on one chunk of the scan over rows that a deletion covers. A chunk runs in one turn of the event loop. */
 export interface ShareLimits {
-  /** Rows that views are told of. */
+  /** The maximum number of rows to derive view updates from. */
   readonly rows: number
-  /** Rows looked at, dead ones and all: see PartitionMerge.work. */
+  /** The maximum number of rows to examine, including dead ones. See PartitionMerge.work. */
   readonly work: number
 }
-/** Rows with huge values: the record must not be too large. */
+/** A chunk also ends at this size, so that rows with huge values do not make the commit log record too large. */
 const SHARE_BYTES = 1 << 20
 
 /**
- * REQUIRES: checkMutation, and that everything that is read is in memory or may be read now. `covered`: how many rows deletions may cover;
- * null: those are left out. False when there are more: what `out` got is of no use then.
+ * Derives the view updates of a whole mutation into `out`. `covered` limits how many existing rows its tombstones may
+ * cover; if it is null, covered rows are skipped. Returns false if the limit is reached, and the caller must then
+ * discard `out`.
+ *
+ * REQUIRES: checkMutation has passed, and the data to be read is in memory or may be read with a blocking call.
  */
 export function deriveMutation(
   bytes: Buffer,
@@ -153,7 +161,10 @@ export function deriveMutation(
   return true
 }
 
-/** Derives from an update whose rows are usual, and the general way from those of its rows that are not; false when the update is not usual itself. */
+/**
+ * Derives from an update on the fast path, falling back to the general path for individual rows. Returns false if the
+ * update as a whole needs the general path.
+ */
 function deriveFlat(
   bytes: Buffer,
   update: number,
@@ -178,8 +189,8 @@ function deriveFlat(
 }
 
 /**
- * Derives from the next rows that a withheld deletion covers, behind the clustering `after` (null: from the first). Returns the last one
- * that was looked at, null when that was all.
+ * Derives view updates from the next chunk of rows that a deferred deletion covers. Starts after the clustering
+ * `after`, or at the first row if that is null. Returns the last clustering examined, or null if no rows remain.
  */
 export function deriveShare(
   table: TableStore,
@@ -206,7 +217,7 @@ function tokenOf(bytes: Buffer): Token {
   return { high: readInt32(bytes, MUTATION_TOKEN_AT), low: readUint32(bytes, MUTATION_TOKEN_AT + 4) }
 }
 
-/** Adds the blocks that deriveMutation will begin to read and that are not in memory. */
+/** Adds to `into` the uncached SSTable blocks that deriveMutation will read first, so that they can be prefetched. */
 export function addMissingForDerive(
   bytes: Buffer,
   tables: ReadonlyMap<TableId, TableStore>,
@@ -238,7 +249,7 @@ export function addMissingForDerive(
   }
 }
 
-/** The same for deriveShare. */
+/** Adds to `into` the uncached SSTable blocks that deriveChunk will read first. */
 export function addMissingForShare(
   table: TableStore,
   { key, token, mutation, update }: WithheldDeletion,
@@ -249,7 +260,7 @@ export function addMissingForShare(
   table.addMissing(token.high, token.low, key, slices, false, into)
 }
 
-/** What the update's deletions cover, behind a clustering. */
+/** Returns the clustering slices that the update's tombstones cover, starting after `after` if it is given. */
 function deletedSlices(
   { deletion, tombstones }: DecodedUpdate,
   after: Buffer | null,
@@ -259,7 +270,7 @@ function deletedSlices(
   return after === null ? slices : slicesAfter(slices, after, false, table.schema)
 }
 
-/** Views hear nothing of cells that readers of the table do not see; null: of the whole row. */
+/** Removes the cells of dropped columns, which must not reach views. Returns null if nothing of the row remains. */
 function shownRow(row: Row, { schema: { dropped } }: TableStore): Row | null {
   return dropped === null ? row : dropped.hidden.filter(row)
 }
@@ -287,6 +298,7 @@ function decodeUpdate(bytes: Buffer, update: number, table: TableStore): Decoded
   return { deletion, rows, tombstones: disjointRangeTombstones(tombstones, deletion, table.schema.compareClustering) }
 }
 
+/** Derives view updates from one decoded partition update, by reading each affected row and calling `Derive`. */
 class UpdateDerivation {
   readonly #table: TableStore
   readonly #key: Buffer
@@ -306,7 +318,7 @@ class UpdateDerivation {
     this.#merge = out.merge
   }
 
-  /** `mutation`: the whole one that the update is of. */
+  /** Derives from each non-static row that the update writes. `mutation` is the mutation that contains the update. */
   writtenRows(mutation: Buffer): void {
     for (const row of this.#update.rows) if (!row.isStatic) this.#writtenRow(mutation, row)
   }
@@ -331,7 +343,10 @@ class UpdateDerivation {
     }
   }
 
-  /** Rows that exist here and that the update's deletions cover, less those it writes: see deriveShare. */
+  /**
+   * Derives from the local rows that the update's tombstones cover, except rows that it also writes. The arguments and
+   * the result are those of deriveChunk.
+   */
   coveredRows(after: Buffer | null, most: ShareLimits): Buffer | null {
     const slices = deletedSlices(this.#update, after, this.#table)
     if (slices.length === 0) return null
@@ -350,7 +365,7 @@ class UpdateDerivation {
           rows++
         }
         const isEnough = rows >= most.rows || merge.work >= most.work || this.#out.size >= SHARE_BYTES
-        // Without clustering columns there is no place behind the one row.
+        // A table without clustering columns has one row per partition, so there is no position to resume from.
         if (isEnough && schema.clustering.length > 0)
           return Buffer.from(
             merge.placeBytes.subarray(clusteringStart(merge.placeAt), clusteringEnd(merge.placeBytes, merge.placeAt)),
@@ -363,7 +378,7 @@ class UpdateDerivation {
 
   #isWritten(clustering: Uint8Array): boolean {
     const { compareClustering } = this.#table.schema
-    // An update has its static row first, and the others in clustering order.
+    // Binary search: an update lists its static row first, then the other rows in clustering order.
     const { rows } = this.#update
     let low = rows[0]?.isStatic === true ? 1 : 0
     let high = rows.length
@@ -384,12 +399,12 @@ class UpdateDerivation {
     this.#merge.begin(slices, false, this.#table.tombstones)
   }
 
-  /** The stored row with the deletion that covers it. REQUIRES: the merge is open. */
+  /** Returns the stored row with any covering range or partition tombstone applied. REQUIRES: the merge is open. */
   #covered(clustering: Uint8Array, stored: Row | null): Row | null {
     return withDeletion(stored, this.#merge.covering(clustering, 0, clustering.length), clustering)
   }
 
-  /** Views hear of the written cells alone: see row-contexts.ts. */
+  /** Derives a partial entry from the row's cached context and the written cells only. See row-contexts.ts. */
   #callPartial(context: Row, written: Row): void {
     const merged = mergeRows([context, written], null)
     if (merged === null) return
@@ -400,13 +415,13 @@ class UpdateDerivation {
   #call(clustering: Uint8Array, existing: Row | null, written: Row | null): void {
     const schema = this.#table.schema
     const cover = strongerDeletion(this.#incomingCover(clustering), this.#withheldCover(clustering))
-    // The mutation's part is not normalised: views must hear of what loses, too.
+    // Do not drop shadowed cells from the incoming row: the view key of a losing write must be notified too.
     const incoming =
       written === null
         ? withDeletion(null, cover, clustering)
         : { ...written, deletion: strongerDeletion(written.deletion, cover) }
     if (incoming === null) return
-    // A row of the mutation with nothing in it touches nothing.
+    // An empty row in the mutation has no effect on views.
     const merged = mergeRows(existing === null ? [incoming] : [existing, incoming], null)
     if (merged === null) return
     this.#derive(
@@ -441,7 +456,10 @@ class UpdateDerivation {
   }
 }
 
-/** The row with everything dropped that its own deletion or the covering one deletes, and with the stronger of the two; null for nothing at all. */
+/**
+ * Applies the stronger of the row's own deletion and `covering`. The result carries that deletion and none of the data
+ * that it shadows. Returns null if there is neither data nor a deletion.
+ */
 function withDeletion(row: Row | null, covering: Deletion | null, clustering: Uint8Array): Row | null {
   const deletion = strongerDeletion(row === null ? null : row.deletion, covering)
   const deleted: Row | null =

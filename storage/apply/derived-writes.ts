@@ -1,4 +1,5 @@
-// Writes to tables with views: what follows for the views is found first and goes into the same log record.
+// The local write path for tables with views. View updates are derived first and go into the same commit log record as
+// the mutation, so that a crash cannot keep one without the other.
 import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { ofSharedState } from "../../runtime/bugs.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
@@ -33,11 +34,15 @@ export class DerivedWrites {
     )
   }
 
-  /** REQUIRES: checkMutation, and room in the memtables. A promise as LocalStore.apply says. */
+  /**
+   * Derives the view updates, then logs and applies the mutation. Returns a promise in the cases that LocalStore.apply
+   * lists. REQUIRES: checkMutation has passed, and the memtables have room.
+   */
   apply(bytes: Buffer, derive: Derive): Maybe<LogPosition> {
     const { log, space } = this.#state
     const isLarge = !this.#derive(bytes, derive, this.#share)
-    // The rows that it deletes are told later. What was found of them so far does not count: they will come again.
+    // The mutation deletes too many rows for one turn of the event loop. Derive again without the covered rows;
+    // LargeDeletions processes all of them later.
     if (isLarge) this.#derive(bytes, derive, null)
     const position = this.#record(bytes, isLarge ? RECORD_KIND.largeDeletion : RECORD_KIND.mutation)
     this.contexts.applied()
@@ -54,14 +59,15 @@ export class DerivedWrites {
     }
   }
 
-  /** One log record of the mutation and what was derived; then all of it into the memtables. */
+  /** Appends one commit log record with the mutation and its derived view updates, then applies it to the memtables. */
   #record(bytes: Buffer, kind: RecordKind): LogPosition {
     const { log, tables, events } = this.#state
     const derived = this.#derived
     const entries = derived.entries.view()
     if (derived.mustCheckEntries)
       for (let at = 0; at < entries.length; at += readUint32(entries, at)) checkMutation(entries, at, tables)
-    // Until here a mutation that breaks something has changed nothing. From here on the log and the memtables may be half changed.
+    // Up to here, an error has changed nothing and fails only this request. From here on, it may leave the commit log
+    // and the memtables partly changed.
     try {
       const position = log.append(bytes, 0, readUint32(bytes, 0), derived, kind)
       applyMutation(bytes, 0, tables, position, false, kind === RECORD_KIND.largeDeletion)

@@ -1,5 +1,5 @@
-// Adds the entries of a write to the indexes of its table, in the same stretch as the write itself. They are not in the
-// commit log: a replay makes them again from the record of the write.
+// Updates a table's secondary indexes and vector caches, synchronously with the write itself. Index entries are not
+// written to the commit log: replay recreates them from the write's record.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import { type IndexEntry, indexEntries } from "../../data/index-terms.ts"
@@ -12,7 +12,10 @@ import type { TableStore } from "../tables/table-store.ts"
 
 const scratch = new ByteWriter(256)
 
-/** REQUIRES: checkMutation. `replayed`: an index that has the record's entries in its SSTables already is passed over. */
+/**
+ * Adds the index entries for one update of a mutation. If `replayed` is set, skips indexes that have already flushed
+ * this record. REQUIRES: checkMutation has passed.
+ */
 export function applyIndexEntries(
   bytes: Buffer,
   mutation: number,

@@ -1,6 +1,8 @@
-// Whether the memtable has a view's entry already, byte for byte. Every base replica tells every owner of a view key the same
-// (views.md, 4.6), so that at replication factor 3 two of three messages say nothing new: they need no record in the log and
-// no place in memory. Merging is idempotent (law L1), so that an entry that equals any fragment of the row adds nothing to it.
+// Detects a view entry that is already in the memtable, byte for byte.
+//
+// Every base replica sends the same entry to every view replica (docs/internals/views.md, 4.6). At replication factor
+// 3, two of three messages are therefore duplicates, which need neither a commit log record nor memtable space. Merging
+// is idempotent (law L1 in that document), so an entry that equals any stored fragment of the row adds nothing to it.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { clusteringEnd, clusteringStart, itemSize } from "../../data/row-format.ts"
@@ -17,7 +19,10 @@ import {
 import { byteOf, intOf, slabOf } from "../memtable/slab.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
-/** True when every record that the entry could need is in the log already. REQUIRES: checkMutation. */
+/**
+ * Whether the mutation is a single row that the active memtable already holds, and that is therefore already in the
+ * commit log. REQUIRES: checkMutation has passed.
+ */
 export function isKnownEntry(bytes: Buffer, tables: ReadonlyMap<TableId, TableStore>): boolean {
   const update = keyEnd(bytes, 0)
   if (readUint16(bytes, MUTATION_UPDATES_AT) !== 1 || hasPartitionDeletion(bytes, update)) return false

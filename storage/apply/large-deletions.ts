@@ -1,16 +1,18 @@
-// Deletions of more rows than one turn of the event loop can tell the views of. The mutation is one log record, which nothing else
-// belongs to, and everybody reads the deletion from then on. What is owed to the views for its range is worked off in shares:
+// Derives view updates for a deletion that covers more rows than one turn of the event loop can process. The mutation
+// gets its own commit log record, and reads see the deletion immediately. The view updates are then derived in chunks:
 //
-// 1. A share takes the next rows that the deletion covers, as they were before it, and derives from each what a deletion of this row
-//    alone would derive. That goes into a log record of its own, with a mutation of nothing.
-// 2. All shares together are one in a turn, each partition's in its turn; deletions of one partition come one after the other.
-// 3. Behind the last row the deletion is put into the memtable, where it merges with the rows.
+// 1. A chunk reads the next rows that the deletion covers, as they were before it, and derives for each the same
+//    updates as a deletion of that row alone. They go into a separate commit log record with an empty mutation.
+// 2. Only one chunk runs per turn of the event loop, and partitions are served round-robin. Deletions in the same
+//    partition are processed one after another.
+// 3. After the last row, the deletion is applied to the memtable, where it merges with the rows.
 //
-// That the rows stay as they were is withheld-deletions.ts's part, that writes to them are told with the deletion derive-rows.ts's.
-// After a crash the whole range is told once more, from the record: telling twice changes nothing.
+// tables/deferred-deletions.ts keeps the old rows readable until then, and derive-rows.ts handles concurrent writes to
+// them. After a crash, the whole range is processed again from the commit log, which is safe because view updates are
+// idempotent.
 //
-// The write is acknowledged when the views have been told, or after PATIENCE_MS: it is as durable as any, and an error would only
-// make the client delete again.
+// The write is acknowledged when all chunks are done, or after ACKNOWLEDGE_AFTER_MS. It is as durable as any other
+// write by then, and a timeout would only make the client repeat the deletion.
 import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { DiskError } from "../../runtime/disk.ts"
@@ -26,19 +28,19 @@ import type { TableFiles } from "../tables/table-files.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import type { WithheldDeletion } from "../tables/withheld-deletions.ts"
 
-/** Half of what clients wait for a write. */
+/** Half of the time that clients wait for a write. */
 const PATIENCE_MS = 1000
-/** Between two shares: others are served, however many deletions there are. */
+/** The pause between two chunks. It lets other requests run, however many deletions are in progress. */
 const PAUSE_MS = 1
-/** After a share that failed: the disk does not let itself be read, or the log not be written. */
+/** The delay before retrying a chunk that failed, for example on a disk read or a commit log write. */
 const RETRY_MS = 1000
 
-/** A withheld deletion that is being told. */
+/** A deferred deletion whose view updates are being derived. */
 interface Work {
   readonly table: TableStore
   readonly deletion: WithheldDeletion
   readonly derive: Derive
-  /** The clustering that the last share came to. */
+  /** The clustering at which the previous chunk ended, or null before the first chunk. */
   after: Buffer | null
 }
 
@@ -49,13 +51,13 @@ export class LargeDeletions {
   readonly #share: ShareLimits
   readonly #derived: DerivedRecord
   readonly #record: (mutation: Buffer) => LogPosition
-  /** By table and partition, each in the order of the log; the first partition is the next to have a share. */
+  /** The queue of deletions for each table and partition, in commit log order. The map's first entry runs next. */
   readonly #partitions = new Map<string, Work[]>()
   readonly #nothing = new MutationWriter(64)
   #isRunning = false
   #isClosed = false
 
-  /** `record`: appends and applies a mutation with what is in `derived`. */
+  /** `record` logs and applies a mutation together with the current contents of `derived`. */
   constructor(
     state: StoreState,
     files: TableFiles,
@@ -72,7 +74,10 @@ export class LargeDeletions {
     this.#record = record
   }
 
-  /** Takes on all deletions that are withheld and that nobody tells the views of. Resolves when they have been told, or after a while. */
+  /**
+   * Starts processing every deferred deletion that is not in progress yet. Resolves when they are complete, or after
+   * ACKNOWLEDGE_AFTER_MS.
+   */
   work(derive: Derive): Promise<void> {
     const { clock, tables } = this.#state
     const taken: Promise<void>[] = []
@@ -99,14 +104,14 @@ export class LargeDeletions {
     })
   }
 
-  /** How many there are. */
+  /** The number of deletions that are queued or in progress. */
   get size(): number {
     let size = 0
     for (const works of this.#partitions.values()) size += works.length
     return size
   }
 
-  /** What has not been told is found in the log at the next start. */
+  /** Stops processing. Unfinished deletions are replayed from the commit log at the next start. */
   close(): void {
     this.#isClosed = true
   }
@@ -133,7 +138,7 @@ export class LargeDeletions {
     this.#isRunning = false
   }
 
-  /** Lets the next partition have its share. */
+  /** Moves the partition to the back of the queue, and removes `work` if it is complete. */
   #next(name: string, work: Work, isMore: boolean): void {
     const works = this.#partitions.get(name) as Work[]
     this.#partitions.delete(name)
@@ -141,26 +146,27 @@ export class LargeDeletions {
     if (left.length > 0) this.#partitions.set(name, left)
   }
 
-  /** What the share will begin to read, when the disk is slow. */
+  /** Prefetches the blocks that the next chunk reads first, if the disk is too slow for blocking reads. */
   #bringIn({ table, deletion, after }: Work): Promise<void> | null {
     return this.#state.pace.shouldWait() ? bringIn((into) => addMissingForShare(table, deletion, after, into)) : null
   }
 
-  /** False: that was the last one. */
+  /** Processes one chunk. Returns false if the deletion is complete. */
   #tellShare(work: Work): boolean {
     const { table, deletion, derive } = work
-    // Truncated or dropped meanwhile.
+    // The table was truncated or dropped in the meantime.
     if (!table.withheld.has(deletion)) return false
     if (table.schema.immediateViews.length > 0) {
       this.#derived.reset()
       const after = deriveShare(table, deletion, work.after, derive, this.#derived, this.#share)
       if (this.#derived.size > 0) this.#record(this.#mutationOfNothing(deletion.key))
-      // Only now: a share whose record the log refuses is told again.
+      // Advance only after the append, so that the chunk is repeated if the commit log rejects its record.
       work.after = after
       if (this.#state.space.isFull) this.#files.makeRoom()
       if (after !== null) return true
     }
-    // From here on a merge may drop the rows. Its record is needed until this memtable is flushed.
+    // From here on a merge may drop the covered rows. The deletion's commit log record is kept until this memtable is
+    // flushed.
     putInMemtable(table, deletion.mutation, 0, deletion.update, deletion.position, PART.deletions)
     table.withheld.applied(table.schema, deletion)
     return false
@@ -173,7 +179,7 @@ export class LargeDeletions {
   }
 }
 
-/** The disk does not let itself be read or written, or the store has not heard of a new view yet. */
+/** Whether a retry may succeed: the disk could not be read or written, or the store does not know a new view yet. */
 function mayPass(error: unknown): boolean {
   return [DiskError, CorruptFileError, CommitLogError, WriteRefusedError, UnknownTableError].some(
     (kind) => error instanceof kind,

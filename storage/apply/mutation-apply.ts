@@ -1,4 +1,5 @@
-// A mutation's bytes on their way into memtables, read in place: the hot path of writes. The layout is data/mutation.ts's.
+// Validates an encoded mutation and applies it to memtables. This is the hot path of writes, so the bytes are read in
+// place. data/mutation.ts describes the layout.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint16, readUint32 } from "../../data/bytes.ts"
 import { itemClusteringSize } from "../../data/clustering-size.ts"
@@ -24,8 +25,8 @@ import { PART, type Part, putUpdate } from "../memtable/put-update.ts"
 import type { TableStore } from "../tables/table-store.ts"
 
 /**
- * Checks that the mutation at `at` is whole and that its tables are known, before anything of it is kept. Returns whether
- * one of them has views. Throws CorruptionError, UnknownTableError.
+ * Checks that the mutation at `at` is well formed and that its tables are known, before any of it is stored. Returns
+ * whether one of the tables has views that are updated on write. Throws CorruptionError or UnknownTableError.
  */
 export function checkMutation(bytes: Buffer, at: number, tables: ReadonlyMap<TableId, TableStore>): boolean {
   const limit = bytes.length
@@ -48,7 +49,7 @@ export function checkMutation(bytes: Buffer, at: number, tables: ReadonlyMap<Tab
   return hasViews
 }
 
-/** For replay: throws UnknownTableError for a table that is neither there nor dropped. */
+/** The check for commit log replay. Throws UnknownTableError for a table that neither exists nor was dropped. */
 export function checkTablesKnown(bytes: Buffer, at: number, isKnown: (table: TableId) => boolean, where: string): void {
   let update = keyEnd(bytes, at)
   for (let left = readUint16(bytes, at + MUTATION_UPDATES_AT); left > 0; left--) {
@@ -73,9 +74,11 @@ function checkItems(bytes: Buffer, at: number, end: number): void {
 }
 
 /**
- * Puts the mutation at `at` into its tables' memtables. REQUIRES: checkMutation. `replayed`: records that a table has in
- * its SSTables already are passed over, and so are tables that are not there. `withholds`: what it deletes in tables with views is
- * kept apart (withheld-deletions.ts).
+ * Applies the mutation at `at` to its tables' memtables. REQUIRES: checkMutation has passed.
+ *
+ * If `replayed` is set, skips tables that have already flushed this record or no longer exist. If `defersDeletions` is
+ * set, range and partition tombstones in tables with views are kept out of the memtable for now (see
+ * tables/deferred-deletions.ts).
  */
 export function applyMutation(
   bytes: Buffer,
@@ -91,10 +94,11 @@ export function applyMutation(
     if (table !== undefined) {
       if (!(replayed && isBefore(position, table.replayFrom)))
         applyUpdate(bytes, at, update, table, position, withholds, PART.all)
-      // Its rows were flushed; the deletion was withheld then. Only this record is looked for: what others have said may be purged by now.
+      // The record's rows were flushed, but its deletion was still deferred. Replay the deletion only if the manifest
+      // lists this record: the deletions of other records may have been purged since.
       else if (withholds && table.withheld.isUnflushed(position))
         applyUpdate(bytes, at, update, table, position, withholds, PART.deletions)
-      // Indexes are flushed on their own: one may lack what its table has in SSTables.
+      // Indexes are flushed separately, so an index may lack entries for data that its table has already flushed.
       if (table.schema.indexes.length > 0) applyIndexEntries(bytes, at, update, table, tables, position, replayed)
     }
     update = updateEnd(bytes, update)
@@ -117,7 +121,10 @@ function applyUpdate(
   else if (part === PART.all) putInMemtable(table, bytes, mutation, update, position, PART.rows)
 }
 
-/** Part of an update into the table's memtable, which needs the record at `position` from then on. */
+/**
+ * Applies the given part of an update to the table's active memtable. The commit log record at `position` is then kept
+ * until that memtable is flushed.
+ */
 export function putInMemtable(
   table: TableStore,
   bytes: Buffer,

@@ -1,9 +1,12 @@
-// Lets a write to a large row reach the table's views without a read of that row (docs/internals/views.md, 4.4).
+// A cache that lets a write to a large row update the table's views without reading the row (docs/internals/views.md,
+// 4.4). A row's context is its cells in the columns that a view's key or filter uses.
 //
-// A write is an addition when it has no deletion of a row and no cell of any view's context. It cannot move the row
-// in a view, so the view needs only the row's deletion and context cells together with the write's own cells. For large
-// rows these are cached here. Any other write to the row, a purge and a truncation end its entry, by a watch.
-// The write that caches a row is told in full, so that a view which lacks the row does not show the additions alone.
+// A write is an "addition" if it deletes no row and sets no context column. An addition cannot move the row within a
+// view, so the view needs only the row's deletion and context, which are cached here, and the written cells. A RowWatch
+// invalidates the cached row on any other write to it, a purge or a truncation.
+//
+// The write that caches a row sends the full view entry. Otherwise a view that lacks the row would show only the
+// additions.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
@@ -17,7 +20,7 @@ import { MUTATION_UPDATES_AT, hasPartitionDeletion, itemsAt, keyEnd, updateEnd }
 import type { TableStore } from "../tables/table-store.ts"
 
 const MAX_BYTES = 4 << 20
-/** The memory that a cached row takes beside its keys and cells. */
+/** The memory that a cached row takes in addition to its keys and cells. */
 const ROW_OVERHEAD_BYTES = 1000
 
 interface Stamp {
@@ -37,7 +40,10 @@ interface Cached {
   readonly filesAside: number
   readonly context: Row
   readonly bytes: number
-  /** Of the row's cells and deletions that a view may have purged. An older write may lose to one of them. */
+  /**
+   * The newest timestamp of the row's tombstones and expiring cells, which a view may have purged. A write that is not
+   * newer may lose to one of them, so it must be derived from the full row.
+   */
   newestPurgeable: Stamp | null
   watch: RowWatch
   isForgotten?: true
@@ -46,10 +52,10 @@ interface Cached {
 
 export class RowContexts {
   readonly #largeRowBytes: number
-  /** The least recently used comes first. */
+  /** The cached rows, least recently used first. */
   readonly #rows = new Map<string, Cached>()
   #bytes = 0
-  /** Of the mutation at hand: by table, whether it has only additions; and the cached rows that it adds to. */
+  /** State for the current mutation: whether it has only additions, by table, and the cached rows that it adds to. */
   readonly #isAddition = new Map<TableStore, boolean>()
   readonly #added: { readonly cached: Cached; readonly written: Row }[] = []
 
@@ -57,14 +63,17 @@ export class RowContexts {
     this.#largeRowBytes = largeRowBytes
   }
 
-  /** Another mutation begins. */
+  /** Clears the state of the previous mutation. Call before deriving from a new one. */
   reset(): void {
     if (this.#isAddition.size === 0) return
     this.#isAddition.clear()
     this.#added.length = 0
   }
 
-  /** The mutation is in the memtables. Its own additions have not changed any context. */
+  /**
+   * Call once the mutation is in the memtables. Renews the watches that its own additions triggered, since those
+   * changed no context.
+   */
   applied(): void {
     if (this.#added.length === 0) return
     for (const { cached, written } of this.#added) {
@@ -76,7 +85,7 @@ export class RowContexts {
     this.#added.length = 0
   }
 
-  /** The context of the row, if it is cached and `written`, a row of `mutation`, can be derived from it alone. */
+  /** Returns the row's cached context if that is enough to derive view updates for `written`, a row of `mutation`. */
   find(mutation: Buffer, place: RowPlace, written: Row): Row | null {
     if (this.#rows.size === 0) return null
     const name = nameOf(place)
@@ -91,14 +100,14 @@ export class RowContexts {
     return cached.context
   }
 
-  /** Caches the context of a row of `size` bytes that was read in full, if it is large, for later writes. */
+  /** Caches the context of a row of `size` bytes that was read in full, if it is large and the write is an addition. */
   learn(mutation: Buffer, place: RowPlace, existing: Row, size: number, written: Row): void {
     const { table, token } = place
     if (size < this.#largeRowBytes || !this.#addsOnly(mutation, table)) return
     const name = nameOf(place)
     this.#forget(name)
     const cells = existing.cells.filter(({ column }) => isContext(table.schema, column))
-    // The row's cells point into buffers that are used again.
+    // Copy the context, because the row's cells point into buffers that are reused.
     const own = rowBytes({ ...existing, marker: null, complexDeletions: [], cells })
     const context = decodeRow(new ByteReader(Buffer.from(own)))
     const key = Buffer.from(place.key)
@@ -122,7 +131,7 @@ export class RowContexts {
     }
   }
 
-  /** The next write to each row is told in full. */
+  /** Empties the cache, so that the next write to each row sends the full view entry. */
   clear(): void {
     for (const name of this.#rows.keys()) this.#forget(name)
   }

@@ -1,14 +1,16 @@
-// Rows of views as a scrub looks at them and mends them (docs/internals/views.md, section 6).
+// The storage operations with which a view scrub watches and repairs view rows (docs/internals/views.md, section 6).
 //
-// An entry of which the base knows something newer is mended by merging, like by any message. One that says what no base replica
-// ever will is not: whatever is merged into it, that stays. It is taken out of the SSTables, and another one written in its place:
+// An entry that is merely out of date is repaired by merging the newer data into it, like any view update. That does
+// not work for an entry with data that no base replica has, because the wrong data would survive every merge. Such an
+// entry is removed from the SSTables and replaced:
 //
-// 1. The table is flushed. What is watched, and untouched since, lies in SSTables alone then.
-// 2. In one turn: who has been touched is left out, the new rows are applied, and the SSTables that may have the old ones are chosen.
-//    From here on the new rows count, with whatever reaches them.
-// 3. When the new rows are durable these SSTables are merged without the old ones, in one change of the manifest.
+// 1. The view is flushed. Watched rows that have not been touched since are then in SSTables only.
+// 2. In one turn of the event loop, rows that were touched are skipped, the new rows are applied, and the SSTables that
+//    may hold the old rows are selected. The new rows, and any later writes to them, are not affected by step 3.
+// 3. Once the new rows are durable, the selected SSTables are compacted without the old rows, in one manifest change.
 //
-// A crash between 2 and 3 leaves old and new merged, which is as wrong as before: the next scrub finds it.
+// A crash between steps 2 and 3 leaves old and new rows merged. That is no worse than before, and the next scrub finds
+// it.
 import type { LogPosition, MutationBytes, RowReplacement, RowWatch, ScrubStore } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import { highOfBigInt, lowOfBigInt, toBigInt } from "../../data/timestamp.ts"
@@ -31,7 +33,7 @@ export class ScrubbedRows implements ScrubStore {
   readonly #apply: (mutation: MutationBytes) => Maybe<LogPosition>
   readonly #contexts: RowContexts
 
-  /** `apply`: of the store, for entries of views. */
+  /** `apply` writes a view entry to the store. */
   constructor(
     state: StoreState,
     files: TableFiles,
@@ -48,7 +50,9 @@ export class ScrubbedRows implements ScrubStore {
     return this.#table(view).watches.open(tokenOf(key), key, clustering)
   }
 
-  /** An entry has come that the store knows already. REQUIRES: it has one update. */
+  /**
+   * Triggers the watches for a duplicate entry, which the store does not apply. REQUIRES: it has exactly one update.
+   */
   reached(bytes: Buffer): void {
     const update = keyEnd(bytes, 0)
     const { watches, schema } = this.#table(readUint32(bytes, update))
@@ -56,7 +60,7 @@ export class ScrubbedRows implements ScrubStore {
   }
 
   applyUntouched(watch: RowWatch, mutation: Buffer): Maybe<LogPosition> | null {
-    // What waits for room is applied later, when the row may have been touched.
+    // If the memtables are overfull, the write would be applied later, when the row may have been touched.
     return watch.isUntouched && !this.#state.space.isOverfull ? this.#apply(mutation) : null
   }
 
@@ -65,7 +69,8 @@ export class ScrubbedRows implements ScrubStore {
     await this.#files.flush(table)
     let replaced: readonly RowReplacement[] = []
     await this.#files.forget(table, () => {
-      // A message that came in time and still waits to be applied is as good as on its way.
+      // Replace nothing while an old view update could still reach the row. An update that arrived in time but is
+      // waiting for memtable space counts as still in flight.
       const isFenced =
         this.#files.longestWaitMs < VIEW_MESSAGE_MAX_AGE_MS && !this.#state.space.isOverfull && table.filesAside === 0
       replaced = isFenced ? rows.filter(({ watch }) => watch.isUntouched) : []
@@ -106,7 +111,7 @@ export class ScrubbedRows implements ScrubStore {
       end: tokenFromBigInt(last),
     }))
   }
-  /** Durable with the next change of the table's files. */
+  /** Clears the late-write marks in the range. This becomes durable with the table's next manifest change. */
   forgetLate(table: TableId, range: TokenRange): void {
     const { late } = this.#table(table)
     for (const { start, end } of unwrap(range))

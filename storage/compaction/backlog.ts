@@ -1,12 +1,16 @@
-// How far compaction is behind: by how many SSTables those over one token exceed what the strategy would leave there. That is what
-// a read pays for. SSTables that lie side by side, as streamed ones and those of one level do, count once. A pure function.
+// Measures how far compaction is behind: the number of SSTables that overlap at one token, beyond what the strategy
+// would leave there. This is the extra cost of a read. SSTables with disjoint token ranges, such as streamed ones or
+// those of one level, count as one.
 import type { CompactionOptions, SizeTieredOptions } from "./compaction-options.ts"
 import type { CompactionTable } from "./choice.ts"
 import { sizeTiers } from "./size-tiered.ts"
 import { windowsOf } from "./time-window.ts"
 import { densityOf, levelOfDensity, overlapSets, scalingOfLevel, threshold } from "./unified.ts"
 
-/** 0 when the strategy has nothing to merge, or is switched off. Inputs of running compactions count: they are still read. */
+/**
+ * Returns the backlog in SSTables, which is 0 if the strategy has nothing to merge or is disabled. Inputs of running
+ * compactions count, because reads still use them.
+ */
 export function sstablesBehind(
   tables: readonly CompactionTable[],
   options: CompactionOptions,
@@ -35,7 +39,7 @@ function ofTiers(tables: readonly CompactionTable[], options: SizeTieredOptions)
   return sum(sizeTiers(tables, options).map((tier) => excess(tier, options.minThreshold)))
 }
 
-/** Of SSTables that are merged once there are `mergedAt` of them. */
+/** The backlog of a group of SSTables that the strategy merges once `mergedAt` of them overlap. */
 function excess(tables: readonly CompactionTable[], mergedAt: number): number {
   return overlapSets(tables).reduce((most, { length }) => Math.max(most, length - mergedAt + 1), 0)
 }

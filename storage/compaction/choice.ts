@@ -1,65 +1,72 @@
-// What a compaction strategy sees of a table's SSTables, and what it answers. Strategies are pure functions: the same
-// tables, options and time give the same choice, whatever ran before.
+// The input and output types of compaction strategies. A strategy is a pure function: the same SSTables, options and
+// time always give the same choice.
 //
-// A table that is `busy` is an input of a compaction that runs. It is shown because what comes out of it will lie over its
-// tokens; it must not be chosen.
+// A `busy` SSTable is an input of a running compaction and must not be chosen. Strategies still see it, because that
+// compaction's output will cover its token range.
 import type { TokenRange } from "../../data/topology.ts"
 import type { ForgottenRow } from "./forgotten-rows.ts"
 
+/** The metadata of one SSTable that a compaction strategy needs. */
 export interface CompactionTable {
   readonly number: number
   readonly bytes: number
   readonly level: number
   readonly busy: boolean
   readonly partitions: number
-  /** Any int64. */
+  /** Write timestamps may be any 64-bit integer. */
   readonly minTimestamp: bigint
   readonly maxTimestamp: bigint
   readonly firstToken: bigint
   readonly lastToken: bigint
-  /** Deletions and expiring cells, and whatever is neither. */
+  /** The numbers of tombstones, of expiring cells, and of items that are neither (`lasting`). */
   readonly tombstones: number
   readonly expiringCells: number
   readonly lasting: number
-  /** Seconds, of deletions and of cells that expire (their expiry); null: it has none. */
+  /** The range of local deletion times and expiry times, in seconds. Null if nothing is deleted or expires. */
   readonly minLocalDeletionTime: number | null
   readonly maxLocalDeletionTime: number | null
-  /** Seconds on this node's clock: when the last write of it had arrived, and when the file was made. */
+  /** When the SSTable's last write had arrived, and when the file was created, in seconds on this node's clock. */
   readonly arrivedBy: number
   readonly createdAt: number
 }
 
 export interface ChoiceContext {
   readonly nowSeconds: number
-  /** What was deleted or has expired before this second may be purged. */
+  /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
-  /** Entries of a view that readers never see may be purged when they arrived before this second; null: not a view. */
+  /**
+   * Retractions (view entries that only record that the row is not at this key) may be purged if they arrived before
+   * this time, in seconds. Null if the table is not a view.
+   */
   readonly masksBefore: number | null
-  /** The lowest timestamp of what is in memory; null: nothing is. */
+  /** The lowest timestamp in the table's memtables, or null if they are empty. */
   readonly memtableMinTimestamp: bigint | null
-  /** About as much as a flush writes. */
+  /** The approximate size of a flushed SSTable. */
   readonly flushBytes: number
-  /** Whether it is time to look for tables in which everything has expired. */
+  /** Whether it is time to check for fully expired SSTables. */
   readonly checkExpired: boolean
 }
 
-/** One compaction. Its inputs are merged into one table, or into several where it says so. */
+/**
+ * One compaction to run. A "merge" rewrites its inputs into one or more SSTables, a "drop" removes fully expired
+ * SSTables without reading them, and a "move" only changes their level.
+ */
 export interface Choice {
   readonly kind: "merge" | "drop" | "move"
-  /** For operators: system_views.sstable_tasks, compaction_history. */
+  /** Shown to operators in system_views.sstable_tasks and compaction_history. */
   readonly reason: string
   readonly inputs: readonly number[]
-  /** Of the outputs. */
+  /** The level of the outputs. */
   readonly level: number
-  /** A new output is begun when one has so many bytes. */
+  /** A new output is started when the current one reaches this size. */
   readonly maxOutputBytes: number
-  /** And where one of these tokens is reached. Ascending. */
+  /** A new output is also started at each of these tokens, which are in ascending order. */
   readonly boundaries: readonly bigint[]
-  /** What lies outside of these ranges is left out; absent: nothing is. */
+  /** Set for a cleanup: partitions outside these ranges are dropped. */
   readonly owned?: readonly TokenRange[]
-  /** Everything is owned, and the input is written anew all the same. */
+  /** The input is rewritten even though the node owns all of it. */
   readonly isRewrite?: boolean
-  /** Rows that are left out; absent: none are. */
+  /** Set for a view scrub: rows to omit from the output. */
   readonly forgotten?: readonly ForgottenRow[]
 }
 
@@ -83,7 +90,7 @@ export function totalBytes(tables: readonly CompactionTable[]): number {
   return tables.reduce((sum, { bytes }) => sum + bytes, 0)
 }
 
-/** Whether some token may be in both. */
+/** Whether the token ranges of two SSTables overlap. */
 export function overlap(a: CompactionTable, b: CompactionTable): boolean {
   return a.firstToken <= b.lastToken && b.firstToken <= a.lastToken
 }

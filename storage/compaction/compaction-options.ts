@@ -1,27 +1,27 @@
-// A table's `compaction` option as the strategies read it. The texts were checked when the table was made
-// (cql/schema/compaction.ts); what is left out has Cassandra's default.
+// Parses a table's `compaction` option for the strategies. The values were validated when the table was created
+// (cql/schema/compaction.ts). Omitted options get Cassandra's defaults.
 import { assert } from "../../runtime/pure.ts"
 
 const MIB = 1 << 20
 const PACKAGE = "org.apache.cassandra.db.compaction."
 
 export interface CommonOptions {
-  /** False: nothing is compacted unless somebody asks for it. */
+  /** If false, only compactions that an operator requests are run. */
   readonly enabled: boolean
-  /** A table with a larger share of droppable tombstones is rewritten alone. */
+  /** An SSTable whose fraction of droppable tombstones exceeds this is compacted by itself. */
   readonly tombstoneThreshold: number
-  /** But not before it is this old. */
+  /** The minimum age of an SSTable for such a single-SSTable compaction. */
   readonly tombstoneIntervalSeconds: number
-  /** Rewrite it also when other tables hold the same partitions. */
+  /** Run that compaction even if other SSTables may hold the same partitions. */
   readonly uncheckedTombstoneCompaction: boolean
-  /** There is no incremental repair here, so that no table is repaired: then nothing is ever purged. */
+  /** Purge only data that was deleted or expired before the table's last complete repair began. */
   readonly onlyPurgeRepairedTombstones: boolean
 }
 
 export interface SizeTieredOptions {
   readonly minThreshold: number
   readonly maxThreshold: number
-  /** Tables below it count as of one size. */
+  /** All SSTables smaller than this belong to the same tier. */
   readonly minSSTableBytes: number
   readonly bucketLow: number
   readonly bucketHigh: number
@@ -30,28 +30,31 @@ export interface SizeTieredOptions {
 export interface LeveledOptions {
   readonly sstableBytes: number
   readonly fanout: number
-  /** A table that overlaps nothing in the next level moves there without being rewritten. */
+  /** An SSTable that overlaps nothing in the next level moves there without being rewritten. */
   readonly singleUplevel: boolean
 }
 
 export interface TimeWindowOptions {
-  /** Window and timestamps in one unit: timestamps per window. */
+  /** The window size, in the unit of the table's write timestamps. */
   readonly windowTimestamps: bigint
   readonly expiredCheckSeconds: number
-  /** Drop an expired table although others hold older data of the same partitions, which then comes back. */
+  /** Drop a fully expired SSTable even if others hold older data for its partitions. That data then reappears. */
   readonly unsafeExpiration: boolean
 }
 
 export interface UnifiedOptions {
-  /** W of each level, the last one for all that follow: above 0 tiered, below 0 leveled. */
+  /**
+   * The scaling parameter W of each level: positive is tiered, negative is leveled. The last value also applies to all
+   * higher levels.
+   */
   readonly scaling: readonly number[]
   readonly baseShards: number
   readonly targetBytes: number
   readonly minBytes: number
   readonly growth: number
-  /** Null: as large as memtables are. */
+  /** The `flush_size_override` option. If null, the memtable size is used. */
   readonly flushBytes: number | null
-  /** 0: no bound. */
+  /** The maximum number of SSTables in one compaction, or 0 for no limit. */
   readonly maxTables: number
   readonly overlapInclusion: "NONE" | "SINGLE" | "TRANSITIVE"
   readonly expiredCheckSeconds: number
@@ -76,7 +79,7 @@ export type CompactionOptions = CommonOptions &
 
 type Texts = Readonly<Record<string, string>>
 
-/** REQUIRES: the option passed the checks of CREATE TABLE. */
+/** REQUIRES: the option has passed the validation of CREATE TABLE. */
 export function parseCompactionOptions(texts: Texts): CompactionOptions {
   const common: CommonOptions = {
     enabled: flag(texts, "enabled", true),
@@ -148,7 +151,7 @@ function unifiedOptions(texts: Texts): UnifiedOptions {
   }
 }
 
-/** T4 is 2, L10 is -8, N is 0. */
+/** Converts a scaling parameter to W: T4 is 2, L10 is -8, and N is 0. */
 function scalingOf(text: string): number {
   if (text === "N") return 0
   const value = Number(/^[LT]/.test(text) ? text.slice(1) : text)

@@ -1,8 +1,13 @@
-// Where a compaction's partitions go: one SSTable, or several, cut by size or at the tokens of shards; each partition whole
-// in one of them, and partitions of one token together, so that the outputs' tokens are disjoint.
+// Writes the output of a compaction: one SSTable, or several that are split by size or at shard boundaries. Partitions
+// with the same token always go to the same SSTable, so the outputs have disjoint token ranges.
 //
-// For each partition in token order: `isFull`, and if so `next`. Most partitions are in one input alone: a small one may need no more than
-// `copy`, and one with rows only no merge (`beginPlain`). Others `begin`. Then `rows` until there are no more. At the end `finish`, or `abandon`.
+// For each partition, in token order, the caller:
+// 1. Calls `isFull`, and `next` if it returns true.
+// 2. Starts the partition. Most partitions are in a single input, where `copy` may write a small one outright and
+//    `beginPlain` skips the merge for one that has only rows. All others need `begin`.
+// 3. Unless `copy` succeeded, calls `rows` until it returns false.
+//
+// At the end, the caller calls `finish` or `abandon`.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -21,7 +26,7 @@ import type { Purger } from "./purger.ts"
 
 export interface OutputSpec {
   readonly directory: string
-  /** The outputs' numbers go up from here; when `count` of them are used the last output takes the rest. */
+  /** Outputs are numbered from here. Once `count` numbers are used, the last output takes all remaining data. */
   readonly firstNumber: number
   readonly count: number
   readonly maxOutputBytes: number
@@ -39,19 +44,19 @@ export class CompactionOutput {
   readonly #boundaries: readonly { readonly high: number; readonly low: number }[]
   readonly #options: SSTableWriterOptions
   readonly #purger: Purger | null
-  /** What dropped columns have left: it goes whatever else may. */
+  /** Removes the cells of dropped columns, even if the compaction may not purge tombstones. */
   readonly #gone: CellFilter | null
   readonly #forgotten: ForgottenRows | null
   readonly #scratch = new ByteWriter(256)
   readonly #written: WrittenSSTable[] = []
-  /** Finished outputs: to be removed when the compaction fails. */
+  /** The paths of finished outputs, which are removed if the compaction fails. */
   readonly #paths: string[] = []
   #writer: SSTableWriter | null = null
   #begun = 0
   #boundary = 0
-  /** The current partition. */
+  /** The merged rows of the current partition. */
   #merge: PartitionMerge | null = null
-  /** Instead of `#merge`. */
+  /** The rows of the current partition if it needs no merge. Takes precedence over `#merge`. */
   #plain: PartitionSource | null = null
   #tokenHigh = 0
   #tokenLow = 0
@@ -76,7 +81,7 @@ export class CompactionOutput {
     this.#forgotten = forgotten
   }
 
-  /** Whether the partition belongs into the next output. Ask once for each. */
+  /** Whether the partition with this token belongs in a new output. Call once for each partition. */
   isFull(tokenHigh: number, tokenLow: number): boolean {
     let isPast = false
     for (let bound = this.#boundaries[this.#boundary]; bound !== undefined; bound = this.#boundaries[this.#boundary]) {
@@ -103,7 +108,10 @@ export class CompactionOutput {
     this.#written.push({ number, summary })
   }
 
-  /** Writes the cursor's partition as it lies in its block, if it has rows only and all stay as they are. False: nothing was done. */
+  /**
+   * Copies the cursor's partition verbatim from its block, if it has only rows and none of them changes. Otherwise
+   * writes nothing and returns false.
+   */
   copy({ tokenHigh, tokenLow, block: { bytes }, from, to }: SSTableCursor): boolean {
     if (to < 0 || this.#gone !== null || this.#forgotten !== null || itemFlags(bytes, from) !== PARTITION_FLAG)
       return false
@@ -117,7 +125,7 @@ export class CompactionOutput {
     return true
   }
 
-  /** Starts on what `merge` has opened: its deletion, static row and range tombstones. */
+  /** Starts the partition that `merge` has opened, and writes its deletion, static row and range tombstones. */
   begin(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer): void {
     const purger = this.#purger
     merge.begin(EVERY_ROW, false)
@@ -134,7 +142,7 @@ export class CompactionOutput {
     }
   }
 
-  /** REQUIRES: the source's rows are single fragments. */
+  /** Starts a partition that has only rows and a single source. REQUIRES: each row is a single fragment. */
   beginPlain(source: PartitionSource, tokenHigh: number, tokenLow: number, key: Buffer): void {
     source.openRows(EVERY_ROW, false)
     this.#plain = source
@@ -151,7 +159,7 @@ export class CompactionOutput {
     this.#forgotten?.partition(tokenHigh, tokenLow, key)
   }
 
-  /** Writes up to so many rows; false when the partition is done. */
+  /** Writes up to `maxRows` rows. Returns false when the partition is complete. */
   rows(most: number): boolean {
     const plain = this.#plain
     if (plain !== null) {
@@ -176,18 +184,18 @@ export class CompactionOutput {
     return true
   }
 
-  /** Lets the disk catch up; call now and then. */
+  /** Waits for the disk to catch up with the writer. Call periodically. */
   drain(): Promise<void> {
     return this.#writer === null ? Promise.resolve() : this.#writer.drain()
   }
 
-  /** Empty when nothing was left. */
+  /** Finishes the last output and returns all outputs. The list is empty if no data survived. */
   async finish(): Promise<readonly WrittenSSTable[]> {
     await this.next()
     return this.#written
   }
 
-  /** Removes what was written. */
+  /** Removes all files written so far. */
   abandon(): void {
     this.#writer?.abandon()
     this.#writer = null
@@ -211,7 +219,7 @@ export class CompactionOutput {
     else if (fate === "changed") this.#open().item((this.#purger as Purger).out.buffer, 0)
   }
 
-  /** The writer, with the partition begun: one of which nothing is left is not. */
+  /** Returns the writer, starting the partition on first use, so that a fully purged partition leaves no trace. */
   #open(): SSTableWriter {
     const writer = this.#output()
     if (!this.#isBegun) {

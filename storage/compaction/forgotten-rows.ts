@@ -1,10 +1,11 @@
-// Rows that a compaction leaves out because they say what is not so: a scrub has others for their place (docs/internals/views.md, section 6).
+// "Forgotten" rows are incorrect view rows that a compaction omits from its output, because a view scrub has replaced
+// them (docs/internals/views.md, section 6).
 import type { Buffer } from "../../runtime/pure.ts"
 import { clusteringEnd, clusteringStart } from "../../data/row-format.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Token } from "../../data/topology.ts"
 
-/** Of a compaction's spec: cloneable. */
+/** Identifies a row to omit. Plain data, so that it can be cloned to a worker thread. */
 export interface ForgottenRow {
   readonly token: Token
   readonly key: Uint8Array
@@ -14,7 +15,7 @@ export interface ForgottenRow {
 export class ForgottenRows {
   readonly #table: TableSchema
   readonly #byToken = new Map<number, ForgottenRow[]>()
-  /** Of the current partition. */
+  /** The rows to omit from the current partition. */
   #here: readonly ForgottenRow[] = []
 
   constructor(table: TableSchema, rows: readonly ForgottenRow[]) {
@@ -27,7 +28,7 @@ export class ForgottenRows {
     this.#here = rows === undefined ? [] : rows.filter((row) => row.token.high === tokenHigh && key.equals(row.key))
   }
 
-  /** Of the current partition. */
+  /** Whether the row at `at`, which belongs to the current partition, must be omitted. */
   has(bytes: Buffer, at: number): boolean {
     return this.#here.some(
       ({ clustering }) =>

@@ -1,20 +1,23 @@
-// Leveled: level 0 takes what is flushed; in each higher level the tables have disjoint tokens and about sstable_size_in_mb
-// each, and a level may hold fanout_size times as much as the one above it. Most partitions are in one table a level, and
-// space is hardly ever wasted; for this every row is rewritten about fanout_size times a level.
+// LeveledCompactionStrategy. Flushes go to level 0. In each higher level, the SSTables have disjoint token ranges and
+// about sstable_size_in_mb each, and a level may hold fanout_size times as much as the previous one. Most partitions
+// are in one SSTable per level and little space is wasted, but every row is rewritten about fanout_size times per
+// level.
 //
-// 1. The level that is furthest over its size gives one table, with what it overlaps in the next level, to that level:
-//    the one that makes the next level rewrite least. One that overlaps nothing there just moves.
-// 2. Level 0, when it has enough tables: all of them with what they overlap in level 1. While they are small together
-//    (less than one table) they are merged among themselves. Far too many of them are merged by size first, since every
-//    read looks into all of level 0.
+// 1. The level that is furthest over its target size promotes one SSTable, merging it with those that it overlaps in
+//    the next level. It picks the SSTable that causes the least rewriting. One that overlaps nothing is simply moved.
+// 2. When level 0 has enough SSTables, they are merged with those that they overlap in level 1. If together they are
+//    smaller than one SSTable, they are merged within level 0. If there are far too many, size-tiered compaction of
+//    level 0 comes first, because every read consults all of level 0.
 //
-// INVARIANT: tables of a level above 0 are disjoint, also while several compactions run: from its first token to its last a
-// choice takes all of the next level, and overlaps no busy table. One output may hold a gap between two inputs. Tables that do overlap (an operator copied files in) count as of level 0.
+// INVARIANT: the SSTables of a level above 0 are disjoint, even while several compactions run. An output may span the
+// gap between two inputs, so a choice includes every SSTable of the next level between its first and last token, and
+// overlaps no busy SSTable. SSTables that do overlap, for example because an operator copied files in, are treated as
+// level 0.
 import type { LeveledOptions, SizeTieredOptions } from "./compaction-options.ts"
 import { type Choice, type CompactionTable, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 
-/** More tables than this in level 0: it has fallen behind. */
+/** Level 0 has fallen behind if it has more SSTables than this. */
 export const LEVEL_0_LIMIT = 32
 const TOP_LEVEL = 8
 const LARGER = 1.001
@@ -23,7 +26,7 @@ export function maxLevelBytes(level: number, options: LeveledOptions): number {
   return options.sstableBytes * options.fanout ** level
 }
 
-/** The tables by level; those that overlap another one of their level are in level 0. */
+/** Groups the SSTables by level. One that overlaps another in its level is assigned to level 0. */
 export function levelsOf(tables: readonly CompactionTable[]): CompactionTable[][] {
   const levels: CompactionTable[][] = Array.from({ length: TOP_LEVEL + 2 }, () => [])
   const zero = levels[0] as CompactionTable[]
@@ -59,13 +62,13 @@ export function chooseLeveled(
   return compactZero(levels, zero, options, tiers)
 }
 
-/** Tokens from the first to the last, both included. */
+/** A token range that includes both ends. */
 interface Span {
   readonly firstToken: bigint
   readonly lastToken: bigint
 }
 
-/** The table whose tokens the next level has least data for. */
+/** Chooses the SSTable of level `from` that overlaps the least data in the next level, relative to its own size. */
 function promote(levels: readonly CompactionTable[][], from: number, options: LeveledOptions): Choice | null {
   const next = levels[from + 1] as CompactionTable[]
   let best: { readonly table: CompactionTable; readonly below: CompactionTable[]; readonly cost: number } | null = null
@@ -98,7 +101,7 @@ function compactZero(
   return merge("level 0 to 1", [...inputs, ...below], { level: 1, maxOutputBytes: options.sstableBytes })
 }
 
-/** Those of a level above 0, which are disjoint and in order, that have a part of the span. */
+/** Returns the SSTables of a level that overlap the span. REQUIRES: they are disjoint and sorted, as above level 0. */
 function within(level: readonly CompactionTable[], { firstToken, lastToken }: Span): CompactionTable[] {
   let low = 0
   let high = level.length
@@ -112,7 +115,10 @@ function within(level: readonly CompactionTable[], { firstToken, lastToken }: Sp
   return level.slice(low, end)
 }
 
-/** Whether a busy table of a level up to `level` lies over the tokens that the inputs span: what comes out of both could overlap. */
+/**
+ * Whether a busy SSTable in any level up to `level` overlaps the inputs' token span. If so, the outputs of the two
+ * compactions could overlap.
+ */
 function isCrossed(inputs: readonly CompactionTable[], levels: readonly CompactionTable[][], level: number): boolean {
   if (inputs.some(({ busy }) => busy)) return true
   const { firstToken, lastToken } = spanOf(inputs)

@@ -1,16 +1,20 @@
-// Keeps a compaction from taking the whole disk: what it reads is counted, and it rests while it is ahead of its rate. The
-// count is also its progress, in memory shared with the main thread, which sets the rate there as compactions come and go, and
-// says there when to stop: a worker that is busy hears no message.
+// Limits the throughput of a compaction so that it does not saturate the disk. The job counts the bytes that it reads
+// and pauses while it is ahead of its rate.
+//
+// The count, which also serves as the progress report, is in memory shared with the main thread. The main thread uses
+// the same memory to adjust the rate as compactions start and end, and to request a stop, because a busy worker thread
+// does not receive messages.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk, ReadFile } from "../../runtime/disk.ts"
 
-/** Shared: KiB read so far, whether to stop, and KiB to read in a second (0: no limit). */
+/** Indexes into the shared memory: KiB read so far, the stop flag, and the rate in KiB per second (0 for no limit). */
 const READ_KIB = 0
 const STOPPED = 1
 const RATE_KIB = 2
 const INTS = 3
 const READ_AHEAD_BYTES = 256 << 10
 
+/** The progress, rate limit and stop flag that a compaction job shares with the main thread. */
 export class CompactionControl {
   readonly shared: SharedArrayBuffer
   readonly #ints: Int32Array
@@ -26,7 +30,7 @@ export class CompactionControl {
   set bytesRead(bytes: number) {
     Atomics.store(this.#ints, READ_KIB, Math.ceil(bytes / 1024))
   }
-  /** 0: as fast as it goes. */
+  /** The rate limit, or 0 for no limit. */
   get bytesPerSecond(): number {
     return Atomics.load(this.#ints, RATE_KIB) * 1024
   }
@@ -45,7 +49,7 @@ export class Pace {
   readonly #clock: Clock
   readonly #control: CompactionControl
   #bytes = 0
-  /** As of the last rest: when it was, how much had been read, and how much of it was too much. */
+  /** The state at the last call of `pause`: its time, the bytes read, and the bytes read in excess of the rate. */
   #lastMs: number
   #lastBytes = 0
   #ahead = 0
@@ -56,12 +60,14 @@ export class Pace {
     this.#lastMs = clock.monotonicMs()
   }
 
-  /** The disk, with what is read through it counted. */
+  /** Wraps the disk so that bytes read through it count against the rate. */
   counting(disk: Disk): Pick<Disk, "readFile"> {
     return { readFile: (path) => this.#countingFile(disk.readFile(path)) }
   }
 
-  /** Call now and then; throws when the compaction is to stop. */
+  /**
+   * Publishes the progress and sleeps if the job is ahead of its rate. Call periodically. Throws after a stop request.
+   */
   async rest(): Promise<void> {
     this.#control.bytesRead = this.#bytes
     if (this.#control.isStopped) throw new Error("the compaction was stopped")
@@ -75,8 +81,8 @@ export class Pace {
   }
 
   /**
-   * Inputs are read from front to back, in blocks of a few KiB: reading ahead makes one call to the operating system of
-   * some sixty.
+   * Wraps a file to count reads and to read ahead. Inputs are read sequentially in blocks of a few KiB, so read-ahead
+   * replaces about sixty system calls with one.
    */
   #countingFile(file: ReadFile): ReadFile {
     const ahead = new Uint8Array(READ_AHEAD_BYTES)
@@ -88,7 +94,7 @@ export class Pace {
       readNow: (into, at) => {
         const end = Math.min(at + into.length, file.size)
         const isWithin = at >= aheadAt && end <= aheadEnd
-        // What does not follow on what was read before (index, footer) is read as it is asked for.
+        // Non-sequential reads, such as those of the index and the footer, bypass the read-ahead buffer.
         if (!isWithin && ((at !== aheadEnd && at !== lastEnd) || into.length > READ_AHEAD_BYTES)) {
           lastEnd = end
           this.#bytes += end - at

@@ -1,13 +1,17 @@
-// Decides, while SSTables are merged, what of a partition may be left out for good.
+// Decides which tombstones and expired cells a compaction may purge. All of these conditions must hold (F2 to F4 are
+// rules in section 7 of docs/internals/views.md):
 //
-// 1. It died before `gcBefore`: gc_grace_seconds ago, so that every replica has heard of it (F4 of docs/internals/views.md).
-// 2. It is older than anything that the partition may have outside the compaction, in other SSTables (Bloom filter, lowest
-//    timestamp) and in memtables: what it shadows must not come back. This bound is worked out once for a partition, and
-//    only when something in it is dead.
-// 3. The partition is not fenced: no view is still owed something about a row of it (F2).
-// 4. Whoever starts the compaction has seen to it that a view's purge comes late enough (F3).
+// 1. The data was deleted or expired before `gcBefore`, at least gc_grace_seconds ago, so every replica has received
+//    the deletion (F4).
+// 2. It is older than anything that the partition may have outside the compaction, in memtables or other SSTables
+//    (judged by Bloom filter and lowest timestamp). Otherwise shadowed data would reappear. This bound is computed once
+//    per partition, and only if the partition has something to purge.
+// 3. The partition is not fenced, which means that none of its rows has a pending view update (F2).
+// 4. In a view, no update that was built before the data arrived is still in flight. tables/purge-fence.ts checks this
+//    before the compaction starts (F3).
 //
-// What was purged is noted: its tokens, so that the start can be checked again at the end, and the highest timestamp.
+// The purger records the token and the highest purged timestamp of each partition, so that these conditions can be
+// checked again when the compaction ends.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, readUint16 } from "../../data/bytes.ts"
 import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
@@ -20,31 +24,31 @@ import { countSlots, sortedTokens } from "../memtable/partition-index.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import { TokenList, TokenSet } from "./token-set.ts"
 
-/** Of a compaction's spec: cloneable. */
+/** The limits on what one compaction may purge. Plain data, so that it can be cloned to a worker thread. */
 export interface PurgeSpec {
-  /** Seconds. */
+  /** Data that was deleted or expired before this time, in seconds, may be purged. */
   readonly gcBefore: number
-  /** See PurgeRules. */
+  /** Whether view entries that readers never see may be purged, regardless of their contents. See PurgeRules. */
   readonly masks: boolean
-  /** Partitions from which nothing may be purged, as a TokenSet. */
+  /** The partitions from which nothing may be purged, in TokenSet format. */
   readonly fenced: Int32Array
-  /** SSTables outside the compaction that may hold something as old as what is in it. */
+  /** The paths of SSTables outside the compaction that may hold data as old as its inputs. */
   readonly others: readonly string[]
-  /** The same for memtables: their lowest timestamps, and the tokens they have, as slot arrays. */
+  /** The memtables that may hold such data: the lowest timestamp of each, and its tokens as index slot arrays. */
   readonly memtables: readonly { readonly high: number; readonly low: number; readonly slots: readonly Int32Array[] }[]
 }
 
 export interface PurgeResult {
-  /** Of the partitions from which something was purged: a TokenSet. */
+  /** The partitions from which something was purged, in TokenSet format. */
   readonly tokens: Int32Array
-  /** For each of them the highest timestamp of it: pairs (high, low). */
+  /** The highest purged timestamp of each of those partitions, as (high, low) pairs. */
   readonly highest: Int32Array
-  /** The highest timestamp of what was purged. */
+  /** The highest purged timestamp overall, as its high and low 32 bits. */
   readonly maxHigh: number
   readonly maxLow: number
 }
 
-/** The highest timestamp of what was purged from the partition at this index. */
+/** Returns the highest timestamp that was purged from the partition at this index. */
 export function highestPurged(
   { highest }: PurgeResult,
   index: number,
@@ -52,9 +56,13 @@ export function highestPurged(
   return { high: highest[2 * index] as number, low: (highest[2 * index + 1] as number) >>> 0 }
 }
 
-/** After so many partitions the rest keeps what is dead until the next time: the tokens are kept in memory. */
+/**
+ * The tokens of purged partitions are kept in memory, so purging stops after this many. A later compaction purges the
+ * rest.
+ */
 const MAX_PARTITIONS = 1 << 22
 
+/** A memtable or SSTable outside the compaction. `high` and `low` are the halves of its lowest timestamp. */
 interface Outside {
   readonly high: number
   readonly low: number
@@ -63,26 +71,26 @@ interface Outside {
 
 export class Purger implements PurgeRules {
   readonly masks: boolean
-  /** What `row` has changed. */
+  /** Holds the re-encoded row after `row` has returned "changed". */
   readonly out = new ByteWriter(256)
   readonly #table: TableSchema
   readonly #spec: PurgeSpec
   readonly #fenced: TokenSet
   readonly #outside: Outside[]
   readonly #purged = new TokenList()
-  /** Parallel to it: pairs (high, low). */
+  /** The highest purged timestamp for each token in `#purged`, as (high, low) pairs. */
   readonly #highest: number[] = []
   #maxHigh = -0x80000000
   #maxLow = 0
   #tokenHigh = 0
   #tokenLow = 0
-  /** The current partition's bound is known. */
+  /** Whether the timestamp bound of the current partition has been computed. */
   #isBounded = false
   #boundHigh = 0
   #boundLow = 0
   #hasPurged = false
 
-  /** `others`: the open SSTables of the spec. */
+  /** `others` are the SSTables of `spec.others`, opened. */
   constructor(table: TableSchema, spec: PurgeSpec, others: readonly SSTable[]) {
     this.#table = table
     this.#spec = spec
@@ -98,24 +106,24 @@ export class Purger implements PurgeRules {
     this.#hasPurged = false
   }
 
-  /** The partition deletion, or null when it may go. */
+  /** Returns the deletion, or null if it may be purged. */
   deletion(deletion: Deletion | null): Deletion | null {
     return deletion === null || this.mayGo(deletion.timestampHigh, deletion.timestampLow, deletion.localDeletionTime)
       ? null
       : deletion
   }
 
-  /** Whether a range tombstone stays. */
+  /** Whether a range tombstone must be kept. */
   keeps({ deletion }: RangeTombstone): boolean {
     return this.deletion(deletion) !== null
   }
 
-  /** False: `row` would keep it, in whatever partition. */
+  /** A quick check that ignores the partition. If it returns false, `row` would keep the row unchanged. */
   mayChange(bytes: Buffer, at: number): boolean {
     return this.#table.kind === "view" ? this.#mayEntryBeDead(bytes, at) : hasDead(bytes, at, this.#spec.gcBefore)
   }
 
-  /** What becomes of a row: it stays as it is, less is left of it (in `out`), or nothing. */
+  /** Purges a row. The row is kept as it is, changed (the result is in `out`), or gone entirely. */
   row(bytes: Buffer, at: number): "kept" | "changed" | "gone" {
     if (!this.mayChange(bytes, at)) return "kept"
     const isView = this.#table.kind === "view"
@@ -123,7 +131,7 @@ export class Purger implements PurgeRules {
     const left = isView ? purgeEntry(this.#table, row, this) : purgeRow(row, this)
     if (left === row) return "kept"
     if (left === null) {
-      // A mask goes with what is not dead in it.
+      // A retraction is purged together with its live cells, so record their timestamps too.
       if (isView) visitTimes(bytes, at, (high, low) => this.#note(high, low))
       return "gone"
     }
@@ -154,7 +162,9 @@ export class Purger implements PurgeRules {
         }
   }
 
-  /** Everything below the bound is older than whatever else there may be of the partition. */
+  /**
+   * Computes the lowest timestamp that the partition may have outside the compaction. Only older data may be purged.
+   */
   #bound(): void {
     this.#isBounded = true
     this.#boundHigh = 0x7fffffff
@@ -176,7 +186,10 @@ export class Purger implements PurgeRules {
     }
   }
 
-  /** Simple entries without witness are masks; all others that are simple are seen by readers. */
+  /**
+   * Whether a view entry may have something to purge. An entry in the simple row encoding has no dead cells, so it
+   * qualifies only if it is a retraction, that is, if it lacks the witness column.
+   */
   #mayEntryBeDead(bytes: Buffer, at: number): boolean {
     if ((itemFlags(bytes, at) & FLAG.simple) === 0) return true
     if (!this.masks) return false

@@ -1,10 +1,13 @@
-// Size-tiered: tables of about the same size are merged when there are min_threshold of them, so that each row is rewritten
-// about log(data / memtable) times. Good for writes; reads may have to look into a table of every size, and while the
-// largest tables are merged their space is needed twice.
+// SizeTieredCompactionStrategy. SSTables of similar size are merged when there are min_threshold of them, so each row
+// is rewritten about log(data size / memtable size) times. This favours writes: a read may have to consult an SSTable
+// in every tier, and merging the largest SSTables temporarily doubles their disk space.
 import type { SizeTieredOptions } from "./compaction-options.ts"
 import { type Choice, type CompactionTable, merge } from "./choice.ts"
 
-/** The tables grouped by size, smallest first: each within bucket_low and bucket_high of its group's average, or below min_sstable_size. */
+/**
+ * Groups the SSTables into tiers, smallest first. Each is within bucket_low and bucket_high of its tier's average size,
+ * or below min_sstable_size.
+ */
 export function sizeTiers(tables: readonly CompactionTable[], options: SizeTieredOptions): CompactionTable[][] {
   const tiers: CompactionTable[][] = []
   let tier: CompactionTable[] = []
@@ -12,7 +15,7 @@ export function sizeTiers(tables: readonly CompactionTable[], options: SizeTiere
   for (const table of tables.toSorted((a, b) => a.bytes - b.bytes || a.number - b.number)) {
     const average = sum / tier.length
     const areBothSmall = table.bytes < options.minSSTableBytes && average < options.minSSTableBytes
-    // Ascending, so that only the upper bound can be passed; the lower one is the upper one of the other table.
+    // Sizes ascend, so the SSTable can only be too large. Apply bucket_low in reverse, to the tier's average.
     const isAlike = table.bytes < average * options.bucketHigh && average > table.bytes * options.bucketLow
     if (tier.length === 0 || (!areBothSmall && !isAlike)) {
       tier = []
@@ -25,7 +28,7 @@ export function sizeTiers(tables: readonly CompactionTable[], options: SizeTiere
   return tiers
 }
 
-/** The tier of the smallest tables that has enough of them: it costs least and removes as many tables as any. */
+/** Chooses the smallest tier with enough SSTables: it is the cheapest to merge and removes as many files as any. */
 export function chooseSizeTiered(tables: readonly CompactionTable[], options: SizeTieredOptions): Choice | null {
   for (const tier of sizeTiers(
     tables.filter(({ busy }) => !busy),

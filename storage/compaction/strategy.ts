@@ -1,11 +1,13 @@
-// The next compaction of a table: what its strategy says, and what every strategy does besides. In this order:
+// Chooses a table's next compaction, combining its strategy with the rules that all strategies have in common. In order
+// of priority:
 //
-// 1. Tables in which everything has expired are dropped whole, without being read.
-// 2. The strategy's own choice.
-// 3. A table with many droppable tombstones is rewritten alone (tombstone_threshold); so is, once, a table of a view when
-//    everything in it is so old that its masks can go.
+// 1. Fully expired SSTables are dropped without being read.
+// 2. The strategy makes its own choice.
+// 3. An SSTable with many droppable tombstones (tombstone_threshold) is compacted by itself. So is a view's SSTable,
+//    once, when all its data has become old enough for its retractions to be purged.
 //
-// A pure function. Asked again with the chosen tables `busy`, it names another compaction that can run at the same time.
+// This is a pure function. Called again with the chosen SSTables marked `busy`, it returns another compaction that can
+// run concurrently.
 import type { CompactionOptions } from "./compaction-options.ts"
 import { type Choice, type ChoiceContext, type CompactionTable, merge, overlap, totalBytes } from "./choice.ts"
 import { chooseLeveled, maxLevelBytes } from "./leveled.ts"
@@ -43,7 +45,7 @@ function chooseByStrategy(
   }
 }
 
-/** What an operator asks for: everything merged, as far as the strategy allows. Busy tables are left out. */
+/** Plans a major compaction: all SSTables that are not busy are merged, as far as the strategy allows. */
 export function chooseMajor(tables: readonly CompactionTable[], options: CompactionOptions): Choice[] {
   const free = tables.filter(({ busy }) => !busy)
   if (free.length === 0) return []
@@ -67,7 +69,7 @@ function chooseExpired(
   options: CompactionOptions,
   context: ChoiceContext,
 ): Choice | null {
-  // Entries of a view have cells that never expire.
+  // View entries have cells that never expire.
   if (context.masksBefore !== null || options.onlyPurgeRepairedTombstones) return null
   const isExpired = ({ lasting, maxLocalDeletionTime }: CompactionTable): boolean =>
     lasting === 0 && maxLocalDeletionTime !== null && maxLocalDeletionTime < context.gcBefore
@@ -81,7 +83,7 @@ function chooseExpired(
   return expired.length === 0 ? null : { ...merge("expired", expired), kind: "drop" }
 }
 
-/** Nothing outside is as old as the newest thing in the table, so that nothing comes back when it goes. */
+/** Whether all overlapping data is newer than this SSTable's newest, so that purging cannot resurrect anything. */
 function shadowsNothing(
   table: CompactionTable,
   others: readonly CompactionTable[],
@@ -109,12 +111,12 @@ function chooseTombstones(
   return merge("tombstones", [table], { level: table.level })
 }
 
-/** A table that was made before its masks could go, and now they can. */
+/** Whether the SSTable was written before its retractions could be purged, and they can be now. */
 function hasOldMasks({ arrivedBy, createdAt }: CompactionTable, { nowSeconds, masksBefore }: ChoiceContext): boolean {
   return masksBefore !== null && arrivedBy < masksBefore && createdAt - arrivedBy <= nowSeconds - masksBefore
 }
 
-/** The estimated share of what is in the table that was deleted, or expired, before the second; from 0 to 1. */
+/** Estimates the fraction of the SSTable's contents, from 0 to 1, that was deleted or expired before `gcBefore`. */
 export function droppableRatio(table: CompactionTable, gcBefore: number): number {
   const { tombstones, expiringCells, lasting, minLocalDeletionTime: first, maxLocalDeletionTime: last } = table
   const all = tombstones + expiringCells + lasting

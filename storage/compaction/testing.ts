@@ -1,4 +1,4 @@
-// What the tests of strategies share.
+// Fixtures for the tests of compaction strategies.
 import type { ChoiceContext, CompactionTable } from "./choice.ts"
 import { type CompactionOptions, parseCompactionOptions } from "./compaction-options.ts"
 

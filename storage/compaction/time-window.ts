@@ -1,19 +1,19 @@
-// Time windows: tables are grouped by the window of their newest timestamp, and only tables of one window are merged, so
-// that with a TTL whole tables expire and are dropped. The newest window is merged by size while it is being written; an
-// older one is merged into one table.
+// TimeWindowCompactionStrategy. SSTables are grouped by the window of their newest timestamp and merged only within a
+// window, so that with a TTL whole SSTables expire and can be dropped. The newest window, which is still being written,
+// uses size-tiered compaction. Each older window is merged into one SSTable.
 import type { SizeTieredOptions, TimeWindowOptions } from "./compaction-options.ts"
 import { type Choice, type CompactionTable, compareBigInt, merge } from "./choice.ts"
 import { chooseSizeTiered } from "./size-tiered.ts"
 
-/** The number of the window a table belongs to. */
+/** Returns the number of the window that an SSTable belongs to. */
 export function windowOf(table: CompactionTable, options: TimeWindowOptions): bigint {
   const { windowTimestamps: size } = options
   const { maxTimestamp } = table
-  // Downwards also below zero.
+  // Round down for negative timestamps too; BigInt division rounds towards zero.
   return maxTimestamp >= 0n ? maxTimestamp / size : (maxTimestamp - size + 1n) / size
 }
 
-/** Newest window first. */
+/** Groups the SSTables by window, newest window first. */
 export function windowsOf(tables: readonly CompactionTable[], options: TimeWindowOptions): CompactionTable[][] {
   const windows = new Map<bigint, CompactionTable[]>()
   for (const table of tables) {

@@ -1,15 +1,16 @@
-// Tokens in ascending order, packed: each as its low and its high half, the bytes of a 64-bit integer. What jobs are given
-// and give back, since it clones for nothing and is searched without making objects.
+// A sorted set of tokens packed into an Int32Array. Each token is a (low, high) pair, which is the layout of a
+// little-endian 64-bit integer. Jobs receive and return tokens in this form because it is cheap to clone and can be
+// searched without allocating.
 
 export class TokenSet {
   readonly #pairs: Int32Array
 
-  /** REQUIRES: ascending pairs (low, high). */
+  /** REQUIRES: the (low, high) pairs are in ascending token order. */
   constructor(pairs: Int32Array) {
     this.#pairs = pairs
   }
 
-  /** Sorts the pairs in place. REQUIRES: a little-endian machine, and pairs of a buffer of their own. */
+  /** Sorts the pairs in place. REQUIRES: the machine is little-endian, and `pairs` spans its whole ArrayBuffer. */
   static sort(pairs: Int32Array): Int32Array {
     new BigInt64Array(pairs.buffer).sort()
     return pairs
@@ -41,7 +42,7 @@ export class TokenSet {
   }
 }
 
-/** Collects tokens that come in ascending order. */
+/** Builds the array for a TokenSet from tokens that are added in ascending order. */
 export class TokenList {
   #pairs = new Int32Array(256)
   #size = 0
@@ -61,7 +62,7 @@ export class TokenList {
     this.#size++
   }
 
-  /** A copy of its own buffer. */
+  /** Returns a copy of the tokens, in its own ArrayBuffer. */
   pairs(): Int32Array {
     return this.#pairs.slice(0, 2 * this.#size)
   }

@@ -1,25 +1,30 @@
-// Unified: one strategy between tiered and leveled, chosen level by level with scaling_parameters, and sharded: outputs are
-// cut at fixed tokens, so that large data are many tables of about target_sstable_size that are compacted one by one.
+// UnifiedCompactionStrategy. scaling_parameters sets each level anywhere between tiered and leveled. Outputs are
+// sharded at fixed tokens, so a large data set consists of many SSTables of about target_sstable_size that are
+// compacted independently.
 //
-// A table's level is that of its density: its size divided by the share of the token ring that it covers. Each level is
-// fan-out times as dense as the one before; a scaling parameter W >= 0 (Tn: n = W + 2) waits for n tables over one token
-// before it merges them, W < 0 (Ln: n = 2 - W) merges as soon as two are there.
+// An SSTable's level follows from its density: its size divided by the fraction of the token ring that it covers. Each
+// level is denser than the previous one by the fanout factor. With a scaling parameter W >= 0 (Tn, where n = W + 2), a
+// level is merged when n SSTables overlap at one token. With W < 0 (Ln, where n = 2 - W), it is merged as soon as two
+// do.
 //
-// 1. In each level the tables that can meet in some token are looked at together. Where as many as the level waits for lie
-//    over one token, they are merged, with those that overlap them as overlap_inclusion_method says.
-// 2. Of several such groups the one with most tables over one token comes first.
-// 3. The outputs are cut into the number of shards that suits their density: more data, more shards, by a power of two.
+// 1. In each level, find the sets of SSTables that overlap at one token. A set that reaches the level's threshold is
+//    merged, together with neighbouring sets as overlap_inclusion_method specifies.
+// 2. If several sets qualify, the one with the most SSTables at one token goes first.
+// 3. The number of output shards grows with the density, in powers of two.
 import type { UnifiedOptions } from "./compaction-options.ts"
 import { type Choice, type CompactionTable, compareBigInt, merge, overlap, totalBytes } from "./choice.ts"
 
 const RING = 2 ** 64
 const FIRST_TOKEN = -(2n ** 63n)
-/** A table that covers less of the ring has too few partitions for its tokens to say anything: it counts as covering all. */
+/**
+ * An SSTable that covers less of the ring has too few partitions for a meaningful density, and is treated as covering
+ * the whole ring.
+ */
 const LEAST_COVERED = 2 ** -48
 const MAX_LEVELS = 32
 const MAX_SHARDS = 1 << 16
 
-/** Bytes per full ring of tokens. */
+/** Returns the combined size of the SSTables divided by the fraction of the ring that they span. */
 export function densityOf(tables: readonly CompactionTable[]): number {
   const first = tables.reduce(
     (least, { firstToken }) => (firstToken < least ? firstToken : least),
@@ -33,7 +38,7 @@ export function densityOf(tables: readonly CompactionTable[]): number {
 function fanOut(scaling: number): number {
   return scaling < 0 ? 2 - scaling : 2 + scaling
 }
-/** So many tables over one token are merged. */
+/** The number of overlapping SSTables that triggers a compaction. */
 export function threshold(scaling: number): number {
   return scaling <= 0 ? 2 : 2 + scaling
 }
@@ -50,14 +55,17 @@ export function levelOfDensity(density: number, options: UnifiedOptions, flushBy
   return MAX_LEVELS
 }
 
-/** Into how many parts of the ring outputs of this density are cut; a power of two times base_shard_count, or less for little data. */
+/**
+ * Returns the number of shards for outputs of this density: base_shard_count times a power of two, or fewer if there is
+ * little data.
+ */
 export function shardsOf(density: number, options: UnifiedOptions): number {
   const { baseShards, minBytes, targetBytes, growth } = options
   if (minBytes > 0) {
     const most = density / minBytes
     if (most < baseShards) return Math.max(1, Math.min(powerOfTwo(most), baseShards & -baseShards))
   }
-  // From 0.7 to 1.4 of the target.
+  // Aim for 0.7 to 1.4 times the target size.
   const wanted = density / (targetBytes * Math.SQRT1_2 * baseShards)
   return Math.min(baseShards * powerOfTwo(wanted ** (1 - growth)), MAX_SHARDS)
 }
@@ -66,12 +74,12 @@ function powerOfTwo(value: number): number {
   return value < 2 ? 1 : 2 ** Math.floor(Math.log2(value))
 }
 
-/** The tokens at which the shards behind the first one begin. */
+/** Returns the first token of every shard except the first. */
 export function shardBoundaries(shards: number): bigint[] {
   return Array.from({ length: shards - 1 }, (_, index) => FIRST_TOKEN + (BigInt(index + 1) << 64n) / BigInt(shards))
 }
 
-/** Sets of tables that lie over one token, none within another; by token. */
+/** Returns the maximal sets of SSTables that overlap at a common token, in token order. */
 export function overlapSets(tables: readonly CompactionTable[]): CompactionTable[][] {
   const sets: CompactionTable[][] = []
   let open: CompactionTable[] = []
@@ -90,7 +98,7 @@ export function overlapSets(tables: readonly CompactionTable[]): CompactionTable
 }
 
 interface Group {
-  /** The most tables over one token. */
+  /** The largest number of SSTables that overlap at one token. */
   readonly depth: number
   readonly tables: readonly CompactionTable[]
   readonly level: number
@@ -126,7 +134,10 @@ function groupsOf(members: readonly CompactionTable[], level: number, options: U
     .map((set) => ({ depth: set.length, level, tables: included(set, sets, options) }))
 }
 
-/** The set with those that share tables with it: NONE, SINGLE (directly), TRANSITIVE (and so on). */
+/**
+ * Extends the set with the sets that have an SSTable in common with it: not at all (NONE), once (SINGLE), or repeatedly
+ * (TRANSITIVE).
+ */
 function included(
   set: readonly CompactionTable[],
   sets: readonly CompactionTable[][],
@@ -143,12 +154,12 @@ function included(
   }
 }
 
-/** Oldest first, as many as allowed; at least as many as make progress. */
+/** Applies max_sstables_to_compact, keeping the oldest SSTables. Ignores the limit if it would prevent progress. */
 function limited(group: Group, options: UnifiedOptions): CompactionTable[] {
   const byAge = group.tables.toSorted((a, b) => compareBigInt(a.maxTimestamp, b.maxTimestamp) || a.number - b.number)
   if (options.maxTables === 0 || byAge.length <= options.maxTables) return byAge
   const most = Math.max(options.maxTables, 2)
   const chosen = byAge.slice(0, most)
-  // Tables that lie nowhere over each other would only be copied.
+  // SSTables that do not overlap each other would merely be copied.
   return chosen.some((a) => chosen.some((b) => a !== b && overlap(a, b))) ? chosen : byAge
 }

@@ -1,26 +1,27 @@
 // The directory that holds everything one node stores:
 //
-//   belvedere.json          whose directory this is, and its format
+//   belvedere.json          the node and cluster that own the directory, and its format
 //   lock                    held while a process uses it
 //   manifest                which SSTables are live (manifest.ts)
 //   commitlog/NNNNNNNNNN.log
 //   tables/<table id>/<number>.sst
 //
-// It opens for the node and the cluster it was made for, and only in a format that this version knows.
+// Opening fails if the directory belongs to another node or cluster, or has a newer format than this release reads.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, DiskError, type DiskLock } from "../../runtime/disk.ts"
 import { syncDirectory, syncFile } from "./sync-files.ts"
 import type { TableId } from "../../data/schema.ts"
 import { DataDirectoryError } from "./errors.ts"
 
-/** Rises when an older release could misread the directory. */
+/** Incremented when an older release could misread the directory. */
 export const DIRECTORY_FORMAT = 1
 
-/** The file of an SSTable in the directory of its table. */
+/** Returns the path of an SSTable within its table's directory. */
 export function sstablePath(directory: string, number: number): string {
   return `${directory}/${String(number).padStart(8, "0")}.sst`
 }
 
+/** The contents of belvedere.json. Serialized as JSON; property names are part of the format. */
 export interface Identity {
   readonly format: number
   readonly hostId: string
@@ -38,7 +39,7 @@ export class DataDirectory {
     this.#lock = lock
   }
 
-  /** Takes the lock and checks or writes the identity. Throws DataDirectoryError. */
+  /** Locks the directory and checks its identity file, or writes one if it is missing. Throws DataDirectoryError. */
   static async open(disk: Disk, path: string, hostId: string, clusterName: string): Promise<DataDirectory> {
     await makeDirectoryDurably(disk, path)
     const directory = new DataDirectory(disk, path, takeLock(disk, path))
@@ -117,7 +118,7 @@ function checkIdentity({ disk, identityPath, path }: DataDirectory, hostId: stri
   }
 }
 
-/** Reads an identity file. Throws DataDirectoryError when it is not one. */
+/** Reads an identity file. Throws DataDirectoryError if its contents are invalid. */
 export function readIdentity(disk: Disk, path: string): Identity {
   try {
     const value: unknown = JSON.parse(readWhole(disk, path).toString())
@@ -148,9 +149,12 @@ export function readWhole(disk: Disk, path: string): Buffer {
   }
 }
 
-/** Makes the directory, with parents, so that a loss of power does not take it away with all that is synced in it. */
+/**
+ * Creates a directory and its parents, and syncs their entries. Otherwise a power loss could remove the directory along
+ * with the synced files in it.
+ */
 export async function makeDirectoryDurably(disk: Disk, path: string): Promise<void> {
-  // The last one always: whoever made it may have died before its name was safe.
+  // Always sync the direct parent: an earlier process may have created the directory and died before syncing it.
   const parents = [parentOf(path)]
   for (let parent = parentOf(path); !disk.exists(parent) && parent !== parentOf(parent); parent = parentOf(parent))
     parents.push(parentOf(parent))
@@ -163,7 +167,7 @@ function parentOf(path: string): string {
   return slash < 0 ? "." : path.slice(0, Math.max(slash, 1))
 }
 
-/** Removes a file that nobody counts on. When the disk refuses, the file stays until the next start finds it. */
+/** Removes an unneeded file and ignores disk errors. A file that remains is cleaned up at the next start. */
 export function removeQuietly(disk: Disk, path: string): void {
   try {
     if (disk.exists(path)) disk.remove(path)
@@ -173,8 +177,9 @@ export function removeQuietly(disk: Disk, path: string): void {
 }
 
 /**
- * Replaces a file atomically and durably: after a crash it is the old one or the new one, whole. When it rejects after `renames` was
- * called, it may be either.
+ * Replaces a file atomically and durably: after a crash, the file is either the complete old version or the complete
+ * new one. `beforeRename` is called just before the rename. If the promise rejects after that, either version may be on
+ * disk.
  */
 export async function writeWhole(disk: Disk, path: string, bytes: Uint8Array, renames?: () => void): Promise<void> {
   const temporary = `${path}.tmp`

@@ -1,10 +1,11 @@
-// What storage refuses, as typed errors. Corrupt bytes are CorruptionError (data/bytes.ts) wrapped with the file's name.
+// The typed errors of the storage engine. For corrupt bytes, CorruptFileError wraps a CorruptionError (data/bytes.ts)
+// with the file's name.
 import { DiskError } from "../../runtime/disk.ts"
 import type { CorruptionError } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 
-/** A mutation, a read or a file names a table that this store has not been told of. */
+/** A mutation, a read or a file refers to a table that this store does not know. */
 export class UnknownTableError extends Error {
   override readonly name = "UnknownTableError"
   readonly table: TableId
@@ -14,7 +15,7 @@ export class UnknownTableError extends Error {
   }
 }
 
-/** The data directory does not belong to this node, or was written by a newer version. */
+/** The data directory cannot be used: it is locked, damaged, in an unsupported format, or not this node's. */
 export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError"
   readonly reason: "in_use" | "newer_format" | "older_format" | "other_host" | "other_cluster" | "damaged"
@@ -24,7 +25,7 @@ export class DataDirectoryError extends Error {
   }
 }
 
-/** A file is not what it was when it was written. Nothing is repaired: the file stays as it is for a person to look at. */
+/** A file's contents differ from what was written. The file is not repaired, so that an operator can inspect it. */
 export class CorruptFileError extends Error {
   override readonly name = "CorruptFileError"
   readonly path: string
@@ -39,7 +40,10 @@ export class CorruptFileError extends Error {
   }
 }
 
-/** The commit log could not be written or synced. From then on nothing is acknowledged until the node restarts. */
+/**
+ * The commit log could not be written or synced. Unless commit_failure_policy is "ignore", no write is acknowledged
+ * until the node restarts.
+ */
 export class CommitLogError extends Error {
   override readonly name = "CommitLogError"
   readonly position: LogPosition
@@ -49,17 +53,17 @@ export class CommitLogError extends Error {
   }
 }
 
-/** A read began, or went on, when the files that it needs had been closed. */
+/** A read started or resumed after the files that it needs were closed. */
 export class StoreClosedError extends Error {
   override readonly name = "StoreClosedError"
 }
 
-/** The store takes no writes for now. Nothing of this one is kept; later ones may succeed. */
+/** The store is temporarily rejecting writes. Nothing of this write was stored, and later writes may succeed. */
 export class WriteRefusedError extends Error {
   override readonly name: string = "WriteRefusedError"
 }
 
-/** The disk has no room for what was to be written, or the process may not open another file. */
+/** The disk is full, or the process has reached its limit of open files. */
 export class DiskFullError extends WriteRefusedError {
   override readonly name = "DiskFullError"
   readonly path: string
@@ -72,7 +76,7 @@ export class DiskFullError extends WriteRefusedError {
   }
 }
 
-/** Memtables are full, and the disk does not take them. */
+/** The memtables are full, and flushes are not freeing space fast enough. */
 export class MemtablesFullError extends WriteRefusedError {
   override readonly name = "MemtablesFullError"
   constructor(why: string) {
@@ -80,7 +84,7 @@ export class MemtablesFullError extends WriteRefusedError {
   }
 }
 
-/** Writers are slowed because compaction does not keep up, and more of them wait than can be taken in time. */
+/** Writes are throttled because compaction is behind, and this write would have to wait too long. */
 export class CompactionBehindError extends WriteRefusedError {
   override readonly name = "CompactionBehindError"
   constructor(sstables: number) {
@@ -88,12 +92,12 @@ export class CompactionBehindError extends WriteRefusedError {
   }
 }
 
-/** The disk refused because something is used up. It has not failed: the same may succeed later. */
+/** Whether a disk error means that space or file descriptors ran out. The disk has not failed; a retry may succeed. */
 export function isUsedUp(error: unknown): error is DiskError {
   return error instanceof DiskError && ["ENOSPC", "EDQUOT", "EMFILE", "ENFILE"].includes(error.code)
 }
 
-/** A table was truncated or dropped while a write to it waited. Its part was left out; that of other tables is applied. */
+/** A table was truncated or dropped while a write to it was waiting. Only the updates to other tables were applied. */
 export class TableTruncatedError extends Error {
   override readonly name = "TableTruncatedError"
   constructor() {

@@ -1,13 +1,13 @@
-// The check of every name that comes from outside and becomes one component of a path: names of snapshots, of copies
-// of local clusters and of backups, and the folders that a backup's manifest lists.
+// Validates externally supplied names that become one component of a path: the names of snapshots, backups and copies
+// of local clusters, and the folders that a backup's manifest lists.
 import { Buffer } from "../../runtime/pure.ts"
 
 /** NAME_MAX of common file systems. */
 const MAX_NAME_BYTES = 255
 
 /**
- * Why `directory/name` would not be an entry of that directory; null: the name is safe.
- * `portable` is for names that are also placed unescaped in a URL, or extended by a suffix.
+ * Returns the reason why `directory/name` would not be an entry of that directory, or null if the name is safe. Use
+ * `portable` for names that are also placed unescaped in a URL, or extended by a suffix.
  */
 export function fileNameFault(name: unknown, alphabet: "any" | "portable" = "any"): string | null {
   if (typeof name !== "string") return "it is not a string"

@@ -1,12 +1,15 @@
-// Which SSTables are live, and from where in the commit log each table's records are replayed. One small file that is
-// replaced atomically by every change: after a crash it is the one before or the one after. Changes are made one at a time.
+// The manifest records which SSTables are live, and the commit log position from which each table is replayed. It is
+// one small file that every change replaces atomically, so a crash leaves either the old or the new version. Changes
+// are applied one at a time.
 //
-// A change that the disk refuses is not made, and its caller is told. But once the file was to be renamed nobody knows which of the
-// two a crash would find, until a later change is on the disk: `mayName` speaks of both.
+// If a change fails with a disk error, it does not take effect and the caller gets the error. But if it fails during or
+// after the rename, a restart could find either version, until a later change succeeds. `mayReference` therefore
+// considers both.
 //
-// With thousands of tables each change would write megabytes. So when the file lists more than MOST_LISTED, the state is first
-// written to a second one, the base, and the manifest lists only tables that differ from it. Writing the base changes nothing: the
-// manifest on the disk means the same over the new base as over the old one. Both files have this form:
+// With thousands of tables, each change would write megabytes. So when the file lists more than MAX_LISTED tables, the
+// state is first written to a second file, the base, and the manifest then lists only the tables that differ from it.
+// Writing the base is crash-safe, because the manifest on disk yields the same state over the new base as over the old
+// one. Both files have this layout:
 //
 //   0    u32  magic     "BLVm"
 //   4    u32  version   3; 4 when it has a base
@@ -14,9 +17,11 @@
 //   12   u32  crc       of the text
 //   16   text           JSON, see StoredState
 //
-// Versions: 4 has a base; 3 tells which log segments were durable; 2 tells each SSTable's level and arrival, and what a table has purged;
-// 1 had numbers alone. Older ones are refused: nobody knows when their tables' data arrived, or which segments were let go.
-// What is bad about it: a change costs two syncs and rewrites all SSTables of the tables that are listed, 70 bytes each.
+// Version 1 had only SSTable numbers. Version 2 adds each SSTable's level and arrival time, and each table's purge
+// state. Version 3 adds the last durable commit log segment, and version 4 the base. Versions 1 and 2 are rejected,
+// because they do not record when the data arrived or which segments were released.
+//
+// Drawback: a change costs two syncs and rewrites the entry of every SSTable of the listed tables, 70 bytes each.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -30,42 +35,53 @@ const VERSION_WITH_BASE = 4
 const HEADER_BYTES = 16
 const MOST_LISTED = 128
 
+/** The manifest's entry for one SSTable. Serialized as JSON; property names are part of the format. */
 export interface ManifestSSTable {
   readonly number: number
-  /** Of leveled compaction: tables of one level above 0 have disjoint tokens. 0 for all others. */
+  /** The level in leveled compaction, where SSTables of a level above 0 are disjoint. Always 0 for other strategies. */
   readonly level: number
-  /** The second since 1970, on this node's clock, at which the last write in it had arrived. */
+  /** When the SSTable's last write had arrived, in Unix seconds on this node's clock. */
   readonly arrivedBy: number
-  /** The second at which the file was made. */
+  /** When the file was created, in Unix seconds. */
   readonly createdAt: number
 }
 
+/** The manifest's entry for one table. Serialized as JSON; property names are part of the format. */
 export interface ManifestTable {
   readonly id: TableId
-  /** Records before this position are in the SSTables, or truncated. */
+  /** Commit log records before this position have been flushed or truncated, and are not replayed. */
   readonly replayFrom: LogPosition
-  /** But for the deletions of these, of which views were still being told (tables/withheld-deletions.ts). Absent: there are none. */
+  /**
+   * Records before `replayFrom` whose deletions were still deferred at the flush, and so must be replayed
+   * (tables/deferred-deletions.ts). Absent if there are none.
+   */
   readonly withheld?: readonly LogPosition[]
   /** The live SSTables, newest data first. */
   readonly sstables: readonly ManifestSSTable[]
-  /** The highest timestamp that compaction has purged here, in decimal; null: nothing was purged. */
+  /** The highest timestamp that compaction has purged from the table, in decimal, or null if nothing was purged. */
   readonly purgedUpTo: string | null
-  /** Where writes came at or below it: pairs of tokens in decimal, both included, ascending (late-writes.ts). */
+  /**
+   * The token ranges that received writes at or below `purgedUpTo` (tables/late-writes.ts), as inclusive pairs of
+   * decimal tokens in ascending order.
+   */
   readonly late: readonly (readonly [string, string])[]
 }
 
+/** The contents of the manifest. Serialized as JSON; property names are part of the format. */
 export interface ManifestState {
   /** The next SSTable's number; numbers are never reused. */
   readonly nextNumber: number
   readonly tables: readonly ManifestTable[]
-  /** Tables that were dropped while the commit log may still hold records of them. */
+  /** Dropped tables that may still have records in the commit log. */
   readonly dropped: readonly TableId[]
-  /** Commit log segments up to this one have been on the disk under their names: one that is missing was let go, not lost. */
+  /**
+   * Commit log segments up to this one have been durable. If one of them is missing, it was released rather than lost.
+   */
   readonly durableSegment: number
 }
 
 interface StoredState extends ManifestState {
-  /** The tables of the base count too, but for those listed here again and those that are `gone`. Absent: there is no base. */
+  /** Present if there is a base file. Its tables are included, except those listed here again or in `gone`. */
   readonly base?: { readonly gone: readonly TableId[] }
 }
 
@@ -75,11 +91,13 @@ export class Manifest {
   readonly #disk: Disk
   readonly #path: string
   #state: ManifestState
-  /** The tables in the base, by ascending id. A table that has not changed since is the same object in `#state`. */
+  /** The tables in the base file, by ascending id. A table that is unchanged since is the same object in `#state`. */
   #base: readonly ManifestTable[]
-  /** How many tables the manifest on the disk lists. */
+  /** The number of tables that the manifest file on disk lists. */
   #listed: number
-  /** SSTables that a crash may find named though `#state` does not name them: of changes that the disk refused half-way. */
+  /**
+   * The SSTables of changes that failed during the rename. The file on disk may list them even if `#state` does not.
+   */
   readonly #perhaps = new Set<string>()
   #tail: Promise<void> = Promise.resolve()
 
@@ -99,20 +117,23 @@ export class Manifest {
     return `${this.#path}-base`
   }
 
-  /** Throws CorruptFileError, DiskError, and DataDirectoryError for a newer version. */
+  /** Throws CorruptFileError, DiskError, or DataDirectoryError for an unsupported version. */
   static open(disk: Disk, path: string): Manifest {
     return new Manifest(disk, path, disk.exists(path) ? decode(readWhole(disk, path), path) : EMPTY_MANIFEST)
   }
 
-  /** As of the last change that is on the disk. */
+  /** The state after the last change that reached the disk. */
   get state(): ManifestState {
     return this.#state
   }
 
-  /** Makes `change` of the state that the changes before it leave. Resolves once it is on the disk; null: nothing to change. */
+  /**
+   * Applies `change` after all earlier changes, and resolves once the result is durable. If `change` returns null, the
+   * state stays as it is.
+   */
   commit(change: (state: ManifestState) => ManifestState | null): Promise<void> {
     const result = this.#tail.then(async () => {
-      // If this fails, either base may be on the disk. No change is written until it has succeeded.
+      // If this fails, either base may be on disk, so no change is written until it has succeeded.
       if (this.#listed > MOST_LISTED) {
         await writeWhole(this.#disk, this.#basePath, encode(this.#state))
         this.#base = this.#state.tables
@@ -134,12 +155,12 @@ export class Manifest {
       this.#listed = stored.tables.length
       this.#perhaps.clear()
     })
-    // A change that failed does not stop those behind it; its caller is told.
+    // A failed change is reported to its caller and does not block later changes.
     this.#tail = result.catch(() => undefined)
     return result
   }
 
-  /** Whether a start after a crash may look for the SSTable. REQUIRES: no change that is on its way brings it in. */
+  /** Whether a restart after a crash might look for the SSTable. REQUIRES: no pending change adds it. */
   mayName(table: TableId, number: number): boolean {
     return (
       this.#perhaps.has(nameOf(table, number)) ||
@@ -147,13 +168,13 @@ export class Manifest {
     )
   }
 
-  /** Resolves when every change asked for so far is made or has failed. */
+  /** Resolves when every change requested so far has completed or failed. */
   settled(): Promise<void> {
     return this.#tail
   }
 }
 
-/** What the manifest has to say beside the base. Both lists of tables ascend. */
+/** Returns the difference between the state and the base. Both lists of tables are sorted by id. */
 function overBase(state: ManifestState, base: readonly ManifestTable[]): StoredState {
   if (base.length === 0) return state
   const tables: ManifestTable[] = []
@@ -174,7 +195,10 @@ function namesIn({ tables }: ManifestState): string[] {
   return tables.flatMap(({ id, sstables }) => sstables.map(({ number }) => nameOf(id, number)))
 }
 
-/** The state with one table's entry changed, or added. REQUIRES: the log is durable up to its `replayFrom`. */
+/**
+ * Returns the state with one table's entry changed or added. REQUIRES: the commit log is durable up to the entry's
+ * `replayFrom`.
+ */
 export function withTable(
   state: ManifestState,
   id: TableId,

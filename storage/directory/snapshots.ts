@@ -1,13 +1,15 @@
-// Snapshots: hard links to SSTables, so that they cost nothing until compaction lets go of the originals.
+// Snapshots are hard links to SSTables, so they take no space until compaction removes the originals.
 //
 //   snapshots/<name>/<table id>/<number>.sst
-//   snapshots/<name>/<table id>/snapshot.json      what it is (SnapshotInfo); written last, under another name, then renamed
-//   snapshots/<name>/<table id>/schema.cql         the statement that makes the table, for people
+//   snapshots/<name>/<table id>/snapshot.json      the SnapshotInfo; written last, by an atomic rename
+//   snapshots/<name>/<table id>/schema.cql         the CREATE statement of the table, for operators
 //
-// The links are made in one turn, so that they are of one moment. While a folder is being filled or emptied it has
-// snapshot.json.tmp instead of snapshot.json. A crash can leave it so: it is not listed, taking the snapshot again
-// replaces it, and clearing removes it. Anything else in these directories is the user's, and is never listed or
-// removed. Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
+// All links are created in one turn of the event loop, so they represent one point in time. While a folder is being
+// filled or emptied, it has snapshot.json.tmp instead of snapshot.json. If a crash leaves it in that state, it is not
+// listed, taking the snapshot again replaces it, and clearing removes it. Any other file in these directories belongs
+// to the user, and is never listed or removed.
+//
+// Drawback: a snapshot pins the disk space of its SSTables until the operator clears it.
 import { type Disk, DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
@@ -15,14 +17,14 @@ import { fileNameFault } from "./file-name.ts"
 import { syncDirectory } from "./sync-files.ts"
 import { readWhole, removeQuietly, sstablePath, writeWhole } from "./data-directory.ts"
 
-/** Rises when an older release could misread a snapshot. */
+/** Incremented when an older release could misread a snapshot. */
 const SNAPSHOT_FORMAT = 1
 const INFO = "snapshot.json"
 /** The name under which `writeWhole` prepares INFO. */
 const UNFINISHED = `${INFO}.tmp`
 const DATA_FILE = /^(\d{8,}\.sst|schema\.cql(\.tmp)?)$/
 
-/** What a snapshot holds of one table. */
+/** Describes one table's snapshot. Serialized as JSON in snapshot.json; property names are part of the format. */
 export interface SnapshotInfo {
   readonly format: number
   readonly name: string
@@ -36,11 +38,11 @@ export interface SnapshotSSTable {
   readonly bytes: number
 }
 
-/** What is to be linked. */
+/** A table and its SSTables to link into a snapshot. */
 export interface SnapshotSource {
   readonly table: TableDescriptor
   readonly sstables: readonly { readonly number: number; readonly path: string; readonly bytes: number }[]
-  /** The statements that make the table; null: they are not known here. */
+  /** The statements that create the table, or null if they are not available. */
   readonly createStatement: string | null
 }
 
@@ -52,16 +54,19 @@ export class SnapshotError extends Error {
 export class Snapshots {
   readonly #disk: Disk
   readonly #path: string
-  /** Folders that have no snapshot.json yet, and will. */
+  /** The folders of snapshots in progress, which have no snapshot.json yet. */
   readonly #beingTaken = new Set<string>()
 
-  /** `path`: the folder `snapshots`, which is made when it is needed. */
+  /** `path` is the `snapshots` folder, which is created on first use. */
   constructor(disk: Disk, path: string) {
     this.#disk = disk
     this.#path = path
   }
 
-  /** Links everything before its first `await`. Throws SnapshotError when a table has a snapshot of the name already. */
+  /**
+   * Takes a snapshot, creating all links before the first `await`. Throws SnapshotError if one of the tables already
+   * has a snapshot with this name.
+   */
   async take(name: string, sources: readonly SnapshotSource[], createdAtMicros: number): Promise<void> {
     const directory = this.#directory(name)
     if (sources.length === 0) return
@@ -76,7 +81,7 @@ export class Snapshots {
     try {
       await this.#take(name, sources, createdAtMicros)
     } catch (error) {
-      // Of all tables or of none: half a snapshot would stand in the way of the next try.
+      // Remove the folders of all tables, because a partial snapshot would block the next attempt.
       if (error instanceof DiskError) for (const folder of folders) this.#removeQuietly(folder)
       throw error
     } finally {
@@ -103,14 +108,14 @@ export class Snapshots {
     }
   }
 
-  /** By name, then table. */
+  /** Lists all snapshots, ordered by name and then by table. */
   list(): SnapshotInfo[] {
     return this.#snapshotNames().flatMap((name) =>
       this.#tablesOf(name).flatMap((table) => this.find(name, table) ?? []),
     )
   }
 
-  /** Null when there is none. Throws SnapshotError when the name is invalid, or a newer version wrote it. */
+  /** Returns the snapshot, or null if there is none. Throws SnapshotError for an invalid name or a newer format. */
   find(name: string, table: TableId): SnapshotInfo | null {
     const path = `${this.folder(name, table)}/${INFO}`
     if (!this.#disk.exists(path)) return null
@@ -119,11 +124,11 @@ export class Snapshots {
     if (info.format > SNAPSHOT_FORMAT) {
       throw new SnapshotError(`${path} has format ${info.format}; this version reads up to ${SNAPSHOT_FORMAT}`)
     }
-    // Under another name it is the user's copy of a snapshot, or a symbolic link to one.
+    // If the name does not match, the folder is the user's copy of a snapshot, or a symbolic link to one.
     return info.name === name && info.table?.id === table && Array.isArray(info.sstables) ? info : null
   }
 
-  /** Removes the snapshots of the tables under the name, or under every name; returns how many there were. */
+  /** Removes the chosen table snapshots with this name, or with any name if it is null. Returns how many it removed. */
   async clear(name: string | null, isChosen: (info: SnapshotInfo) => boolean): Promise<number> {
     if (name !== null) checkSnapshotName(name)
     const chosen = this.list().filter((info) => (name === null || info.name === name) && isChosen(info))
@@ -148,9 +153,9 @@ export class Snapshots {
   }
 
   /**
-   * Removes the unfinished folders of a snapshot. One without the marker may be the user's own copy of SSTables, or
-   * come from a release that wrote no marker: it is removed only when the operator has named it. Returns whether there
-   * were any.
+   * Removes the unfinished folders of a snapshot, and returns whether there were any. A folder without
+   * snapshot.json.tmp may be the user's own copy of SSTables, or come from a release that wrote no such marker, so it
+   * is removed only if the operator named the snapshot.
    */
   #removeRemains(name: string, isNamed: boolean): boolean {
     let hadRemains = false
@@ -165,9 +170,9 @@ export class Snapshots {
     return hadRemains
   }
 
-  /** Removes the files that `take` creates, and the folder unless it holds others. */
+  /** Removes the files that `take` creates, and then the folder if it is empty. */
   #removeFolder(folder: string): void {
-    // First, so that half a snapshot is never found.
+    // Rename this first, so that a crash cannot leave a partial snapshot that looks complete.
     if (this.#disk.exists(`${folder}/${INFO}`)) this.#disk.rename(`${folder}/${INFO}`, `${folder}/${UNFINISHED}`)
     for (const file of this.#entries(folder) ?? []) if (DATA_FILE.test(file)) this.#disk.remove(`${folder}/${file}`)
     if (this.#disk.exists(`${folder}/${UNFINISHED}`)) this.#disk.remove(`${folder}/${UNFINISHED}`)
@@ -183,7 +188,7 @@ export class Snapshots {
     try {
       this.#removeFolder(folder)
     } catch (error) {
-      // Without its snapshot.json it counts as nothing.
+      // Leftover files are harmless: a folder without snapshot.json is not a snapshot.
       if (!(error instanceof DiskError)) throw error
     }
   }
@@ -206,7 +211,7 @@ export class Snapshots {
     return entries.filter((entry) => /^(0|[1-9]\d{0,9})$/.test(entry)).map(Number)
   }
 
-  /** Null: the path is missing, or is not a directory that this process may read. */
+  /** Lists a directory. Returns null if the path is missing or is not a directory that this process may read. */
   #entries(directory: string): string[] | null {
     try {
       return this.#disk.list(directory)
@@ -217,13 +222,13 @@ export class Snapshots {
   }
 }
 
-/** Throws SnapshotError. */
+/** Throws SnapshotError if the name is not safe as a directory name. */
 export function checkSnapshotName(name: string): void {
   const fault = fileNameFault(name)
   if (fault !== null) throw new SnapshotError(`Invalid snapshot name '${name}': ${fault}`)
 }
 
-/** Null: not JSON, or without a format version. */
+/** Returns null if the text is not JSON or has no format version. */
 function parseInfo(text: string): SnapshotInfo | null {
   try {
     const info = JSON.parse(text) as SnapshotInfo | null

@@ -1,4 +1,4 @@
-// Syncs as promises. Rejects with DiskError.
+// Promise wrappers for syncing files and directories. They reject with DiskError.
 import type { Disk } from "../../runtime/disk.ts"
 
 export function syncFile(file: { sync(done: (error: Error | null) => void): void }): Promise<void> {

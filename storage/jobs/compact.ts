@@ -1,4 +1,5 @@
-// Merges SSTables of one table into one or several, and leaves out what may be purged.
+// The compaction job, which runs on a worker thread. It merges SSTables of one table into one or more outputs, and
+// omits data that may be purged.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
@@ -17,35 +18,38 @@ import { writerOptions } from "../sstable/sstable-output.ts"
 import { SSTableCursor } from "../sstable/sstable-source.ts"
 import { SSTable } from "../sstable/sstable.ts"
 
-/** Every input is walked block by block: a few blocks each are enough. */
+/** Inputs are read sequentially, so the cache needs only a few blocks for each. */
 const CACHE_BYTES = 1 << 20
-/** So many partitions or rows between looks at the clock and at whether to stop: a fraction of a millisecond each. */
+/**
+ * The number of partitions or rows between checks of the rate limit and the stop flag. A batch takes a fraction of a
+ * millisecond.
+ */
 const PER_TURN = 500
 
 export interface CompactSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
   readonly maxBlockBytes?: number
-  /** Newest first. */
+  /** The paths of the input SSTables, newest first. */
   readonly inputs: readonly string[]
   readonly output: OutputSpec
-  /** Null: everything is kept. */
+  /** The limits on purging, or null if nothing may be purged. */
   readonly purge: PurgeSpec | null
-  /** Only partitions in these ranges are; absent: all. */
+  /** Set for a cleanup: only partitions in these ranges are kept. */
   readonly owned?: readonly TokenRange[]
-  /** Rows that are left out; absent: none. */
+  /** Set for a view scrub: rows to omit from the output. */
   readonly forgotten?: readonly ForgottenRow[]
-  /** See CompactionControl. */
+  /** The shared memory of a CompactionControl. */
   readonly control: SharedArrayBuffer
 }
 
 export interface CompactResult {
   readonly written: readonly WrittenSSTable[]
-  /** Null: nothing was purged. */
+  /** Null if nothing was purged. */
   readonly purged: PurgeResult | null
-  /** At index n - 1: how many partitions were merged from n inputs. */
+  /** Element n - 1 is the number of partitions that were merged from n inputs. */
   readonly merged: readonly number[]
-  /** A cleanup has found nothing to remove, and has written nothing: the inputs stay. */
+  /** Set if a cleanup found nothing to remove. Nothing was written, and the inputs stay live. */
   readonly isUnchanged?: true
 }
 
@@ -82,7 +86,8 @@ export async function run(spec: CompactSpec, disk: Disk, signal: AbortSignal, cl
       signal.throwIfAborted()
       await pace.rest()
     }
-    // Rewriting would need as much free space as the inputs take, which a node that aborts a move may not have.
+    // Skip a cleanup that would remove nothing. Rewriting needs as much free space as the inputs take, which a node
+    // that aborts a range movement may not have.
     if (isOwned !== null && (await isAllOwned(newWalk(), isOwned, pause)))
       return { written: [], purged: null, merged: [], isUnchanged: true }
     const purger =

@@ -1,4 +1,4 @@
-// Writes a frozen memtable to an SSTable, straight from its shared slabs.
+// The flush job. It writes a frozen memtable to an SSTable, reading directly from the memtable's shared memory.
 import type { Disk } from "../../runtime/disk.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -20,7 +20,7 @@ export interface FlushSpec {
   readonly maxBlockBytes?: number
   readonly slabs: readonly SharedArrayBuffer[]
   readonly shards: PartitionIndexShards
-  /** Of the SSTable. */
+  /** The path of the SSTable to write. */
   readonly path: string
 }
 
@@ -62,7 +62,8 @@ function writeShard(slots: Int32Array, table: TableSchema, memtable: MemtableRow
   for (let index = 0; index < partitions.length; index++)
     partitions[index] = findInSlots(slots, tokens[2 * index + 1] as number, tokens[2 * index] as number)
   for (let index = 0; index < partitions.length; index++) {
-    // Partitions lie in the order in which they came, the first row behind each.
+    // Partitions are laid out in arrival order, each followed by its first row, so visiting them in token order misses
+    // the CPU cache. Prefetch them in batches.
     if (index % TOUCHED_TOGETHER === 0)
       arena.touch(partitions, index, 1, Math.min(TOUCHED_TOGETHER, partitions.length - index))
     for (let partition = partitions[index] as number; partition !== 0; partition = nextWithToken(arena, partition)) {

@@ -1,5 +1,5 @@
-// Writes rows that came from other nodes to an SSTable. They come as mutations, in any order, and may repeat each other: a memtable of the
-// job's own puts them together, and is written as every other.
+// The ingest job. It writes rows that were streamed from other nodes to an SSTable. They arrive as mutations, in any
+// order and possibly duplicated, so the job merges them in a private memtable and flushes that.
 import { readUint32 } from "../../data/bytes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -16,11 +16,14 @@ import { run as flush } from "./flush.ts"
 export interface IngestSpec {
   readonly table: TableDescriptor
   readonly partitionLimits?: PartitionMeasures | null
-  /** Each has whole mutations of this table alone, one behind the other. */
+  /** Each buffer holds complete mutations for this table only, concatenated. */
   readonly mutations: readonly Uint8Array<SharedArrayBuffer>[]
-  /** Memory that an earlier job has left. The collector does not count shared memory, and would let it pile up. */
+  /**
+   * Memory from an earlier job, for reuse. The garbage collector does not account for shared memory, so new allocations
+   * would pile up.
+   */
   readonly spare: readonly SharedArrayBuffer[]
-  /** Of the SSTable. */
+  /** The path of the SSTable to write. */
   readonly path: string
 }
 

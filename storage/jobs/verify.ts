@@ -1,5 +1,5 @@
-// Reads every byte of SSTables and checks what can be checked without anything else: headers, footers and the checksum of
-// every section and block; that keys, and rows within a partition, ascend. Nothing is changed.
+// The verify job. It reads every byte of the given SSTables and checks their headers, footers, section and block
+// checksums, and the order of partitions and rows. It changes nothing.
 import type { Disk } from "../../runtime/disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -19,7 +19,7 @@ export interface VerifySpec {
   readonly paths: readonly string[]
 }
 
-/** What was found of one file; `problem` null: nothing wrong. */
+/** The result for one file. `problem` is null if the file is intact. */
 export interface VerifiedFile {
   readonly path: string
   readonly bytes: number
@@ -67,7 +67,7 @@ function verifyFile(disk: Disk, table: TableSchema, path: string): VerifiedFile 
   }
 }
 
-/** Sees the entries of all blocks in order. */
+/** Checks that partitions and rows are in order. It must be given all blocks of the SSTable, in sequence. */
 class OrderCheck {
   readonly #table: TableSchema
   readonly #path: string

@@ -1,45 +1,48 @@
-// The commit log's bytes. Big-endian. A segment is a file `<segment, ten digits>.log`:
+// The commit log's file format. Integers are big-endian. Each segment is a file `<segment, ten digits>.log`:
 //
 //   segment header
 //   0       u32  magic           "BLVs"
 //   4       u8   version         2
 //   5       3×u8 reserved        0
-//   8       u32  segment         counts up over the life of the data directory
-//   12      u32  generation      drawn from the clock when the log was opened
-//   16      u32  previous        the segment before it in this life of the process, 0: none
-//   20      u32  previousBytes   where that segment's chunks end: with fewer it has lost its end
-//   24      u32  crc             of the bytes before it
+//   8       u32  segment         increases over the lifetime of the data directory
+//   12      u32  generation      taken from the clock when the log was opened
+//   16      u32  previous        the previous segment written by this process, or 0
+//   20      u32  previousBytes   where that segment's chunks end; if it is shorter, its tail was lost
+//   24      u32  crc             of the preceding bytes
 //
-// then chunks, each the records of one event-loop turn, handed to the operating system in one write:
+// The header is followed by chunks. A chunk holds the records of one event loop iteration and is written in one call:
 //
 //   0       u32  magic           "BLVc"
-//   4       u32  segment         those of the file's header: bytes of another life of the file never pass for a chunk
-//   8       u32  generation
+//   4       u32  segment         as in the segment header, so that stale chunks in a recycled file are not accepted
+//   8       u32  generation      likewise
 //   12      u32  offset          of this chunk in the file
 //   16      u32  length          of the records
-//   20      u32  syncedSegment   everything before (syncedSegment, syncedOffset) was on the disk when this was written
+//   20      u32  syncedSegment   everything before (syncedSegment, syncedOffset) was durable when this was written
 //   24      u32  syncedOffset
-//   28      u32  crc             of the 28 bytes before it and the records
+//   28      u32  crc             of the preceding 28 bytes and the records
 //   32      records
 //
-// A chunk without records ends the segment: the log went on in the next one. Behind the last chunk is anything: zeros of a file that was made larger ahead of the writes, or what the file held when it was
-// another segment.
+// A chunk without records ends the segment, and the log continues in the next one. The bytes after the last chunk are
+// arbitrary: preallocated zeros, or old contents of a recycled file.
 //
 //   record
-//   0       u32  size            of the record, this field included
-//   4       u8   kind            1: mutation; 2: one that deletes very many rows under views (storage/tables/withheld-deletions.ts)
-//   5       u24  entries         mutations that are applied with the first one: view entries this node owns itself
-//   8       u32  obligations
-//   12      mutation             mutation.ts; says its own size
+//   0       u32  size            of the record, including this field
+//   4       u8   kind            1: mutation; 2: mutation with a deferred deletion (tables/deferred-deletions.ts)
+//   5       u24  entries         the number of further mutations, which are view entries that this node stores itself
+//   8       u32  obligations     the number of pending view updates for other nodes
+//   12      mutation             see data/mutation.ts; begins with its own size
 //           mutation             × entries
 //           { u32 size, bytes }  × obligations
 //
-// The log ends at the first chunk that is not whole or is missing. When a whole chunk further on says that this place was
-// synced, bytes have been damaged (CorruptFileError); otherwise it is the torn end of a crash, and cut.
+// The log ends at the first chunk that is invalid or missing. If a later valid chunk shows that this position had been
+// synced, the log is corrupt (CorruptFileError). Otherwise it is a torn write from a crash, and the log is truncated
+// there.
 //
-// Versions: 2 this one, which had no records of kind 2 at first; 1 had no generation and is refused. A worked example is testdata/commit-log.hex.
-// What is bad about it: damage of the very last synced chunk, with nothing written after it, looks like a torn end; a
-// record cannot be found without reading its chunk; one flipped bit loses a whole turn's records.
+// This is version 2, whose earliest writers produced no records of kind 2. Version 1 had no generation and is rejected.
+// testdata/commit-log.hex is an annotated example.
+//
+// Drawbacks: corruption of the last synced chunk looks like a torn write if nothing follows it; a record cannot be
+// found without reading its chunk; and one flipped bit loses all records of a chunk.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
 
@@ -58,12 +61,12 @@ const CHUNK_CRC_AT = 28
 export interface SegmentHeader {
   readonly segment: number
   readonly generation: number
-  /** 0: none. */
+  /** The previous segment written by the same process, or 0 if there is none. */
   readonly previous: number
   readonly previousBytes: number
 }
 
-/** In a chunk's header. */
+/** The position up to which the log was durable when a chunk was written. Stored in the chunk's header. */
 export interface SyncedThrough {
   readonly segment: number
   readonly offset: number
@@ -72,11 +75,11 @@ export interface SyncedThrough {
 export function segmentName(segment: number): string {
   return `${String(segment).padStart(10, "0")}.log`
 }
-/** A file that was a segment and waits to be one again. */
+/** Returns the file name of a spare: a released segment that is kept for reuse. */
 export function spareName(segment: number): string {
   return `${String(segment).padStart(10, "0")}.spare`
 }
-/** The segment a file name stands for; null for other files. */
+/** Returns the segment number in a file name, or null if the file is not a segment. */
 export function segmentOfName(name: string): number | null {
   return /^\d{10}\.log$/.test(name) ? Number(name.slice(0, 10)) : null
 }
@@ -96,7 +99,10 @@ export function encodeSegmentHeader({ segment, generation, previous, previousByt
   return header
 }
 
-/** The header that starts the bytes; null when it is not whole, or another segment's. Throws CorruptionError for another version. */
+/**
+ * Decodes the segment header at the start of `bytes`. Returns null if it is invalid or belongs to another segment.
+ * Throws CorruptionError for an unsupported version.
+ */
 export function decodeSegmentHeader(bytes: Buffer, segment: number): SegmentHeader | null {
   if (bytes.length < SEGMENT_HEADER_BYTES || bytes.readUInt32BE(0) !== SEGMENT_MAGIC) return null
   // Version 1 had its CRC four bytes earlier.
@@ -113,7 +119,7 @@ export function decodeSegmentHeader(bytes: Buffer, segment: number): SegmentHead
   }
 }
 
-/** Fills in the header of the chunk that is `buffer[0, length)`, its first CHUNK_HEADER_BYTES bytes being free. */
+/** Fills in the header of the chunk in `buffer[0, length)`. The first CHUNK_HEADER_BYTES bytes are reserved for it. */
 export function sealChunk(
   buffer: Buffer,
   length: number,
@@ -140,13 +146,13 @@ function chunkCrc(bytes: Buffer, from: number, to: number): number {
   return crc32(bytes.subarray(from + CHUNK_HEADER_BYTES, to), crc32(bytes.subarray(from, from + CHUNK_CRC_AT)))
 }
 
-/** The end of the whole chunk that starts at `at`, or 0 when there is none. `generation` null: any. */
+/** Returns the end of the valid chunk that starts at `at`, or 0 if there is none. A null `generation` matches any. */
 export function chunkEnd(bytes: Buffer, at: number, segment: number, generation: number | null): number {
   const end = uncheckedChunkEnd(bytes, at, segment, generation)
   return end === 0 || chunkCrc(bytes, at, end) !== bytes.readUInt32BE(at + CHUNK_CRC_AT) ? 0 : end
 }
 
-/** As chunkEnd, of a chunk whose CRC has been checked already: half a second per 500 MiB. */
+/** Like chunkEnd, for a chunk whose CRC has already been checked. Skipping it saves half a second per 500 MiB. */
 export function uncheckedChunkEnd(bytes: Buffer, at: number, segment: number, generation: number | null): number {
   if (at + CHUNK_HEADER_BYTES > bytes.length) return 0
   if (
@@ -160,7 +166,7 @@ export function uncheckedChunkEnd(bytes: Buffer, at: number, segment: number, ge
   return end > bytes.length ? 0 : end
 }
 
-/** The next place behind `at` where a whole chunk starts, or -1. */
+/** Returns the offset of the next valid chunk after `at`, or -1. */
 export function findChunk(bytes: Buffer, at: number, segment: number, generation: number | null): number {
   const magic = Buffer.alloc(4)
   magic.writeUInt32BE(CHUNK_MAGIC, 0)

@@ -1,4 +1,5 @@
-// Hands out every record of the commit log at start, in order. REQUIRES: commit-log-scan.ts has found it whole and cut it.
+// Replays every record of the commit log at startup, in order. REQUIRES: commit-log-scan.ts has validated the log and
+// truncated any torn tail.
 import { type Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { ByteReader, CorruptionError } from "../../data/bytes.ts"
@@ -16,15 +17,15 @@ import {
 import { LogReader, type ScannedLog, type ScannedSegment } from "./commit-log-scan.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 
-/** Bytes are views and valid during the call only; mutations say their own size. */
+/** Receives replayed records. The bytes are valid only during the call. A mutation begins with its own size. */
 export interface RecordVisitor {
   mutation(bytes: Buffer, at: number, position: LogPosition, kind: RecordKind): void
   obligation(bytes: Buffer, position: LogPosition): void
-  /** Everything before `end` has been handed out. A promise: there is no room for more until it resolves. */
+  /** Called after each chunk: everything before `end` has been replayed. Returning a promise pauses the replay. */
   chunkEnds(end: LogPosition): Maybe<void>
 }
 
-/** Throws CorruptFileError, and what the visitor throws. */
+/** Throws CorruptFileError, and any error that the visitor throws. */
 export async function replayCommitLog(disk: Disk, log: ScannedLog, visitor: RecordVisitor): Promise<void> {
   const reader = new LogReader(disk)
   for (const segment of log.segments) {
@@ -55,7 +56,7 @@ async function replaySegment(bytes: Buffer, segment: ScannedSegment, visitor: Re
   }
 }
 
-/** Hands out the records of the chunk bytes[chunk, end). */
+/** Passes the records of the chunk in `bytes[chunk, end)` to the visitor. */
 export function replayChunk(
   bytes: Buffer,
   chunk: number,
@@ -74,7 +75,7 @@ export function replayChunk(
     const entries = reader.uint8("entries") * 0x10000 + reader.uint16("entries")
     const obligations = reader.uint32("obligations")
     if (size < RECORD_HEADER_BYTES || size > end - at) reader.fail(`a record size, found ${size}`)
-    // The mutation and its entries.
+    // Replay the mutation and then its local view entries.
     for (let left = 1 + entries; left > 0; left--) {
       const mutation = reader.at
       reader.skip(bytes.readUInt32BE(mutation), "mutation")

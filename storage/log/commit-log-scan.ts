@@ -1,12 +1,16 @@
-// Looks through the commit log at start, before anything of it is applied: how far it goes, whether anything that was synced is
-// damaged; then cuts what is behind its end off, so that the next start does not meet it again, and syncs the rest.
+// Scans the commit log at startup, before anything is replayed, to find where it ends and whether synced data is
+// corrupt. It then truncates the bytes after the end, so that the next start does not see them again, and syncs the
+// rest.
 //
-// A segment ends with a chunk that says so. All but the last have one, and those that an earlier start has cut. One without has
-// lost its end when another follows that does not go on exactly there, when a whole chunk stands further on, or when a chunk
-// anywhere says that more of it was synced.
-// A segment is missing when the next one names it and the manifest does not say that it was durable: only those are let go.
-// The first such place is where the log ends. Below the highest place that a chunk calls synced it is damage; above it,
-// the torn end of a crash.
+// A segment normally ends with an end marker (an empty chunk). The exceptions are the last segment and those that an
+// earlier start truncated. A segment without the marker has lost its tail if the next segment does not continue exactly
+// there, if a valid chunk follows the gap, or if any chunk shows that more of it was synced.
+//
+// A segment is missing if the next one refers to it and the manifest does not record it as durable, since only durable
+// segments are released.
+//
+// The log ends at the first such gap. If that is before the highest position that any chunk records as synced, the log
+// is corrupt. Otherwise the gap is a torn write from a crash.
 import { Buffer } from "../../runtime/pure.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -31,35 +35,35 @@ import { syncDirectory, syncFile } from "../directory/sync-files.ts"
 export interface ScannedSegment {
   readonly id: number
   readonly path: string
-  /** Null: the header is damaged, and the damage ignored. */
+  /** Null if the segment header is corrupt and corruption is being ignored. */
   readonly generation: number | null
-  /** Where its chunks end. */
+  /** The offset at which the segment's chunks end. */
   readonly end: number
-  /** Chunks behind damage count. */
+  /** Corruption is being ignored, so replay also uses valid chunks that follow a gap. */
   readonly isDamaged: boolean
 }
 
 export interface ScannedLog {
-  /** Those that remain, in order. */
+  /** The segments that remain after truncation, in order. */
   readonly segments: readonly ScannedSegment[]
-  /** Higher than every segment there was. */
+  /** Higher than the number of any segment that was found. */
   readonly nextSegment: number
 }
 
-/** What the bytes of one segment say. */
+/** The result of scanning one segment. */
 interface Found {
   readonly id: number
   readonly header: SegmentHeader | null
   readonly size: number
   readonly end: number
-  /** By a chunk that says so. */
+  /** The segment has an end marker. */
   readonly isEnded: boolean
-  /** A whole chunk stands behind the end. */
+  /** A valid chunk follows the gap at `end`. */
   readonly hasMore: boolean
   readonly highestSynced: LogPosition
 }
 
-/** Reads files one after the other into the same memory. */
+/** Reads whole files, one at a time, into a reused buffer. */
 export class LogReader {
   readonly #disk: Disk
   #buffer = Buffer.alloc(0)
@@ -68,7 +72,7 @@ export class LogReader {
     this.#disk = disk
   }
 
-  /** The view is valid until the next call. */
+  /** The returned buffer is valid until the next call. */
   read(path: string): Buffer {
     const file = this.#disk.readFile(path)
     try {
@@ -82,8 +86,9 @@ export class LogReader {
 }
 
 /**
- * `durableSegment` is the manifest's. `ignore` is told of damage, and then every chunk that is whole counts; null: damage is thrown as
- * CorruptFileError, as a version that is not known always is.
+ * Scans and truncates the commit log. `durableSegment` comes from the manifest. If `ignore` is given, corruption is
+ * reported to it and every valid chunk is kept. Otherwise corruption throws CorruptFileError, as an unknown version
+ * always does.
  */
 export async function scanCommitLog(
   disk: Disk,
@@ -158,16 +163,16 @@ function lookThrough(reader: LogReader, path: string, id: number): Found {
   return { id, header, size: bytes.length, end, isEnded, hasMore, highestSynced }
 }
 
-/** The first place where something is missing; null: the log is whole. */
+/** Returns the position of the first gap, or null if the log is complete. */
 function findTear(found: readonly Found[], synced: LogPosition, durableSegment: number): LogPosition | null {
   for (const [index, { id, header, size, end, isEnded, hasMore }] of found.entries()) {
     if (header === null) return { segment: id, offset: 0 }
-    // The one before it is gone, and nothing says that it was let go.
+    // The previous segment is missing, and the manifest does not show that it could have been released.
     if (header.previous > durableSegment && found[index - 1]?.id !== header.previous)
       return { segment: header.previous, offset: 0 }
     const next = found[index + 1]?.header ?? null
     const wantedEnd = next !== null && next.previous === id ? next.previousBytes : 0
-    // What the next segment does not count of a failed one was written anew there.
+    // After a failed write, the chunk was rewritten in the next segment, so bytes beyond `wantedEnd` do not matter.
     const isWhole = isEnded || end === size || wantedEnd > 0 || (index === found.length - 1 && !hasMore)
     if (!isWhole || end < wantedEnd || (synced.segment === id && synced.offset > end))
       return { segment: id, offset: end }
@@ -175,7 +180,10 @@ function findTear(found: readonly Found[], synced: LogPosition, durableSegment: 
   return null
 }
 
-/** Removes what is not kept, last first, so that a crash in between leaves a log with the same end. What is kept is synced. */
+/**
+ * Removes the segments that are not kept, newest first, so that a crash midway leaves a log with the same end. Then
+ * truncates and syncs the kept segments.
+ */
 async function cut(
   disk: Disk,
   directory: string,
@@ -185,7 +193,7 @@ async function cut(
 ): Promise<void> {
   const keptIds = new Set(kept.map(({ id }) => id))
   for (const id of ids.toReversed()) if (!keptIds.has(id)) disk.remove(`${directory}/${segmentName(id)}`)
-  // Only once they are gone for good: a segment that came back behind a mended tear would pass for whole.
+  // Make the removals durable first. If a segment reappeared after the torn tail was truncated, it would look valid.
   if (ids.length > kept.length) await syncDirectory(disk, directory)
   for (const segment of kept) {
     const path = `${directory}/${segmentName(segment.id)}`
@@ -194,6 +202,6 @@ async function cut(
     await syncFile(file)
     file.close()
   }
-  // The process that made a segment may have been killed before its name was safe.
+  // The process that created a segment may have been killed before it synced the directory.
   if (kept.length > 0) await syncDirectory(disk, directory)
 }

@@ -1,12 +1,12 @@
-// The files of the commit log: made, made larger ahead of the writes, used again, removed.
+// Creates, preallocates, recycles and removes the commit log's segment files.
 //
-// A file grows in steps before anything is written into the step, so that a full disk refuses the step and never half of a
-// chunk, and so that most syncs find a file whose size has not changed, which costs a file system one write less. A segment
-// that nobody needs any more becomes a spare, and a spare the next segment: its bytes are written over, and nothing grows at all.
+// A file is extended in steps ahead of the writes. A full disk therefore fails the preallocation rather than half of a
+// chunk, and most syncs find the file size unchanged, which saves the file system a write. A segment that is no longer
+// needed is renamed to a spare. The next segment overwrites a spare and so does not have to grow at all. Spares are
+// removed at the next start.
 //
-// INVARIANT: a file is written over only when its name as a spare is durable. Otherwise a loss of power could bring the old
-// name back with the new content.
-// Spares do not outlive the process: the next one removes them.
+// INVARIANT: a file is overwritten only after its rename to a spare is durable. Otherwise a power loss could restore
+// the old name with the new contents.
 import { Buffer } from "../../runtime/pure.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -27,19 +27,19 @@ export class Segment {
   readonly id: number
   readonly generation: number
   readonly path: string
-  /** Null for a segment of an earlier start, and for one that is full and synced. */
+  /** Null for a segment from an earlier start, and for one that is full and synced. */
   file: WriteFile | null
-  /** Where its chunks end. */
+  /** The offset at which the segment's chunks end. */
   length: number
-  /** What a sync has covered of it. */
+  /** The number of bytes that have been synced. */
   syncedBytes = 0
   nameIsDurable = false
   holds = 0
-  /** Has the chunk that ends it. */
+  /** Whether the end marker (an empty chunk) has been written. */
   isEnded = false
-  /** A segment whose records went on here: as long as that one is kept, so is this. */
+  /** The segment whose failed write was redirected to this one. This segment is kept as long as that one is. */
   readonly continues: Segment | null
-  /** A sync has failed: what the operating system holds of it may be wrong (see commit-log-sync.ts). */
+  /** A sync has failed, so the page cache may differ from the disk (see commit-log-sync.ts). */
   isSuspect = false
 
   constructor(id: number, generation: number, path: string, file: WriteFile | null, continues: Segment | null) {
@@ -54,7 +54,7 @@ export class Segment {
   get isUnsynced(): boolean {
     return this.file !== null && this.length > this.syncedBytes
   }
-  /** Bytes that can be written without the file growing. */
+  /** The offset up to which the segment can be written without growing its file. */
   get roomTo(): number {
     return this.file === null ? 0 : this.file.size
   }
@@ -64,9 +64,9 @@ export class SegmentFiles {
   readonly #disk: Disk
   readonly #directory: string
   readonly #segmentBytes: number
-  /** Ready to be used. */
+  /** The paths of spares that are ready for reuse. */
   readonly #spares: string[] = []
-  /** Renamed, but not durably yet. */
+  /** The paths of spares whose rename is not durable yet. */
   #resting: string[] = []
   #isSyncing = false
 
@@ -84,7 +84,7 @@ export class SegmentFiles {
     return `${this.#directory}/${segmentName(segment)}`
   }
 
-  /** Throws DiskError; then nothing is left of it. */
+  /** Creates a segment, reusing a spare if there is one. On a DiskError, removes the file and rethrows. */
   create(header: SegmentHeader, continues: Segment | null): Segment {
     const path = this.pathOf(header.segment)
     let file: WriteFile | null = null
@@ -103,7 +103,7 @@ export class SegmentFiles {
     }
   }
 
-  /** Sees to it that the segment can be written up to `end` without growing. Throws DiskError. */
+  /** Preallocates the segment's file up to at least `end`. Throws DiskError. */
   reserve(segment: Segment, end: number): void {
     const file = segment.file as WriteFile
     const step = Math.min(
@@ -114,7 +114,7 @@ export class SegmentFiles {
     try {
       this.#grow(file, Math.max(end, file.size + step))
     } catch (error) {
-      // The step does not fit; what is needed may.
+      // The full step does not fit on the disk, but the bytes that are needed now might.
       if (!isUsedUp(error)) throw error
       this.#grow(file, end)
     }
@@ -124,7 +124,10 @@ export class SegmentFiles {
     while (file.size < end) file.write(ZEROS.subarray(0, Math.min(ZEROS.length, end - file.size)), file.size)
   }
 
-  /** REQUIRES: all of the segment is synced or unneeded. `keep`: as a spare. Returns why the disk refused: then it is where it was, for another try. */
+  /**
+   * Removes a segment's file, or renames it to a spare if `keep` is set. Returns the disk error if that fails; the file
+   * is then unchanged and the caller can retry. REQUIRES: all of the segment is synced or unneeded.
+   */
   release(segment: Segment, keep: boolean): DiskError | null {
     segment.file?.close()
     segment.file = null
@@ -146,7 +149,7 @@ export class SegmentFiles {
   #syncNames(): void {
     if (this.#isSyncing || this.#resting.length === 0) return
     this.#isSyncing = true
-    // Not those that come meanwhile.
+    // This sync does not cover spares that are renamed while it runs.
     const resting = [...this.#resting]
     this.#disk.syncDirectory(this.#directory, (error) => {
       this.#isSyncing = false

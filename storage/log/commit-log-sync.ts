@@ -1,12 +1,14 @@
-// When the commit log is synced, and who waits for it.
+// Schedules the commit log's syncs and notifies the callers that wait for them.
 //
-// 1. At least every `periodMs`; and back to back, one sync in flight, while somebody waits. Between the end of one and the
-//    start of the next `pauseMs` pass: 2 ms when only views wait (periodic), none when every write does (batch: what arrives
-//    during a sync shares the next one), the window of group commit (group). A step of Paxos is urgent: its client waits for
-//    up to three syncs in a row, so it ends any pause but that window.
-// 2. A sync covers the segments in their order, then their names in the directory. Only then is anything durable.
-// 3. A sync that fails ends it for good: what the operating system kept is unknown. With `ignoreFailures` those who wait with
-//    their clients are told, and the next sync first writes again what no sync has covered, as it is read back and checked.
+// 1. The log is synced at least every `periodMs`. While any caller waits, syncs run back to back, one at a time, with
+//    `pauseMs` between them. The pause depends on commitlog_sync: 2 ms in periodic mode, where ordinary writes do not
+//    wait but view updates do; none in batch mode, where writes that arrive during a sync are covered by the next; and
+//    the group window in group mode. A Paxos step is urgent, because its client waits for up to three syncs in a row.
+//    It skips any pause except the group window.
+// 2. A sync covers the segments in order, and then their directory entries. Only then is anything durable.
+// 3. A failed sync is fatal for the log, because it is unknown what the operating system kept. With `ignoreFailures`,
+//    only the waiting client writes fail, and the next sync first reads back, verifies and rewrites the affected
+//    segments.
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import type { Disk, DiskError, WriteFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -18,27 +20,27 @@ import { CommitLogError, CorruptFileError } from "../directory/errors.ts"
 export interface LogSyncOptions {
   readonly periodMs: number
   readonly pauseMs: number
-  /** While an urgent waiter waits. */
+  /** The pause between syncs while an urgent caller waits. */
   readonly urgentPauseMs: number
   readonly ignoreFailures: boolean
 }
 
-/** What a sync needs of its log. */
+/** The part of the commit log that LogSync uses. */
 export interface SyncedLog {
-  /** Hands what is buffered to the operating system. Throws nothing. */
+  /** Writes buffered records to the operating system. Does not throw. */
   writeOutQuietly(): void
-  /** Segments with bytes that no sync has covered, in order. */
+  /** Returns the segments with unsynced bytes, in order. */
   unsynced(): Segment[]
-  /** A sync has ended well. */
+  /** Called after a successful sync. */
   synced(): void
   syncFailed(error: Error, isForGood: boolean): void
 }
 
 interface Waiter {
   readonly position: LogPosition
-  /** With an error only when `isPatient` is false, or for good. */
+  /** Called with an error if the log has failed permanently, or on any failure if `outlastsFailures` is false. */
   readonly done: (failure: CommitLogError | null) => void
-  /** Nobody's answer hangs on it: waits on when a failure is ignored. */
+  /** True if no response depends on this waiter, so that it keeps waiting when a failure is ignored. */
   readonly isPatient: boolean
   readonly isUrgent: boolean
 }
@@ -48,7 +50,7 @@ export function isBefore(a: LogPosition, b: LogPosition): boolean {
 }
 
 export class LogSync {
-  /** Everything before it is on the disk. */
+  /** Everything before this position is durable. */
   durable: LogPosition
   readonly #disk: Disk
   readonly #clock: Clock
@@ -57,14 +59,14 @@ export class LogSync {
   readonly #log: SyncedLog
   #waiters: Waiter[] = []
   #isSyncing = false
-  /** The pause behind which the next sync is set to start; null: none is set. */
+  /** The pause after which the next sync is scheduled, or null if none is scheduled. */
   #setPauseMs: number | null = null
   #pauseTimer: Timer | null = null
   #lastMs = Number.NEGATIVE_INFINITY
   #timer: Timer | null = null
   #failure: CommitLogError | null = null
   #isClosed = false
-  /** The last sync. The next writes a whole segment again, and so nobody hurries it. */
+  /** The last sync failed. The next one rewrites a whole segment, so urgent callers do not shorten the pause. */
   #hasFailed = false
 
   constructor(
@@ -93,7 +95,7 @@ export class LogSync {
     this.#set(waiter.isUrgent)
   }
 
-  /** Something was written: it is synced within the period, or at once when somebody waits. */
+  /** Call after writing a chunk. Schedules a sync within the period, or promptly if a caller is waiting. */
   written(): void {
     if (this.#waiters.length > 0) this.#set(false)
     this.#setTimer()
@@ -107,13 +109,13 @@ export class LogSync {
     })
   }
 
-  /** Nothing will be durable any more. */
+  /** Fails all current and future waiters, because nothing more will become durable. */
   fail(failure: CommitLogError): void {
     this.#failure = failure
     this.#tell(failure, this.#waiters.splice(0))
   }
 
-  /** The records at this position are not in the log: those whose answers wait for it are told. */
+  /** Fails the client writes that wait for this position, because its records could not be written. */
   failAt(position: LogPosition, failure: CommitLogError): void {
     const isConcerned = (waiter: Waiter): boolean =>
       !waiter.isPatient && !isBefore(waiter.position, position) && !isBefore(position, waiter.position)
@@ -136,13 +138,13 @@ export class LogSync {
     const waitMs = this.#lastMs + pauseMs - this.#clock.monotonicMs()
     this.#setPauseMs = waitMs <= 0 ? 0 : pauseMs
     this.#pauseTimer = waitMs <= 0 ? null : this.#clock.after(waitMs, () => this.#start())
-    // Not before the turn's end: all that wait in this turn share the sync.
+    // Start at the end of this turn of the event loop, so that one sync serves all its waiters.
     if (waitMs <= 0) this.#clock.atTurnEnd(() => this.#start())
   }
 
   #start(): void {
     const isOff = this.#isClosed || this.#isSyncing || this.#failure !== null
-    // While this sync is still set: else the write would set another.
+    // Write while this sync still counts as scheduled. Otherwise the write would schedule another.
     if (!isOff) this.#log.writeOutQuietly()
     this.#setPauseMs = null
     this.#pauseTimer = null
@@ -184,7 +186,7 @@ export class LogSync {
     }
     this.#disk.syncDirectory(this.#directory, (error) => {
       if (error !== null) {
-        // Without their names they are as good as unsynced.
+        // A segment whose directory entry is not durable counts as unsynced.
         for (const segment of unnamed) segment.syncedBytes = 0
         this.#ended(error)
         return
@@ -203,7 +205,8 @@ export class LogSync {
     this.#log.synced()
     const waiting = this.#waiters
     this.#waiters = waiting.filter(({ position }) => !isBefore(position, this.durable))
-    // Who waits for a record that the disk did not take (ignoreFailures) waits for the next one: nothing to sync until then.
+    // With `ignoreFailures`, a caller may be waiting for a record that was never written. If there was nothing to sync,
+    // do not loop: the next write schedules a sync.
     if (this.#waiters.length > 0 && segments.length > 0) this.#set(this.#waiters.some(({ isUrgent }) => isUrgent))
     this.#tell(
       null,
@@ -219,7 +222,7 @@ export class LogSync {
 
   #failed(error: Error): void {
     this.#hasFailed = true
-    // What was read back is not what was written: nothing can mend that.
+    // A CorruptFileError means that the bytes read back differ from those written, which no retry can repair.
     if (!this.#options.ignoreFailures || error instanceof CorruptFileError) {
       this.#log.syncFailed(error, true)
       return
@@ -227,7 +230,7 @@ export class LogSync {
     const impatient = this.#waiters.filter(({ isPatient }) => !isPatient)
     this.#waiters = this.#waiters.filter(({ isPatient }) => isPatient)
     this.#log.syncFailed(error, false)
-    // Not at once: a disk that fails would be asked without end.
+    // Retry after the period rather than immediately, to avoid a busy loop on a failing disk.
     this.#setTimer()
     this.#tell(new CommitLogError(this.durable, error), impatient)
   }
@@ -238,8 +241,8 @@ export class LogSync {
 }
 
 /**
- * After a failed sync the operating system may take pages for clean that never reached the disk. Reads the segment back, checks
- * that it is still what was written, and makes it dirty again. Throws DiskError, CorruptFileError.
+ * Reads a segment back, verifies its chunks, and rewrites it to make its pages dirty again. After a failed sync, the
+ * operating system may consider pages clean that never reached the disk. Throws DiskError or CorruptFileError.
  */
 function writeAgain(disk: Disk, segment: Segment): void {
   const reader = disk.readFile(segment.path)

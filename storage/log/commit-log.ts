@@ -1,18 +1,19 @@
-// The commit log: every mutation is appended here before the memtable takes it, and found again at the next start.
+// The commit log. Every mutation is appended here before it is applied to a memtable, and is replayed at the next
+// start.
 //
-// 1. `append` copies a record into the buffer. The records of one event-loop turn make a chunk. What the chunk needs of its
-//    segment's file is reserved first: a full disk refuses the record, and nothing has happened.
-// 2. `writeOut` hands the chunk to the operating system in one write. From then on a kill of the process loses nothing.
-//    Whoever sends an acknowledgement calls it first; at the end of the turn it happens in any case.
-// 3. The disk is synced as `sync` says (commit-log-sync.ts). With `batch` and `group` an acknowledgement waits for the sync of
-//    its record: `acknowledge`.
-// 4. A segment that is full is followed by a new one. When `recycle` is told that nobody needs it, it becomes a spare, which the
-//    next segment is made of (commit-log-segments.ts), or is removed.
+// 1. `append` copies a record into a buffer. The records of one event loop iteration form a chunk. File space is
+//    reserved first, so a full disk rejects the record before anything has changed.
+// 2. `writeOut` hands the chunk to the operating system in one write, after which it survives a kill of the process.
+//    Callers must call it before they send an acknowledgement. It also runs at the end of the iteration.
+// 3. The log is synced according to the `sync` mode (commit-log-sync.ts). In `batch` and `group` mode, `acknowledge`
+//    waits until the record is synced.
+// 4. A full segment is followed by a new one. `recycle` removes segments that are no longer needed, or keeps them as
+//    spares for reuse (commit-log-segments.ts).
 //
-// INVARIANT: bytes are never written behind a failed write. After an error every call throws CommitLogError: what was
-// acknowledged is in the memtable and perhaps in the log, and only a restart can tell. With `ignoreFailures` a chunk that could
-// not be written goes to a new segment instead, once; when that fails too, whoever acknowledges its records is told, and the
-// next ones are tried again.
+// INVARIANT: nothing is written after a failed write in the same segment. After an error, every call throws
+// CommitLogError: acknowledged data is in the memtable and possibly in the log, and only a restart can determine which.
+// With `ignoreFailures`, a chunk that could not be written is instead retried once in a new segment. If that fails too,
+// the writes in that chunk fail, and later writes are attempted as usual.
 import { Buffer, type Maybe, assert } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { type Disk, DiskError, type WriteFile } from "../../runtime/disk.ts"
@@ -30,37 +31,40 @@ import { Segment, SegmentFiles } from "./commit-log-segments.ts"
 import { LogSync } from "./commit-log-sync.ts"
 import { CommitLogError, DiskFullError, isUsedUp } from "../directory/errors.ts"
 
-/** Between syncs in periodic mode while somebody waits who is not urgent. */
+/** The pause between syncs in periodic mode, while callers are waiting and none of them is urgent. */
 const SYNC_PAUSE_MS = 2
-/** A chunk is written before the turn ends when it is this large. */
+/** A chunk that reaches this size is written without waiting for the end of the event loop iteration. */
 const CHUNK_BYTES = 1 << 20
 const MAX_SPARES = 4
 
-/** When a write is acknowledged: once it is written, once it is synced, or once it is synced with all others of a window. */
+/**
+ * Cassandra's commitlog_sync. A write is acknowledged once it is written (`periodic`), once it is synced (`batch`), or
+ * once it is synced together with the other writes of a time window (`group`).
+ */
 export type CommitLogSync = "periodic" | "batch" | "group"
 
 export interface CommitLogOptions {
-  /** Told of each new segment. */
+  /** Called for each new segment. */
   readonly onSegment?: () => void
-  /** Told when the disk under the log fails (CommitLogError), and of the first write that a full one refuses (DiskFullError). */
+  /** Called when the disk fails (CommitLogError), and for the first write that a full disk rejects (DiskFullError). */
   readonly onFailure?: (error: Error) => void
   readonly segmentBytes: number
-  /** Segments and spares together stay below it, as far as it is up to the spares. */
+  /** No spare is kept if segments and spares together would exceed this size. */
   readonly totalBytes: number
   readonly sync: CommitLogSync
   readonly syncPeriodMs: number
-  /** Of `group`. */
+  /** The minimum time between syncs in `group` mode. */
   readonly groupWindowMs: number
   readonly ignoreFailures: boolean
 }
 
-/** What goes into a record behind its mutation. */
+/** The view updates that follow the mutation in a record. */
 export interface RecordExtras {
   readonly entryCount: number
-  /** Mutations one behind the other. */
+  /** The view entries that this node stores itself, as concatenated mutations. */
   readonly entries: ByteWriter
   readonly obligationCount: number
-  /** { u32 size, bytes } one behind the other. */
+  /** The pending view updates for other nodes, each encoded as { u32 size, bytes }. */
   readonly obligations: ByteWriter
 }
 
@@ -74,23 +78,23 @@ export class CommitLog {
   readonly #buffer = new ByteWriter(64 * 1024)
   #nextSegment: number
   #current: Segment | null = null
-  /** Where the chunk in the buffer will start; all its records have this position. Null: the buffer is empty. */
+  /** The position of the buffered chunk, which is also that of all its records. Null if the buffer is empty. */
   #chunkAt: LogPosition | null = null
-  /** Bytes of the buffer that the current segment has room for. */
+  /** The size up to which the buffer can grow and still fit in the current segment's file. */
   #room = 0
-  /** Of the newest record. */
+  /** The position of the newest record. */
   #last: LogPosition = { segment: 0, offset: 0 }
-  /** What the acknowledgements of the chunk at #acknowledgedAt wait for. */
+  /** The promise that all writes in the chunk at `#acknowledgedAt` wait for. */
   #acknowledgement: Promise<LogPosition> | null = null
   #acknowledgedAt: LogPosition | null = null
   #turnEndIsSet = false
   #isFull = false
-  /** With failures ignored: why the records of this turn are not in the log. */
+  /** With `ignoreFailures`, the error that kept the records of this event loop iteration out of the log. */
   #missed: CommitLogError | null = null
   #failure: CommitLogError | null = null
   #closed = false
 
-  /** `replayed`: the segments that replay left, whole and synced. `nextSegment` was never used before. */
+  /** `replayed` lists the segments from earlier starts, already truncated and synced. `nextSegment` must be unused. */
   constructor(
     disk: Disk,
     clock: Clock,
@@ -126,20 +130,20 @@ export class CommitLog {
     this.#buffer.grow(CHUNK_HEADER_BYTES)
   }
 
-  /** Behind everything appended so far. */
+  /** Writes out the buffer and returns the position after everything appended so far. */
   get end(): LogPosition {
     this.writeOut()
     return this.#current === null
       ? { segment: this.#nextSegment, offset: 0 }
       : { segment: this.#current.id, offset: this.#current.length }
   }
-  /** Position of the newest record; before all others when there is none yet. */
+  /** The position of the newest record, or one before all other positions if nothing has been appended. */
   get last(): LogPosition {
     return this.#last
   }
   /**
-   * Appends a record of the mutation `source[from, to)` and returns its position, the same for all records of a chunk. Throws
-   * CommitLogError, and DiskFullError when the disk has no room for it: then nothing has happened.
+   * Appends a record with the mutation in `source[from, to)` and returns its position, which is the same for all
+   * records of a chunk. Throws CommitLogError, or DiskFullError without changing anything if the disk is full.
    */
   append(
     source: Buffer,
@@ -174,14 +178,14 @@ export class CommitLog {
     return position
   }
 
-  /** What the acknowledgement of a record waits for: in periodic mode nothing. Rejects with CommitLogError. */
+  /** Resolves when the record may be acknowledged; in periodic mode, returns at once. Rejects with CommitLogError. */
   acknowledge(position: LogPosition): Maybe<LogPosition> {
     if (this.#options.sync === "periodic") return position
     // One promise serves all records of a chunk.
     if (this.#acknowledgement === null || this.#acknowledgedAt !== position) {
       this.#acknowledgedAt = position
       this.#acknowledgement = this.durable(position).then(() => position)
-      // Those who wait are told; nobody needs to.
+      // Avoid an unhandled rejection if no caller awaits the promise. Callers that do still get the error.
       this.#acknowledgement.catch(() => undefined)
     }
     return this.#acknowledgement
@@ -192,7 +196,7 @@ export class CommitLog {
     return this.#chunkAt !== null
   }
 
-  /** Hands what is buffered to the operating system. Nothing happens when nothing is. Throws CommitLogError. */
+  /** Hands the buffered records, if any, to the operating system. Throws CommitLogError. */
   writeOut(): void {
     if (this.#chunkAt === null) {
       if (this.#missed !== null) throw this.#missed
@@ -214,7 +218,7 @@ export class CommitLog {
   #emptyBuffer(): void {
     const out = this.#buffer
     out.reset()
-    // One huge mutation must not keep its memory for ever.
+    // Shrink the buffer after a huge mutation, or its memory would stay allocated.
     if (out.buffer.length > 4 * CHUNK_BYTES) out.shrink(CHUNK_BYTES)
     out.grow(CHUNK_HEADER_BYTES)
     this.#chunkAt = null
@@ -228,7 +232,10 @@ export class CommitLog {
     segment.length += out.length
   }
 
-  /** The chunk goes to a new segment, which is kept as long as the old one: positions and holds name that. */
+  /**
+   * Retries the chunk in a new segment. That segment is kept as long as the failed one, to which the records' positions
+   * and holds still refer.
+   */
   #writeElsewhere(failed: Segment, error: DiskError): void {
     this.#report(error)
     try {
@@ -245,7 +252,9 @@ export class CommitLog {
     }
   }
 
-  /** Calls `done` once a sync has covered the position; at once when one has. Never after a failure that is not ignored. */
+  /**
+   * Calls `done` once the position is synced, or immediately if it already is. Never calls it after a fatal failure.
+   */
   onDurable(position: LogPosition, done: () => void, urgency?: "urgent"): void {
     const ended = (failure: CommitLogError | null): void => {
       if (failure === null) done()
@@ -265,9 +274,10 @@ export class CommitLog {
     })
   }
 
+  /** Keeps the segment that contains the position from being recycled until the hold is released. */
   hold(position: LogPosition): SegmentHold {
     const segment = this.#segments.get(position.segment)
-    // The segment is gone: what it kept is flushed and delivered.
+    // The segment was already released, so its mutations are flushed and its view updates delivered.
     if (segment === undefined) return { release: () => undefined }
     segment.holds++
     let released = false
@@ -279,14 +289,18 @@ export class CommitLog {
     }
   }
 
-  /** Lets go of the segments that are full, synced, not held and not needed. Returns why the disk kept one, which is tried again the next time. */
+  /**
+   * Releases the segments that are full, synced, not held and not needed. Returns the first disk error, if any; the
+   * affected segment is retried on the next call.
+   */
   recycle(isNeeded: (segment: number) => boolean): DiskError | null {
     let refused: DiskError | null = null
     for (const segment of this.#segments.values()) {
       const { id, holds, continues } = segment
       if (segment === this.#current || segment.isUnsynced || holds > 0 || isNeeded(id)) continue
       if (continues !== null && this.#segments.has(continues.id)) continue
-      // Those of an earlier start were cut to what they held; one that a huge record had for itself would stay huge.
+      // Reuse only files of normal size. Segments from an earlier start were truncated, and one that held an oversized
+      // record would stay oversized.
       const isWhole = segment.length > SEGMENT_HEADER_BYTES && segment.length <= this.#options.segmentBytes
       const fits =
         (this.#segments.size + this.#files.spareCount) * this.#options.segmentBytes <= this.#options.totalBytes
@@ -300,25 +314,25 @@ export class CommitLog {
   get segmentCount(): number {
     return this.#segments.size
   }
-  /** Writes, syncs and closes. Throws nothing; twice is once. */
+  /** Writes, syncs and closes the log. Does not throw, and is safe to call twice. */
   async close(): Promise<void> {
     if (this.#closed) return
     this.#writeOutQuietly()
     const last = this.#unsynced().at(-1)
-    // A failure has been told to whoever acknowledges; closing has nothing to add.
+    // Ignore a failure here: it has already been reported to the writes that were waiting.
     if (last !== undefined) await this.durable({ segment: last.id, offset: last.length - 1 }).catch(() => undefined)
     this.#closed = true
     this.#sync.close()
     for (const segment of this.#segments.values()) segment.file?.close()
   }
 
-  /** Makes room for `size` more bytes: in the segment, by making its file larger, or in a new one. */
+  /** Makes room for `size` more bytes, by growing the current segment's file or starting a new segment. */
   #reserve(size: number): void {
-    // There is always room for the chunk that ends the segment.
+    // Always leave room for the segment's end marker.
     const needed = this.#buffer.length + size + CHUNK_HEADER_BYTES
     const { segmentBytes } = this.#options
     const segment = this.#current
-    // A record that is larger than a segment has one of its own.
+    // A record that is larger than a segment gets a segment of its own.
     const isFresh = segment !== null && segment.length === SEGMENT_HEADER_BYTES && this.#chunkAt === null
     const fits = segment !== null && !segment.isEnded && (isFresh || segment.length + needed <= segmentBytes)
     if (!fits && this.#chunkAt !== null) {
@@ -341,7 +355,7 @@ export class CommitLog {
     this.#room = Math.max(this.#room, needed - CHUNK_HEADER_BYTES)
   }
 
-  /** Nothing is written, nothing has failed: the next write tries again. */
+  /** Returns the error for a write that does not fit on the disk. The log stays usable, and the next write retries. */
   #refuse(error: DiskError): DiskFullError {
     const refusal = new DiskFullError(error)
     if (!this.#isFull) this.#options.onFailure?.(refusal)
@@ -351,7 +365,7 @@ export class CommitLog {
 
   #setRoom(): void {
     const segment = this.#current
-    // A segment that is full has none, however large the file that it was made of.
+    // Cap the room at the segment size, even if the recycled file is larger.
     this.#room =
       segment === null ? 0 : Math.min(segment.roomTo, this.#options.segmentBytes) - segment.length - CHUNK_HEADER_BYTES
   }
@@ -375,12 +389,12 @@ export class CommitLog {
     try {
       this.writeOut()
     } catch (error) {
-      // Kept as #failure: the next caller is told. Nobody waits for this call.
+      // No caller waits for this write. The error is stored, and the next caller gets it.
       if (!(error instanceof CommitLogError)) throw error
     }
   }
 
-  /** Throws DiskError. Again when the next segment could not be made. */
+  /** Writes the end marker. Throws DiskError. Safe to repeat, as happens if the next segment could not be created. */
   #endSegment(segment: Segment): void {
     if (segment.isEnded) return
     const end = Buffer.alloc(CHUNK_HEADER_BYTES)
@@ -391,7 +405,7 @@ export class CommitLog {
     this.#room = 0
   }
 
-  /** Throws DiskError. */
+  /** Starts a new segment. `continues` is the segment whose write has just failed, if any. Throws DiskError. */
   #newSegment(continues: Segment | null): Segment {
     const segment = this.#nextSegment
     const previous = this.#current

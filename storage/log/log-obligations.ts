@@ -1,5 +1,6 @@
-// Reads the obligations of one log segment while the store runs: for an owner that did not keep them all in memory. A piece at a
-// time, so that requests go on. REQUIRES: the segment is held.
+// Reads the obligations (pending view updates) of one commit log segment while the store is running. The outbox needs
+// this when it has evicted some of them from memory. The segment is read in pieces, so that requests are still served.
+// REQUIRES: the caller holds the segment.
 import { Buffer } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
@@ -10,7 +11,10 @@ import { CorruptFileError } from "../directory/errors.ts"
 
 const READ_AT_ONCE = 1 << 20
 
-/** Calls `visit` for each, in order; the bytes are its own. What follows damage counts as well. Throws CorruptFileError, DiskError. */
+/**
+ * Calls `visit` with a copy of each obligation, in order. Skips corrupt chunks and continues after them. Throws
+ * CorruptFileError or DiskError.
+ */
 export async function readObligations(
   disk: Disk,
   clock: Clock,

@@ -1,4 +1,5 @@
-// Work that goes on beside requests: told apart from them by its failures, which go to the store's owner, and ended with the store.
+// Tracks a store's background work, such as flushes and compactions. No request waits for this work, so failures are
+// reported through StoreEvents. The work is aborted when the store closes.
 import type { StoreEvents } from "../../data/local-store.ts"
 
 export class Background {
@@ -27,7 +28,7 @@ export class Background {
     this.#abort.abort(new Error("the store is being closed"))
   }
 
-  /** Resolves when nothing runs. */
+  /** Resolves when no background work is running. */
   async settled(): Promise<void> {
     while (this.#running.size > 0) await Promise.allSettled(this.#running)
   }

@@ -1,4 +1,4 @@
-// A table as compaction strategies see it (compaction/choice.ts).
+// Converts a table's state to the inputs of the compaction strategies (compaction/choice.ts).
 import { toBigInt } from "../../data/timestamp.ts"
 import type { CompactionTable } from "../compaction/choice.ts"
 import { type CompactionOptions, parseCompactionOptions } from "../compaction/compaction-options.ts"

@@ -1,6 +1,12 @@
 // Runs one compaction that the Compactor has chosen: a merge, a drop of expired SSTables, or a move to another level.
-// It takes the purge fence, checks the result against it, and commits the change to the manifest. These are steps 2
-// and 3 in the header of compactor.ts.
+//
+// 1. The limits on purging, called the purge fence, are fixed when the compaction starts (purge-fence.ts).
+// 2. A job on a worker thread writes the outputs.
+// 3. The purge is validated again. The outputs are discarded, and the table is compacted without purging for a while,
+//    if a write has arrived that a purged tombstone would have shadowed (purge-conflicts.ts), or if a purged partition
+//    has view updates that stay pending (rule F2 in docs/internals/views.md).
+// 4. One atomic manifest change replaces the inputs with the outputs, and only then are the inputs removed. A crash
+//    before it leaves the outputs as orphans, and a crash after it the inputs. The next start removes orphans.
 import type { CompactionRecord } from "../../data/local-store.ts"
 import { toBigInt } from "../../data/timestamp.ts"
 import type { Background } from "./background.ts"
@@ -20,22 +26,22 @@ import type { PurgeResult } from "../compaction/purger.ts"
 import { TokenSet } from "../compaction/token-set.ts"
 import type { CompactResult, CompactSpec } from "../jobs/compact.ts"
 
-/** How often, and how many times, obligations that stand in the way are waited for. */
+/** The interval and the maximum number of waits for pending view updates that block a purge. */
 const OWED_WAIT_MS = 100
 const OWED_WAITS = 50
-/** After a result was thrown away the table is compacted without purging for so long. */
+/** How long a table is compacted without purging after a compaction's output was discarded. */
 const NO_PURGE_MS = 60_000
 
-/** One compaction that runs. */
+/** A running compaction. */
 export interface Task {
   readonly id: string
   readonly table: TableStore
   readonly choice: Choice
-  /** As it was when it was chosen. */
+  /** The name of the table's strategy when the compaction was chosen. */
   readonly strategy: string
   readonly inputs: readonly SSTable[]
   readonly bytes: number
-  /** See ManifestSSTable: of the inputs together. */
+  /** The latest ManifestSSTable.arrivedBy of the inputs. */
   readonly arrivedBy: number
   readonly startedAtMicros: number
   readonly control: CompactionControl
@@ -47,7 +53,7 @@ export class CompactionRunner {
   readonly #files: SSTableFiles
   readonly #flushes: Flushes
   readonly #background: Background
-  /** Until when, on the monotonic clock, a table is compacted without purging. */
+  /** For each table, the monotonic time until which it is compacted without purging. */
   readonly #noPurgeUntilMs = new WeakMap<TableStore, number>()
 
   constructor(state: StoreState, files: SSTableFiles, flushes: Flushes, background: Background) {
@@ -73,7 +79,7 @@ export class CompactionRunner {
     const { generation } = table
     const { jobs, events } = this.#state
     const directory = await this.#files.directory(table)
-    // From here to the job's start nothing waits: what it is to read is what is pinned.
+    // Do not await between here and the job's start, or the job could read SSTables that are not pinned.
     const known = new Set(table.sstables)
     const unpin = this.#files.removals.pin(table.sstables.map(({ path }) => path))
     try {
@@ -86,15 +92,15 @@ export class CompactionRunner {
       }
       const opened: SSTable[] = []
       const { changes } = table
-      // A write that comes behind the look for latecomers may leave the shadow of what is purged.
+      // A write that arrives after the check for purge conflicts may become visible when the purge is installed.
       const mayUncover = (purged: PurgeResult): boolean =>
         table.changes !== changes && mayHaveLatecomers(table, purged, known)
       let isLive = false
       try {
-        // All that can fail comes before the manifest's change, behind which there is no way back: the inputs would be served on,
-        // and the outputs be live after a restart, without what was purged. All that takes long comes before the last look.
+        // Do everything that can fail before the manifest change. After a later failure, reads would still use the
+        // inputs while a restart would load the purged outputs. Do everything slow before the final check.
         for (const { number } of result.written) {
-          // Its files may be gone.
+          // The table was truncated or dropped, so the files may be gone.
           if (table.generation !== generation) return
           opened.push(await this.#files.openInTurns(table, number))
         }
@@ -156,10 +162,18 @@ export class CompactionRunner {
     })
   }
 
-  /** See 2. at the top of compactor.ts. Nothing may happen between the last look and the manifest's change that is not harmless: see docs/decisions/0008. */
+  /**
+   * Checks that the tombstones this compaction purged are still safe to drop. They are not if an older write arrived
+   * meanwhile (it would become visible), if rows are being streamed in, or if view updates for a purged partition are
+   * still pending after five seconds. On false, the caller discards the output and the table is compacted without
+   * purging for a minute.
+   *
+   * A write may still arrive between this check and the manifest change. docs/decisions/0008 explains why that is
+   * harmless.
+   */
   async #isStillRight(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): Promise<boolean> {
     const { clock, events } = this.#state
-    // From here on writes that are too late are marked; those that came before are looked for.
+    // Raise the horizon before the check, so that every old write is either found below or marked as late.
     if (table.schema.views.length > 0) table.late.raise(toBigInt(purged.maxHigh, purged.maxLow))
     let isRight = table.openCopies === 0 && !(await hasLatecomers(table, purged, known, () => clock.sleep(0)))
     for (let left = OWED_WAITS; isRight && isOwed(table, purged, events); left--) {
@@ -170,7 +184,10 @@ export class CompactionRunner {
     return isRight
   }
 
-  /** False: the table was truncated or dropped meanwhile. */
+  /**
+   * Replaces the inputs with the outputs, in the manifest and then in memory. Returns false if the table was truncated
+   * or dropped in the meantime.
+   */
   async #install(
     task: Task,
     generation: number,
@@ -203,14 +220,14 @@ export class CompactionRunner {
     return true
   }
 
-  /** Outputs that do not count. The manifest may name them, if it was refused half-way: they go when it does not. */
+  /** Discards the outputs. If a manifest change failed midway, they are removed only once it cannot refer to them. */
   #discard(table: TableStore, { written }: CompactResult, opened: readonly SSTable[]): void {
     for (const sstable of opened) sstable.retire()
     for (const { number } of written) this.#files.removals.add(table.id, number)
     this.#files.removals.run()
   }
 
-  /** Tables of which nothing is alive any more: fenced as if they had been purged. */
+  /** Drops fully expired SSTables. This is a purge, so the purge fence applies. */
   async #drop(task: Task): Promise<void> {
     const { table, inputs, choice } = task
     const { generation } = table
@@ -235,7 +252,7 @@ export class CompactionRunner {
     this.#report(task, 0, [])
   }
 
-  /** To another level as it is. */
+  /** Moves SSTables to another level without rewriting them. */
   async #move({ table, choice }: Task): Promise<void> {
     const { generation } = table
     const chosen = new Set(choice.inputs)
@@ -264,7 +281,7 @@ export class CompactionRunner {
   }
 }
 
-/** The job's result; null when it failed because the table was truncated or dropped under it, with its files. */
+/** Returns the job's result, or null if the job failed after the table was truncated or dropped with its files. */
 async function unlessCleared<T>(table: TableStore, generation: number, job: Promise<T>): Promise<T | null> {
   try {
     return await job
@@ -274,13 +291,13 @@ async function unlessCleared<T>(table: TableStore, generation: number, job: Prom
   }
 }
 
-/** The outputs in the place of the newest input. */
+/** Returns the list without the inputs, and with the outputs at the position of the newest input. */
 function replace<T>(all: readonly T[], isInput: (item: T) => boolean, outputs: readonly T[]): T[] {
   const first = all.findIndex(isInput)
   return [...all.slice(0, first), ...outputs, ...all.slice(first).filter((item) => !isInput(item))]
 }
 
-/** Whether one of the fenced partitions may be in one of the tables. */
+/** Whether any of the SSTables may contain one of the fenced partitions. */
 function anyOwed(fenced: Int32Array, inputs: readonly SSTable[]): boolean {
   const tokens = new TokenSet(fenced)
   for (let index = 0; index < tokens.size; index++)

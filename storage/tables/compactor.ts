@@ -1,17 +1,14 @@
-// Runs compactions: asks a table's strategy what to merge, has a job do it, and puts the result in the place of its inputs.
+// Schedules compactions. It asks each table's strategy what to merge, and starts the choice with a CompactionRunner,
+// which handles purging and the manifest change (compaction-runner.ts).
 //
-// 1. A table is looked at when it has a new SSTable, when a compaction of it has ended, and once a minute, since time alone
-//    makes things droppable. At most `concurrentCompactors` compactions run at once, of whatever tables. When all of these are far
-//    larger than what a table needs, one more does: they may take hours. The small ones have most of the throughput, which keeps the number of
-//    SSTables lowest (Luo and Carey, "On Performance Stability in LSM-based Storage Systems", 2019: the greedy scheduler).
-// 2. What may be purged is settled at the start (purge-fence.ts) and looked at again before the result counts:
-//    - A write older than what was purged has come meanwhile: it would come out of the purged tombstone's shadow.
-//    - A view is owed something about a purged row (F2 of docs/internals/views.md). That is waited for, for a while.
-//    Then the result is thrown away, and the table is compacted without purging for a while.
-// 3. The manifest names the outputs instead of the inputs in one atomic change; only then the inputs are removed. A crash
-//    before it leaves the inputs live and the outputs orphans, which the next start removes; after it the other way round.
+// A table is checked when it gets a new SSTable, when one of its compactions ends, and once a minute, because data
+// becomes droppable with time alone. At most `concurrentCompactors` compactions run at once across all tables. If all
+// of them are far larger than one that a table needs, that one starts as well, because the large ones may take hours.
 //
-// INVARIANT: an SSTable is an input of one compaction at most.
+// Small compactions get most of the throughput, which minimizes the number of SSTables. This is the greedy scheduler of
+// Luo and Carey, "On Performance Stability in LSM-based Storage Systems", 2019.
+//
+// INVARIANT: an SSTable is an input of at most one compaction.
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { minOf } from "../../data/arrays.ts"
@@ -37,11 +34,11 @@ import type { WriteThrottle } from "./write-throttle.ts"
 import { CompactionRunner, type Task } from "./compaction-runner.ts"
 
 const LOOK_EVERY_MS = 60_000
-/** Of the look at all tables: some milliseconds. */
+/** The periodic check yields to the event loop after this many tables, which take a few milliseconds. */
 const TABLES_PER_TURN = 200
-/** A compaction does not wait for those that are so many times as large: as those of the next tier are. */
+/** A compaction does not wait for others that are more than this many times as large, like those of the next tier. */
 const FAR_LARGER = 3
-/** In the shares of the throughput, where others have 1. */
+/** The weight of a far larger compaction when the throughput is divided. Other compactions have weight 1. */
 const FAR_LARGER_WEIGHT = 1 / 8
 
 export class Compactor {
@@ -52,11 +49,11 @@ export class Compactor {
   readonly #background: Background
   readonly #runner: CompactionRunner
   readonly #running = new Set<Task>()
-  /** Tables to look at, in order. */
+  /** The queue of tables to check for compaction work. */
   readonly #wanted = new Set<TableStore>()
-  /** Tables that somebody compacts by hand: nothing else is begun in them. */
+  /** Tables with a major compaction, cleanup or view scrub in progress. No automatic compaction starts in them. */
   readonly #reserved = new Set<TableStore>()
-  /** When, on the monotonic clock, a table was last looked through for expired SSTables. */
+  /** For each table, the monotonic time of the last check for fully expired SSTables. */
   readonly #checkedExpiredMs = new WeakMap<TableStore, number>()
   #lastId = 0
   #timer: Timer | null = null
@@ -76,7 +73,7 @@ export class Compactor {
     this.#runner = new CompactionRunner(state, files, flushes, background)
   }
 
-  /** Begins to look at all tables now and then. */
+  /** Starts the periodic check of all tables. */
   start(): void {
     this.#lookAt([...this.#state.tables.values()].filter(({ sstables }) => sstables.length > 0))
   }
@@ -89,24 +86,24 @@ export class Compactor {
     }
     this.#timer = this.#state.clock.after(LOOK_EVERY_MS, () => {
       if (this.#background.isClosed) return
-      // What the disk refused to let go of.
+      // Retry the removals of files and commit log segments that failed earlier.
       this.#files.removals.run()
       this.#flushes.recycle()
       this.start()
     })
   }
 
-  /** Tells the jobs to stop; they end soon after. */
+  /** Stops the periodic check and signals the running jobs, which end soon after. */
   stop(): void {
     if (this.#timer !== null) this.#state.clock.cancel(this.#timer)
     for (const { control } of this.#running) control.stop()
   }
 
-  /** What is in force now. */
+  /** The throughput limit currently in effect, in bytes per second. 0 means no limit. */
   get limitBytes(): number {
     return this.#throttle.compactionLimitBytes
   }
-  /** As StoreOptions.compactionThroughputBytes. Those that run follow a change at once. */
+  /** The configured limit; see StoreOptions.compactionThroughputBytes. A change applies to running compactions too. */
   get throughputBytes(): number | null {
     return this.#throttle.compactionThroughputBytes
   }
@@ -115,7 +112,10 @@ export class Compactor {
     this.#shareThroughput()
   }
 
-  /** Gives up the compaction with the id, or all; their inputs stay. Cleanups and scrubs of views go on. Returns how many. */
+  /**
+   * Stops the compaction with this id, or all if it is null, and returns how many were stopped. Their inputs stay live.
+   * Cleanups and view scrubs are not stopped.
+   */
   interrupt(id: string | null): number {
     const chosen = [...this.#running].filter(
       (task) => (id ?? task.id) === task.id && (task.choice.owned ?? task.choice.forgotten) === undefined,
@@ -124,11 +124,11 @@ export class Compactor {
     return chosen.length
   }
 
-  /** The table has changed. */
+  /** Starts any compactions that the table needs, and updates its backlog. Call when the table has changed. */
   look(table: TableStore): void {
     this.#wanted.add(table)
     this.#pump()
-    // While an operator has the table nothing else is compacted in it, so slower writers would not help it to catch up.
+    // A reserved table gets no automatic compactions, so throttling writes would not help it to catch up.
     const counted = this.#reserved.has(table) ? [] : this.#tablesOf(table)
     this.setBacklog(
       table,
@@ -142,10 +142,10 @@ export class Compactor {
     this.#shareThroughput()
   }
 
-  /** See 1. at the top. */
+  /** Starts one compaction beyond `concurrentCompactors` if all running compactions are far larger. */
   #overtake(table: TableStore): void {
     if (this.#background.isClosed || this.#running.size !== this.#state.options.concurrentCompactors) return
-    // This choice may come to nothing: it must not use up the look for expired SSTables.
+    // This choice may be discarded, so it must not use up the periodic check for expired SSTables.
     const choice = this.#choose(table, false)
     if (choice === null) return
     const bytes = table.sstables.reduce(
@@ -168,7 +168,7 @@ export class Compactor {
     }))
   }
 
-  /** Merges all SSTables of the table, as far as its strategy allows. Resolves when that is done. */
+  /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
   async major(table: TableStore): Promise<void> {
     this.#reserved.add(table)
     try {
@@ -183,9 +183,11 @@ export class Compactor {
   }
 
   /**
-   * Removes what lies outside of the ranges from the SSTables there are, each by itself. The ranges are asked for when the SSTables are
-   * chosen: what comes later, perhaps to a new owner, is in others. An SSTable with nothing to remove stays as it is.
-   * Without ranges, every SSTable is written anew with all that it has.
+   * Removes data outside the owned ranges from each current SSTable, one at a time. An SSTable with nothing to remove
+   * is not rewritten. If `ownedNow` returns null, every SSTable is rewritten in full.
+   *
+   * `ownedNow` is called at the moment when the SSTables are selected. Data that arrives later, perhaps for a newly
+   * owned range, is in other SSTables and is not affected.
    */
   async cleanUp(table: TableStore, ownedNow: () => readonly TokenRange[] | null): Promise<void> {
     this.#reserved.add(table)
@@ -213,8 +215,9 @@ export class Compactor {
   }
 
   /**
-   * Takes rows out of the SSTables there are, all in one change of the manifest. `begin` is called when no other compaction of the table
-   * runs, and says which: what comes after it, also of the same rows, stays. `ready` is waited for before anything is taken out.
+   * Removes rows from the table's current SSTables, in one manifest change, for a view scrub. `begin` is called when no
+   * other compaction of the table is running, and returns the rows. Later writes, even to the same rows, are kept.
+   * Nothing is removed until `ready` has resolved.
    */
   async forget(
     table: TableStore,
@@ -297,7 +300,7 @@ export class Compactor {
     )
   }
 
-  /** Starts it at once; it counts among those that run. */
+  /** Starts a compaction immediately, regardless of the concurrency limit, and counts it as running. */
   #begin(table: TableStore, choice: Choice): Task {
     const inputs = table.sstables.filter(({ number }) => choice.inputs.includes(number))
     assert(inputs.length === choice.inputs.length, "a choice names live SSTables")
@@ -331,14 +334,14 @@ export class Compactor {
     this.#runner.run(task).then(
       () => {
         end()
-        // To the end of the line: a table that always has work must not keep the others waiting.
+        // Move the table to the back of the queue, so that one that always has work does not starve the others.
         this.#wanted.delete(table)
         this.look(table)
         done.resolve()
       },
       (error: unknown) => {
         end()
-        // What failed is not begun again at once: with the next flush, or the next look at everything.
+        // Do not retry immediately. The next flush or periodic check does.
         this.#wanted.delete(table)
         this.#pump()
         done.reject(error)
@@ -348,7 +351,7 @@ export class Compactor {
   }
 
   #shareThroughput(): void {
-    // An operator's compaction may be many tasks, of which the later ones wait for a thread. They get their share when another ends.
+    // A major compaction may have more tasks than there are threads. Divide the throughput among those that have one.
     const tasks = [...this.#running].slice(0, backgroundThreads(this.#state.options))
     const smallest = minOf(tasks.map(({ bytes }) => bytes))
     const weightOf = ({ bytes }: Task): number => (bytes > FAR_LARGER * smallest ? FAR_LARGER_WEIGHT : 1)
@@ -357,7 +360,7 @@ export class Compactor {
   }
 }
 
-/** 32 hexadecimal digits that no other task of this start of the store has. */
+/** Returns 32 hexadecimal digits that are unique among the tasks since the store was opened. */
 function taskId(number: number, nowMicros: number): string {
   return md5(Buffer.from(`${number} ${nowMicros}`)).toString("hex")
 }

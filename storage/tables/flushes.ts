@@ -1,12 +1,15 @@
-// Flushes: memtables on their way to SSTables.
+// Flushes memtables to SSTables. A flush has these steps (see also sstable-files.ts):
 //
-// A flush: freeze the memtable at a chunk boundary P of the log; a job writes the SSTable; sync the log through P, because
-// a record may have parts in several tables and none may become durable without the others; let the manifest name the new
-// SSTable together with "replay from P"; only then swap them in memory and let segments go. (The order: sstable-files.ts.)
+// 1. Freeze the memtable at a chunk boundary P of the commit log.
+// 2. Write the SSTable in a job.
+// 3. Sync the commit log up to P. A record may update several tables, and no part of it may become durable without the
+//    others.
+// 4. Add the SSTable to the manifest, together with "replay from P".
+// 5. Replace the memtable with the SSTable in memory, and release commit log segments.
 //
-// Flushes run one at a time in the order in which they were asked for, because "replay from" speaks for everything before
-// it. One that fails is tried again until it succeeds, from the step that failed; writes wait when memtables are overfull
-// meanwhile, for a while (waiting-writes.ts).
+// Flushes run one at a time, in request order, because "replay from P" implies that everything before P is flushed. A
+// failed flush is retried from the failed step until it succeeds. If the memtables become overfull in the meantime,
+// writes wait for a limited time (waiting-writes.ts).
 import type { Timer } from "../../runtime/clock.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -25,23 +28,23 @@ import { WaitingWrites } from "./waiting-writes.ts"
 
 import type {} from "../jobs/flush.ts"
 
-/** After this long what the disk refused is tried again. */
+/** The delay before retrying an operation that failed with a disk error. */
 export const RETRY_MS = 1000
-/** Of flushes that shorten the log. With thousands in the queue, one that writers wait for would come too late. */
+/** The most flushes that `shortenLog` queues at once. Thousands would delay a flush that writes are waiting for. */
 const MOST_AT_ONCE = 16
 
 interface FlushTask {
   readonly table: TableStore
   readonly memtable: Memtable
-  /** Everything before it is in this memtable or flushed, but for what is withheld. */
+  /** All records before this position are in this memtable or already flushed, except for deferred deletions. */
   readonly position: LogPosition
   readonly withheld: readonly LogPosition[]
-  /** The second at which the memtable was frozen: its last write had arrived. */
+  /** When the memtable was frozen, in seconds. All its writes had arrived by then. */
   readonly arrivedBy: number
   readonly generation: number
-  /** Those who wait for it; another one takes its place when a try has failed and they were told. */
+  /** Settles when the flush ends. After a failed attempt it is rejected and replaced by a new promise. */
   done: PromiseWithResolvers<void>
-  /** The SSTable, open, once it is written: a later try goes on from there. */
+  /** The open SSTable, once it is written, so that a retry does not write it again. */
   sstable: SSTable | null
 }
 
@@ -56,11 +59,11 @@ export class Flushes {
   #isFlushing = false
   #retry: Timer | null = null
   readonly #waiting: WaitingWrites
-  /** Up to where the log has been replayed; null: all of it. */
+  /** The position that commit log replay has reached, or null once replay is complete. */
   #replayedTo: LogPosition | null = { segment: 0, offset: 0 }
-  /** The last flush found no room on the disk. */
+  /** Set if the last flush failed because the disk was full. */
   #diskFull: DiskFullError | null = null
-  /** The disk refused to let a log segment go: reported once. */
+  /** The last attempt to release a commit log segment failed. Further failures in a row are not reported. */
   #isRecycleRefused = false
 
   constructor(state: StoreState, files: SSTableFiles, background: Background, flushed: (table: TableStore) => void) {
@@ -73,7 +76,7 @@ export class Flushes {
     this.#waiting = new WaitingWrites(state.clock, { waitMs, bytes }, (error) => state.events.logFailed?.(error))
   }
 
-  /** Flushes what the table's memtable holds now, and what is on its way. */
+  /** Flushes the table's active memtable. Resolves when that flush and the table's earlier ones are complete. */
   flush(table: TableStore): Promise<void> {
     if (table.active.isEmpty) {
       const last = this.#queue.findLast((task) => task.table === table)
@@ -98,7 +101,7 @@ export class Flushes {
     return done.promise
   }
 
-  /** Flushes the largest memtable, or those that keep the log from becoming shorter. */
+  /** Flushes the largest memtables until the active ones fit in the memtable space again. */
   makeRoom(): void {
     if (this.#background.isClosed) return
     while (this.#space.isFull) {
@@ -112,10 +115,12 @@ export class Flushes {
     }
   }
 
-  /** Called when the log gets a new segment: too many, and the tables that the oldest one waits for are flushed. */
+  /**
+   * Called for each new commit log segment. If the log is too large, flushes the tables that hold its oldest segment.
+   */
   shortenLog(): void {
     const { log, options, tables } = this.#state
-    // Flushes that are on their way shorten it already: more of them, each of a little memtable, would only fall behind.
+    // Queued flushes will shorten the log anyway. Adding more, each for a small memtable, would only build a backlog.
     if (
       this.#background.isClosed ||
       this.#queue.length > 0 ||
@@ -128,8 +133,9 @@ export class Flushes {
   }
 
   /**
-   * Resolves when there may be room for a write of so many bytes, which has waited since `sinceMs`; sees to it that memtables are
-   * being flushed. Rejects with WriteRefusedError when that cannot be, or takes too long: `patienceMs`, or as long as any may wait (0).
+   * Starts flushes if needed, and resolves when there may be room for a write of `bytes` that has waited since
+   * `sinceMs`. Rejects with WriteRefusedError if the disk is full or the wait takes too long. See WaitingWrites.wait
+   * for `timeoutMs`.
    */
   room(bytes: number, sinceMs: number, patienceMs = 0): Promise<void> {
     this.makeRoom()
@@ -137,7 +143,9 @@ export class Flushes {
     return this.#waiting.wait(bytes, sinceMs, patienceMs)
   }
 
-  /** Everything in the log before `end` is in memtables: flushes what is too much. A promise when it must be waited for. */
+  /**
+   * Called when replay has reached `end`. Flushes if the memtables are full, and returns a promise if replay must wait.
+   */
   replayed(end: LogPosition): Maybe<void> {
     this.#replayedTo = end
     if (this.#space.isFull) this.makeRoom()
@@ -150,13 +158,15 @@ export class Flushes {
     this.makeRoom()
   }
 
-  /** Lets go of log segments that nobody needs. Throws nothing: those that the disk keeps are tried again the next time. */
+  /**
+   * Releases the commit log segments that are no longer needed. Does not throw: failures are retried on the next call.
+   */
   recycle(): void {
-    // What has not been replayed is in no memtable yet.
+    // During replay, a segment that no memtable needs may simply not have been read yet.
     if (this.#replayedTo !== null) return
     const { log, tables, manifest } = this.#state
     const refused = log.recycle((segment) => {
-      // Otherwise the next start could not tell it from one that a loss of power took.
+      // Keep it until the manifest records it as durable, or the next start would assume that a power loss removed it.
       if (segment > manifest.state.durableSegment) return true
       for (const table of tables.values()) if (table.needsSegment(segment)) return true
       return false
@@ -165,12 +175,12 @@ export class Flushes {
     this.#isRecycleRefused = refused !== null
   }
 
-  /** How long the write that has waited for room longest has done so. */
+  /** How long the oldest waiting write has waited for memtable space. */
   get longestWaitMs(): number {
     return this.#waiting.longestMs
   }
 
-  /** Lets writes go on that wait for room, if there is some. */
+  /** Resumes the writes that are waiting for memtable space, if there is any. */
   wake(): void {
     if (!this.#space.isOverfull) this.#waiting.wake()
   }
@@ -179,7 +189,7 @@ export class Flushes {
     if (this.#retry !== null) this.#state.clock.cancel(this.#retry)
   }
 
-  /** Nothing more will be flushed. Data that was not stays in the log. */
+  /** Rejects all queued flushes and waiting writes at shutdown. Unflushed data stays in the commit log. */
   end(): void {
     for (const { done, sstable } of this.#queue.splice(0)) {
       done.promise.catch(() => undefined)
@@ -216,7 +226,10 @@ export class Flushes {
     })
   }
 
-  /** The first of the queue has failed and will be tried again. Whoever waits for it, or for one behind it, is told now: nobody knows how long it takes. */
+  /**
+   * Schedules a retry of the first flush in the queue. The callers of all queued flushes get the error now, because the
+   * retries may take arbitrarily long.
+   */
   #failed(error: unknown): void {
     for (const task of this.#queue) {
       task.done.promise.catch(() => undefined)
@@ -224,7 +237,7 @@ export class Flushes {
       task.done = Promise.withResolvers()
     }
     if (isUsedUp(error)) {
-      // Writes would wait until somebody makes room; they have changed nothing yet.
+      // Reject the waiting writes, which have changed nothing yet. They would otherwise wait until disk space is freed.
       this.#diskFull = new DiskFullError(error)
       this.#waiting.refuse(this.#diskFull)
     }
@@ -242,15 +255,15 @@ export class Flushes {
     const isWritten = table.generation === generation && (task.sstable !== null || (await this.#write(task)))
     if (isWritten) await durableBefore(this.#state, position)
     const { sstable } = task
-    // The point of no return: a crash behind it begins with the SSTable, and without the log's records before P. What fails above it
-    // has changed nothing, and the memtable is flushed again.
+    // The point of no return: after it, a restart loads the SSTable and skips the commit log before `position`. A
+    // failure up to here has changed nothing, and the flush is retried.
     const isLive = isWritten && (await this.#commit(task))
     if (!isLive) {
-      // Truncated or dropped meanwhile, memtable and all. The manifest may name the file still: it goes when it does not.
+      // The table was truncated or dropped in the meantime. The file is removed once the manifest no longer lists it.
       if (sstable !== null) this.#files.remove(table, [sstable])
       return
     }
-    // From here on nothing may fail: a flush that is tried again would write a memtable whose memory others have by now.
+    // Nothing may fail from here on: a retry would flush a memtable whose memory has been reused.
     if (sstable !== null) {
       table.places.set(sstable.number, placeOf(task, sstable))
       table.sstables = [sstable, ...table.sstables]
@@ -268,7 +281,7 @@ export class Flushes {
         withheld,
       })
     } catch (error) {
-      // The file would take the room that the disk does not have.
+      // The disk is full, so remove the SSTable to free space. The retry writes it again.
       if (sstable !== null && isUsedUp(error)) {
         task.sstable = null
         this.#files.remove(table, [sstable])
@@ -277,7 +290,10 @@ export class Flushes {
     }
   }
 
-  /** Writes the SSTable and opens it; there is none when nothing was left to write. False: the table was truncated or dropped meanwhile. */
+  /**
+   * Writes the SSTable and opens it, unless there is nothing to write. Returns false if the table was truncated or
+   * dropped in the meantime.
+   */
   async #write(task: FlushTask): Promise<boolean> {
     const { table, memtable, generation } = task
     const number = this.#files.reserve(1)
@@ -294,7 +310,7 @@ export class Flushes {
     try {
       const { written } = await this.#state.jobs.run("flush", spec, this.#background.signal)
       for (const large of written?.largePartitions ?? []) this.#state.events.largePartition?.(table.schema, path, large)
-      // Before the manifest names it: a file that cannot be opened would be live on the disk and not in memory.
+      // Open it before the manifest lists it. Otherwise an unreadable file would be live on disk but not in memory.
       if (written !== null && table.generation === generation) task.sstable = this.#files.open(table, number)
     } catch (error) {
       this.#files.removals.add(table.id, number)
@@ -312,7 +328,7 @@ function placeOf({ arrivedBy }: FlushTask, { number }: SSTable): ManifestSSTable
 
 /** Resolves when everything before the position is durable. */
 export function durableBefore({ log }: StoreState, position: LogPosition): Promise<void> {
-  // The position is behind the last record that counts.
+  // `position` is just past the last record that must be durable.
   return position.offset === 0
     ? Promise.resolve()
     : log.durable({ segment: position.segment, offset: position.offset - 1 })

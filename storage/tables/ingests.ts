@@ -1,8 +1,9 @@
-// Rows that other nodes had come into a table as SSTables of their own, past the log and the memtables: a node that joins gets gigabytes.
-// The order is that of sstable-files.ts.
+// Adds rows that were streamed from other nodes to a table as new SSTables. This bypasses the commit log and the
+// memtables, because a bootstrapping node receives gigabytes. The steps follow the order in sstable-files.ts.
 //
-// INVARIANT: from before the first row is read elsewhere until the last has come nothing is purged from the table (`begin`). Else a
-// tombstone could go before the row that it deletes has arrived, and the row would be back.
+// INVARIANT: nothing is purged from the table from before the first row is read on the other node until the last has
+// arrived (see `begin`). Otherwise a tombstone could be purged before the row that it deletes arrives, and the row
+// would be resurrected.
 import { assert } from "../../runtime/pure.ts"
 import { sstablePath } from "../directory/data-directory.ts"
 import type { ManifestSSTable } from "../directory/manifest.ts"
@@ -16,10 +17,10 @@ import type {} from "../jobs/ingest.ts"
 
 const EMPTYING_WAIT_MS = 10
 
-/** Whole mutations of one table, one behind the other. */
+/** Streamed rows, as complete mutations for one table, concatenated. */
 export interface CopiedRows {
   readonly memory: Uint8Array<SharedArrayBuffer>
-  /** The table was truncated since they were read. */
+  /** Whether the table has been truncated since the rows were read. */
   isVoid(): boolean
 }
 
@@ -27,7 +28,7 @@ export class Ingests {
   readonly #state: StoreState
   readonly #files: SSTableFiles
   readonly #background: Background
-  /** From one job of a copy to the next. */
+  /** Shared memory that one ingest job passes on to the next. */
   #spare: SharedArrayBuffer[] = []
 
   constructor(state: StoreState, files: SSTableFiles, background: Background) {
@@ -36,7 +37,7 @@ export class Ingests {
     this.#background = background
   }
 
-  /** Rows are about to be read elsewhere. Returns what ends that, to be called once. */
+  /** Suspends purging of the table before streaming starts. Returns a function that resumes it, to be called once. */
   begin(table: TableStore): () => void {
     table.openCopies++
     let isOpen = true
@@ -48,9 +49,12 @@ export class Ingests {
     }
   }
 
-  /** Resolves when the rows are durable and served; those that are void are left out. Rejects with what the disk says, and then nothing has happened. */
+  /**
+   * Resolves when the rows are durable and visible to reads. Skips rows that were read before a truncation. On a disk
+   * error, it rejects and the table is unchanged.
+   */
   async ingest(table: TableStore, rows: readonly CopiedRows[]): Promise<void> {
-    // A truncation that came before is known to `isVoid`; one that comes from here on raises the generation.
+    // The rows themselves detect an earlier truncation. A truncation from here on increments the generation.
     const { generation } = table
     const mutations = rows.filter((each) => !each.isVoid()).map(({ memory }) => memory)
     if (mutations.length === 0) return
@@ -77,12 +81,12 @@ export class Ingests {
   }
 
   async #install(table: TableStore, generation: number, sstable: SSTable): Promise<boolean> {
-    // The manifest learns from the truncation itself where the table's log begins.
+    // Wait until a pending truncation is in the manifest, because only it knows the table's new replay position.
     while (!table.isEmptyingDurable && !this.#background.isClosed) await this.#state.clock.sleep(EMPTYING_WAIT_MS)
     if (this.#background.isClosed) throw this.#background.signal.reason as Error
     const arrivedBy = Math.ceil(this.#state.clock.nowMicros() / 1e6)
     const place: ManifestSSTable = { number: sstable.number, level: 0, arrivedBy, createdAt: arrivedBy }
-    // The point of no return: what follows may not fail.
+    // The point of no return: nothing after it may fail.
     if (!(await this.#files.commit(table, generation, { sstables: (old) => [place, ...old] }))) return false
     table.places.set(place.number, place)
     table.sstables = [sstable, ...table.sstables]

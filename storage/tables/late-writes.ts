@@ -1,8 +1,9 @@
-// Writes that come too late: below what compaction has purged. A tombstone that is gone can not hide them, so they show in
-// the base table; a view that still has the tombstone hides them. They are accepted, and the tokens of their partitions
-// remembered until a scrub has compared base and views there (docs/decisions/0008).
+// Tracks late writes: writes whose timestamp is at or below the highest one that compaction has purged. A purged
+// tombstone can no longer shadow such a write, so it is visible in the base table, while a view that still has the
+// tombstone hides it. Late writes are accepted, and their tokens are remembered until a view scrub has compared base
+// table and views there (docs/decisions/0008).
 //
-// Only tables with views are watched: for others a late write is what it is everywhere, a write.
+// Only tables with views are tracked. In other tables, a late write is an ordinary write.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG } from "../../data/row-format.ts"
@@ -10,33 +11,33 @@ import { compareInt64, highOfBigInt, lowOfBigInt, toBigInt } from "../../data/ti
 import { LowestTimestamp } from "../memtable/lowest-timestamp.ts"
 import { MUTATION_TOKEN_AT, hasPartitionDeletion, itemsAt } from "../merge/mutation-layout.ts"
 
-/** More ranges than this are joined, the nearest ones first: they are checked together, which costs a little more. */
+/** Beyond this many ranges, the two closest are joined, which makes the view scrub check a little more data. */
 const MAX_RANGES = 256
 
 export class LateWrites {
-  /** Writes at or below it are late; null: nothing was purged. */
+  /** Writes at or below this timestamp are late. Null if nothing has been purged. */
   horizon: bigint | null = null
   #high = 0
   #low = 0
-  /** Ascending, disjoint, both ends included. */
+  /** The token ranges with late writes: ascending, disjoint, and inclusive at both ends. */
   #ranges: (readonly [bigint, bigint])[] = []
 
   get ranges(): readonly (readonly [bigint, bigint])[] {
     return this.#ranges
   }
 
-  /** For the manifest. */
+  /** Returns the ranges as decimal strings, for the manifest. */
   texts(): readonly (readonly [string, string])[] {
     return this.#ranges.map(([first, last]) => [first.toString(), last.toString()])
   }
 
-  /** As the manifest has it. */
+  /** Restores the horizon and the ranges from the manifest. */
   restore(horizon: string | null, texts: readonly (readonly [string, string])[]): void {
     if (horizon !== null) this.raise(BigInt(horizon))
     this.#ranges = texts.map(([first, last]) => [BigInt(first), BigInt(last)])
   }
 
-  /** From now on writes up to this timestamp are late. */
+  /** Raises the horizon, so that writes up to this timestamp are late from now on. */
   raise(horizon: bigint): void {
     if (this.horizon !== null && this.horizon >= horizon) return
     this.horizon = horizon
@@ -44,7 +45,9 @@ export class LateWrites {
     this.#low = lowOfBigInt(horizon)
   }
 
-  /** Looks at one update of the mutation. REQUIRES: the horizon is set. */
+  /**
+   * Records the partition's token if this update of the mutation contains a late write. REQUIRES: the horizon is set.
+   */
   look(bytes: Buffer, mutation: number, update: number): void {
     const lowest = new LowestTimestamp()
     const items = itemsAt(bytes, update)
@@ -71,7 +74,10 @@ export class LateWrites {
     if (ranges.length > MAX_RANGES) this.#joinNearest()
   }
 
-  /** A scrub that began after all writes in the range has put it right. REQUIRES: first <= last. */
+  /**
+   * Clears a range that a view scrub has repaired. REQUIRES: the scrub began after all late writes in the range, and
+   * first <= last.
+   */
   forget(first: bigint, last: bigint): void {
     assert(first <= last, "a range of tokens")
     this.#ranges = this.#ranges.flatMap((range): (readonly [bigint, bigint])[] => {
@@ -83,7 +89,7 @@ export class LateWrites {
     })
   }
 
-  /** The table holds nothing any more, nor do its views. */
+  /** Resets the state after the table and its views were truncated. */
   clear(): void {
     this.horizon = null
     this.#ranges = []

@@ -1,8 +1,10 @@
-// Writes that came while a compaction ran and are as old as what it purged: they would come out of the shadow of tombstones that
-// are gone. Asked before the result counts (compactor.ts).
+// Detects purge conflicts: writes that arrived during a compaction and are no newer than what it purged from their
+// partition. The purged tombstones would have shadowed them, so they would become visible. compaction-runner.ts checks
+// for conflicts before it installs a compaction's output.
 //
-// A memtable or an SSTable with something old is no reason yet, nor is a Bloom filter that may have the partition: tables whose
-// applications give timestamps of their own have both all the time, and would never purge. What counts is what the partition itself has.
+// An old timestamp somewhere in a memtable or SSTable is not enough for a conflict, and neither is a Bloom filter
+// match. Tables with client-supplied timestamps have both all the time and would never purge. So the partition itself
+// is read.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { compareInt64, highOfBigInt, lowOfBigInt } from "../../data/timestamp.ts"
@@ -18,13 +20,13 @@ import { SSTableCursor } from "../sstable/sstable-source.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 import type { TableStore } from "./table-store.ts"
 
-/** Partitions asked about, and partitions looked into, before requests get their turn. */
+/** The numbers of partitions that are looked up, and that are read, before yielding to the event loop. */
 const ASKED_PER_TURN = 5000
 const READ_PER_TURN = 100
-/** Of a partition with more rows than this, which are all newer, the worst is taken for true. */
+/** If a partition has more rows than this, the scan stops and assumes a conflict. */
 const MOST_ROWS = 10_000
 
-/** Something that the compaction did not know of. */
+/** A memtable or SSTable with data that the compaction did not know of. `high` and `low` are its lowest timestamp. */
 interface Newcomer {
   readonly high: number
   readonly low: number
@@ -32,7 +34,10 @@ interface Newcomer {
   readonly cursor: PartitionCursor
 }
 
-/** `known`: the SSTables that the fence took account of. `pause` lets others run. Throws CorruptFileError, DiskError. */
+/**
+ * Whether any purged partition has a conflicting write. `known` are the SSTables that the purge fence covered, and
+ * `pause` yields to the event loop. Throws CorruptFileError or DiskError.
+ */
 export async function hasLatecomers(
   table: TableStore,
   purged: PurgeResult,
@@ -41,7 +46,7 @@ export async function hasLatecomers(
 ): Promise<boolean> {
   const tokens = new TokenSet(purged.tokens)
   for (let index = 0; index < tokens.size;) {
-    // Anew in each turn: memtables have been flushed meanwhile.
+    // List the sources again after each pause, because memtables may have been flushed.
     const newcomers = newcomersOf(table, purged, known)
     if (newcomers.length === 0) return false
     let reads = 0
@@ -59,7 +64,7 @@ export async function hasLatecomers(
   return false
 }
 
-/** By timestamps alone, without a read. */
+/** A conservative check for conflicts that compares only the sources' lowest timestamps and reads no data. */
 export function mayHaveLatecomers(table: TableStore, purged: PurgeResult, known: ReadonlySet<SSTable>): boolean {
   return newcomersOf(table, purged, known).length > 0
 }
@@ -89,7 +94,7 @@ function newcomerOf(sstable: SSTable, table: TableSchema): Newcomer {
   }
 }
 
-/** Whether the partitions of the token have something at or below the timestamp. */
+/** Whether a partition with this token has data at or below the timestamp (`high`, `low`). */
 function reachesDownTo(
   cursor: PartitionCursor,
   tokenHigh: number,

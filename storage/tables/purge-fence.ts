@@ -1,5 +1,6 @@
-// Whether a compaction of a table may purge, and what it must know for it. Taken when the compaction starts; what may have
-// changed when it ends is checked again before its result counts (compactor.ts).
+// Computes the purge fence: whether a compaction may purge tombstones, and within which limits. The fence is taken when
+// the compaction starts. compaction-runner.ts checks the conditions that may have changed again before it installs the
+// output. F2 and F3 are rules in section 7 of docs/internals/views.md.
 import type { StoreEvents } from "../../data/local-store.ts"
 import { VIEW_MESSAGE_MAX_AGE_MS, VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
 import { toBigInt } from "../../data/timestamp.ts"
@@ -13,7 +14,7 @@ import { TokenSet } from "../compaction/token-set.ts"
 
 const NO_TOKENS = new Int32Array(0)
 
-/** The times that purging goes by. */
+/** Returns the cutoff times, in seconds, for purging tombstones and, in a view, retractions. */
 export function purgeTimes(
   table: TableStore,
   nowSeconds: number,
@@ -30,7 +31,10 @@ export function purgeTimes(
   }
 }
 
-/** The time for a view's waits: held back like its tombstones, for example when this clock is ahead. */
+/**
+ * Returns the current time for a view's purge delays. It is held back as much as tombstone purging is, for example when
+ * this node's clock is ahead.
+ */
 function trustedNow(table: TableStore, nowSeconds: number, events: StoreEvents): number {
   const { gcGraceSeconds } = table.schema.descriptor.options
   return Math.min(nowSeconds, (events.purgeableBefore?.(table.id) ?? Infinity) + gcGraceSeconds)
@@ -41,12 +45,12 @@ export interface FenceQuestion {
   readonly inputs: readonly SSTable[]
   readonly options: CompactionOptions
   readonly nowSeconds: number
-  /** How long the oldest write has waited for room: it was received, and not yet applied. */
+  /** How long the oldest write has waited for memtable space. Such a write is received but not yet applied. */
   readonly longestWaitMs: number
   readonly events: StoreEvents
 }
 
-/** Null: nothing may be purged. */
+/** Returns the limits on what a compaction of `inputs` may purge, or null if it may purge nothing. */
 export function takeFence({
   table,
   inputs,
@@ -63,7 +67,8 @@ export function takeFence({
     (latest, { number }) => Math.max(latest, table.places.get(number)?.arrivedBy ?? Number.POSITIVE_INFINITY),
     0,
   )
-  // F3. A message that came in time and still waits to be applied is as good as on its way.
+  // Rule F3: a view may purge only when no older view update can still be applied. An update that arrived in time but
+  // is waiting for memtable space counts as still in flight.
   if (masksBefore !== null && longestWaitMs >= VIEW_MESSAGE_MAX_AGE_MS) return null
   if (masksBefore !== null && arrivedBy + VIEW_PURGE_AFTER_SECONDS > trustedNow(table, nowSeconds, events)) return null
   const owed = owedTokens(table, events)
@@ -92,7 +97,10 @@ export function takeFence({
   }
 }
 
-/** F2: partitions with rows about which some view is still owed something. "all": too many, or nobody knows. */
+/**
+ * Returns the partitions that have pending view updates and so must not be purged (rule F2), in TokenSet format.
+ * Returns "all" if there are too many to list or they are unknown.
+ */
 export function owedTokens(table: TableStore, events: StoreEvents): Int32Array | "all" {
   if (table.schema.views.length === 0) return NO_TOKENS
   const told: readonly Token[] | "all" = events.owed?.(table.id) ?? "all"
@@ -106,7 +114,7 @@ export function owedTokens(table: TableStore, events: StoreEvents): Int32Array |
   return TokenSet.sort(pairs)
 }
 
-/** Whether a view is owed something now about a partition from which something was purged. */
+/** Whether a partition from which something was purged has pending view updates now. */
 export function isOwed(table: TableStore, purged: PurgeResult, events: StoreEvents): boolean {
   const owed = owedTokens(table, events)
   if (owed === "all") return true

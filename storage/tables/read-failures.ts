@@ -1,5 +1,6 @@
-// Data files that cannot be read: the store's owner is told of each, and with disk_failure_policy best_effort the store goes on
-// without the file. What was in it is missing from the answers then; it stays in the manifest, and the next start tries it again.
+// Handles SSTables that cannot be read. Each failure is reported through StoreEvents. With disk_failure_policy
+// best_effort, the file is also quarantined, and reads continue without its data. It stays in the manifest, so the next
+// start tries it again.
 import { DiskError } from "../../runtime/disk.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import type { StoreState } from "./store-state.ts"
@@ -11,7 +12,7 @@ export class ReadFailures {
     this.#state = state
   }
 
-  /** Returns what was thrown, for whoever asked. */
+  /** Handles the error if it is a disk error or corruption. Always returns it, for the caller to throw. */
   noted(error: unknown): unknown {
     if (!(error instanceof DiskError || error instanceof CorruptFileError)) return error
     const { options, events } = this.#state

@@ -1,9 +1,11 @@
-// Files on their way out: SSTables that are served no more, what failed flushes and compactions have written, and the directories of
-// dropped tables.
+// Removes obsolete files: SSTables that are no longer live, outputs of failed flushes and compactions, and the
+// directories of dropped tables.
 //
-// INVARIANT: a file goes only when no start after a crash can look for it (Manifest.mayName) and no job reads it (`pin`).
-// Removing stands behind the point of no return and changes nothing that is served. When the disk refuses, that is reported, and
-// tried again after the next change of the manifest and once a minute. What is left then, the next start removes.
+// INVARIANT: a file is removed only when no restart can look for it (Manifest.mayReference) and no job is reading it
+// (`pin`).
+//
+// Removal comes after the manifest change and does not affect reads. A failed removal is reported, and retried after
+// the next manifest change and once a minute. The next start removes anything that remains.
 import { DiskError } from "../../runtime/disk.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -17,29 +19,29 @@ interface Place {
 
 export class Removals {
   readonly #state: Pick<StoreState, "disk" | "directory" | "manifest" | "events">
-  /** By path. */
+  /** The SSTables to remove, by path. */
   readonly #unwanted = new Map<string, Place>()
   readonly #dropped = new Set<TableId>()
-  /** How many jobs read a file, by path. */
+  /** The number of jobs that are reading each file, by path. */
   readonly #pins = new Map<string, number>()
-  /** Refusals that were reported; each path once. */
+  /** The paths whose failed removal has been reported, so that each is reported only once. */
   readonly #reported = new Set<string>()
 
   constructor(state: Pick<StoreState, "disk" | "directory" | "manifest" | "events">) {
     this.#state = state
   }
 
-  /** Nobody reads the file any more but jobs that have pinned it. It may be missing. */
+  /** Queues an SSTable for removal. Only jobs that have pinned it may still read it. The file need not exist. */
   add(table: TableId, number: number): void {
     this.#unwanted.set(sstablePath(this.#state.directory.tablePath(table), number), { table, number })
   }
 
-  /** The table's directory goes with all that is in it. */
+  /** Queues a table's directory and all its contents for removal. */
   addDirectory(table: TableId): void {
     this.#dropped.add(table)
   }
 
-  /** Keeps files where they are until the function that it returns is called, once. */
+  /** Protects the files from removal until the returned function is called, which must happen once. */
   pin(paths: readonly string[]): () => void {
     for (const path of paths) this.#pins.set(path, (this.#pins.get(path) ?? 0) + 1)
     let isPinned = true
@@ -55,7 +57,7 @@ export class Removals {
     }
   }
 
-  /** Removes what may go now. Throws nothing. */
+  /** Removes all queued files that are safe to remove now. Reports disk errors instead of throwing them. */
   run(): void {
     const { disk, directory, manifest } = this.#state
     for (const [path, { table, number }] of this.#unwanted) {

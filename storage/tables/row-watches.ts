@@ -1,6 +1,7 @@
-// Watches of rows of a view: whether anything has reached a row since somebody looked at it (docs/internals/views.md, section 6). What has
-// changed nothing counts as well, and so does a purge: a comparison of contents would take a row that went and came back for one that
-// was never touched.
+// Row watches detect whether a row has been touched since it was read. The view scrub uses them on view rows
+// (docs/internals/views.md, section 6), and apply/row-contexts.ts on base rows. A write that changes nothing counts as
+// a touch, and so does a purge. Comparing contents would not work, because a row that changed and changed back would
+// look untouched.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import type { RowWatch } from "../../data/local-store.ts"
@@ -28,9 +29,9 @@ class Watch implements RowWatch {
   }
 }
 
-/** Of one table. */
+/** The open watches of one table. */
 export class RowWatches {
-  /** By the low half of the partition's token: writes look here first. */
+  /** The watches by the low 32 bits of their partition's token, so that a write can rule them out with one lookup. */
   readonly #byToken = new Map<number, Set<Watch>>()
   readonly #forget = (watch: Watch): void => {
     const watches = this.#byToken.get(watch.token.low)
@@ -50,7 +51,7 @@ export class RowWatches {
     return watch
   }
 
-  /** One update of the mutation reaches the table. REQUIRES: checkMutation. */
+  /** Marks the watched rows that this update of the mutation touches. REQUIRES: checkMutation has passed. */
   reached(table: TableSchema, bytes: Buffer, mutation: number, update: number): void {
     const watches = this.#byToken.get(readUint32(bytes, mutation + MUTATION_TOKEN_AT + 4))
     if (watches === undefined) return
@@ -62,7 +63,7 @@ export class RowWatches {
     }
   }
 
-  /** Something was purged from these partitions: a TokenSet. */
+  /** Marks the watched rows in partitions from which something was purged. `tokens` is in TokenSet format. */
   purged(tokens: Int32Array): void {
     if (this.isEmpty) return
     const purged = new TokenSet(tokens)
@@ -70,7 +71,7 @@ export class RowWatches {
       for (const watch of watches) if (purged.has(watch.token.high, watch.token.low)) watch.isUntouched = false
   }
 
-  /** The table was emptied, or lost whole files. */
+  /** Marks all watched rows as touched, after the table was truncated or lost whole SSTables. */
   all(): void {
     for (const watches of this.#byToken.values()) for (const watch of watches) watch.isUntouched = false
   }

@@ -1,10 +1,10 @@
-// The SSTables of a store as files: numbers for new ones, and every change of which are live. Flushes, compactions, truncations
-// and drops all end here, in one order:
+// Allocates SSTable numbers and commits changes to the set of live SSTables. Flushes, compactions, truncations and
+// drops all follow the same order:
 //
-//   1. What can fail: the files are written, synced and opened. When that fails, nothing has happened.
-//   2. The manifest's change (`commit`): the point of no return.
-//   3. In memory the new files take the place of the old ones. Nothing here may fail.
-//   4. Files go, and log segments. When the disk refuses, it is told and tried again (removals.ts, Flushes.recycle).
+// 1. Do everything that can fail: write, sync and open the new files. A failure here changes nothing.
+// 2. Change the manifest (`commit`). This is the point of no return.
+// 3. Replace the old files with the new ones in memory. This must not fail.
+// 4. Remove obsolete files and commit log segments. Failures are reported and retried (removals.ts, Flushes.recycle).
 import type { LogPosition } from "../../data/local-store.ts"
 import { isBefore } from "../log/commit-log-sync.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -17,11 +17,11 @@ import { Removals } from "./removals.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
-/** What a flush or a compaction changes of a table. */
+/** The change that a flush or a compaction makes to a table's manifest entry. */
 export interface TableChange {
   readonly sstables: (old: readonly ManifestSSTable[]) => readonly ManifestSSTable[]
   readonly replayFrom?: LogPosition
-  /** Records before it whose deletions are in no SSTable. */
+  /** Records before `replayFrom` whose deletions are still deferred, and therefore in no SSTable. */
   readonly withheld?: readonly LogPosition[]
   /** The highest timestamp that was purged, if anything was. */
   readonly purgedUpTo?: bigint | null
@@ -31,7 +31,10 @@ export class SSTableFiles {
   readonly #state: StoreState
   #nextNumber: number
   readonly removals: Removals
-  /** Tables whose directory has been synced under its name by this process. That it exists says nothing: its maker may have been killed. */
+  /**
+   * Tables whose directory entry this process has synced. It is not enough that the directory exists, because the
+   * process that created it may have been killed before the sync.
+   */
   readonly #hasDirectory = new Set<TableId>()
 
   constructor(state: StoreState) {
@@ -40,14 +43,14 @@ export class SSTableFiles {
     this.removals = new Removals(state)
   }
 
-  /** The first of `count` numbers that no file has had. */
+  /** Reserves `count` unused SSTable numbers and returns the first. */
   reserve(count: number): number {
     const first = this.#nextNumber
     this.#nextNumber += count
     return first
   }
 
-  /** Where the table's files are; made when it is missing. */
+  /** Returns the table's directory, creating it durably if it is missing. */
   async directory(table: TableStore): Promise<string> {
     const { disk, directory } = this.#state
     const path = directory.tablePath(table.id)
@@ -59,13 +62,13 @@ export class SSTableFiles {
     return path
   }
 
-  /** Changes the table in the manifest; false when its data was thrown away in the meantime. */
+  /** Changes the table's manifest entry. Returns false if the table was truncated or dropped since `generation`. */
   async commit(table: TableStore, generation: number, change: TableChange): Promise<boolean> {
     await this.#commit(table, () => (table.generation === generation ? change : null))
     return table.generation === generation
   }
 
-  /** Makes it durable that the table was emptied. REQUIRES: the log is durable up to `position`, where that was. */
+  /** Records a truncation in the manifest. REQUIRES: the commit log is durable up to the truncation's `position`. */
   async commitEmpty(table: TableStore, position: LogPosition): Promise<void> {
     await this.#commit(table, () => ({ sstables: (old) => old, replayFrom: position }))
   }
@@ -83,13 +86,13 @@ export class SSTableFiles {
     this.removals.run()
   }
 
-  /** Opens a file that was written for the table. Throws what SSTable.open throws. REQUIRES: the manifest does not name it yet. */
+  /** Opens a newly written SSTable. Throws the errors of SSTable.open. REQUIRES: the manifest does not list it yet. */
   open(table: TableStore, number: number): SSTable {
     const { disk, directory, cache, pace } = this.#state
     return SSTable.open(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
   }
 
-  /** The same for a file that may be huge: requests are served meanwhile. */
+  /** Like `open`, but yields to the event loop between steps, because the file may be huge. */
   async openInTurns(table: TableStore, number: number): Promise<SSTable> {
     const { disk, clock, directory, cache, pace } = this.#state
     const steps = SSTable.openInSteps(disk, number, sstablePath(directory.tablePath(table.id), number), cache, pace)
@@ -99,9 +102,9 @@ export class SSTableFiles {
     }
   }
 
-  /** Lets go of files that are live no more, or never were. */
+  /** Retires SSTables that are no longer live, or never became live, and queues their files for removal. */
   remove(table: TableStore, sstables: readonly SSTable[]): void {
-    // Cached lists would keep these files in memory.
+    // Cached range tombstone lists would keep these SSTables in memory.
     table.tombstones.clear()
     for (const sstable of sstables) {
       assert(!table.sstables.includes(sstable), "what is removed is not served any more")
@@ -118,14 +121,14 @@ function changeTable(
   table: TableStore,
   { sstables, replayFrom, withheld = [], purgedUpTo }: TableChange,
 ): ManifestTable {
-  // Emptied in memory, and the manifest does not know it yet: whichever change comes first takes it along. Otherwise what was
-  // truncated would be back after a restart, below what came since.
+  // If the table was truncated in memory but not yet in the manifest, the first change must include the truncation.
+  // Otherwise the truncated data would reappear after a restart, alongside the newer data.
   const old = table.isEmptyingDurable ? now : { ...now, sstables: [], purgedUpTo: null }
   assert(table.isEmptyingDurable || replayFrom !== undefined, "an emptied table begins behind its last record")
   const before = old.purgedUpTo === null ? null : BigInt(old.purgedUpTo)
   const highest =
     purgedUpTo !== undefined && purgedUpTo !== null && (before === null || purgedUpTo > before) ? purgedUpTo : before
-  // A flush during the replay speaks for what has been replayed: what the manifest names behind that is still to come.
+  // A flush during replay covers only the records replayed so far, so keep the deferred deletions at later positions.
   const left = [
     ...withheld,
     ...(old.withheld ?? []).filter((position) => replayFrom === undefined || !isBefore(position, replayFrom)),

@@ -3,9 +3,12 @@ import type { PartitionMeasures } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { CommitLogSync } from "../log/commit-log.ts"
 
-/** What follows from a disk under the commit log that fails: see docs/operations/operations.md. What ends the process or its service is up to the owner. */
+/**
+ * The response to a disk failure under the commit log; see docs/operations/operations.md. The node, not the store, ends
+ * the process or stops its services.
+ */
 export type CommitFailurePolicy = "stop" | "stop_commit" | "ignore" | "die"
-/** What follows from a data file that cannot be read or written. */
+/** The response to an SSTable that cannot be read or written. */
 export type DiskFailurePolicy = "stop" | "stop_paranoid" | "best_effort" | "ignore" | "die"
 
 type StoreSizes = Pick<
@@ -14,45 +17,58 @@ type StoreSizes = Pick<
 >
 
 export interface StoreOptions extends StoreSizes {
-  /** All tables that there are, as `setTables` takes them. */
+  /** All tables in the schema, as for `setTables`. */
   readonly tables: readonly TableSchema[]
   /**
-   * SchemaDescriptor.nextTableId as of `tables`. A table of the log or the data directory that is not among `tables` was
-   * dropped when its id is below this, and is unknown (an error) otherwise. Null: one more than the highest of `tables`.
+   * SchemaDescriptor.nextTableId of the schema that `tables` comes from. A table in the commit log or the data
+   * directory that is not in `tables` was dropped if its id is below this, and is an error otherwise. If null, it is
+   * one more than the highest id in `tables`.
    */
   readonly nextTableId: TableId | null
-  /** Memtables are flushed when they hold more than this together; at twice as much, writes wait. */
+  /** Memtables are flushed when their total size exceeds this. At twice this size, writes wait. */
   readonly memtableSpaceBytes: number
-  /** A write that waits for room in them is refused after so long, or at once when others with so many bytes wait already. */
+  /**
+   * A write that waits for memtable space is rejected after `waitingWriteMs`, or immediately if the waiting writes
+   * would exceed `waitingWriteBytes`.
+   */
   readonly waitingWriteMs: number
   readonly waitingWriteBytes: number
   readonly commitlogSegmentBytes: number
   readonly commitlogSync: CommitLogSync
-  /** The disk is synced at least so often. */
+  /** The maximum time between commit log syncs. */
   readonly commitlogSyncPeriodMs: number
-  /** Of `group`: syncs are at least so far apart. */
+  /** The minimum time between syncs in `group` mode. */
   readonly commitlogSyncGroupWindowMs: number
-  /** More than this much commit log, and the tables that the oldest segment waits for are flushed. */
+  /** When the commit log exceeds this size, the tables that hold its oldest segment are flushed. */
   readonly commitlogTotalBytes: number
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
-  /** Compactions that run at once. */
+  /** The number of compactions that run at once. */
   readonly concurrentCompactors: number
-  /** What all compactions together read in a second; 0: no limit; null: it follows their backlog (write-throttle.ts). */
+  /**
+   * The combined read rate of all compactions, in bytes per second. 0 means no limit, and null adapts the rate to the
+   * backlog (write-throttle.ts).
+   */
   readonly compactionThroughputBytes: number | null
-  /** Decompressed blocks of SSTables in memory; their index and their Bloom filters each have half as much on top. */
+  /**
+   * The cache size for decompressed SSTable blocks. Index blocks and Bloom filters each get half as much in addition.
+   */
   readonly blockCacheBytes: number
-  /** Decoded range tombstones of partitions that have very many, of all tables together. */
+  /** The cache size, across all tables, for the decoded range tombstones of partitions that have very many. */
   readonly rangeTombstoneCacheBytes: number
-  /** Vectors of the columns that are searched, and their graphs. */
+  /** The memory for the vectors of searched columns and their graph indexes. */
   readonly vectorCacheBytes: number
-  /** A column with more floats than this, counting 32 more for each vector, is searched by a graph. */
+  /**
+   * A column with more floats than this, counting 32 extra per vector, is searched approximately with a graph index.
+   */
   readonly exactVectorFloats: number
-  /** Never read a block in a way that blocks, if it can be told beforehand. Else only while the disk is slow. */
+  /**
+   * Always prefetch uncached blocks asynchronously where possible. Otherwise this happens only while the disk is slow.
+   */
   readonly alwaysWaitForDisk: boolean
-  /** A range with so much in files is hashed by a worker when it is repaired (file-digests.ts). */
+  /** Repair hashes a range on a worker thread if its SSTable data reaches this size (read/file-digests.ts). */
   readonly digestJobFromBytes: number
-  /** Larger partitions are told of when they are written to an SSTable. Null: none is measured. */
+  /** Partitions above these limits are reported when they are written to an SSTable. Null disables the check. */
   readonly partitionLimits: PartitionMeasures | null
 }
 
@@ -87,7 +103,10 @@ export function storeSizes(sizes: InternalSizes): StoreSizes {
   return { rowsPerShare, deletedRowsPerShare, cursorStepRows, cursorStepBytes, maxBlockBytes, largeRowBytes }
 }
 
-/** For compactions and what else may take long: one more for a small compaction that overtakes the others (compactor.ts), and one for repairs. */
+/**
+ * Returns the number of threads for long jobs: one per concurrent compactor, one for a small compaction that overtakes
+ * the others (compactor.ts), and one for repairs.
+ */
 export function backgroundThreads({ concurrentCompactors }: Pick<StoreOptions, "concurrentCompactors">): number {
   return concurrentCompactors + 2
 }

@@ -1,4 +1,4 @@
-// What the parts of a store share.
+// The dependencies and state that all components of a store have in common.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { Jobs } from "../../runtime/jobs.ts"
@@ -29,5 +29,6 @@ export interface StoreState {
   readonly space: MemorySpace
   readonly tombstoneSpace: TombstoneSpace
   readonly cache: BlockCache
+  /** Decides whether uncached blocks are read with blocking calls or prefetched asynchronously. */
   readonly pace: ReadPace
 }

@@ -1,5 +1,6 @@
-// What becomes of memtables and SSTables in the background: flush (flushes.ts), compaction (compactor.ts), truncation, dropped
-// tables. In which order: sstable-files.ts.
+// The entry point for everything that changes a store's SSTables: flushes (flushes.ts), compactions (compactor.ts),
+// streamed data (ingests.ts), truncations and dropped tables. sstable-files.ts describes the order of steps that they
+// all follow.
 import { DiskError } from "../../runtime/disk.ts"
 import type { LogPosition, RunningCompaction } from "../../data/local-store.ts"
 import type { TokenRange } from "../../data/topology.ts"
@@ -38,7 +39,7 @@ export class TableFiles {
     return this.#background.signal
   }
 
-  /** Flushes what the table's memtable holds now, and what is on its way. */
+  /** Flushes the table's active memtable. Resolves when that flush and the table's earlier ones are complete. */
   flush(table: TableStore): Promise<void> {
     return this.#flushes.flush(table)
   }
@@ -62,15 +63,15 @@ export class TableFiles {
     this.#flushes.recycle()
   }
 
-  /** Merges all SSTables of the table, as far as its strategy allows. */
+  /** Runs a major compaction, which merges all SSTables of the table as far as its strategy allows. */
   async compact(table: TableStore): Promise<void> {
     await this.#compactor.major(table)
   }
-  /** See Compactor.forget. */
+  /** Removes rows from the table's SSTables for a view scrub. See Compactor.removeRows. */
   forget(table: TableStore, begin: Parameters<Compactor["forget"]>[1]): Promise<void> {
     return this.#compactor.forget(table, begin)
   }
-  /** How long the oldest write has waited for room. */
+  /** How long the oldest waiting write has waited for memtable space. */
   get longestWaitMs(): number {
     return this.#flushes.longestWaitMs
   }
@@ -90,34 +91,38 @@ export class TableFiles {
   runningCompactions(): RunningCompaction[] {
     return this.#compactor.running()
   }
-  /** The table's compaction options may have changed. */
+  /** Call after a schema change or override that may have changed the table's compaction options. */
   altered(table: TableStore): void {
     this.#compactor.look(table)
   }
 
-  /** Readers see the table empty at once, and never anything else: what makes that durable is tried until the disk takes it. */
+  /**
+   * Truncates the table. Reads see it empty immediately, and this is never rolled back: the manifest change is retried
+   * until it succeeds.
+   */
   async truncate(table: TableStore): Promise<void> {
     const position = this.#state.log.end
     const sstables = table.clear()
     this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     await this.#insist(async () => {
-      // What came before it in the log must not be lost when the truncation is not.
+      // If the truncation survives a crash, the commit log records before it must survive too.
       await durableBefore(this.#state, position)
       await this.#files.commitEmpty(table, position)
     })
-    // Only now: until the manifest's change a crash would have brought back the files, and the log's records with them.
+    // Remove the files only now. Before the manifest change, a restart would still need them and the commit log
+    // records.
     this.#files.remove(table, sstables)
     this.#flushes.recycle()
   }
 
-  /** Removes everything of a table that is not among the tables any more. */
+  /** Removes all data and files of a dropped table. */
   drop(table: TableStore): void {
     const sstables = table.clear()
     this.#compactor.setBacklog(table, 0)
     this.#flushes.wake()
     this.#background.run(async () => {
-      // A crash before it: the next start knows from the schema that the table is gone.
+      // After a crash before this change, the next start learns from the schema that the table was dropped.
       await this.#insist(() => this.#state.manifest.commit((state) => withoutTable(state, table.id)))
       this.#files.removals.addDirectory(table.id)
       this.#files.remove(table, sstables)
@@ -125,7 +130,10 @@ export class TableFiles {
     })
   }
 
-  /** For work of which readers see the outcome already: what the disk refuses is reported and done again. Rejects when the store closes or the log has failed. */
+  /**
+   * Runs work whose outcome is already visible to reads, reporting and retrying disk errors. Rejects if the store
+   * closes or the commit log has failed.
+   */
   async #insist(work: () => Promise<void>): Promise<void> {
     for (;;) {
       try {
@@ -138,7 +146,7 @@ export class TableFiles {
     }
   }
 
-  /** Keeps the table's files on the disk while the work reads them. */
+  /** Protects the table's current SSTables from removal while `work` reads them. */
   async withFiles<T>({ sstables }: TableStore, work: (paths: readonly string[]) => Promise<T>): Promise<T> {
     const paths = sstables.map(({ path }) => path)
     const unpin = this.#files.removals.pin(paths)
@@ -149,7 +157,7 @@ export class TableFiles {
     }
   }
 
-  /** Ends what runs. Data that was not flushed stays in the log. */
+  /** Stops all background work. Unflushed data stays in the commit log. */
   async close(): Promise<void> {
     this.#background.close()
     this.#compactor.stop()

@@ -1,4 +1,5 @@
-// One table of one node: the memtable that takes writes, those being flushed, and the SSTables; newest first.
+// One table's data on one node, like Cassandra's ColumnFamilyStore. From newest to oldest, it consists of the active
+// memtable, the memtables that are being flushed, and the SSTables.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { LogPosition } from "../../data/local-store.ts"
@@ -25,55 +26,66 @@ import type { WriteMarks } from "./write-marks.ts"
 
 const LOG_START: LogPosition = { segment: 0, offset: 0 }
 
-/** Tells an observer what changes in a view (read/observed-entries.ts). */
+/** Notifies an observer of changes to a view's entries (read/observed-entries.ts). */
 export interface Observation extends Pick<EntryObserver, "purged" | "lost"> {
-  /** In the place of `putUpdate`, for the active memtable. */
+  /** Called instead of `putUpdate` to write to the active memtable. */
   put(bytes: Buffer, mutation: number, update: number, part: Part): void
 }
 
 export class TableStore {
-  /** What an operator has set on this node, in the place of parts of the table's `compaction`. */
+  /** Compaction options that an operator has set on this node. They override those in the schema. */
   compactionOverrides: Readonly<Record<string, string>> = {}
   readonly id: TableId
   schema: TableSchema
   active: Memtable
-  /** Frozen memtables on their way to the disk, newest first. */
+  /** Frozen memtables that are being flushed, newest first. */
   flushing: Memtable[] = []
-  /** Newest first. */
+  /** The live SSTables, newest first. */
   sstables: SSTable[] = []
-  /** See compaction/backlog.ts. */
+  /** The compaction backlog, in SSTables. See compaction/backlog.ts. */
   sstablesBehind = 0
-  /** Live files left aside because they cannot be read: they may come back, and so what they hold must not be purged elsewhere. */
+  /**
+   * The number of live SSTables that are quarantined because they cannot be read. They may return after a restart, so
+   * no tombstones may be purged while there are any.
+   */
   filesAside = 0
-  /** Rows are on their way from other nodes, so many times: see ingests.ts. */
+  /** The number of streams in progress into this table. Nothing is purged while there are any (ingests.ts). */
   openCopies = 0
-  /** Records before this position are in SSTables, or truncated. */
+  /** Commit log records before this position have been flushed or truncated. */
   replayFrom: LogPosition = LOG_START
-  /** Rises when data is thrown away: a flush or compaction that began before is discarded. */
+  /**
+   * Incremented when the table is truncated or dropped. A flush or compaction from an earlier generation is discarded.
+   */
   generation = 0
-  /** The generation that the manifest knows: below `generation`, a crash would still bring back what was thrown away. */
+  /** The generation that the manifest reflects. While it is below `generation`, a crash would undo the truncation. */
   #durableGeneration = 0
-  /** The first log segment of memtables that were thrown away since: a crash would replay it, and must find it whole. */
+  /**
+   * The first commit log segment of the memtables that such a truncation discarded. It is kept until the truncation is
+   * durable, because a restart would replay it.
+   */
   #emptiedSegment = Number.POSITIVE_INFINITY
-  /** What the manifest says of each of `sstables`, by number. */
+  /** The manifest entry of each SSTable, by number. */
   readonly places = new Map<number, ManifestSSTable>()
-  /** Writes below what compaction has purged. */
+  /** Tracks writes that are no newer than what compaction has purged. */
   readonly late = new LateWrites()
-  /** Of views. */
+  /** Watches on individual rows, for the view scrub and the row context cache. */
   readonly watches = new RowWatches()
-  /** Of views whose groups have figures. Whoever changes what the table holds, other than by a write, calls `lost`. */
+  /**
+   * Set for an aggregate view with cached partial aggregates. Code that changes the table's contents other than by a
+   * write must call `lost`.
+   */
   observed: Observation | null = null
-  /** Rises with each update that is applied. */
+  /** Incremented by each applied update, and when data is ingested, truncated or quarantined. */
   changes = 0
-  /** Null until a view of the table is refreshed. */
+  /** Tracks where on the ring the table was written. Null until one of its views is refreshed. */
   marks: WriteMarks | null = null
-  /** In no memtable and no SSTable, and yet deletions of this table. */
+  /** Large deletions that reads must apply, although they are in no regular memtable or SSTable yet. */
   readonly withheld = new WithheldDeletions()
-  /** For searches by vector, of columns that were searched: every write adds its own. */
+  /** The vector caches of columns that have been searched. Every write adds its vectors to them. */
   vectors: readonly VectorCache[] = []
   readonly #space: MemorySpace
   readonly tombstones: RangeTombstoneCache
-  /** Sources that no read has open. */
+  /** Pools of partition sources that no read is using. */
   readonly #memtableSources: MemtableSource[] = []
   readonly #sstableSources: SSTableSource[] = []
 
@@ -86,14 +98,14 @@ export class TableStore {
   }
 
   setSchema(schema: TableSchema): void {
-    // Cells of a dropped column vanish from the entries.
+    // The cells of a dropped column disappear from the view's entries without a write.
     if (schema.descriptor.droppedColumns.length !== this.schema.descriptor.droppedColumns.length) this.observed?.lost()
     this.schema = schema
     this.active.setTable(schema)
     this.withheld.memtable?.setTable(schema)
   }
 
-  /** Freezes the active memtable, puts a new one in its place, and returns the old one, which is in `flushing` now. */
+  /** Freezes the active memtable, moves it to `flushing`, and returns it. A new memtable becomes active. */
   switchMemtable(): Memtable {
     const old = this.active
     old.freeze()
@@ -103,9 +115,9 @@ export class TableStore {
     return old
   }
 
-  /** Lets go of a memtable that was flushed. REQUIRES: the job that read it has ended. */
+  /** Frees a memtable that has been flushed. REQUIRES: the job that read it has ended. */
   forget(memtable: Memtable): void {
-    // Twice, and its memory would be that of two others.
+    // Freeing it twice would hand the same memory to two other memtables.
     assert(this.flushing.includes(memtable), "a memtable is forgotten once")
     this.#uncount(memtable)
     memtable.release()
@@ -121,13 +133,13 @@ export class TableStore {
   get isEmptyingDurable(): boolean {
     return this.#durableGeneration === this.generation
   }
-  /** The manifest does not speak of anything older than the generation. */
+  /** Records that the manifest no longer refers to data from before this generation. */
   emptyingIsDurable(generation: number): void {
     this.#durableGeneration = Math.max(this.#durableGeneration, generation)
     if (this.isEmptyingDurable) this.#emptiedSegment = Number.POSITIVE_INFINITY
   }
 
-  /** Throws all data away and returns the SSTables that were there, still open. */
+  /** Discards all data, for TRUNCATE or DROP. Returns the former SSTables, which are still open. */
   clear(): SSTable[] {
     const segments = [this.active, ...this.flushing].map(({ firstSegment }) => firstSegment)
     this.#emptiedSegment = minOf([
@@ -135,7 +147,7 @@ export class TableStore {
       ...segments,
       ...this.withheld.all.map(({ position }) => position.segment),
     ])
-    // A job may be reading one of these: the collector takes them.
+    // A flush job may still be reading one of these, so leave their memory to the garbage collector.
     for (const memtable of this.flushing) this.#uncount(memtable)
     this.#space.bytes -= this.active.totalBytes
     this.active.release()
@@ -151,14 +163,17 @@ export class TableStore {
     return sstables
   }
 
-  /** Whether a commit log segment holds records that are in no SSTable yet. */
+  /** Whether a commit log segment may hold records that this table has not flushed yet. */
   needsSegment(segment: number): boolean {
     if (this.active.firstSegment <= segment || this.#emptiedSegment <= segment || this.withheld.needsSegment(segment))
       return true
     return this.flushing.some(({ firstSegment }) => firstSegment <= segment)
   }
 
-  /** Adds everything that has a part of the partition, newest first; SSTables that surely have nothing for the slices (null: all rows) are left out. */
+  /**
+   * Adds to `merge` every source that has part of the partition, newest first. Skips SSTables that cannot have data for
+   * the slices. Null `slices` means all rows.
+   */
   addSources(
     merge: PartitionMerge,
     tokenHigh: number,
@@ -170,7 +185,7 @@ export class TableStore {
     this.addStored(merge, tokenHigh, tokenLow, key, slices)
   }
 
-  /** Of these, the deletions that are withheld; false when the partition has none. */
+  /** Adds only the partition's deferred deletions to `merge`. Returns false if it has none. */
   addWithheld(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
     const { memtable } = this.withheld
     const partition = memtable === null ? 0 : memtable.find(tokenHigh, tokenLow, key, 0, key.length)
@@ -179,7 +194,7 @@ export class TableStore {
     return true
   }
 
-  /** All but those: the partition as it was before them. */
+  /** Like `addSources`, but without deferred deletions, so the partition appears as it was before them. */
   addStored(
     merge: PartitionMerge,
     tokenHigh: number,
@@ -200,7 +215,7 @@ export class TableStore {
       const sstable = sstables[index] as SSTable
       if (isRuledOut(sieved ?? 0, index) || !sstable.filter.spans(tokenHigh)) continue
       if (slices !== null && merge.only !== null && isWholeRow(merge.only, slices, this.schema, sstables, index)) return
-      // Not earlier: a memtable may have all of the row.
+      // Check the Bloom filters only now, because a memtable may have had the whole row.
       sieved ??= sieve(sstables, tokenHigh, tokenLow)
       if (slices !== null && !sstable.mayHaveRows(slices, this.schema)) continue
       const source = this.openSSTable(sstable, tokenHigh, tokenLow, key)
@@ -208,12 +223,12 @@ export class TableStore {
     }
   }
 
-  /** A source for the partition at this address, from the pool. */
+  /** Returns a pooled source for the memtable partition at this address. */
   openMemtable(memtable: Memtable, partition: number): MemtableSource {
     return (this.#memtableSources.pop() ?? new MemtableSource(this.#memtableSources)).reset(memtable, partition)
   }
 
-  /** The same for an SSTable; null when it does not have the partition. */
+  /** Returns a pooled source for the partition in an SSTable, or null if the SSTable does not have it. */
   openSSTable(sstable: SSTable, tokenHigh: number, tokenLow: number, key: Buffer): SSTableSource | null {
     if (!sstable.filter.mayContain(tokenHigh, tokenLow)) return null
     const source = (this.#sstableSources.pop() ?? new SSTableSource(this.#sstableSources)).reset(sstable, this.schema)
@@ -222,7 +237,7 @@ export class TableStore {
     return null
   }
 
-  /** Adds the blocks that a read of the partition begins with and that are not in memory. */
+  /** Adds to `into` the uncached blocks that a read of the partition needs first. */
   addMissing(
     tokenHigh: number,
     tokenLow: number,

@@ -1,20 +1,21 @@
-// Writes that wait for room in the memtables. How many is bounded by their bytes, how long by a deadline: a write is never left
-// without an answer, however long the disk refuses. Whoever is refused has changed nothing and may come again.
+// The queue of writes that wait for memtable space. It is bounded in bytes, and each write has a deadline, so every
+// write gets a response however long flushes keep failing. A rejected write has changed nothing and can be retried.
 //
-// They go on in the order in which they came. One that finds the memtables full again waits on with the deadline it had. One whose
-// sender gives up earlier leaves earlier: it would be applied for nobody, and take the place of those that somebody waits for.
+// Writes resume in arrival order. One that finds the memtables full again keeps its original deadline. A write whose
+// sender has a shorter timeout is rejected sooner, because applying it after that would only take space from writes
+// that a client still waits for.
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { MemtablesFullError, WriteRefusedError } from "../directory/errors.ts"
 
 interface Waiter {
   readonly bytes: number
   readonly sinceMs: number
-  /** Infinity: of the replay at start, which nobody can repeat. */
+  /** The deadline. It is Infinity for commit log replay, which cannot be retried. */
   readonly dueMs: number
   readonly room: PromiseWithResolvers<void>
 }
 
-/** Those that are due soon after each other are refused together: looking for them takes time, too. */
+/** The minimum time between scans for expired writes. Scans are not free, so close deadlines are handled together. */
 const MIN_PAUSE_MS = 20
 
 export interface WaitLimits {
@@ -25,7 +26,7 @@ export interface WaitLimits {
 export class WaitingWrites {
   readonly #clock: Clock
   readonly #limits: WaitLimits
-  /** Tells of each row of refusals the first. */
+  /** Called for the first rejection in each series. */
   readonly #refused: (error: WriteRefusedError) => void
   #waiting: Waiter[] = []
   #bytes = 0
@@ -40,22 +41,23 @@ export class WaitingWrites {
     this.#refused = refused
   }
 
-  /** How long the one that came first has waited. */
+  /** How long the first write in the queue has waited. */
   get longestMs(): number {
     const first = this.#waiting[0]
     return first === undefined ? 0 : this.#clock.monotonicMs() - first.sinceMs
   }
 
   /**
-   * Resolves when there may be room. Rejects with WriteRefusedError. `sinceMs`: since when the write has waited. `patienceMs`: how long
-   * its sender waits, 0: long enough, Infinity: it must not be refused.
+   * Resolves when there may be room, or rejects with WriteRefusedError. `sinceMs` is when the write began to wait.
+   * `timeoutMs` is how long its sender waits: 0 selects the store's limit, and Infinity means that the write must not
+   * be rejected.
    */
   wait(bytes: number, sinceMs: number, patienceMs: number): Promise<void> {
     if (this.#isClosed) return Promise.reject(closed())
     const { waitMs } = this.#limits
     const dueMs =
       patienceMs === Infinity ? Infinity : sinceMs + (patienceMs === 0 ? waitMs : Math.min(patienceMs, waitMs))
-    // One is always taken, however large.
+    // An empty queue accepts a write of any size.
     if (dueMs !== Infinity && this.#waiting.length > 0 && this.#bytes + bytes > this.#limits.bytes) {
       return Promise.reject(this.refusal(new MemtablesFullError(`${this.#waiting.length} writes wait already`)))
     }
@@ -66,27 +68,27 @@ export class WaitingWrites {
     return room.promise
   }
 
-  /** There is room again. */
+  /** Resumes all waiting writes, because there is room again. */
   wake(): void {
     this.#isRefusing = false
     for (const { room } of this.#take(() => true)) room.resolve()
   }
 
-  /** There will be none. */
+  /** Rejects all waiting writes, because no room will become available. */
   refuse(error: WriteRefusedError): void {
     const waiting = this.#take(() => true)
     if (waiting.length > 0) this.refusal(error)
     for (const { room } of waiting) room.reject(error)
   }
 
-  /** The error, for whoever is refused with it. */
+  /** Reports the error if it is the first in a series of rejections, and returns it. */
   refusal<E extends WriteRefusedError>(error: E): E {
     if (!this.#isRefusing) this.#refused(error)
     this.#isRefusing = true
     return error
   }
 
-  /** The store closes: nobody waits any more. */
+  /** Rejects all waiting and future writes, because the store is closing. */
   close(): void {
     this.#isClosed = true
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
@@ -100,7 +102,7 @@ export class WaitingWrites {
     return chosen
   }
 
-  /** One timer for all. */
+  /** Sets the single timer that serves all deadlines. */
   #setTimer(dueMs: number): void {
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
     this.#timerAtMs = dueMs

@@ -1,8 +1,9 @@
-// Early stop: when the newest place that has a row has all of it, older SSTables need not be looked at.
+// An optimization for single-row reads: if the newest source has the complete row, older SSTables are skipped.
 //
-// The answer must be the very bytes that the merge of everything would give, since replicas compare digests. So the row is
-// SIMPLE with marker and every column of the table, it is newer than anything in the SSTables that are left, and those
-// have no deletions (a merge keeps a row's deletion, however old) and no columns that the table has not any more.
+// Replicas compare digests, so the result must be byte for byte what a full merge would give. The row must therefore
+// use the SIMPLE encoding, have a row marker and every column of the table, and be newer than anything in the remaining
+// SSTables. Those must have no tombstones, because a merge keeps a row's deletion however old it is, and no dropped
+// columns.
 import { Buffer } from "../../runtime/pure.ts"
 import { readUint16 } from "../../data/bytes.ts"
 import { componentCount } from "../../data/comparator.ts"
@@ -13,7 +14,10 @@ import type { PartitionSource } from "../merge/partition-source.ts"
 import { compareTimestampAt } from "../merge/row-merge.ts"
 import type { SSTable } from "../sstable/sstable.ts"
 
-/** Whether the slices ask for one row, which is wholly in the source; the SSTables from `from` on are older. Opens the source's rows. */
+/**
+ * Whether the slices select one row that is complete in `source`, so that the SSTables from index `from` on can be
+ * skipped. May open the source's rows as a side effect.
+ */
 export function isWholeRow(
   source: PartitionSource,
   slices: readonly ClusteringSlice[],
@@ -23,7 +27,8 @@ export function isWholeRow(
 ): boolean {
   const slice = slices[0]
   if (slice === undefined || slices.length > 1 || !isOneClustering(slice)) return false
-  // A slice of a prefix may hold more rows. Sizes say nothing: 1.000000 has as many bytes as 1 and a tinyint.
+  // A clustering prefix may select several rows. Count components, because byte lengths are ambiguous: 1.000000 is as
+  // long as 1 followed by a tinyint.
   if (componentCount(slice.start, 0, slice.start.length) !== table.clustering.length) return false
   if (
     table.kind !== "table" ||

@@ -1,10 +1,11 @@
-// Deletions of very many rows under views. Reads see them at once. The memtable gets them only when all those rows have been told
-// to the views, which takes many turns (apply/large-deletions.ts): what a deletion is not merged with stays readable as it was,
-// whatever is flushed or compacted meanwhile. One is
+// Deferred deletions: range or partition tombstones that cover very many rows of a table with views. Reads see such a
+// deletion immediately, but it is applied to the memtable only after view updates have been derived for all those rows,
+// which takes many turns of the event loop (apply/large-deletions.ts). Until then, no flush or compaction merges it
+// with the rows, so their old values stay readable. A deletion is in one of these states:
 //
-//   withheld    from `add` on: reads find it here, and its log segment is kept, since it is in no memtable
-//   applied     in the memtable like any other: `applied`
-//   dropped     with everything else of the table, by TRUNCATE or DROP: `clear`
+//   deferred    after `add`: reads find it here, and its commit log segment is kept
+//   applied     after `applied`: it is in the memtable like any other tombstone
+//   dropped     after `clear`: TRUNCATE or DROP discarded it with the rest of the table
 import type { LogPosition } from "../../data/local-store.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
@@ -16,12 +17,12 @@ import { PART, putUpdate } from "../memtable/put-update.ts"
 import { MUTATION_KEY_AT, MUTATION_TOKEN_AT, keyEnd } from "../merge/mutation-layout.ts"
 
 export class WithheldDeletion {
-  /** The mutation that it is of, whole, and where in it the table's update is. */
+  /** A copy of the whole mutation, and the offset of this table's update within it. */
   readonly mutation: Buffer
   readonly update: number
-  /** Of its log record. */
+  /** The position of the mutation's commit log record. */
   readonly position: LogPosition
-  /** Somebody tells the views. */
+  /** Whether LargeDeletions has started to derive its view updates. */
   isTaken = false
   readonly #ended = Promise.withResolvers<void>()
 
@@ -37,7 +38,7 @@ export class WithheldDeletion {
   get token(): Token {
     return { high: readInt32(this.mutation, MUTATION_TOKEN_AT), low: readUint32(this.mutation, MUTATION_TOKEN_AT + 4) }
   }
-  /** Resolves when it is applied or dropped. */
+  /** Resolves when the deletion is applied or dropped. */
   get ended(): Promise<void> {
     return this.#ended.promise
   }
@@ -46,14 +47,18 @@ export class WithheldDeletion {
   }
 }
 
+/** The deferred deletions of one table. */
 export class WithheldDeletions {
   readonly #withheld = new Set<WithheldDeletion>()
-  /** What reads add to their sources: all of them, and perhaps some that are applied already, which changes nothing. Null: none is withheld. */
+  /**
+   * A separate memtable, never flushed, through which reads see the deferred deletions. It may also hold some that are
+   * already applied, which is harmless. Null if none is deferred.
+   */
   memtable: Memtable | null = null
   #applied = 0
   #unflushed: readonly LogPosition[] = []
 
-  /** Oldest first. */
+  /** The deferred deletions, oldest first. */
   get all(): WithheldDeletion[] {
     return [...this.#withheld]
   }
@@ -61,7 +66,10 @@ export class WithheldDeletions {
     return this.#withheld.has(deletion)
   }
 
-  /** The deletions of the update at `update` of the mutation at `mutation`, whose log record is at `position`. */
+  /**
+   * Defers the deletions of the update at offset `update`, in the mutation at offset `mutation`. `position` is that of
+   * its commit log record.
+   */
   add(table: TableSchema, bytes: Buffer, mutation: number, update: number, position: LogPosition): void {
     const own = Buffer.from(bytes.subarray(mutation, mutation + readUint32(bytes, mutation)))
     const deletion = new WithheldDeletion(own, update - mutation, position)
@@ -70,14 +78,14 @@ export class WithheldDeletions {
     putUpdate(this.memtable, own, 0, deletion.update, PART.deletions)
   }
 
-  /** REQUIRES: the memtable that takes writes has it. */
+  /** Ends the deferral of a deletion. REQUIRES: it has been applied to the table's active memtable. */
   applied(table: TableSchema, deletion: WithheldDeletion): void {
     assert(this.#withheld.delete(deletion), "a deletion is applied once")
     deletion.end()
     this.#applied++
     if (this.#withheld.size === 0) this.#forget()
     else if (this.#applied > this.#withheld.size) {
-      // Made anew only when most of it is of no use: that costs little for each deletion, however many there are.
+      // Rebuild the memtable only when most of it is obsolete, which keeps the amortized cost per deletion low.
       this.#forget()
       this.memtable = new Memtable(table, null)
       for (const { mutation, update } of this.#withheld) putUpdate(this.memtable, mutation, 0, update, PART.deletions)
@@ -100,16 +108,17 @@ export class WithheldDeletions {
     return false
   }
 
-  /** Of the log records that a start must look for, though all others up to now may be in SSTables. */
+  /** The positions of the records that a restart must replay, even if everything else up to now has been flushed. */
   get positions(): LogPosition[] {
     return this.all.map(({ position }) => position)
   }
-  /** Those that the manifest names, for the replay. */
+  /** Restores the positions that the manifest lists, for use during replay. */
   restore(positions: readonly LogPosition[]): void {
     this.#unflushed = positions
   }
   isUnflushed({ segment, offset }: LogPosition): boolean {
-    // What a file did not take went to the start of a later one, and kept its position (commit_failure_policy "ignore").
+    // With commit_failure_policy "ignore", a chunk that could not be written moves to the start of a later segment, but
+    // keeps its original position in the manifest.
     return this.#unflushed.some((position) =>
       position.segment === segment
         ? position.offset === offset
@@ -117,7 +126,7 @@ export class WithheldDeletions {
     )
   }
 
-  /** Resolves when none is withheld of those that are now. */
+  /** Resolves when all currently deferred deletions have been applied or dropped. */
   async settled(): Promise<void> {
     await Promise.all(this.all.map(({ ended }) => ended))
   }

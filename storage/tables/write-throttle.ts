@@ -1,11 +1,12 @@
-// What happens when compaction falls behind (compaction/backlog.ts): first it may read faster, unless an operator has said how fast; then writers are slowed.
+// Back pressure for when compaction falls behind (compaction/backlog.ts). First the compaction throughput is raised,
+// unless an operator has set it. If the backlog keeps growing, writes are throttled.
 //
-// The tables that are slowed share one leaky bucket. It drains at the compaction throughput when the worst of them is SLOW_FROM SSTables behind,
-// and at half the rate for every two more. So the backlog settles where writes come as fast as compaction takes them, and nobody
-// has to know how fast that is. A write waits until those before it have drained. One that would wait too long is refused at once
-// and has changed nothing.
+// All throttled tables use one leaky bucket. It drains at the base compaction throughput when the worst table is
+// SLOW_FROM SSTables behind, and the rate halves for every two more. The backlog therefore settles where writes arrive
+// as fast as compaction can process them, without that rate having to be known. A write waits until the writes before
+// it have drained. One that would wait too long is rejected immediately and has changed nothing.
 //
-// It never stops writers altogether: a compaction may run for hours, or fail for good on a damaged file.
+// Writes are never stopped altogether, because a compaction may run for hours, or fail permanently on a corrupt file.
 import { maxOf } from "../../data/arrays.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -14,9 +15,9 @@ import { CompactionBehindError } from "../directory/errors.ts"
 import type { StoreState } from "./store-state.ts"
 import type { TableStore } from "./table-store.ts"
 
-/** A second, of compactions that keep up. */
+/** The compaction throughput, in bytes per second, while compaction keeps up. */
 export const CALM_THROUGHPUT_BYTES = 64 << 20
-/** A compaction that runs in each of four tiers makes so many. */
+/** A backlog up to this size is normal: it results from one running compaction in each of four tiers. */
 const CALM_UP_TO = 4
 export const SLOW_FROM = 8
 const SSTABLES_PER_DOUBLING = 2
@@ -27,15 +28,15 @@ const BURST_MS = 10
 type State = Pick<StoreState, "clock" | "events" | "options" | "tables">
 
 export class WriteThrottle {
-  /** False: no table is behind, and `admit` need not be asked. */
+  /** If false, no table is throttled and callers can skip `admit`. */
   isOn = false
-  /** As StoreOptions has it, until an operator sets another. */
+  /** Starts as StoreOptions.compactionThroughputBytes. An operator can change it. */
   compactionThroughputBytes: number | null
   readonly #state: State
-  /** SSTables behind, of the tables that have more than CALM_UP_TO. */
+  /** The backlog of each table that is more than NORMAL_BACKLOG SSTables behind. */
   readonly #behind = new Map<TableId, number>()
   #worst = 0
-  /** In the bucket as of `#drainedAtMs`. */
+  /** The bytes in the bucket as of `#drainedAtMs`. */
   #bytes = 0
   #drainedAtMs = 0
 
@@ -44,7 +45,7 @@ export class WriteThrottle {
     this.compactionThroughputBytes = state.options.compactionThroughputBytes
   }
 
-  /** The table's compaction is so many SSTables behind now. */
+  /** Records that the table's compaction is `behind` SSTables behind. */
   set(table: TableStore, behind: number): void {
     table.sstablesBehind = behind
     if (behind <= CALM_UP_TO && !this.#behind.has(table.id)) return
@@ -58,21 +59,22 @@ export class WriteThrottle {
     if (!wasSlowed && behind >= SLOW_FROM) this.#state.events.writesSlowed?.(table.schema, behind)
   }
 
-  /** What all compactions together may read in a second now; 0: no limit. */
+  /** The current limit on the combined read rate of all compactions, in bytes per second. 0 means no limit. */
   get compactionLimitBytes(): number {
     return this.compactionThroughputBytes ?? CALM_THROUGHPUT_BYTES * this.#factorBeyond(CALM_UP_TO)
   }
 
   /**
-   * Null: the mutation may be applied now; else when the promise resolves. It rejects with CompactionBehindError when that would be
-   * later than its sender waits (`patienceMs`; 0: as long as any write may wait).
+   * Returns null if the mutation may be applied now, or a promise that resolves when it may. The promise rejects with
+   * CompactionBehindError if the wait would be too long. `timeoutMs` is how long the sender waits; 0 selects the
+   * store's limit.
    */
   admit(mutation: Buffer, patienceMs: number): Promise<void> | null {
     if (!tablesOf(mutation).some((id) => this.#isSlowed(id))) return null
     const { clock, options } = this.#state
     this.#drain()
     const waitMs = this.#bytes / this.#bytesPerMs
-    // Half of the patience: the answer has to get back, too.
+    // Wait for at most half of the timeout, to leave time for the response.
     const longestMs = patienceMs === 0 ? options.waitingWriteMs : Math.min(patienceMs / 2, options.waitingWriteMs)
     if (waitMs > longestMs || this.#bytes > options.waitingWriteBytes)
       return Promise.reject(new CompactionBehindError(this.#worst))
@@ -80,7 +82,7 @@ export class WriteThrottle {
     return waitMs < BURST_MS ? null : clock.sleep(Math.floor(waitMs))
   }
 
-  /** Views and indexes are written by way of their base table. */
+  /** Whether the table, or one of its views or indexes, is far behind. Those are throttled through their base table. */
   #isSlowed(id: TableId): boolean {
     const { views, indexes } = (this.#state.tables.get(id) as TableStore).schema
     return (
@@ -97,7 +99,7 @@ export class WriteThrottle {
     return (this.compactionThroughputBytes || CALM_THROUGHPUT_BYTES) / 1000 / this.#factorBeyond(SLOW_FROM)
   }
 
-  /** 1 up to a backlog of so many SSTables. */
+  /** Returns 1 up to a backlog of `sstables`. Beyond that, the factor doubles every SSTABLES_PER_DOUBLING. */
   #factorBeyond(sstables: number): number {
     return 2 ** Math.min(Math.max(this.#worst - sstables, 0) / SSTABLES_PER_DOUBLING, MOST_DOUBLINGS)
   }

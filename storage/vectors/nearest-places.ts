@@ -1,4 +1,4 @@
-// Keeps the numbers of the nearest vectors met.
+// A top-k collector for vector search. It keeps the indexes of the most similar vectors seen so far.
 import { assert } from "../../runtime/pure.ts"
 
 interface Found {
@@ -7,7 +7,7 @@ interface Found {
 }
 
 export class NearestPlaces {
-  /** Nothing that is left out is nearer than this. */
+  /** An upper bound on the similarity of every vector that has been discarded. */
   worst = Number.NEGATIVE_INFINITY
   readonly #most: number
   readonly #found: Found[] = []
@@ -17,7 +17,7 @@ export class NearestPlaces {
     this.#most = most
   }
 
-  /** Null: the vector has no similarity. */
+  /** Considers a vector. It is ignored if its similarity is null (undefined for this vector). */
   add(similarity: number | null, index: number): void {
     if (similarity === null || !(similarity > this.worst)) return
     this.#found.push({ similarity, index })
@@ -31,7 +31,7 @@ export class NearestPlaces {
 
   #prune(): void {
     this.#found.sort((a, b) => b.similarity - a.similarity)
-    // Of those left out the first is the nearest.
+    // The first element beyond the limit is the most similar of those being discarded.
     this.worst = Math.max(this.worst, this.#found[this.#most]?.similarity ?? this.worst)
     this.#found.length = this.#most
   }

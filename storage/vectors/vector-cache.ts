@@ -1,12 +1,14 @@
-// The vectors of one column of one table in memory, numbered as they come. New ones are packed into chunks, which a search compares
-// one by one: that is exact. When there are too many for that, full chunks move into a graph, oldest first, which finds most of the
-// nearest ones. A search asks the graph and compares the chunks that are left, so it never waits for the graph to be built.
+// An in-memory index of the vectors in one column of one table, for nearest-neighbour search. Vectors are numbered in
+// arrival order and packed into chunks, which a search scans exactly. When there are too many for that, full chunks
+// move, oldest first, into a graph index that gives approximate results. A search queries the graph and scans the
+// remaining chunks, so it never waits for the graph to be built.
 //
-// INVARIANT: every version of a vector that a reader may see is here. It is filled from all rows of the table, while and after
-// which each write adds its own vectors (apply/index-entries.ts). Nothing is ever taken out: versions that were overwritten or deleted
-// stay until the cache is made anew, and whoever searches reads the rows that it names.
+// INVARIANT: the cache holds every version of a vector that a reader may see. It is filled by a scan of the table, and
+// every write during and after that scan adds its own vectors (apply/index-entries.ts). Nothing is removed: overwritten
+// and deleted versions stay until the cache is rebuilt, so the caller must read the returned rows to check them.
 //
-// What is bad about it: the first search after a start reads the whole table; a table whose vectors do not fit has no cache at all.
+// Drawbacks: the first search after a start reads the whole table, and a table whose vectors do not fit has no cache at
+// all.
 import { PackedVectors } from "../../runtime/packed-vectors.ts"
 import type { CreateVectorGraph, VectorGraph } from "../../runtime/vector-graph.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
@@ -22,18 +24,20 @@ import {
 } from "../../data/vector-similarity.ts"
 import { NearestPlaces } from "./nearest-places.ts"
 
-/** What is searched exactly at most fills so many chunks. One is compared in one turn of the event loop. */
+/** The exact search limit corresponds to this many chunks. One chunk is scanned per turn of the event loop. */
 const EXACT_CHUNKS = 4
-/** Comparing a vector costs as much as so many more floats would. */
+/** The fixed cost of comparing a vector, expressed as a number of floats. */
 const OVERHEAD_FLOATS = 32
-/** Handed to the graph at once. */
+/** The number of vectors that are added to the graph in one call. */
 const GRAPH_BATCH = 256
-/** What a vector takes beside its floats and its row's key, about: most of it are its edges in the graph. */
+/** The approximate memory per vector, apart from its floats and its row's key. Most of it is graph edges. */
 const OVERHEAD_BYTES = 200
-/** Overwritten versions in a cache beyond which it is made anew. */
+/**
+ * The cache is rebuilt when it has grown to twice its initial count plus this many, since many vectors may be stale.
+ */
 const MOST_STALE = 10_000
 
-/** What all caches of a store share. */
+/** The memory budget and settings that all vector caches of a store have in common. */
 export interface VectorSpace {
   bytes: number
   readonly mostBytes: number
@@ -44,7 +48,7 @@ export interface VectorSpace {
 }
 
 interface Chunk {
-  /** The number of its first vector. */
+  /** The number of the chunk's first vector. */
   readonly first: number
   readonly vectors: PackedVectors
   /** The sum of squares of each vector. */
@@ -56,10 +60,10 @@ export class VectorCache {
   readonly #dimension: number
   readonly #similarity: Similarity
   readonly #space: VectorSpace
-  /** What it was made for: of another generation of the table it says nothing. */
+  /** The table generation for which the cache was built. It is invalid after a truncation. */
   readonly #generation: number
   readonly #perChunk: number
-  /** The vectors before the first of these are in the graph. The last one never moves there. */
+  /** Vectors before the first of these chunks are in the graph. The last chunk never moves there. */
   #chunks: readonly Chunk[] = []
   #graph: VectorGraph | null = null
   #isMoving = false
@@ -67,12 +71,12 @@ export class VectorCache {
   readonly #placeAt: number[] = []
   #bytes = 0
   #countWhenFilled = Infinity
-  /** False: it was released. */
+  /** False once the cache has been released. */
   isWhole = true
-  /** Because the vectors do not fit, or have floats that cannot be compared: another one would be of no more use. */
+  /** True if the cache was released because the vectors do not fit or are not finite. Rebuilding it would not help. */
   isRefused = false
 
-  /** For searches like this one. */
+  /** Creates an empty cache for the column, dimension and similarity function of this search. */
   constructor({ column, wanted }: Nearest, generation: number, space: VectorSpace) {
     this.column = column
     this.#dimension = wanted.floats.length
@@ -85,11 +89,14 @@ export class VectorCache {
   get count(): number {
     return this.#placeAt.length
   }
-  /** Every row has been added once. */
+  /** Call when the initial scan has added every row. */
   filled(): void {
     this.#countWhenFilled = this.count
   }
-  /** Still of use for the table as it is. */
+  /**
+   * Whether the cache can still serve this search: it matches the table's generation and the similarity function, and
+   * is not too stale.
+   */
   fits(generation: number, { similarity }: WantedVector): boolean {
     const isSame = this.#generation === generation && this.#similarity === similarity
     return this.isWhole && isSame && this.count <= 2 * this.#countWhenFilled + MOST_STALE
@@ -104,12 +111,15 @@ export class VectorCache {
     }
   }
 
-  /** As LocalStore.nearest; null when it was released meanwhile. `pause` lets others run. */
+  /**
+   * Searches as LocalStore.nearest describes. Returns null if the cache was released in the meantime. `pause` yields to
+   * the event loop.
+   */
   async search({ wanted, count }: Nearest, pause: () => Promise<void>): Promise<NearestRows | null> {
-    // As of now: a chunk that moves meanwhile is still compared here.
+    // Keep the current list, so that a chunk that moves to the graph during the search is still scanned.
     const chunks = this.#chunks
     const inGraph = chunks[0]?.first ?? 0
-    // One more than is named, for the bound.
+    // Request one extra result, which gives the bound on the similarity of the rest.
     const asked =
       inGraph === 0
         ? null
@@ -130,7 +140,7 @@ export class VectorCache {
     return { places, bound: found.worst }
   }
 
-  /** Lets go of the memory. */
+  /** Frees the cache's memory and makes it unusable. */
   release(): void {
     this.isWhole = false
     this.#space.bytes -= this.#bytes
@@ -156,14 +166,14 @@ export class VectorCache {
     this.#bytes += bytes
     const { vectors, lengths } = this.#chunks.at(-1) as Chunk
     const length = vectors.add(value)
-    // Infinite and undefined floats compare in ways of their own: such a table is read row by row.
+    // Infinity and NaN do not compare normally, so such a table is searched row by row instead.
     if (!Number.isFinite(length)) return this.#refuse()
     lengths.push(length)
     this.#placeAt.push(this.#places.length)
     encodePlace(token, key, clustering, this.#places)
   }
 
-  /** False: there is no memory for it. That must not fail the write that brought the vector. */
+  /** Returns false if memory cannot be allocated. That must not fail the write that adds the vector. */
   #addChunk(): boolean {
     try {
       this.#chunks = [
@@ -192,7 +202,7 @@ export class VectorCache {
     this.#isMoving = false
   }
 
-  /** What was in the graph is lost: the next search makes a new cache. */
+  /** The vectors in the graph are lost, so release the cache. The next search builds a new one. */
   #graphFailed(error: unknown): null {
     if (this.isWhole) this.#space.graphFailed(error)
     this.release()
