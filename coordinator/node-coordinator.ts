@@ -1,4 +1,5 @@
-// One node's coordinator: the write path, the read path and the replica's side, wired together.
+// One node's coordinator. It wires together the write and read paths, logged batches, counters, Paxos, and the replica
+// side that serves other coordinators.
 import { CONSISTENCY, type Consistency, UnavailableError, type WriteType } from "../cql/errors.ts"
 import type { CasRequest } from "../cql/plan.ts"
 import type { FiguresSink } from "../cql/select/view-aggregates.ts"
@@ -43,23 +44,27 @@ import { WriteTimestamps } from "./requests/write-timestamps.ts"
 import { LocalWrites, isVoid } from "./writes/local-writes.ts"
 import { WritePath } from "./writes/write-path.ts"
 
-/** Of rows that are read elsewhere for this node's store: since when they may have become void. */
+/**
+ * A copy of rows from other nodes into this node's store. It remembers the metadata epoch at which the copy began, so
+ * that rows read before a TRUNCATE or DROP are discarded.
+ */
 export interface CopyTime {
-  /** Writes one of them. False: a TRUNCATE or DROP has made it void. */
+  /** Applies one copied mutation. Returns false if a TRUNCATE or DROP has invalidated it. */
   apply(mutation: Buffer): Maybe<boolean>
-  /** They are, if they are of this table. */
+  /** Whether the table has been truncated or dropped since the copy began. */
   isVoid(table: TableId): boolean
 }
 
+/** The entry point for all reads and writes that this node coordinates. */
 export class NodeCoordinator implements Coordinator {
-  /** See requests/mutation-size.ts. */
+  /** The largest mutation that a client may write (requests/mutation-size.ts). */
   readonly maxMutationBytes: number
   readonly timeouts: CoordinatorDeps["timeouts"]
   readonly tracing: CurrentTrace
   readonly traceParts: TraceParts
-  /** For writes whose client gave none. */
+  /** Supplies timestamps for writes whose client gave none. */
   readonly timestamps: WriteTimestamps
-  /** Of the groups of views that this node is a replica of. */
+  /** The cached partial aggregates of the aggregate views that this node is a replica of. */
   readonly figures: KeptFigures
   readonly #groupReads: GroupReadParts
   readonly #clock: Clock
@@ -78,10 +83,10 @@ export class NodeCoordinator implements Coordinator {
   readonly #nearestReads: NearestReads
   readonly #counters: CounterWrites
   readonly #batches: BatchLog
-  /** Conditional updates and serial reads. */
+  /** Runs conditional updates and serial reads. */
   readonly #paxos: PaxosProposer
 
-  /** Registers its handlers with the router: before the router starts. */
+  /** Registers message handlers, so it must be called before the router starts. */
   constructor(deps: CoordinatorDeps) {
     this.#clock = deps.clock
     this.#reportBug = deps.reportBug
@@ -132,7 +137,7 @@ export class NodeCoordinator implements Coordinator {
   get inFlight(): number {
     return this.#requests.size
   }
-  /** Of answers that reads in flight keep; see reads/held-answers.ts. */
+  /** The bytes of replica responses held by reads in flight (reads/read-admission.ts). */
   get heldAnswerBytes(): number {
     return this.#exchanges.held.bytes
   }
@@ -162,8 +167,11 @@ export class NodeCoordinator implements Coordinator {
   }
 
   /**
-   * Reads from all of these replicas, and gives each what it lacks, before this resolves: with the number of mutations that took. Rejects with a RequestError.
-   * It reads one page, and tells the sink's `cut` if that ends early. REQUIRES: they own the range of the command.
+   * Reads from all of these replicas and repairs those that are behind. Resolves, once the repairs are acknowledged,
+   * with the number of repair mutations sent. Rejects with a RequestError.
+   *
+   * It reads one page, and calls the sink's `cut` if the page ends early. REQUIRES: the replicas own the command's
+   * range.
    */
   async reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<number> {
     let mutations = 0
@@ -180,19 +188,21 @@ export class NodeCoordinator implements Coordinator {
     return mutations
   }
 
-  /** See ReadPath.readFrom. Rejects with a RequestError. */
+  /** Reads from exactly these nodes; see ReadPath.readFrom. Rejects with a RequestError. */
   readFrom(command: ReadCommand, nodes: readonly NodeId[], sink: RowSink): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#reads.readFrom(command, nodes, sink, { done: (error) => (error === null ? resolve() : reject(error)) })
     })
   }
 
-  /** Whether this node keeps logged batches that are not finished. */
+  /** Whether this node's batch log contains unfinished batches. */
   keepsBatches(): Promise<boolean> {
     return this.#batches.keepsAny()
   }
 
-  /** See ReadPath.isOneEnough, ReadPath.readDirect. */
+  /**
+   * Whether one replica satisfies the consistency level, so that `readDirect` may be tried (see ReadPath.readDirect).
+   */
   mayReadDirect(keyspace: string, consistency: Consistency): boolean {
     return !isSerial(consistency) && this.#reads.isOneEnough(keyspace, consistency)
   }
@@ -207,12 +217,12 @@ export class NodeCoordinator implements Coordinator {
     )
   }
 
-  /** A batch over several partitions, of which all takes effect or nothing. */
+  /** Writes a logged batch: either all of its mutations take effect or none does. */
   writeLogged(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readAt?: Epoch): void {
     this.#batches.write(parts, consistency, completion, readAt)
   }
 
-  /** As `write`, of counter tables. */
+  /** Like `write`, for counter tables. */
   writeCounters(
     keyspace: string,
     mutations: Buffer,
@@ -223,7 +233,9 @@ export class NodeCoordinator implements Coordinator {
     this.#counters.write(keyspace, mutations, count, consistency, completion)
   }
 
-  /** A conditional update: resolves with whether it was applied. `commit`: the level at which its write must be kept. */
+  /**
+   * Runs a conditional update and resolves with whether it was applied. `commit` is the consistency level of its write.
+   */
   conditionalUpdate(
     request: CasRequest,
     serial: Consistency,
@@ -233,7 +245,10 @@ export class NodeCoordinator implements Coordinator {
     return this.#paxos.update(request, serial, commit, nowSeconds)
   }
 
-  /** For a snapshot that is imported into this node's store: applies its mutations. False: a TRUNCATE or DROP since now has made the mutation void. */
+  /**
+   * Begins a snapshot import. The returned function applies one mutation to this node's store, and returns false if a
+   * TRUNCATE or DROP since this call has invalidated it.
+   */
   beginImport(): (mutation: Buffer) => Maybe<boolean> {
     const madeAt = Math.max(this.#metadata.current().epoch, this.#voided.epoch)
     const batches = this.#metadata.current().schema.table("system", "batches")?.id
@@ -241,17 +256,17 @@ export class NodeCoordinator implements Coordinator {
       this.#local.applyAt(CONSISTENCY.any, mutation, madeAt, firstTable(mutation) === batches ? "batch" : "stream")
   }
 
-  /** For rows that are about to be read elsewhere and brought to this node's store. */
+  /** Begins a copy into this node's store. Call it before reading the rows from other nodes. */
   beginCopy(): CopyTime {
     const madeAt = this.#metadata.current().epoch
     return {
       apply: (mutation) => this.#local.apply(mutation, madeAt, "stream"),
-      // While a table is being emptied here the epoch for which that is done is still to come.
+      // While a table is being truncated on this node, the metadata does not show the TRUNCATE yet, so check both.
       isVoid: (table) => this.#voided.has(table) || isVoid(table, madeAt, this.#metadata.current()),
     }
   }
 
-  /** Hints.start. */
+  /** The delivery function to pass to Hints.start. */
   readonly deliverHint: DeliverHint = (keyspace, mutation, madeAt, to, completion, writtenAtSeconds) => {
     const told: Completion = {
       done: (error) => {
@@ -260,22 +275,22 @@ export class NodeCoordinator implements Coordinator {
       },
     }
     const { write } = this.#view.snapshot().placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
-    // A hint belongs to its range: whoever has lost that must not get it back.
+    // A node that has lost the hint's range must not receive data for it, so the current owners get the hint instead.
     if (write.includes(to)) this.#writes.deliver(VERB.hint, keyspace, mutation, madeAt, to, told)
     else this.#writes.replay(keyspace, mutation, CONSISTENCY.quorum, "SIMPLE", told, madeAt, writtenAtSeconds)
   }
 
-  /** Why not every range of the keyspace has a quorum of replicas that are up; null: it has. */
+  /** Returns an error if some range of the keyspace lacks a quorum of live replicas, and otherwise null. */
   quorumUnavailable(keyspace: string): UnavailableError | null {
     const missing = this.#view.quorumMissing(keyspace, (node) => this.#view.isAlive(node))
     return missing === null ? null : new UnavailableError(CONSISTENCY.quorum, missing.required, missing.found)
   }
-  /** Every range of the keyspace has a quorum of replicas that have applied the epoch. */
+  /** Whether a quorum of the replicas of every range of the keyspace has applied the epoch. */
   isAppliedByQuorums(keyspace: string, epoch: Epoch): boolean {
     return this.#view.quorumMissing(keyspace, (node) => this.#metadata.appliedEpoch(node) >= epoch) === null
   }
 
-  /** The node's clock, for what runs statements. */
+  /** The node's monotonic clock, for the statement executor. */
   monotonicMs(): number {
     return this.#clock.monotonicMs()
   }
@@ -283,7 +298,7 @@ export class NodeCoordinator implements Coordinator {
     this.#clock.atTurnEnd(fn)
   }
 
-  /** Requests in flight are never answered any more. */
+  /** Stops all timers. Requests in flight never complete. */
   stop(): void {
     this.#batches.stop()
     this.#requests.stop()

@@ -1,17 +1,17 @@
-// The replica's side: applies mutations and answers reads that other nodes send.
+// The replica side: applies the mutations and serves the reads that other coordinators send.
 //
-// A request names the metadata epoch it needs (the last change of its table and its range). A replica that is behind
-// waits until it has that epoch, and then judges:
+// A request names the metadata epoch that it needs, which is the last change of its table or range. A replica that is
+// behind waits for that epoch. It then rejects the following:
 //
-//   a read or write sent before the range had its owners of now    refused: staleEpoch
-//   a read sent before the table was truncated                     refused: staleEpoch
-//   a read for Paxos that has met a TRUNCATE here                  refused: voided
-//   a read whose answer is larger than a message may be            refused: READ_SIZE
-//   a mutation made before the table was truncated or dropped      refused: voided; what it says of other tables is applied
+//   a read or write sent before the range's owners last changed    staleEpoch
+//   a read sent before the table was truncated                     staleEpoch
+//   a Paxos read that overlapped a TRUNCATE on this node           truncated
+//   a read whose response exceeds the maximum message size         READ_SIZE
+//   a mutation created before its table was truncated or dropped   truncated; its updates of other tables are applied
 //
-// The sender catches up and knows what to do then (writes/write-path.ts).
+// The sender then catches up with the metadata and decides whether to retry (writes/write-path.ts).
 //
-// What has to wait is bounded, and dropped when its sender has given up (requests/waiting-requests.ts).
+// Waiting requests are bounded in size, and are dropped once their sender has timed out (requests/waiting-requests.ts).
 import { ByteReader } from "../data/bytes.ts"
 import type { ApplySource, LocalStore } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
@@ -35,7 +35,7 @@ import type { WaitingRequest } from "./requests/waiting-requests.ts"
 import { LocalWrites, isVoid } from "./writes/local-writes.ts"
 import { SOURCES, WRITE_HEAD_SIZE, madeAtOf, viewLevelOf } from "./writes/write-message.ts"
 
-/** Who asked, and what the answer carries. */
+/** The sender of a request, and the envelope fields needed to respond to it. */
 interface Asker {
   readonly from: NodeId
   readonly requestId: number
@@ -49,7 +49,10 @@ const TOO_LARGE = new Refusal(READ_SIZE)
 const OVERLOADED = new Refusal(FAILURE.overloaded)
 const TOO_LATE = "Nobody waits for the answer any more"
 
-/** One message to each node, with all of its requests: a message costs as much as the rest of what acknowledging takes. */
+/**
+ * Sends each node one message that acknowledges all its writes, because a message costs as much as all the other work
+ * of acknowledging.
+ */
 function acknowledge(router: MessageRouter, askers: readonly Asker[]): void {
   for (let first = 0; first < askers.length; first++) {
     const { from, requestId, patienceMs } = askers[first] as Asker
@@ -63,7 +66,7 @@ function acknowledge(router: MessageRouter, askers: readonly Asker[]): void {
   }
 }
 
-/** Whether one of the first `count` is of that node. There are few nodes: the search ends soon. */
+/** Whether one of the first `count` requesters is this node. There are few nodes, so the search ends quickly. */
 function isAmong(node: NodeId, askers: readonly Asker[], count: number): boolean {
   for (let index = 0; index < count; index++) if ((askers[index] as Asker).from === node) return true
   return false
@@ -71,7 +74,7 @@ function isAmong(node: NodeId, askers: readonly Asker[], count: number): boolean
 
 const MAX_POOLED_WRITERS = 16
 const MAX_POOLED_BYTES = 256 * 1024
-/** One may be as large as pages of scans and copies are. */
+/** The pool may keep one larger writer, big enough for the pages of scans and streams. */
 const MAX_LARGE_POOLED_BYTES = 2 << 20
 
 export class Replica {
@@ -80,7 +83,7 @@ export class Replica {
   readonly #readLocally: LocalStore["read"]
   readonly #bulk: BulkTurns
   readonly #writers: ResponseWriter[] = []
-  /** Mutations that are in the memtable and not acknowledged yet. */
+  /** The writes that are in the memtable and not yet acknowledged. */
   #applied: Asker[] = []
   readonly #sendAcknowledgements = (): void => {
     const askers = this.#applied
@@ -95,7 +98,7 @@ export class Replica {
     acknowledge(router, askers)
   }
 
-  /** `fence`: see BulkTurns. */
+  /** `fence` resolves when all writes accepted so far are applied; see StreamingReadThrottle. */
   constructor(
     deps: CoordinatorDeps,
     readLocally: LocalStore["read"] = (command, sink) => deps.store.read(command, sink),
@@ -106,7 +109,7 @@ export class Replica {
     this.#deps = deps
     this.#local = local
     const handle = (verb: number, handler: MessageHandler, failed: number): void => {
-      // Half the sender's patience: a refusal that comes too late helps nobody.
+      // Wait for metadata for half the write timeout, so that a rejection still reaches the sender in time.
       deps.router.handle(
         verb,
         afterCatchUp(deps, epochNeeded, deps.timeouts.writeMs / 2, handler, (message, error) =>
@@ -145,7 +148,7 @@ export class Replica {
     let applied: Maybe<boolean>
     try {
       waiting.admit(message)
-      // A hint or a repair is for this node whoever owns the range now.
+      // Only plain writes are checked here. A hint or a repair is addressed to this node, not routed by range.
       if (message.verb === VERB.write) this.#checkRoute(asker, mutation)
       applied = this.#local.applyAt(viewLevelOf(message), mutation, madeAtOf(message), source, message.patienceMs)
     } catch (error) {
@@ -174,18 +177,21 @@ export class Replica {
     else this.#refuse(asker, VERB.writeFailed, VOIDED)
   }
 
-  /** At the end of the turn: one write to the log for all mutations of the turn, then their acknowledgements. */
+  /**
+   * Queues an acknowledgement. At the end of the event loop iteration, one commit log write covers all queued
+   * mutations, and then they are acknowledged.
+   */
   #acknowledge(asker: Asker): void {
     endTrace(asker, "Enqueuing response")
     if (this.#applied.length === 0) this.#deps.clock.atTurnEnd(this.#sendAcknowledgements)
     this.#applied.push(asker)
   }
 
-  /** Throws Refusal. */
+  /** Throws Refusal if the range's owners changed after the sender routed the write. */
   #checkRoute(asker: Asker, mutation: Buffer): void {
     const snapshot = this.#deps.metadata.current()
     if (asker.epoch >= snapshot.epoch) return
-    // A commit of a conditional update brings a row of system.paxos along, behind the user's tables.
+    // The first table is a user table even in a Paxos commit, whose system.paxos row comes last.
     const keyspace = snapshot.schema.tableById(firstTable(mutation))?.keyspace
     if (keyspace === undefined) return
     const { since } = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
@@ -220,7 +226,7 @@ export class Replica {
       return this.#readLater(message, reading, writer, () => this.#answer(asker, command, writer, flags), failed)
   }
 
-  /** A read that nobody waits for any more stops at its next row. */
+  /** Finishes an asynchronous read. If the requester times out, the read stops at its next row. */
   #readLater(
     message: Message,
     reading: Promise<void>,
@@ -233,7 +239,7 @@ export class Replica {
     const timer = message.patienceMs === 0 ? null : clock.after(message.patienceMs, () => writer.stop())
     const isWaitedFor = (): boolean => {
       if (timer !== null) clock.cancel(timer)
-      // A timer may be early by a little: what was cut short must not pass for all there is.
+      // The timer may fire slightly before the deadline. A response that it cut short must not be sent as if complete.
       const isInTime = waiting.end() && !writer.isStopped
       if (!isInTime) {
         endTrace(message, TOO_LATE)
@@ -261,7 +267,8 @@ export class Replica {
     const command = decodeReadCommand(table, reader)
     if (asker.epoch < snapshot.epoch) {
       const token = command.target.kind === "partition" ? command.target.token : command.target.range.end
-      // Entries of an index lie elsewhere than what they stand for: any range may be meant. A search is of all ranges.
+      // An index entry's token differs from its row's, so a change to any range matters. A vector search covers all
+      // ranges.
       const isOfAll = table.kind === "index" || command.namesOf !== undefined
       const since = isOfAll
         ? lastMove(snapshot, table.keyspace)
@@ -274,7 +281,7 @@ export class Replica {
   #answer(asker: Asker, command: ReadCommand, writer: ResponseWriter, flags: number): void {
     const { router, voided, metadata } = this.#deps
     const { id } = command.table
-    // Only now: the rows may have gone while the read waited for the disk.
+    // Check after the read, because a TRUNCATE may have removed the rows while the read waited for the disk.
     if ((flags & READ_FLAG.serial) !== 0 && (voided.isEmptied(id) || isVoid(id, asker.epoch, metadata.current())))
       throw VOIDED
     const isDigest = (flags & READ_FLAG.digest) !== 0
@@ -287,9 +294,9 @@ export class Replica {
     const isBulk = (flags & READ_FLAG.bulk) !== 0
     const isSent = router.send(asker.from, isBulk ? LANE.bulk : LANE.data)
     if (isSent && isBulk) this.#bulk.sent(out.length)
-    // The link's queue may have room for the refusal, which lets the coordinator ask another replica at once.
+    // The link's queue may still have room for a rejection, which lets the coordinator try another replica at once.
     if (!isSent) this.#refuse({ ...asker, trace: null }, VERB.readFailed, OVERLOADED)
-    // Last: when something above throws, whoever refuses the read gives it back.
+    // This must come last: if anything above throws, the caller's error handler returns the writer to the pool.
     this.#giveBack(writer)
   }
 
@@ -321,13 +328,15 @@ function askerOf({ from, requestId, epoch, patienceMs, trace }: Message): Asker 
   return { from, requestId, epoch, patienceMs, trace }
 }
 
-/** What the answer ends: the part's report leaves before it. */
+/**
+ * Ends this node's part of a trace. Call it before responding, so that the trace report is sent ahead of the response.
+ */
 function endTrace({ trace }: Pick<Asker, "trace">, activity: string): void {
   trace?.event(activity)
   trace?.end()
 }
 
-/** The last change of ownership of any range. */
+/** The epoch of the last ownership change of any range in the keyspace. */
 function lastMove(snapshot: Snapshot, keyspace: string): number {
   return snapshot.ranges(keyspace).reduce((last, { placement }) => Math.max(last, placement.since), 0)
 }

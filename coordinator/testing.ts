@@ -1,4 +1,4 @@
-// A small schema for tests of the distributed half, and mutations of it, without the language.
+// Test helpers for the coordinator: a small schema and mutations for it, built without CQL.
 import { ByteReader } from "../data/bytes.ts"
 import type { RowSink } from "../data/local-store.ts"
 import { MutationWriter } from "../data/mutation.ts"
@@ -23,7 +23,7 @@ function column(id: number, name: string, type: NativeTypeName, kind: ColumnKind
   return { id, name, type: { kind: "native", name: type }, kind, position, reversed: false, hidden: null }
 }
 
-/** The options of a keyspace; a number is a replication factor. */
+/** Returns a keyspace's replication options. A number stands for SimpleStrategy with that replication factor. */
 export function replicationOf(
   replication: number | Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
@@ -32,7 +32,10 @@ export function replicationOf(
     : replication
 }
 
-/** CREATE TABLE ks.t (k text, c int, s text STATIC, v text, PRIMARY KEY (k, c)) with this replication factor, or these options. */
+/**
+ * The schema of CREATE TABLE ks.t (k text, c int, s text STATIC, v text, PRIMARY KEY (k, c)), with the given
+ * replication and table options.
+ */
 export function testSchema(
   replication: number | Readonly<Record<string, string>>,
   options: Partial<TableDescriptor["options"]> = {},
@@ -110,7 +113,7 @@ function deletion(timestamp: number, nowSeconds: number): Deletion {
   return { timestampHigh: 0, timestampLow: timestamp, localDeletionTime: nowSeconds }
 }
 
-/** INSERT. Timestamps are small numbers of microseconds. */
+/** Builds the mutation of an INSERT. Timestamps are small numbers of microseconds. */
 export function insert(key: string, clustering: number, value: string, timestamp: number): Buffer {
   const marker = { timestampHigh: 0, timestampLow: timestamp, ttlSeconds: 0, expiresAt: 0 }
   return mutation(key, (writer) => writer.row(row(clustering, { marker, cells: [cellOf(value, timestamp)] })))
@@ -138,7 +141,7 @@ export function deletePartition(key: string, timestamp: number, nowSeconds: numb
   return mutation(key, (writer) => writer.partitionDeletion(deletion(timestamp, nowSeconds)))
 }
 
-/** Both bounds inclusive. */
+/** Builds a range deletion that includes both bounds. */
 export function deleteRange(key: string, from: number, to: number, timestamp: number, nowSeconds: number): Buffer {
   return mutation(key, (writer) =>
     writer.rangeTombstone({

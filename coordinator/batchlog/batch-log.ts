@@ -1,14 +1,15 @@
-// Logged batches: all of the mutations take effect, or none, also when their coordinator dies in the middle.
+// Logged batches: either all mutations take effect or none does, even if the coordinator dies partway through.
 //
-// 1. When a partition has too few replicas up for the level, nothing happens. Else the batch is kept as a row of system.batches
-//    on two other nodes that are up, on racks of their own where there are such; on the one there is; or here, when there is
-//    no other. All must have it before anything else happens.
+// 1. If any partition has too few live replicas for the consistency level, nothing is written. Otherwise the batch is
+//    stored as a row of system.batches on two other live nodes of this data centre, on different racks where possible.
+//    With only one such node it is stored there, and with none on this node. All of them must acknowledge before step
+//    2.
 // 2. The mutations are written to their replicas at the consistency level.
-// 3. When every one is acknowledged (those who were down have hints), the row is removed.
-// 4. What its coordinator did not finish is written by those who keep it (batch-replay.ts).
+// 3. When every mutation is acknowledged (replicas that were down have hints), the row is removed.
+// 4. If the coordinator does not finish the batch, the nodes that store it replay it (batch-replay.ts).
 //
-// A batch is made at one metadata epoch, which row and mutations carry. When a TRUNCATE has made a part of it void before the
-// client has its answer, the whole batch is made anew.
+// The row and the mutations carry the one metadata epoch at which the batch was created. If a TRUNCATE invalidates part
+// of the batch before the client has its response, the coordinator writes the whole batch again at the new epoch.
 import {
   CONSISTENCY,
   type Consistency,
@@ -37,13 +38,14 @@ import type { KeptBatches } from "./kept-batches.ts"
 
 const COPIES = 2
 
-/** The mutations of a batch in one keyspace, one behind the other. */
+/** A batch's mutations for one keyspace, concatenated. */
 export interface BatchPart {
   readonly keyspace: string
   readonly bytes: Buffer
   readonly count: number
 }
 
+/** Coordinates logged batches, and owns the replay of those that this node stores. */
 export class BatchLog {
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
@@ -51,7 +53,7 @@ export class BatchLog {
   readonly #coordinator: Coordinator
   readonly #kept: KeptBatches
   readonly #ids: TimeUuids
-  /** Batches whose coordinator is this node and still at work. */
+  /** The ids of the batches that this node is still coordinating. Replay skips them. */
   readonly #open = new Set<string>()
   readonly replay: BatchReplay
 
@@ -82,7 +84,7 @@ export class BatchLog {
     return page.batches.length > 0
   }
 
-  /** The bytes are copied before this returns. `readAt`: as Coordinator.write. */
+  /** Writes a logged batch. The bytes are copied before this returns. See Coordinator.write for `readAt`. */
   write(parts: readonly BatchPart[], consistency: Consistency, completion: Completion, readAt: Epoch = 0): void {
     const own = parts.map(({ keyspace, bytes, count }) => ({ keyspace, bytes: Buffer.from(bytes), count }))
     for (const { keyspace, bytes } of own) {
@@ -112,9 +114,9 @@ export class BatchLog {
     const written: Completion = {
       done: (error) => {
         this.#open.delete(name)
-        // What was not acknowledged is written again from the log.
+        // After a failure the row stays in the batch log, so that replay completes the batch.
         if (error === null) tracing.run(trace, () => this.#remove(batch.id, keepers))
-        // Unavailable would say that nothing is written, but the batch is logged and will be replayed.
+        // UnavailableError would imply that nothing is written, but the batch is logged and will be replayed.
         if (error instanceof UnavailableError) {
           completion.done(new WriteTimeoutError(consistency, 0, error.required, "BATCH"))
         } else if (error !== null || readAt !== 0 || !this.#isVoided(batch)) completion.done(error)
@@ -152,7 +154,10 @@ export class BatchLog {
     return mutations.some((mutation) => tablesOf(mutation).some((table) => schema.tableById(table) === null))
   }
 
-  /** There may be another table of that name by now: the client must not think that it has the batch. */
+  /**
+   * The error for a batch whose table was dropped. A new table may have the same name by now, and the client must not
+   * believe that it contains the batch.
+   */
   #droppedError(consistency: Consistency): WriteFailureError {
     return new WriteFailureError(
       consistency,
@@ -169,7 +174,7 @@ export class BatchLog {
     return table
   }
 
-  /** Nodes that keep a batch of this node: other racks first. */
+  /** Chooses the nodes that store a batch coordinated by this node, preferring other racks. */
   #keepers(): readonly NodeId[] {
     const view = this.#view
     const { nodes } = view.snapshot()
@@ -193,7 +198,7 @@ export class BatchLog {
     return [first, second].flatMap((chosen) => (chosen === undefined ? [] : [chosen.node])).slice(0, COPIES)
   }
 
-  /** The mutation goes to the nodes as it is, whoever owns its key. */
+  /** Sends a system.batches mutation to exactly these nodes, regardless of who owns its key. */
   #deliver(mutation: Buffer, nodes: readonly NodeId[], completion: Completion): void {
     const group = new GroupCompletion(nodes.length, completion)
     const { epoch } = this.#view.snapshot()
@@ -218,7 +223,10 @@ function split(bytes: Buffer): Buffer[] {
   return mutations
 }
 
-/** What the client is told when not all keepers have the batch. One that has it will write it all the same. */
+/**
+ * The client's error when not every batch log node acknowledged the batch. It is a timeout, because any node that did
+ * store the batch will replay it.
+ */
 function logError(error: RequestError, copies: number): RequestError {
   const level = copies === 1 ? CONSISTENCY.one : CONSISTENCY.two
   const received = (error as Partial<WriteFailureError>).received

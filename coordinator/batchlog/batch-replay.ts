@@ -1,14 +1,15 @@
-// Finishes what the coordinators of logged batches did not.
+// Batch log replay: completes the logged batches that their coordinators did not finish.
 //
-// A batch older than the write timeouts lost its coordinator, or was not acknowledged. Each node looks for these in its
-// system.batches now and then (kept-batches.ts says where). Such a batch is written again, with its own timestamps and epoch, and removed when
-// quorums of replicas have it. Some are at work at a time, so that those whose replicas are away hold up nobody.
+// A batch older than twice the write timeout has lost its coordinator or was not acknowledged. Each node periodically
+// checks its system.batches for such batches (batch-tracker.ts knows which rows to read). It writes them again with
+// their original timestamps and epoch, and removes each once every mutation has reached a quorum. Several batches are
+// replayed concurrently, so that one with unresponsive replicas does not delay the others.
 //
-// A mutation that lacks a quorum still goes to its live replicas, so that the batch is whole for every read that can
-// succeed. The batch stays, and is tried again when a node comes up or the metadata changes.
+// A mutation that lacks a quorum is still sent to its live replicas, so that every read that can succeed sees the whole
+// batch. The batch stays in the log and is retried when a node comes up or the metadata changes.
 //
-// What is void by then is left out: updates of tables that were dropped, or truncated since. So are those whose tombstones
-// might be purged already (gc_grace_seconds).
+// Replay skips updates of tables that have since been dropped or truncated. It also skips updates older than
+// gc_grace_seconds, because the tombstones that cover them may have been purged.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
@@ -27,17 +28,18 @@ import type { KeptBatches } from "./kept-batches.ts"
 
 const INTERVAL_MS = 10_000
 const AT_A_TIME = 16
+/** An update is replayed for at least this long, even if its table's gc_grace_seconds is lower. */
 const MIN_GRACE_SECONDS = 60
 const MAX_REMEMBERED = 10_000
-/** For the log. */
+/** Describes the activity in bug reports. */
 const DOING = "batches whose coordinator is gone"
 
 type Outcome = "done" | "at live replicas" | "failed"
 
 export class BatchReplay {
-  /** Of what is written again; 0: no limit. */
+  /** The throughput limit for replayed mutations, or 0 for no limit. */
   bytesPerSecond = 0
-  /** From when on that limit lets the next batch go. */
+  /** The earliest time at which the throughput limit allows the next batch. */
   #nextMs = 0
   readonly #deps: CoordinatorDeps
   readonly #view: ClusterView
@@ -45,12 +47,18 @@ export class BatchReplay {
   readonly #kept: KeptBatches
   readonly #isAtWork: (id: Buffer) => boolean
   readonly #remove: (id: Buffer) => void
-  /** Batches that all their live replicas have, each with the `#liveMembers` of that time. */
+  /**
+   * Batches that have reached all their live replicas, each with the value of `#liveMembers` at that time. They are not
+   * sent again until that value changes.
+   */
   readonly #sentToLive = new Map<string, string>()
   #timer: Timer | null = null
   #stopped = false
 
-  /** `isAtWork`: this node is the batch's coordinator, and not done with it. `remove`: from this node's log. */
+  /**
+   * `isCoordinating` returns whether this node is still coordinating the batch. `remove` deletes a batch from this
+   * node's log.
+   */
   constructor(
     deps: CoordinatorDeps,
     view: ClusterView,
@@ -81,7 +89,8 @@ export class BatchReplay {
         },
         (error: unknown) => {
           this.#kept.doubt()
-          // A disk that cannot be read now is tried again. One batch that breaks something must not end every node that keeps it.
+          // A failed disk read is retried in the next pass. A bug is reported, not thrown: one bad batch must not crash
+          // every node that stores it.
           failureCodeOf(error, this.#deps.reportBug, DOING)
           if (!this.#stopped) this.#schedule()
         },
@@ -89,13 +98,15 @@ export class BatchReplay {
     })
   }
 
-  /** One look at the batches with these ids. Two at a time do no harm: replay is idempotent. */
+  /**
+   * Runs one replay pass over the batches with these ids. Concurrent passes are harmless because replay is idempotent.
+   */
   async replay(ids: readonly Buffer[] | "all" = "all"): Promise<void> {
     const table = this.#view.snapshot().schema.table("system", "batches")
     if (table?.kind !== "table") return
     for await (const page of ids === "all" ? this.#allPages(table) : this.#pagesOf(table, ids)) {
       const left = page.batches.values()
-      // Each takes the next one when it is done with its own.
+      // The workers share one iterator, so each takes the next batch when it has finished its own.
       await Promise.all(Array.from({ length: AT_A_TIME }, () => this.#finishEach(left)))
     }
   }
@@ -128,13 +139,14 @@ export class BatchReplay {
       if (!this.#isOverdue(batch.id)) continue
       if (this.bytesPerSecond > 0) await this.#pace(batch)
       if (await this.#write(batch)) this.#remove(batch.id)
-      // A write that is refused at once waits for nothing: thousands of them would hold clients up for seconds.
+      // Yield to the event loop. A write that is rejected immediately never waits, and thousands of them in a row would
+      // stall clients for seconds.
       await turnEnd(this.#deps.clock)
     }
   }
 
   #isOverdue(id: Buffer): boolean {
-    // A batch from the future was written by a wrong clock. It must not wait for that time to come.
+    // A batch dated in the future comes from a wrong clock. Replay it without waiting for that time.
     return Math.abs(this.#ageMs(id)) >= 2 * this.#deps.timeouts.writeMs && !this.#isAtWork(id)
   }
   #ageMs(id: Buffer): number {
@@ -151,7 +163,7 @@ export class BatchReplay {
     return clock.sleep(waitMs)
   }
 
-  /** True when every mutation that still counts is at quorums of its replicas. */
+  /** Replays one batch. Returns true when every mutation that is still valid has reached a quorum. */
   async #write(batch: LoggedBatch): Promise<boolean> {
     const name = batch.id.toString("latin1")
     const members = this.#liveMembers()
@@ -176,7 +188,7 @@ export class BatchReplay {
       )
       return isWritten ? "done" : "failed"
     }
-    // No hints: the batch itself is kept for the replicas that are down.
+    // No hints are stored: the batch stays in the log for the replicas that are down.
     const { write } = snapshot.placement(keyspace, mutationTokenHigh(kept), mutationTokenLow(kept))
     const sent = write
       .filter((node) => this.#view.isAlive(node))
@@ -197,7 +209,7 @@ export class BatchReplay {
     )
   }
 
-  /** Changes whenever a batch might reach other replicas than before. */
+  /** A fingerprint of the epoch and the live nodes. It changes whenever a batch might reach different replicas. */
   #liveMembers(): string {
     const { epoch, nodes } = this.#view.snapshot()
     return `${epoch}: ${[...nodes.keys()].filter((node) => this.#view.isAlive(node)).join()}`

@@ -1,4 +1,5 @@
-// A logged batch as a row of system.batches: its mutations as a list, in order, and the metadata epoch of who made it.
+// Encodes and decodes the rows of system.batches. A row holds one logged batch: its mutations as an ordered list, and
+// in the `version` column the metadata epoch at which the coordinator created it.
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter, visitMutation } from "../../data/mutation.ts"
@@ -13,7 +14,7 @@ import { Buffer, assert } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
 
 export interface LoggedBatch {
-  /** A time UUID: when it was made. */
+  /** A time UUID of the batch's creation time. */
   readonly id: Buffer
   readonly epoch: number
   readonly mutations: readonly Buffer[]
@@ -25,7 +26,7 @@ function columnId(table: TableSchema, name: string): number {
   return column.id
 }
 
-/** Its timestamp is the time of its id. */
+/** Builds the mutation that stores a batch. Its write timestamp is the time in the batch's id. */
 export function batchMutation(table: TableSchema, batch: LoggedBatch): Buffer {
   const { micros } = ballotOfUuid(batch.id)
   const cell = (column: string, path: Buffer | null, value: Buffer): Cell => ({
@@ -59,7 +60,7 @@ export function batchMutation(table: TableSchema, batch: LoggedBatch): Buffer {
   return Buffer.from(writer.end())
 }
 
-/** A time UUID of the batch's time; the last bytes count. */
+/** The cell path of a list element: the batch's time UUID, with the element's index in the last six bytes. */
 function elementPath(id: Buffer, index: number): Buffer {
   const path = Buffer.from(id)
   path[8] = 0x80
@@ -67,7 +68,7 @@ function elementPath(id: Buffer, index: number): Buffer {
   return path
 }
 
-/** It covers the row also when the clock was set back. */
+/** Builds the mutation that removes a batch. Its tombstone is newer than the row even if the clock was set back. */
 export function removalMutation(table: TableSchema, id: Buffer, nowMicros: number): Buffer {
   const micros = Math.max(nowMicros, ballotOfUuid(id).micros) + 1
   const writer = new MutationWriter(64)
@@ -91,7 +92,7 @@ export function isRemoval(mutation: Buffer): boolean {
   return removes
 }
 
-/** The batches this node keeps behind a position, up to `limit` of them. */
+/** A command that reads up to `limit` of this node's stored batches, starting after the given position. */
 export function batchesCommand(table: TableSchema, limit: number, after: ReadCommand["after"]): ReadCommand {
   return {
     table,
@@ -109,9 +110,10 @@ export function batchCommand(table: TableSchema, id: Buffer): ReadCommand {
   return { ...batchesCommand(table, 1, null), target: { kind: "partition", token: tokenOf(id), key: id } }
 }
 
+/** Decodes one page of system.batches rows into batches. */
 export class BatchSink implements RowSink {
   readonly batches: LoggedBatch[] = []
-  /** Live rows, which the limit counts, and where the last one stands. */
+  /** The number of live rows read, which is what the command's limit counts. */
   count = 0
   last: ReadCommand["after"] = null
   #bytesLeft: number
@@ -120,7 +122,7 @@ export class BatchSink implements RowSink {
   readonly #seen: (id: Buffer) => void
   #id = Buffer.alloc(0)
 
-  /** `seen` hears of each batch as it is read. The read stops after the batch that reaches `maxBytes`. */
+  /** `seen` is called with each batch's id as it is read. The read stops after the batch that reaches `maxBytes`. */
   constructor(table: TableSchema, seen: (id: Buffer) => void, maxBytes = Infinity) {
     this.#bytesLeft = maxBytes
     this.#seen = seen

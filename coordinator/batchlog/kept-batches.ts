@@ -1,33 +1,39 @@
-// Which batches this node's system.batches may still have. Every finished batch leaves a tombstone there, and a look at the table walks
-// through all of them: 0.35 s for a quarter of a million. So only those that were not removed in time are read, each by its id.
+// Tracks which batches may still be live in this node's system.batches, so that replay need not scan the table. Every
+// finished batch leaves a tombstone, and a scan reads all of them (0.35 s for 250,000). Instead, replay reads by id
+// only the batches that were not removed in time.
 //
-// INVARIANT: a live row whose write has ended is among the ids, or there is doubt, or a look is under way that will see it.
+// INVARIANT: for every live row whose write has finished, its id is tracked, or a full scan is pending, or a running
+// replay pass will see it.
 import { mutationKey } from "../../data/mutation.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import { ballotOfUuid } from "../paxos/ballot.ts"
 import { isRemoval } from "./batch-rows.ts"
 
-/** With more the whole table is looked at. They are gone through in one turn. */
+/** Beyond this many ids, replay scans the whole table. The ids are filtered without yielding to the event loop. */
 const MOST_IDS = 10_000
 
 export class KeptBatches {
   readonly #ids = new Set<string>()
-  /** When batches came from their coordinators, by this node's clock. The time in an id is from another clock. */
+  /**
+   * When each batch arrived from its coordinator, by this node's clock. The time in an id is from the coordinator's
+   * clock.
+   */
   readonly #arrivals = new Map<string, number>()
-  /** At first for what the table had at the start. */
+  /** Initially true, because the table may contain batches from before this process started. */
   #isInDoubt = true
 
   /**
-   * Calls `apply`, which writes a row or its removal to this node's table, and returns or throws what that does.
-   * `arrivalMicros` is null for an imported row, which may be of any age.
+   * Tracks one write to system.batches. Calls `apply`, which writes the row or its removal, and passes on its result or
+   * error. `arrivalMicros` is null for an imported row, which may be of any age.
    */
   around(mutation: Buffer, apply: () => Maybe<boolean>, arrivalMicros: number | null = null): Maybe<boolean> {
     const id = mutationKey(mutation).toString("latin1")
     const removes = isRemoval(mutation)
-    // Now, since the row may be there long before its write ends; and then, since a look may have come too early for it.
+    // Add the id before the write, because the row may be visible long before the write finishes. It is added again
+    // afterwards, because a replay pass may have taken the id before the row existed.
     if (!removes) this.#add(id)
     if (!removes && arrivalMicros !== null && this.#arrivals.size < MOST_IDS) this.#arrivals.set(id, arrivalMicros)
-    // A write that fails may have left its row, and a removal that fails its batch.
+    // A failed write may have stored its row anyway, and a failed removal may have left the batch.
     const ended = (isApplied: boolean): boolean => {
       if (isApplied && removes) {
         this.#ids.delete(id)
@@ -53,16 +59,19 @@ export class KeptBatches {
     return this.#arrivals.get(id.toString("latin1")) ?? ballotOfUuid(id).micros
   }
 
-  /** A look meets the row at this moment. */
+  /** Tracks a row that a scan or replay pass has just read. */
   seen(id: Buffer): void {
     this.#add(id.toString("latin1"))
   }
-  /** The table may have batches of which nothing is known here. */
+  /** Makes the next replay pass scan the whole table, which may contain batches that are not tracked. */
   doubt(): void {
     this.#isInDoubt = true
   }
 
-  /** What to look for, which is forgotten here. REQUIRES: the look follows, and calls `doubt` if it fails. */
+  /**
+   * Returns the ids to replay and stops tracking them, or returns "all" if a full scan is needed. REQUIRES: the caller
+   * runs the replay pass, and calls `requireFullScan` if it fails.
+   */
   takeOverdue(isOverdue: (id: Buffer) => boolean): Buffer[] | "all" {
     if (this.#isInDoubt) {
       this.#isInDoubt = false

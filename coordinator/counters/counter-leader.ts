@@ -1,14 +1,16 @@
-// What a replica does with updates of counters that it leads: reads its own shard, adds, and gives the result the next clock.
+// The leader's side of a counter update: the replica reads its own shard, adds the delta, and gives the result a new
+// clock. A shard's clock is the write timestamp of its cell.
 //
-// 1. One partition after the other, in order of arrival, so that no two updates start from the same shard.
-// 2. The shard's clock is the microseconds of now, but always after its last one and after every deletion that covers the
-//    row: an update after a deletion counts from nothing, and is not deleted with what was before.
-// 3. A deletion gets at least the last clock given, so that it covers what was led here before it. A future
-//    time in one row, from a wrong clock, is not carried over to other rows.
-// 4. The result is an ordinary mutation. It is in this node's log before the next update of the partition reads.
-// 5. Only an owner has its shard. Ownership is checked when the update's turn comes, and again after its reads.
+// 1. Updates of one partition run one at a time in arrival order, so that no two start from the same shard value.
+// 2. The new clock is the current time in microseconds, but always later than the shard's previous clock and than every
+//    deletion that covers the row. An update after a deletion therefore counts from zero and is not shadowed by it.
+// 3. A deletion's timestamp is raised to at least the last clock issued, so that it covers the updates that this node
+//    led before it. A future timestamp in one row, caused by a wrong clock, is not carried over to other rows.
+// 4. The result is an ordinary mutation. It is in this node's commit log before the partition's next update reads.
+// 5. Only a replica of the partition holds its own shard. Ownership is checked when the update reaches the head of the
+//    queue, and again after its reads.
 //
-// What is added to was read at some metadata epoch, and the result belongs to it: a TRUNCATE since then makes it void.
+// The result carries the metadata epoch at which the shards were read, so a later TRUNCATE invalidates it.
 import { ByteReader } from "../../data/bytes.ts"
 import { asWritten, countOf, isCounterColumn, shardValue } from "../../data/counters.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
@@ -34,6 +36,7 @@ import { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { LocalWrites } from "../writes/local-writes.ts"
 import { OwnShard } from "./own-shard.ts"
 
+/** A counter update whose deltas have been replaced by new shard values. */
 export interface Resolved {
   readonly mutation: Buffer
   /** Metadata epoch when the shards were read. */
@@ -47,9 +50,9 @@ export class CounterLeader {
   readonly #tracing: CurrentTrace
   readonly #self: NodeId
   readonly #own: OwnShard
-  /** By key alone: a mutation may be of several tables. */
+  /** Serializes updates by partition key alone, because one mutation may write several tables. */
   readonly #queue = new PartitionQueue()
-  /** The clocks given to shards, except those that a future time in their own row has pushed ahead. */
+  /** Issues shard clocks. It does not follow a clock that a far-future timestamp in one row has pushed ahead. */
   readonly #clocks: WriteTimestamps
 
   constructor(deps: CoordinatorDeps, local: LocalWrites) {
@@ -64,9 +67,12 @@ export class CounterLeader {
   }
 
   /**
-   * Applies the update here and resolves with what all replicas are to have. `mutation` is kept. REQUIRES: its tables are known. When its
-   * turn comes and `isLate`, it rejects and has changed nothing: the client was told of a timeout, and may have asked again.
-   * Null: nothing has changed, because ownership or the shard has. The update must be routed again.
+   * Applies the update locally and resolves with the mutation to send to all replicas. Resolves with null, having
+   * changed nothing, if ownership or this node's shard changed meanwhile; the caller must then route the update again.
+   *
+   * If `isLate` returns true when the update reaches the head of the queue, this rejects without changing anything,
+   * because the client has received a timeout and may have retried. `mutation` is retained, not copied. REQUIRES: its
+   * tables exist.
    */
   lead(mutation: Buffer, isLate: () => boolean): Promise<Resolved | null> {
     const { schema } = this.#metadata.current()
@@ -110,7 +116,7 @@ export class CounterLeader {
     return placement === LOCAL_PLACEMENT || placement.read.includes(this.#self)
   }
 
-  /** The row with this process's shards in place of what is to be added. */
+  /** Returns the row with each delta replaced by the new value of this process's shard. */
   async #resolve(table: TableSchema, key: Buffer, row: Row, path: Buffer, trace: Trace | null): Promise<Row> {
     const isDelta = (cell: Cell): boolean =>
       cell.path === null &&
@@ -129,7 +135,7 @@ export class CounterLeader {
     return { ...row, cells: cells.toSorted(compareCellPlaces) }
   }
 
-  /** Not before the clocks given so far: it deletes what was added before it came. */
+  /** Raises a deletion's timestamp to the last clock issued, so that it covers the increments that preceded it. */
   #deletion(deletion: Deletion): Deletion {
     const micros = toNumber(deletion.timestampHigh, deletion.timestampLow)
     const last = this.#clocks.lastMicros()
@@ -179,7 +185,7 @@ function rowCommand(table: TableSchema, key: Buffer, row: Row): ReadCommand {
   }
 }
 
-/** This process's shards of one row, and the newest time of anything that a new clock must come after. */
+/** Collects this process's shards of one row, and the newest timestamp that a new clock must exceed. */
 class ShardSink implements RowSink {
   readonly shards = new Map<number, Cell>()
   newestMicros = 0
@@ -211,7 +217,9 @@ class ShardSink implements RowSink {
   }
   partitionEnd(): void {}
 
-  /** A client's deletion far in the future covers what is added now, as it would any write. */
+  /**
+   * Notes a deletion's timestamp. One above 2^53 is ignored, so it shadows the increment as it would any other write.
+   */
   #see(deletion: Deletion | null): void {
     if (deletion === null) return
     const micros = toNumber(deletion.timestampHigh, deletion.timestampLow)

@@ -1,13 +1,14 @@
-// Updates of counters. They add, so that applying one twice would be wrong: exactly one replica, the leader, turns each into
-// a shard's new value, which is then written like anything else.
+// Coordinates counter updates. An increment is not idempotent, so exactly one replica, the leader, turns it into a new
+// shard value, which is then written like any other mutation.
 //
-// 1. This node leads when it is a replica; otherwise the nearest replica that is up does, and gets the update with the
-//    consistency level (VERB.counterWrite).
-// 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at the level. If it
-//    no longer owns the partition when the update's turn comes, it has added nothing and starts again at 1.
-// 3. Where a TRUNCATE has emptied the table since the leader read it, the result is void everywhere, and it is led once more.
-// 4. It answers with VERB.counterAck, or with the error (VERB.counterFailed). Nothing is sent twice: an update whose answer
-//    is lost may have been made, and the client is told of a timeout. A message that the network brings twice is taken once.
+// 1. This node is the leader if it is a replica. Otherwise it forwards the update and its consistency level to the
+//    nearest live replica (VERB.counterWrite).
+// 2. The leader resolves the update (counter-leader.ts) and writes the result to all replicas at that level. If it no
+//    longer owns the partition when the update is dequeued, it has added nothing and starts again at step 1.
+// 3. If the table was truncated after the leader's read, every replica discards the result, and the leader resolves the
+//    update again.
+// 4. The leader responds with VERB.counterAck or VERB.counterFailed. An update is never resent: if the response is lost
+//    it may have been applied, so the client gets a timeout. A message that the network duplicates is applied once.
 //
 //   counterWrite   u32 requiredEpoch, u8 consistency, mutation
 //   counterFailed  u8 kind (1 unavailable, 2 timeout, 3 failure), u16 required, u16 received or alive
@@ -44,7 +45,7 @@ import { CounterLeader } from "./counter-leader.ts"
 const never = (): boolean => false
 const FAILED = { unavailable: 1, timeout: 2, failure: 3 } as const
 
-/** An update that another node leads. */
+/** An in-flight update that was forwarded to another node as its leader. */
 class LedElsewhere implements InFlight {
   requestId = 0
   readonly consistency: Consistency
@@ -76,7 +77,7 @@ export class CounterWrites {
     this.#writes = writes
     this.#leader = new CounterLeader(deps, new LocalWrites(deps))
     this.#taken = new RequestsTaken(deps.clock)
-    // A leader that cannot catch up answers nothing: nothing was added.
+    // A leader that cannot catch up with the metadata adds nothing and sends no response.
     deps.router.handle(
       VERB.counterWrite,
       afterCatchUp(
@@ -91,7 +92,7 @@ export class CounterWrites {
     deps.router.handle(VERB.counterFailed, (message) => this.#answered(message, message.bytes))
   }
 
-  /** Mutations of counter tables, one behind the other, of one keyspace; copied. */
+  /** Writes `count` concatenated counter mutations of one keyspace. The bytes are copied. */
   write(keyspace: string, mutations: Buffer, count: number, consistency: Consistency, completion: Completion): void {
     const group = count === 1 ? completion : new GroupCompletion(count, completion)
     for (let at = 0; at < mutations.length;) {
@@ -130,20 +131,20 @@ export class CounterWrites {
       out.uint32(requiredEpoch(mutation, snapshot, placement))
       out.uint8(consistency)
       out.bytes(mutation)
-      // One that the network does not take has not gone anywhere: another may lead.
+      // A message that the network rejects was never sent, so it is safe to try another leader.
       const near = alive.filter((node) => view.isInOwnDataCenter(node))
       if (near.some((node) => router.send(node)) || alive.some((node) => !near.includes(node) && router.send(node)))
         return
       this.#requests.remove(request)
       request.expire()
     } catch (error) {
-      // Whoever asked learns it by this: the request must not end a second time.
+      // The exception reports the failure to the caller. Remove the request, or its timeout would complete it again.
       if (request.requestId !== 0) this.#requests.remove(request)
       throw error
     }
   }
 
-  /** As leader: here, then everywhere. */
+  /** Leads the update: applies it locally, then writes the result to all replicas. */
   #lead(
     keyspace: string,
     mutation: Buffer,
@@ -158,7 +159,7 @@ export class CounterWrites {
     }
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
     if (placement !== LOCAL_PLACEMENT) {
-      // Who cannot reach the level must not begin: what it added would stay.
+      // Check availability first, because an increment that is applied locally cannot be undone.
       const unavailable = unavailableForWrite(this.#view, keyspace, placement, consistency)
       if (unavailable !== null) {
         completion.done(unavailable)
@@ -176,7 +177,8 @@ export class CounterWrites {
         const written: Completion = {
           done: (error) => {
             const again = error === null ? this.#voided(mutation, resolved.readAt) : null
-            // Replicas went down while this node added. Unavailable would say that nothing was added, and drivers would add again.
+            // Replicas went down after the local increment. UnavailableError would imply that nothing was added, and
+            // drivers would retry and count twice.
             if (error instanceof UnavailableError)
               completion.done(new WriteTimeoutError(consistency, 0, error.required, "COUNTER"))
             else if (again === null) completion.done(error)
@@ -202,7 +204,9 @@ export class CounterWrites {
     }
   }
 
-  /** What of an update a TRUNCATE or DROP since `readAt` has made void; null: nothing. */
+  /**
+   * Returns the part of the mutation whose tables were truncated or dropped after `readAt`, or null if there is none.
+   */
   #voided(mutation: Buffer, readAt: Epoch): Buffer | null {
     const snapshot = this.#view.snapshot()
     return snapshot.epoch === readAt ? null : keepUpdates(mutation, (table) => isVoid(table, readAt, snapshot))

@@ -1,9 +1,9 @@
-// The name of the shard that this node adds to.
+// The identity of the counter shard that this node increments.
 //
-// A leader writes its shard's new total over the old one, so it must hold the shard's latest value. Whenever it might
-// not, it starts a new shard, and the old one keeps its value wherever that is. This is so after a start, which covers
-// a lost or restored disk; after the store has set an unreadable SSTable aside; and after the node has gained a range,
-// which it may have owned before: what it copies back may lack its last updates.
+// A leader overwrites its shard with the new total, so it must hold the shard's latest value. Whenever it might not, it
+// starts a new shard, and the old one keeps its value on the replicas that have it. This happens at every start (which
+// covers a lost or restored disk), after the store quarantines an unreadable SSTable, and after the node gains a range.
+// It may have owned that range before, and the data streamed back may lack its last updates.
 import { shardPath } from "../../data/counters.ts"
 import type { LocalStore } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -17,7 +17,7 @@ export class OwnShard {
   readonly #self: NodeId
   readonly #random: Random
   readonly #store: LocalStore
-  /** Of tables that have any: how many SSTables were set aside when the shard was begun. */
+  /** The number of quarantined SSTables when the current shard was started, for each table that has any. */
   readonly #filesAside = new Map<TableId, number>()
   #path: Buffer
 
@@ -32,7 +32,9 @@ export class OwnShard {
     })
   }
 
-  /** For an update of these tables. The same object for as long as the shard is the same. */
+  /**
+   * Returns the shard's cell path for an update of these tables. It is the same object until a new shard is started.
+   */
   path(tables: readonly TableId[]): Buffer {
     for (const table of tables) {
       const filesAside = this.#store.scrub?.filesAside(table) ?? 0

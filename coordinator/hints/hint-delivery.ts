@@ -1,18 +1,19 @@
-// Gives a peer its hints, file by file, some at a time.
+// Hint delivery: sends a peer its hints, file by file, in batches.
 //
-//   the peer answers        the hint
-//   it has it               is done
-//   not now                 is tried again later, behind all others; pauses between tries double
-//   never (no mutation)     is set aside in a file of its own, and counted
-//   nothing, to none        stays, and so do all others: the peer is away
+//   the peer's response             the hint
+//   acknowledged                    is done
+//   temporary failure               is retried later, after all others; the pause between attempts doubles
+//   permanent failure (corrupt)     is moved to a separate file, and counted
+//   none, for the whole batch       stays, as do all others: the peer is unreachable
 //
-// 1. A file is removed when all of it is answered. After a restart delivery begins again with the first file that is left: a hint
-//    delivered twice changes nothing.
-// 2. A hint is an ordinary write at the peer, which derives its view obligations. Updates of tables that were truncated or
-//    dropped since it was made, or whose tombstones may have been purged by now (gc_grace_seconds), are left out.
-// 3. A file that cannot be read stays and is tried again; one that is damaged is left aside from there on.
+// 1. A file is removed when the peer has responded to all of it. After a restart, delivery starts again at the first
+//    remaining file; delivering a hint twice is harmless.
+// 2. The peer applies a hint as an ordinary write and derives its view obligations. Updates are skipped if their table
+//    has since been truncated or dropped, or if they are older than gc_grace_seconds and their tombstones may be
+//    purged.
+// 3. A file that cannot be read stays and is retried. A corrupt file is delivered up to the damage, then quarantined.
 //
-// INVARIANT: no hint holds up another for good.
+// INVARIANT: no hint blocks another permanently.
 import { WriteFailureError, type RequestError } from "../../cql/errors.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { firstTable, keepUpdates } from "../../data/mutation-updates.ts"
@@ -33,8 +34,8 @@ const FIRST_PAUSE_MS = 1000
 const LONGEST_PAUSE_MS = 60_000
 
 /**
- * Gives one hint to its peer; completes when the peer has it, or with what became of it. If the hint goes to other
- * owners instead, the hints that this makes keep `writtenAtSeconds`.
+ * Sends one hint to its peer, and completes with the peer's acknowledgement or an error. If the peer no longer owns the
+ * range, the hint goes to the current owners, and any new hints for them keep `writtenAtSeconds`.
  */
 export type DeliverHint = (
   keyspace: string,
@@ -52,10 +53,10 @@ export interface HintDeliveryOptions {
   readonly log: (line: string) => void
   readonly diskFailed: (error: DiskError) => void
   readonly deliver: DeliverHint
-  /** Hints in flight at once. */
+  /** The maximum number of hints in flight. */
   readonly batch: number
   readonly pace: Pace
-  /** What is buffered goes to its files. */
+  /** Writes all buffered hints to their files. */
   readonly writeOut: () => void
   readonly isStopped: () => boolean
 }
@@ -75,7 +76,7 @@ export class HintDelivery {
     this.#options = options
   }
 
-  /** Everything that there is now, once. */
+  /** Makes one delivery attempt for every hint currently stored for the peer, then sets the pause before the next. */
   async deliverAll(peer: PeerHints): Promise<void> {
     const { clock, diskFailed, writeOut, isStopped } = this.#options
     writeOut()
@@ -95,7 +96,7 @@ export class HintDelivery {
     peer.pausedUntilMs = clock.monotonicMs() + peer.pauseMs
   }
 
-  /** False: the peer is away, or this node stops. Throws DiskError. */
+  /** Delivers one file. Returns false if the peer is unreachable or delivery was stopped. Throws DiskError. */
   async #deliverFile(peer: PeerHints, file: HintFile): Promise<boolean> {
     const { disk, log, isStopped } = this.#options
     const content = readAll(disk, file.path)
@@ -103,7 +104,7 @@ export class HintDelivery {
       while (file.deliveredTo < content.length) {
         const end = await this.#deliverSome(peer, file, content)
         if (end < 0 || isStopped()) return false
-        // A torn tail: the file ends here.
+        // No progress means a torn tail, which ends the file.
         if (end === file.deliveredTo) break
         file.deliveredTo = end
         if (end < content.length) await this.#options.pace.take(this.#options.batch)
@@ -120,7 +121,9 @@ export class HintDelivery {
     return true
   }
 
-  /** Returns the offset up to which the peer has answered, -1 when it answers nothing. */
+  /**
+   * Delivers one batch. Returns the offset up to which the file is handled, or -1 if the peer responded to none of it.
+   */
   async #deliverSome(peer: PeerHints, file: HintFile, content: Buffer): Promise<number> {
     const { clock, log } = this.#options
     const hints: HintRecord[] = []
@@ -148,7 +151,7 @@ export class HintDelivery {
     return at
   }
 
-  /** Null: nothing of it counts any more. */
+  /** Sends the updates of a hint that are still valid. Returns null if there are none. */
   #deliver(to: NodeId, hint: HintRecord): Promise<Answer> | null {
     const { clock, metadata, deliver } = this.#options
     const snapshot = metadata.current()
@@ -166,10 +169,13 @@ export class HintDelivery {
     })
   }
 
-  /** What was refused goes behind everything else, before its file goes: nothing may get lost between the two. */
+  /**
+   * Appends a file's failed hints to the end of the peer's queue and syncs them. This must finish before the file is
+   * removed, or a crash in between would lose them.
+   */
   async #tryLater(peer: PeerHints, file: HintFile): Promise<void> {
     if (file.refused.length === 0) return
-    // What others have added is theirs to lose.
+    // Write out other buffered hints first, so that a failure to write those is handled as usual and not thrown here.
     this.#options.writeOut()
     for (const { mutation, madeAt, writtenAtSeconds } of file.refused) peer.append(mutation, madeAt, writtenAtSeconds)
     peer.writeOut(this.#options.clock.nowMicros())
@@ -177,7 +183,7 @@ export class HintDelivery {
   }
 }
 
-/** Throws DiskError. */
+/** Reads a whole file. Throws DiskError. */
 function readAll(disk: Disk, path: string): Buffer {
   const file = disk.readFile(path)
   try {

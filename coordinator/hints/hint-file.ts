@@ -1,4 +1,4 @@
-// The file format of hints: mutations for one peer, in the order in which they were written. Big-endian.
+// The hint file format: the mutations for one peer, in the order in which they were written. Big-endian.
 //
 //   offset  field
 //   0       u32  magic      "BVHT"
@@ -6,21 +6,22 @@
 //   6       u16  reserved   0
 //   8       u32  node       the peer
 //   12      i64  createdAt  microseconds since 1970, on this node's clock
-//   20      u32  crc        CRC-32 of the 20 bytes before
+//   20      u32  crc        CRC-32 of the preceding 20 bytes
 //   24      records:
 //
-//           u32  size       of what follows the CRC
-//           u32  crc        CRC-32 of what follows
-//           u32  madeAt     metadata epoch at which the mutation was made
+//           u32  size       number of bytes after the CRC
+//           u32  crc        CRC-32 of those bytes
+//           u32  madeAt     metadata epoch at which the mutation was created
 //           u32  writtenAt  seconds since 1970
 //           mutation        mutation.ts
 //
-// A record that goes beyond the end of the file is a torn tail, of a crash, and ends the file. A record whose CRC does
-// not fit is damage: it is reported with its offset.
+// A record that extends past the end of the file is a torn tail left by a crash, and ends the file. A CRC mismatch is
+// corruption, and is reported with the record's offset.
 //
-// Versions: 1 this one. A worked example is testdata/hint-file.hex.
-// What is bad about it: a file is delivered from its beginning again after a restart; mutations that are older than the
-// newest one of the same cell are sent too.
+// Versions: 1 is the current one. testdata/hint-file.hex is an annotated example.
+//
+// Drawbacks: after a restart a file is delivered again from its beginning, and mutations are sent even if a later hint
+// overwrites the same cells.
 import { CorruptionError } from "../../data/bytes.ts"
 import type { Epoch } from "../../data/schema.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
@@ -41,7 +42,7 @@ export interface HintRecord {
   /** Metadata epoch at which the mutation was made. */
   readonly madeAt: Epoch
   readonly writtenAtSeconds: number
-  /** A view. */
+  /** A slice of the file's buffer, not a copy. */
   readonly mutation: Buffer
   /** Offset of the record after this one. */
   readonly end: number
@@ -57,7 +58,7 @@ export function encodeHintHeader(header: HintHeader): Buffer {
   return bytes
 }
 
-/** Null when the file ends within its header (a crash at its creation). Throws CorruptionError. */
+/** Returns null if the file ends within its header, after a crash during its creation. Throws CorruptionError. */
 export function decodeHintHeader(bytes: Buffer): HintHeader | null {
   if (bytes.length < HINT_HEADER_SIZE) return null
   if (bytes.readUInt32BE(0) !== MAGIC) throw new CorruptionError("expected the magic of a hint file", 0)
@@ -78,7 +79,7 @@ export function encodeHint(mutation: Buffer, madeAt: Epoch, writtenAtSeconds: nu
   return bytes
 }
 
-/** The record at the offset; null at the end or at a torn tail. Throws CorruptionError. */
+/** Decodes the record at `at`. Returns null at the end of the file or at a torn tail. Throws CorruptionError. */
 export function decodeHint(file: Buffer, at: number): HintRecord | null {
   if (at + RECORD_HEADER_SIZE > file.length) return null
   const size = file.readUInt32BE(at)

@@ -1,12 +1,12 @@
-// Hints: mutations that a replica did not get, kept on disk until it can take them.
+// Hinted handoff: mutations that a replica missed are stored on disk until it can receive them.
 //
-// 1. `add` copies the mutation into the peer's buffer, which goes to the peer's file at the end of the event-loop turn.
-//    A peer that has been away for longer than the window, or for which too much is kept already, gets no more: only
-//    repair can bring it up to date then.
-// 2. While a peer is up its files are delivered (hint-delivery.ts).
-// 3. Hints of a node that has left the cluster are delivered as well: they go to the owners of their ranges.
+// 1. `add` copies the mutation into the peer's buffer, which is written to the peer's file at the end of the event loop
+//    iteration. A peer that has been unreachable for longer than the hint window, or whose hints have reached the size
+//    limit, gets no more hints; only repair can then bring it up to date.
+// 2. A peer's files are delivered while it is up (hint-delivery.ts).
+// 3. Hints for a node that has left the cluster are delivered too, to the current owners of their ranges.
 //
-// A disk that refuses something is disk_failure_policy's matter; whatever that says, the other hints are delivered.
+// Disk errors are passed to disk_failure_policy. Whatever the policy does, the remaining hints are still delivered.
 //
 // INVARIANT: no hint is for a view's table.
 import { CorruptionError } from "../../data/bytes.ts"
@@ -26,19 +26,19 @@ import { PeerHints, parseHintFileName } from "./peer-hints.ts"
 export interface HintsOptions {
   readonly sizes?: InternalSizes
   readonly disk: Disk
-  /** Made when missing. */
+  /** The hints directory, which is created if it is missing. */
   readonly directory: string
   readonly clock: Clock
   readonly metadata: ClusterMetadata
   readonly liveness: Liveness
   readonly log: (line: string) => void
-  /** The disk refused an operation. */
+  /** Called when a disk operation fails. */
   readonly diskFailed: (error: DiskError) => void
   readonly maxBytesPerPeer?: number
   readonly maxWindowMs?: number
   readonly pace?: Pace
   readonly intervalMs?: number
-  /** `store` waits for the disk: with commitlog_sync batch and group. */
+  /** Whether `store` waits for a sync. True when commitlog_sync is batch or group. */
   readonly syncsBeforeAck?: boolean
 }
 
@@ -50,10 +50,10 @@ export interface PendingHints {
   readonly newestMicros: number
 }
 
-/** Hints that a peer never will take. */
+/** A count of the hints that a peer rejected permanently. */
 export interface RefusedHints {
   readonly node: NodeId
-  /** Since this node was started. */
+  /** The number rejected since this node started. */
   readonly count: number
 }
 
@@ -61,8 +61,9 @@ const MAX_BYTES_PER_PEER = 1024 * 1024 * 1024
 const MAX_WINDOW_MS = 3 * 60 * 60 * 1000
 const INTERVAL_MS = 1000
 
+/** Stores this node's hints for all peers, and schedules their delivery. */
 export class Hints implements HintSink {
-  /** An operator's switches: new hints are kept; none is delivered. */
+  /** Operator switches: `isEnabled` controls whether new hints are stored, and `isPaused` suspends delivery. */
   isEnabled = true
   isPaused = false
   #truncations = 0
@@ -73,10 +74,10 @@ export class Hints implements HintSink {
   #timer: Timer | null = null
   #stopped = false
   #hasDurableName = false
-  /** Of this turn. */
+  /** The sync shared by all `store` calls in the current event loop iteration. */
   #storing: Promise<boolean> | null = null
 
-  /** Finds what an earlier process left. */
+  /** Loads the hint files left by an earlier process. */
   constructor(options: HintsOptions) {
     this.#options = options
     const { disk, directory } = options
@@ -88,7 +89,7 @@ export class Hints implements HintSink {
         this.#adopt(`${directory}/${name}`, parsed.node, parsed.sequence)
       } catch (error) {
         if (!(error instanceof DiskError)) throw error
-        // What cannot be read now stays: the next start tries it again.
+        // An unreadable file stays on disk, and the next start tries it again.
         options.diskFailed(error)
       }
     }
@@ -110,7 +111,7 @@ export class Hints implements HintSink {
     return true
   }
 
-  /** False: something that was added is lost. */
+  /** Writes all buffered hints to their files. Returns false if any were lost to a disk error. */
   writeOut(): boolean {
     let areKept = true
     for (const peer of this.#dirty) {
@@ -119,7 +120,7 @@ export class Hints implements HintSink {
       } catch (error) {
         if (!(error instanceof DiskError)) throw error
         areKept = false
-        // A full disk refuses turn after turn: it is told once, until it has taken hints again.
+        // A full disk fails on every write. Report the error once, until a write succeeds again.
         if (peer.lostBy === error.code) continue
         peer.lostBy = error.code
         this.#options.log(`hints for node ${peer.node} are lost: ${error.message}`)
@@ -133,7 +134,7 @@ export class Hints implements HintSink {
   store(): Maybe<boolean> {
     if (!this.writeOut()) return false
     if (this.#options.syncsBeforeAck !== true) return true
-    // All that is added in this turn shares a sync.
+    // All hints added in this event loop iteration share one sync.
     this.#storing ??= new Promise((resolve) => {
       this.#options.clock.atTurnEnd(() => {
         this.#storing = null
@@ -156,7 +157,7 @@ export class Hints implements HintSink {
     }
   }
 
-  /** Of the directory itself, which may be new. */
+  /** Syncs the parent directory, so that a newly created hints directory survives a power loss. */
   async #syncName(): Promise<void> {
     const { disk, directory } = this.#options
     const slash = directory.lastIndexOf("/")
@@ -168,7 +169,7 @@ export class Hints implements HintSink {
     this.#hasDurableName = true
   }
 
-  /** Delivers from now on. */
+  /** Starts periodic delivery. */
   start(deliver: DeliverHint): void {
     const { disk, clock, metadata, log, diskFailed, pace = NO_PACE, intervalMs = INTERVAL_MS } = this.#options
     this.#delivery = new HintDelivery({
@@ -187,7 +188,7 @@ export class Hints implements HintSink {
     this.#tick()
   }
 
-  /** A peer has come up: no need to wait for the next look. */
+  /** Starts delivery to a peer that has just come up, without waiting for the next tick. */
   nodeUp(node: NodeId): void {
     const peer = this.#peers.get(node)
     if (peer === undefined) return
@@ -199,7 +200,7 @@ export class Hints implements HintSink {
     return this.#stopped || this.isPaused || this.#truncations > 0
   }
 
-  /** Throws away what is kept for a peer; null: for all. Waits for the hints that are on their way. */
+  /** Discards the hints for one peer, or for all peers if `node` is null. Waits first for deliveries in progress. */
   async truncate(node: NodeId | null): Promise<void> {
     const chosen = (): PeerHints[] => [...this.#peers.values()].filter((peer) => node === null || peer.node === node)
     this.#truncations++
@@ -208,13 +209,13 @@ export class Hints implements HintSink {
     for (const peer of chosen()) this.#forget(peer)
   }
 
-  /** Bytes kept for a peer. */
+  /** The size of the hints stored for a peer. */
   pendingBytes(node: NodeId): number {
     const peer = this.#peers.get(node)
     return peer === undefined || peer.isEmpty ? 0 : peer.bytes
   }
 
-  /** What is kept for each peer, in files, whose ages are those of their first hints. */
+  /** Summarizes each peer's hint files. A file's time is that of its first hint. */
   pendingFiles(): PendingHints[] {
     return [...this.#peers.values()]
       .filter((peer) => peer.fileCount > 0)
@@ -277,7 +278,7 @@ export class Hints implements HintSink {
     for (const peer of this.#peers.values()) this.#begin(peer)
   }
 
-  /** An operator gives the peer's hints up. */
+  /** Deletes all of a peer's hints, at an operator's request. */
   #forget(peer: PeerHints): void {
     if (peer.isDelivering) return
     this.writeOut()

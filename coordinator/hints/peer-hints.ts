@@ -1,4 +1,4 @@
-// The hints kept for one peer: a row of files, of which the last is being written.
+// The hints stored for one peer: a sequence of files, the last of which is open for appending.
 import type { Epoch } from "../../data/schema.ts"
 import type { AppendFile, Disk } from "../../runtime/disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
@@ -11,9 +11,9 @@ export interface HintFile {
   readonly path: string
   readonly createdAtMicros: number
   size: number
-  /** The peer has answered everything before. */
+  /** The offset up to which the peer has responded to the file's hints. */
   deliveredTo: number
-  /** What it refused of that, to be tried again. */
+  /** The hints before `deliveredTo` that failed and must be retried. */
   refused: HintRecord[]
 }
 
@@ -24,32 +24,32 @@ interface OpenHints {
 
 export class PeerHints {
   readonly node: NodeId
-  /** Oldest first; the open one is not among them. */
+  /** The closed files, oldest first. The open file is not included. */
   readonly sealed: HintFile[] = []
-  /** In all files and the buffer. */
+  /** The total size of all files and the buffer. */
   bytes = 0
   isDelivering = false
-  /** When the peer last answered a hint. Before the first answer the age of the oldest hint tells how long it has been away. */
+  /** When the peer last responded to a hint. Until it does, the hint window is measured from the oldest hint. */
   heardAtMicros = -Infinity
-  /** Until then nothing is delivered, and how long it will be the next time: doubles while something is refused. */
+  /** Delivery is paused until this time. The pause, `pauseMs`, doubles while hints keep failing. */
   pausedUntilMs = 0
   pauseMs = 0
-  /** Hints that it never will take. */
+  /** The number of hints that the peer rejected permanently. */
   setAsideCount = 0
-  /** The code with which the disk refused the last ones; null: it took them. */
+  /** The disk error code of the last write, or null if it succeeded. */
   lostBy: string | null = null
   readonly #disk: Disk
   readonly #directory: string
   readonly #fileBytes: number
   #sequence = 1
-  /** Everything written is on the disk, or a sync that will say so has begun. */
+  /** Whether everything written is durable or covered by a sync that `synced` has already started. */
   #isSynced = true
-  /** Syncs of files that were closed since. */
+  /** The syncs of the files sealed since the last call of `synced`. */
   #sealing: Promise<void> = Promise.resolve()
   #open: OpenHints | null = null
   readonly #buffer = new ByteWriter(4096)
 
-  /** A file is sealed when it has `fileBytes`. */
+  /** A file is sealed when it reaches `fileBytes`. */
   constructor(disk: Disk, directory: string, node: NodeId, fileBytes: number) {
     this.#fileBytes = fileBytes
     this.#disk = disk
@@ -61,12 +61,12 @@ export class PeerHints {
     return this.sealed.length === 0 && this.#open === null && this.#buffer.length === 0
   }
 
-  /** Microseconds since 1970; Infinity when there is none. */
+  /** The creation time of the oldest file in microseconds since 1970, or Infinity if there is none. */
   get oldestMicros(): number {
     return this.sealed[0]?.createdAtMicros ?? this.#open?.hintFile.createdAtMicros ?? Infinity
   }
 
-  /** As `oldestMicros`, of the last file. */
+  /** The creation time of the newest file in microseconds since 1970, or -Infinity if there is none. */
   get newestMicros(): number {
     return this.#open?.hintFile.createdAtMicros ?? this.sealed.at(-1)?.createdAtMicros ?? -Infinity
   }
@@ -74,7 +74,7 @@ export class PeerHints {
     return this.sealed.length + (this.#open === null ? 0 : 1)
   }
 
-  /** A file of an earlier process. */
+  /** Takes over a file left by an earlier process. */
   adopt(file: HintFile, sequence: number): void {
     this.sealed.push(file)
     this.bytes += file.size
@@ -87,7 +87,7 @@ export class PeerHints {
     this.bytes += record.length
   }
 
-  /** Throws DiskError; what could not be written is lost then. */
+  /** Appends the buffered hints to the open file. Throws DiskError, in which case they are lost. */
   writeOut(nowMicros: number): void {
     if (this.#buffer.length === 0) return
     try {
@@ -99,7 +99,7 @@ export class PeerHints {
       if (open.file.size >= this.#fileBytes) this.seal()
     } catch (error) {
       if (error instanceof DiskError) this.bytes -= this.#buffer.length
-      // A part may have been written: what comes next must not stand behind it.
+      // The write may have left a partial record, which would hide any later ones. Stop appending to this file.
       if (this.#open?.hintFile.size === HINT_HEADER_SIZE) this.#discard(this.#open)
       else this.seal()
       throw error
@@ -108,7 +108,9 @@ export class PeerHints {
     }
   }
 
-  /** Removes a file that has no whole hint. A full disk would leave one for each turn otherwise. */
+  /**
+   * Removes a file that contains no complete hint. Otherwise a full disk would leave one behind for every failed write.
+   */
   #discard({ file, hintFile }: OpenHints): void {
     this.#open = null
     this.bytes -= hintFile.size
@@ -116,7 +118,7 @@ export class PeerHints {
     this.#removeQuietly(hintFile.path)
   }
 
-  /** What cannot be removed stays until the next start, which finds nothing in it. */
+  /** Removes a file and ignores disk errors. A leftover file is harmless: the next start finds no hints in it. */
   #removeQuietly(path: string): void {
     try {
       this.#disk.remove(path)
@@ -130,7 +132,7 @@ export class PeerHints {
     const open = this.#open
     if (open === null) return
     this.#open = null
-    // Not waited for: a hint is an acknowledged write's second chance, not its proof.
+    // Do not wait for the sync: hints are best effort, and callers that need durability use `synced`.
     const syncing = syncOf(open.file).finally(() => open.file.close())
     syncing.catch(() => undefined)
     this.#sealing = this.#sealing.then(() => syncing)
@@ -138,7 +140,9 @@ export class PeerHints {
     this.sealed.push(open.hintFile)
   }
 
-  /** Resolves when everything written so far is on the disk, under its name. Rejects with DiskError. */
+  /**
+   * Resolves when all hints written so far, and their files' directory entries, are durable. Rejects with DiskError.
+   */
   async synced(): Promise<void> {
     if (this.#isSynced) return
     this.#isSynced = true
@@ -156,13 +160,13 @@ export class PeerHints {
     }
   }
 
-  /** Throws DiskError: then the file is delivered once more after a restart, which changes nothing. */
+  /** Deletes a sealed file. Throws DiskError; the file is then delivered again after a restart, which is harmless. */
   remove(file: HintFile): void {
     this.forget(file)
     this.#disk.remove(file.path)
   }
 
-  /** Leaves the file aside, under a name that no start looks for. Throws DiskError. */
+  /** Quarantines a damaged file by giving it a name that startup ignores. Throws DiskError. */
   leaveAside(file: HintFile): void {
     this.forget(file)
     this.#disk.rename(file.path, `${file.path}.damaged`)
@@ -175,7 +179,7 @@ export class PeerHints {
     this.bytes -= file.size
   }
 
-  /** Keeps a hint that the peer never will take, for whoever wants to look at it. Returns where. Throws DiskError. */
+  /** Appends a permanently rejected hint to a file for operators to inspect, and returns its path. Throws DiskError. */
   setAside(hint: HintRecord, nowMicros: number): string {
     this.setAsideCount++
     const path = `${this.#directory}/${this.node}.refused`
@@ -223,7 +227,7 @@ export function hintFileName(node: NodeId, sequence: number): string {
   return `${node}-${String(sequence).padStart(8, "0")}.hints`
 }
 
-/** Null for a file that is none of ours. */
+/** Returns null if the name is not that of a hint file. */
 export function parseHintFileName(name: string): { readonly node: NodeId; readonly sequence: number } | null {
   const match = /^(\d+)-(\d{8})\.hints$/.exec(name)
   return match === null ? null : { node: Number(match[1]), sequence: Number(match[2]) }

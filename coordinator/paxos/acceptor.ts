@@ -1,46 +1,49 @@
-// One replica's part in Paxos on one partition, as pure functions: state and message in, state and answer out. Whoever
-// calls them makes the new state durable before the answer leaves.
+// The Paxos acceptor for one partition, as pure functions from a state and a message to a new state and a response. The
+// caller must make the new state durable before it sends the response.
 //
-// 1. Prepare: a ballot later than all seen is promised: nothing earlier will be accepted. The answer tells what was accepted
-//    and what was committed last. Asked again with the ballot promised last, the answer is the same.
-// 2. Propose: accepted unless something later was promised.
-// 3. Commit: what a quorum accepted, remembered so that replicas that missed it can be told. Nothing is asked here: the commit
-//    is a mutation that changes the state's row (paxos-table.ts).
-// 4. Offer: prepare and propose in one step (offer-round.ts). Only the step that promises its ballot may accept it, so that an
-//    offer that was declined once is declined for good.
+// 1. Prepare: the acceptor promises a ballot that is later than all it has seen, and will then accept nothing earlier.
+//    The response reports the last accepted and the last committed proposal. Repeating the last promised ballot gets
+//    the same response.
+// 2. Propose: the proposal is accepted unless a later ballot was promised.
+// 3. Commit: the last commit is remembered so that it can be sent to replicas that missed it. There is no function for
+//    it here, because a commit is a mutation that updates the state's row directly (paxos-table.ts).
+// 4. Fast path: prepare and propose in one step (fast-path-round.ts). Only the step that promises the ballot may accept
+//    the proposal, so a fast-path request that was declined once is declined permanently.
 import { type Ballot, equalBallots, isAfter } from "./ballot.ts"
 import { type Lineage, lineageAfter } from "./lineage.ts"
 
 export interface Proposal {
   readonly ballot: Ballot
-  /** Metadata epoch of who made it: what was proposed before a TRUNCATE is void. */
+  /** The proposer's metadata epoch when it created the proposal. A later TRUNCATE invalidates the proposal. */
   readonly epoch: number
-  /** A mutation of the partition; empty: nothing changes. */
+  /** A mutation of the partition, or an empty buffer if the proposal changes nothing. */
   readonly update: Buffer
   readonly lineage: Lineage
 }
 
-/** A proposal that is worked out from what one replica alone knows. */
+/** A combined prepare and propose, which the proposer computed from its own replica's state and rows alone. */
 export interface Offer {
   readonly proposal: Proposal
-  /** Of the last commit there. Nothing is unfinished there. */
+  /** The ballot of the last commit on the proposer's replica, which has no unfinished proposal. */
   readonly committed: Ballot | null
-  /** Of the rows that were read there. */
+  /** The digest of the rows that the proposer read from its own replica. */
   readonly digest: Buffer
 }
 
 export interface AcceptorState {
-  /** The latest ballot of any message. */
+  /** The latest ballot seen in any message. */
   readonly promised: Ballot | null
   readonly accepted: Proposal | null
   readonly committed: Proposal | null
-  /** The latest ballot under which anything was accepted or committed, also what a TRUNCATE has made void. */
+  /**
+   * The latest ballot under which anything was accepted or committed, including proposals that a TRUNCATE invalidated.
+   */
   readonly settled: Ballot | null
 }
 
 export interface PrepareAnswer {
   readonly promised: boolean
-  /** The latest ballot promised; the asker's own when it was. */
+  /** The latest ballot promised. It is the requester's own if `promised` is true. */
   readonly ballot: Ballot | null
   readonly accepted: Proposal | null
   readonly committed: Proposal | null
@@ -48,7 +51,9 @@ export interface PrepareAnswer {
 
 export interface ProposeAnswer {
   readonly accepted: boolean
-  /** Refused now, but accepted before, perhaps: something at least as late has taken its place since. */
+  /**
+   * The proposal is rejected now but may have been accepted earlier: one with an equal or later ballot has replaced it.
+   */
   readonly superseded: boolean
   /** The latest ballot promised. */
   readonly ballot: Ballot | null
@@ -56,7 +61,7 @@ export interface ProposeAnswer {
 
 export const NO_STATE: AcceptorState = { promised: null, accepted: null, committed: null, settled: null }
 
-/** A new proposal. `committed`: what was decided last. */
+/** Creates a proposal that follows `committed`, the last decided one. */
 export function proposalAfter(committed: Proposal | null, ballot: Ballot, epoch: number, update: Buffer): Proposal {
   return {
     ballot,
@@ -66,12 +71,12 @@ export function proposalAfter(committed: Proposal | null, ballot: Ballot, epoch:
   }
 }
 
-/** An update is accepted that may be decided, and is not known to be committed. */
+/** Whether there is an accepted update that may have been decided but is not known to be committed. */
 export function isUnfinished({ accepted, committed }: Pick<AcceptorState, "accepted" | "committed">): boolean {
   return accepted !== null && accepted.update.length > 0 && isAfter(accepted.ballot, committed?.ballot ?? null)
 }
 
-/** `state` is the same object when nothing is to be kept. */
+/** Handles a prepare. The returned `state` is the same object if nothing needs to be stored. */
 export function prepare(
   state: AcceptorState,
   ballot: Ballot,
@@ -89,11 +94,12 @@ export function propose(
 ): { readonly state: AcceptorState; readonly answer: ProposeAnswer } {
   const { promised, settled } = state
   const { ballot } = proposal
-  // The same message again, whose first answer was lost or is late.
+  // This is a retransmission whose first response was lost or is late.
   if (settled !== null && equalBallots(settled, ballot))
     return { state, answer: { accepted: true, superseded: false, ballot } }
   const fits = isAfter(ballot, promised) || (promised !== null && equalBallots(promised, ballot))
-  // "Never accepted" lets the proposer try anew. It is said only when nothing later could hide that it was.
+  // "Never accepted" allows the proposer to retry its update, so report that only if no later proposal could have
+  // overwritten an acceptance.
   if (!fits) return { state, answer: { accepted: false, superseded: !isAfter(ballot, settled), ballot: promised } }
   return {
     state: { ...state, promised: ballot, accepted: proposal, settled: ballot },
@@ -101,7 +107,11 @@ export function propose(
   }
 }
 
-/** `digest`: of this replica's rows, read after `state` was; null: they were not. */
+/**
+ * Handles a fast-path request: promises the ballot, and also accepts the proposal if this replica has the same last
+ * commit and rows as the proposer and nothing unfinished. `digest` is that of this replica's rows, which must be read
+ * after `state`. A null digest declines the proposal.
+ */
 export function consider(
   state: AcceptorState,
   offer: Offer,

@@ -1,4 +1,4 @@
-// One conditional update or serial read on its way.
+// The state of one conditional update or serial read, across all of its Paxos rounds.
 import type { PriorRead } from "../../cql/plan.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Trace } from "../requests/trace.ts"
@@ -6,23 +6,26 @@ import type { Ballot } from "./ballot.ts"
 import type { OwnProposals } from "./own-proposals.ts"
 import type { Voting } from "./voters.ts"
 
-/** What the client wants. Each round reads, and then decides. */
+/** The client's operation. Each round calls `read` and then `decide`. */
 export interface Wish {
-  /** Forgets an earlier read. */
+  /** Returns the read to run and its sink, discarding the result of any earlier read. */
   read(): PriorRead
-  /** What to propose. A ballot: the update would be lost, unless the next one is later. Throws RequestError. */
+  /**
+   * Returns the update to propose. Returns a ballot instead if existing data is newer than `ballot` and would shadow
+   * the update; the next round must then use a later ballot than the one returned. Throws RequestError.
+   */
   decide(ballot: Ballot): Buffer | Ballot
 }
 
 export interface Attempt extends Voting {
   readonly key: Buffer
   readonly wish: Wish
-  /** Proposed, but decided or not: finding out comes first. */
+  /** This attempt's proposals whose outcome is unknown. They must be resolved before the update is tried again. */
   readonly own: OwnProposals
   newest: Ballot | null
   contentions: number
   required: number
-  /** No round begins later. */
+  /** The deadline, on the monotonic clock, after which no new round starts. */
   untilMs: number
   readonly trace: Trace | null
 }

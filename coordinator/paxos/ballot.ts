@@ -1,23 +1,24 @@
-// Ballots of Paxos: microseconds, and the node that proposes.
+// Paxos ballots: a time in microseconds and the id of the proposer.
 //
-// INVARIANT: only one ballot of any microsecond is ever promised by a quorum: acceptors promise when the microseconds are
-// greater than all they have seen, not when merely the node is. So a decided value may use the ballot's microseconds as its
-// write timestamp, and no other decided value of the partition has the same.
+// INVARIANT: a quorum promises at most one ballot for any microsecond, because acceptors compare only the microseconds
+// and never break a tie by node. A decided value can therefore use its ballot's microseconds as its write timestamp,
+// which no other decided value of the partition shares.
 //
-// Stored and shown as time UUIDs: the time in steps of 100 ns, the node as the last six bytes.
+// Ballots are stored and displayed as time UUIDs: the time in units of 100 ns, and the proposer id in the last six
+// bytes.
 import { type ByteReader, ByteWriter, readUint16, readUint32 } from "../../data/bytes.ts"
 import { highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
 export interface Ballot {
-  /** Since 1970, below 2^53. */
+  /** Microseconds since 1970, below 2^53. */
   readonly micros: number
-  /** Its number in the low 16 bits; above them its generation (ballots.ts). */
+  /** The proposer id: the node number in the low 16 bits, and its generation above them (ballots.ts). */
   readonly node: number
 }
 
-/** Steps of 100 ns from 1582, where time UUIDs begin, to 1970. In halves, to do without BigInt. */
+/** The 100 ns units from the time UUID origin in 1582 to 1970, split into 32-bit halves to avoid BigInt. */
 const UNIX_STEPS_HIGH = 0x01b21dd2
 const UNIX_STEPS_LOW = 0x13814000
 const HALF = 2 ** 32
@@ -26,7 +27,7 @@ export function equalBallots(a: Ballot, b: Ballot): boolean {
   return a.micros === b.micros && a.node === b.node
 }
 
-/** The later one; null is before all. */
+/** Returns the later ballot. Null is earlier than every ballot. */
 export function laterBallot(a: Ballot | null, b: Ballot | null): Ballot | null {
   if (a === null || b === null) return a ?? b
   return b.micros > a.micros ? b : a
@@ -64,7 +65,7 @@ export function writeBallotUuid({ micros, node }: Ballot, out: ByteWriter): void
   out.uint32(lowOf(node))
 }
 
-/** As traces show it. */
+/** Formats a ballot as a UUID, for traces. */
 export function ballotText(ballot: Ballot): string {
   return formatUuid(ballotUuid(ballot))
 }

@@ -1,10 +1,10 @@
-// The ballots of one proposer.
+// Generates the ballots of one proposer.
 //
-// A ballot has the time of the clock, or is just after the newest ballot known of its partition. That one may come
-// from a wrong clock, so it is not carried over to other partitions.
+// A ballot has the current time, or is just after the newest ballot known for its partition. That ballot may come from
+// a wrong clock, so a far-future time is not carried over to other partitions.
 //
-// INVARIANT: no ballot is given out twice, or two values could be accepted under it. Under one proposer id the
-// microseconds rise strictly. When they cannot, the proposer goes on under a new id, as a restarted node would.
+// INVARIANT: no ballot is issued twice, or two values could be accepted under it. Under one proposer id the
+// microseconds increase strictly. When they cannot, the proposer switches to a new id, as a restarted node would.
 import type { Random } from "../../runtime/random.ts"
 import type { WriteTimestamps } from "../requests/write-timestamps.ts"
 import type { Ballot } from "./ballot.ts"
@@ -14,7 +14,10 @@ const GENERATIONS = 1 << 16
 export class Ballots {
   readonly #timestamps: WriteTimestamps
   readonly #self: number
-  /** The high half of the proposer id. It starts at random, so that a process does not repeat an earlier one's. */
+  /**
+   * The high half of the proposer id. It starts at a random value, so that a process does not reuse its predecessor's
+   * id.
+   */
   #generation: number
   #lastMicros = 0
 

@@ -1,4 +1,4 @@
-// Writes decided proposals: to all replicas, or to those that a round has found to lack the last commit.
+// The Paxos commit phase: writes a decided proposal to all replicas, or to those that missed the last commit.
 import { CONSISTENCY, type Consistency, RequestError, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -33,26 +33,29 @@ export class Commits {
 
   commit(attempt: Attempt, proposal: Proposal, consistency: Consistency): Maybe<void> {
     const { table, trace } = attempt
-    // It came before the DROP, and is void like everything else in the table.
+    // The table was dropped. The proposal preceded the DROP and is discarded with the rest of the table.
     if (this.#view.snapshot().schema.tableById(table.id) === null) return
     trace?.event(`Committing proposal ${ballotText(proposal.ballot)}`)
     const write = (completion: Completion): void => this.#write(attempt, proposal, consistency, completion)
     return this.#deps.router.tracing.run(trace, () => completed(write))
   }
 
-  /** Rejects with a WriteTimeoutError when too few replicas are up: "unavailable" would say that nothing changed. */
+  /**
+   * Commits the attempt's own proposal. If too few replicas are up it rejects with WriteTimeoutError, because
+   * UnavailableError would imply that nothing changed although the update is decided.
+   */
   async commitOwn(attempt: Attempt, proposal: Proposal, consistency: Consistency): Promise<void> {
     try {
       await this.commit(attempt, proposal, consistency)
     } catch (error) {
       if (!(error instanceof UnavailableError)) throw error
-      // Those who are up get it, for the others there are hints. Nobody waits.
+      // Send the commit to the live replicas and store hints for the others, without waiting.
       this.#write(attempt, proposal, CONSISTENCY.any, { done: () => undefined })
       throw new WriteTimeoutError(consistency, error.alive, error.required, "SIMPLE")
     }
   }
 
-  /** True when all of the nodes have the commit. */
+  /** Sends the last commit to the replicas that missed it. Returns true if all of them now have it. */
   async repair(attempt: Attempt, repair: Repair): Promise<boolean> {
     const { table, key } = attempt
     const { schema } = this.#view.snapshot()
@@ -69,7 +72,10 @@ export class Commits {
     }
   }
 
-  /** The record of the commit goes last: a replica that has it has the rows. */
+  /**
+   * Repairs a commit that is too old to be written again (stale-commit.ts). The commit record is sent last, because a
+   * replica that has the record is assumed to have the rows.
+   */
   async #repairStale(attempt: Attempt, repair: Repair): Promise<void> {
     const { table, key } = attempt
     const { commit, nodes, holders } = repair

@@ -1,41 +1,41 @@
-// How long Paxos state counts (docs/internals/lifetimes.md).
+// How long Paxos state remains valid (docs/internals/lifetimes.md).
 //
-// An update has the timestamp of the ballot under which it was first proposed. A plain DELETE may cover it right
-// after, and that tombstone may be purged gc_grace_seconds later. So the age of an update always counts from that
+// An update has the timestamp of the ballot under which it was first proposed. A plain DELETE may cover it immediately
+// afterwards, and that tombstone may be purged gc_grace_seconds later. An update's age therefore always counts from its
 // first ballot, however often it is accepted, copied or committed again. Ballots hold no data and may live longer.
 import type { TableSchema } from "../../data/schema.ts"
 import type { Proposal } from "./acceptor.ts"
 import type { Ballot } from "./ballot.ts"
 
-/** With less, the safety of Paxos would depend on closely synchronized clocks. As in Cassandra. */
+/** The same minimum as Cassandra's. With less, the safety of Paxos would depend on closely synchronized clocks. */
 const MIN_TTL_SECONDS = 3 * 3600
-/** What is accepted is remembered for at least this long. */
+/** An accepted proposal is remembered for at least this long. */
 const MIN_REMAINING_SECONDS = 3600
-/** For tables without a grace period: long enough for a commit that is merely on its way. */
+/** The replay window for tables with gc_grace_seconds = 0: long enough for a commit that is still in transit. */
 const MIN_REPLAY_SECONDS = 60
 
 export function stateTtlSeconds(table: TableSchema): number {
   return Math.max(MIN_TTL_SECONDS, table.options.gcGraceSeconds)
 }
 
-/** When the update was first proposed. A proposal without a lineage has only its ballot to go by. */
+/** When the update was first proposed. For a proposal without a lineage, this is the time of its ballot. */
 export function proposedAtSeconds({ lineage, ballot }: Proposal): number {
   return Math.floor((lineage[0] ?? ballot.micros) / 1e6)
 }
 
-/** From then on acceptors remember only the proposal's ballot. */
+/** The time after which acceptors forget the update and remember only its ballot. */
 export function updateExpirySeconds(table: TableSchema, proposal: Proposal): number {
   return proposedAtSeconds(proposal) + stateTtlSeconds(table)
 }
 
-/** From then on a committed update is not written again, since a tombstone that covers it may be gone. */
+/** The time after which a committed update is not written again, because a tombstone that covers it may be purged. */
 export function replayExpirySeconds(table: TableSchema, proposal: Proposal): number {
   return proposedAtSeconds(proposal) + (table.options.gcGraceSeconds || MIN_REPLAY_SECONDS)
 }
 
 /**
- * An acceptor must not promise such a ballot: it would forget at once what it accepted under it. Either the
- * proposer's clock is far behind, or the acceptor's is so far ahead that it takes live state for expired.
+ * Whether a ballot is too old to promise, because the acceptor would soon forget what it accepted under it. Either the
+ * proposer's clock is far behind, or the acceptor's is so far ahead that it treats live state as expired.
  */
 export function isTooOld(table: TableSchema, ballot: Ballot, nowSeconds: number): boolean {
   return ballot.micros / 1e6 + stateTtlSeconds(table) < nowSeconds + MIN_REMAINING_SECONDS

@@ -1,28 +1,30 @@
-// Which updates of a partition were decided last. Each proposal says so, for proposers who have lost sight of their own.
+// A proposal's lineage lists the most recently decided updates of its partition. A proposer that lost track of its own
+// proposal uses a later commit's lineage to learn whether it was decided (own-proposals.ts).
 //
-// An update is named by the microseconds of the ballot under which it was proposed first, which no other has (ballot.ts). A lineage
-// is the name of its proposal, then that of the update decided before it, and so on without a gap. NOTHING at its end says that no update
-// came before. It is empty for proposals that change nothing, and for those that earlier builds have stored.
+// An update's id is the microseconds of the ballot under which it was first proposed, which are unique (ballot.ts). A
+// lineage is the id of its own proposal, then that of the update decided before it, and so on without gaps. NOTHING at
+// the end means that there was no earlier update. The lineage is empty for proposals that change nothing, and for those
+// stored by older releases.
 //
-// As bytes: i64 microseconds for each name.
+// Encoding: one i64 of microseconds per id.
 import type { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { highOf, lowOf, toNumber } from "../../data/timestamp.ts"
 
-/** INVARIANT: descending. */
+/** Update ids, newest first. INVARIANT: they are in descending order. */
 export type Lineage = readonly number[]
 
 export const NAME_BYTES = 8
 const NOTHING = 0
 const MOST_NAMES = 32
-/** No proposer asks for longer. */
+/** How far back a lineage reaches. No proposer spends longer looking for its proposal. */
 const KEPT_MICROS = 4_000_000
 
-/** Of an update first proposed at `micros`. `before`: of the update that was decided last; null: there is none. */
+/** Builds the lineage of an update first proposed at `micros`. `before` is that of the last decided update, if any. */
 export function lineageAfter(micros: number, before: Lineage | null): Lineage {
   const names = [micros]
   for (const name of before ?? [NOTHING]) {
     names.push(name)
-    // One old name stays: it shows that nothing lies between it and the next.
+    // Keep one id beyond the time window: it proves that no update was decided between it and the next newer one.
     if (names.length === MOST_NAMES || name < micros - KEPT_MICROS) break
   }
   return names

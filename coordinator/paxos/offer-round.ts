@@ -1,17 +1,20 @@
-// A ballot in one round trip, where two replicas are a majority and the proposer is one of them. A pure state machine.
+// The Paxos fast path: one ballot in one round trip, when two replicas are a majority and the proposer is one of them.
+// This is a pure state machine.
 //
-//   proposer                                        each other replica
-//   promises to itself, on its disk
-//   reads its own rows, works out the proposal
-//   ── offer: proposal, last commit, digest ──>     promises: that makes a majority. If it has the same last commit and the same
-//                                                   rows, a whole round with these two would propose just this. So it accepts.
+//   proposer                                    each other replica
+//   promises the ballot to itself, durably
+//   reads its own rows, computes the proposal
+//   ── proposal, last commit, digest ──>        promises, which makes a majority. If its last commit and rows
+//                                               match, a full round between these two would propose exactly
+//                                               this update, so it also accepts.
 //   <── accepted ──
 //   accepts too; any two acceptances decide
 //
-// 1. An offer is no proposal until another replica has accepted it. Before that the proposer must not.
-// 2. Its ballot is used for nothing else: when it is declined, a whole round follows with a later one.
+// 1. The request becomes a valid proposal only when another replica has accepted it. The proposer must not accept it
+//    before then, because a later round could finish an update that was computed from stale rows.
+// 2. The ballot is used for nothing else. If the request is declined, a full round follows with a later ballot.
 //
-// docs/decisions/0068-offers.md has the argument.
+// docs/decisions/0068-offers.md has the safety argument.
 import type { Proposal, ProposeAnswer } from "./acceptor.ts"
 import { type Ballot, laterBallot } from "./ballot.ts"
 import type { Effect } from "./proposer-round.ts"
@@ -21,9 +24,9 @@ export const OFFER_MAJORITY = 2
 export type OfferEffect = Extract<Effect, { readonly kind: "decided" | "contended" | "uncertain" }>
 
 export class OfferRound {
-  /** Who has not answered. The proposer is among them from the first acceptance on. */
+  /** The replicas that have not responded. The proposer itself is added after the first acceptance. */
   waiting: readonly number[]
-  /** Somebody has declined: a whole round will do better than a long wait for the rest. */
+  /** Whether any replica has declined. A full round is then better than a long wait for the others. */
   isDeclined = false
   readonly #proposal: Proposal
   readonly #self: number
@@ -37,7 +40,10 @@ export class OfferRound {
     this.waiting = participants.filter((node) => node !== self)
   }
 
-  /** "confirmed": it is a proposal now; put it to the proposer's own acceptor. */
+  /**
+   * Handles a response. "confirmed" means that the caller must now propose to its own acceptor, and null to keep
+   * waiting.
+   */
   answered(from: number, answer: ProposeAnswer): OfferEffect | "confirmed" | null {
     if (!this.waiting.includes(from)) return null
     this.waiting = this.waiting.filter((node) => node !== from)
@@ -52,7 +58,7 @@ export class OfferRound {
     return "confirmed"
   }
 
-  /** Nobody answers any more. */
+  /** Ends the round when no more responses are expected. */
   expire(): OfferEffect {
     const mayBeAccepted = this.#accepted + this.#superseded + this.waiting.length > 0
     if (!mayBeAccepted || this.#proposal.update.length === 0) return { kind: "contended", newest: this.#newest }

@@ -1,14 +1,14 @@
-// The rows that an offer (offer-round.ts) is worked out from, as one replica has them.
+// Reads one replica's copy of the rows from which a fast-path proposal is computed (fast-path-round.ts).
 import type { LocalStore } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Buffer, Maybe } from "../../runtime/pure.ts"
 import { ResponseWriter } from "../reads/read-response.ts"
 import { andThen } from "./waits.ts"
 
-/** More is left to an ordinary read, which has a budget for what it holds. */
+/** Larger results use a full round, whose ordinary read is subject to admission control. */
 const MOST_BYTES = 64 * 1024
 
-/** A response (read-response.ts); null: too large. */
+/** Returns the rows as a read response (read-response.ts), or null if they exceed MAX_BYTES. */
 export function readOfferedRows(store: LocalStore, command: ReadCommand): Maybe<Buffer | null> {
   const response = new SmallResponse(512)
   return andThen(store.read(command, response), () => (response.isStopped ? null : response.out.view()))

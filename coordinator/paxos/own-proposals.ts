@@ -1,28 +1,33 @@
-// What one conditional update has proposed without learning its fate.
+// Tracks the proposals of one conditional update whose outcome is unknown.
 //
-// A proposal that some acceptors took, but no quorum that is known, may be finished by whoever comes next. So before the update
-// is tried again, the last commit that the next round's promises tell of says what became of it (lineage.ts):
+// A proposal that some acceptors accepted, but no known quorum, may be finished by any later proposer. Retrying blindly
+// could apply the update twice. So the proposer first examines the last commit reported by the next round's promises,
+// and its lineage (lineage.ts):
 //
-//   its lineage names ours                      applied, and nothing more to do
-//   it is older than our first                  not decided so far. This round finds out for good: whatever is decided under its
-//                                               ballot voids the rest
-//   its lineage reaches back behind our first   ours from before it were not decided, and never will be
-//   its lineage is too short                    nobody knows: ours may have been decided before it
+//   the lineage contains our proposal       applied; nothing more to do
+//   the commit is older than our first      not decided so far. This round settles it: whatever is decided
+//                                           under its ballot invalidates the other proposals
+//   the lineage reaches past our first      our proposals older than the commit were not decided, and never will be
+//   the lineage is too short                unknown: ours may have been decided before it begins
 //
-// Names are unique only among ballots that a quorum has promised. An offer (offer-round.ts) of which no acceptance is known may
-// have the name of another node's update: if that name turns up, and its own ballot does not, nobody knows either.
+// Update ids are unique only among ballots that a quorum has promised. A fast-path proposal (fast-path-round.ts) with
+// no known acceptance may have the same id as another node's update. If that id appears but the proposal's full ballot
+// does not, the outcome is unknown too.
 import type { Proposal } from "./acceptor.ts"
 import { equalBallots, isAfter } from "./ballot.ts"
 
-/** A proposal: that one is applied. */
+/**
+ * The outcome of an attempt's open proposals: the one that was applied, "not decided", or "overtaken" if later updates
+ * have made it impossible to know.
+ */
 export type Fate = Proposal | "not decided" | "overtaken"
 
 export class OwnProposals {
-  /** Oldest first. */
+  /** The proposals with an unknown outcome, oldest first. */
   #open: Proposal[] = []
-  /** An offer of which no acceptance is known. */
+  /** The fast-path proposal, if no replica is known to have accepted it. */
   #unconfirmed: Proposal | null = null
-  /** Acceptors that are known to have taken the last one. */
+  /** The number of acceptors known to have accepted the last proposal. */
   accepted = 0
 
   get areOpen(): boolean {
@@ -34,18 +39,23 @@ export class OwnProposals {
     this.accepted = accepted
   }
 
-  /** REQUIRES: it is the first. */
+  /** Adds a fast-path proposal. REQUIRES: it is the attempt's first proposal. */
   addOffer(proposal: Proposal, accepted: number): void {
     this.add(proposal, accepted)
     if (accepted === 0) this.#unconfirmed = proposal
   }
 
-  /** A proposal keeps its lineage, whoever finishes it. */
+  /**
+   * Whether a proposal is one of ours. It keeps its lineage even when another proposer finishes it under a new ballot.
+   */
   has({ lineage }: Proposal): boolean {
     return this.#open.some(({ ballot }) => ballot.micros === lineage[0])
   }
 
-  /** By the last commit and the unfinished proposal that a quorum of promises told of. Proposals that the commit makes void are forgotten. */
+  /**
+   * Determines the outcome from the last commit and the unfinished proposal that a quorum of promises reported. Forgets
+   * the proposals that the commit has invalidated.
+   */
   fate(committed: Proposal | null, unfinished: Proposal | null = null): Fate {
     const [first] = this.#open
     if (first === this.#unconfirmed) {
@@ -58,14 +68,14 @@ export class OwnProposals {
     const applied = this.#open.find(({ ballot }) => committed.lineage.includes(ballot.micros))
     if (applied !== undefined) return applied
     if (!isAfter(committed.ballot, first.ballot)) return "not decided"
-    // A TRUNCATE, or other owners, may have begun the lineage anew. Both take a new epoch.
+    // A TRUNCATE or a change of owners may have restarted the lineage. Both advance the epoch.
     const isComplete = committed.epoch <= first.epoch && committed.lineage.some((name) => name < first.ballot.micros)
     if (!isComplete) return "overtaken"
     this.#open = this.#open.filter(({ ballot }) => isAfter(ballot, committed.ballot))
     return "not decided"
   }
 
-  /** Something else was decided in a round that found them not decided. */
+  /** Forgets all open proposals. Called when a round found them undecided and then decided another proposal. */
   areVoid(): void {
     this.#open = []
   }

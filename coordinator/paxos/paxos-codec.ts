@@ -1,20 +1,22 @@
 // Payloads of the Paxos verbs. Big-endian.
 //
-//   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, [offer, read command (reads/read-command-codec.ts)]
+//   paxosPrepare   u32 requiredEpoch, u32 table, ballot, u16 keySize, key,
+//                  [fastPath, read command (reads/read-command-codec.ts)]
 //   paxosPropose   u32 requiredEpoch, u32 table, ballot, u16 keySize, key, content
 //   paxosPromise   u8 promised, ballot?, proposal? (accepted), proposal? (committed)
-//   paxosAccept    u8 outcome (0 refused, 1 accepted, 2 refused, but perhaps accepted before), ballot?
+//   paxosAccept    u8 outcome (0 rejected, 1 accepted, 2 rejected but perhaps accepted earlier), ballot?
 //   paxosFailed    u16 code (failure.ts)
 //
 //   ballot         i64 microseconds, u32 node
 //   proposal       ballot, content
-//   content        u32 epoch, u32 updateSize, update, u8 names, lineage (lineage.ts)
-//   offer          content, ballot? (of the last commit), 16 bytes digest
+//   content        u32 epoch, u32 updateSize, update, u8 number of ids, lineage (lineage.ts)
+//   fastPath       content, ballot? (of the last commit), 16 bytes digest
 //   x?             u8 1 and x, or u8 0
 //
-// Versions: the transport's handshake fixes them. 1: this one. An offer is answered with paxosAccept; by releases that know
-// none, and read no further than the key, with paxosPromise.
-// What is bad about it: an answer carries the last commit's whole mutation even when nobody needs it.
+// Versions: negotiated by the transport's handshake; 1 is the current one. The response to a fast-path request is
+// paxosAccept. Releases without the fast path stop reading after the key and respond with paxosPromise.
+//
+// Drawback: a promise carries the last commit's whole mutation even when the proposer does not need it.
 import { type ByteReader, type ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { Offer, PrepareAnswer, Proposal, ProposeAnswer } from "./acceptor.ts"
@@ -38,7 +40,7 @@ export function writeHead(head: PaxosHead, out: ByteWriter): void {
   out.bytes(head.key)
 }
 
-/** Byte fields are copies. */
+/** Reads the fields that begin every Paxos request. The key is copied. */
 export function readHead(reader: ByteReader): PaxosHead {
   const requiredEpoch = reader.uint32("required epoch")
   const table = reader.uint32("table id")

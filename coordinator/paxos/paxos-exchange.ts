@@ -1,7 +1,9 @@
-// One question of a round put to all participants, until the round has an effect or time is up.
+// One phase of a Paxos round: sends a request to all participants, and ends when the round yields an effect or times
+// out.
 //
-// Who has not answered is asked again now and then: acceptors give the same answer to the same question. All of it has one
-// number, so that the answer to the first asking counts however late it comes: a link may be slower than the pause between two.
+// The request is periodically resent to the participants that have not responded, which is safe because acceptors are
+// idempotent. All transmissions share one request id, so a response to the first still counts on a link that is slower
+// than the resend interval.
 import type { Message } from "../requests/messages.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
@@ -9,13 +11,16 @@ const ASK_AGAIN_MS = 250
 
 export interface AskedRound<Effect> {
   readonly waiting: readonly number[]
-  /** Nobody is asked again: time is up then. */
+  /** If true, the round expires at the next resend interval instead of resending. */
   readonly isDeclined?: boolean
   expire(): Effect
 }
 
 export interface PaxosQuestion<Effect> {
-  /** Asks one node, and waits for `patienceMs`. This one is asked once: its answer cannot be lost. */
+  /**
+   * Sends the request to one node, with a timeout of `timeoutMs`. It is not resent to this node, whose response cannot
+   * be lost.
+   */
   ask(node: number, requestId: number, patienceMs: number): void
   take(answer: Message): Effect | null
 }
@@ -53,14 +58,16 @@ export class PaxosExchange<Effect> implements InFlight {
     for (const node of this.round.waiting) this.question.ask(node, requestId, timeoutMs)
   }
 
-  /** Null: go on waiting. What comes after the effect finds nobody. */
+  /**
+   * Ends the exchange with an effect, or keeps waiting if it is null. Responses that arrive after the end are ignored.
+   */
   finish(effect: Effect | null): void {
     if (effect === null || this.requestId === 0) return
     this.#requests.remove(this)
     this.#end(effect)
   }
 
-  /** Time is up. */
+  /** Called when the exchange times out. */
   expire(): void {
     this.#end(this.round.expire())
   }

@@ -1,28 +1,28 @@
-// Conditional updates and serial reads: Paxos over the replicas of one partition.
+// The Paxos proposer: runs conditional updates and serial reads over the replicas of one partition.
 //
-// 1. Prepare with a ballot later than any seen. What older proposers left unfinished is finished first.
-// 2. Read at a quorum, and see whether the conditions hold.
-// 3. Propose the update; of a condition that does not hold, and of a read, an empty one: it shows that nothing that might
-//    have been read was still under way.
-// 4. Once a quorum has accepted, commit: an ordinary write (with hints, read repair and views) of the update together with
-//    the note that it is committed.
+// 1. Prepare with a ballot later than any seen, and first finish any proposal that an earlier proposer left unfinished.
+// 2. Read at a quorum and evaluate the conditions.
+// 3. Propose the update. A failed condition or a serial read proposes an empty update, which ensures that no earlier
+//    proposal is still in progress and could be decided after the read.
+// 4. Once a quorum has accepted, commit. This is an ordinary write (with hints, read repair and views) of the update
+//    together with its commit record.
 //
-// Where this node and one more are a majority, 1 to 3 are first tried in one round trip (offer-round.ts).
+// If this node and one other form a majority, steps 1 to 3 are first tried in one round trip (fast-path-round.ts).
 //
-// Updates of one partition through one node queue up. Proposers of different nodes that get in each other's way wait for a
-// random while and start again, until the contention timeout. Who has proposed something whose fate is not known finds out first
-// (own-proposals.ts). So a client is told
+// Updates of one partition on one coordinator are queued. Proposers on different nodes that contend back off for a
+// random time and retry, until the contention timeout. A proposer with a proposal of unknown outcome resolves it first
+// (own-proposals.ts). The client gets one of these results:
 //
-//   applied, or not                 for certain
-//   WriteTimeoutError, type CAS     not applied, for certain: too many others were at it, or replicas were too slow
-//   CasWriteUnknownError            it may be applied, now or later
-//   WriteTimeoutError, type SIMPLE  applied: every serial operation sees it, but too few replicas have said that they have it
+//   applied, or not applied         certain
+//   WriteTimeoutError, type CAS     certainly not applied: too much contention, or replicas were too slow
+//   CasWriteUnknownError            may be applied, now or later
+//   WriteTimeoutError, type SIMPLE  applied and visible to serial operations, but too few replicas acknowledged
 //
-// LOCAL_SERIAL asks the replicas of this data centre only.
+// LOCAL_SERIAL uses only the replicas of this data centre.
 //
-// Where this node is the only replica it reads, decides and commits in one step, between two messages of other proposers: a promise
-// to oneself and an acceptance by oneself would each wait for the disk. The commit has a later ballot than all that was promised, so
-// that what others were about to propose is refused, as after a whole round. One sync before the answer covers all that was read.
+// If this node is the only replica, it reads, decides and commits in one step, during which other proposers' messages
+// wait. This saves the syncs of a promise and an acceptance. The commit's ballot is later than every promise, so
+// others' pending proposals are rejected, as after a full round. One sync before the response covers all that was read.
 import {
   CONSISTENCY,
   CasWriteUnknownError,
@@ -69,16 +69,23 @@ import { isAlone, mayOffer, ownedSince, participantsOf, placementOf, quorumOf } 
 import { andThen, completed, untilDurable, within } from "./waits.ts"
 
 const MAX_BACKOFF_MS = 100
-/** In one round. A replica whose clock is far ahead of this node's may forget a commit as soon as it gets it. */
+/**
+ * The limit on commit repairs per round. A replica whose clock is far ahead may expire a commit as soon as it gets it.
+ */
 const MAX_REPAIRS = 16
-/** An offer needs this node's disk. When that takes longer, the others may decide without it. */
+/**
+ * How long to wait for this node's disk. If the fast path takes longer, a full round lets the other replicas decide.
+ */
 const OWN_DISK_MS = 250
 const NO_UPDATE = Buffer.alloc(0)
 
-/** How a round may end. */
+/** The effects that end a round. */
 type LastEffect = Extract<Effect, { readonly kind: "finished" | "decided" | "contended" | "uncertain" }> | Outrun
 
-/** What the update is to replace has a later time than the ballot: it came through a node whose clock is ahead. */
+/**
+ * The ballot is too early: this node has promised a later one, or the data to overwrite has a later timestamp because
+ * it was written through a node whose clock is ahead. The proposer retries at once with a ballot after `newest`.
+ */
 interface Outrun {
   readonly kind: "outrun"
   readonly newest: Ballot
@@ -88,9 +95,9 @@ const NOT_OFFERED: LastEffect = { kind: "contended", newest: null }
 
 interface Decided {
   readonly proposal: Proposal
-  /** This node has decided and committed it by itself; its disk may not have it yet. */
+  /** This node, as the only replica, decided and committed the proposal. It may not be durable yet. */
   readonly isAlone: boolean
-  /** Null: none is under way. */
+  /** The commit in progress, or null if there is none. */
   readonly commit: Promise<void> | null
 }
 
@@ -126,7 +133,7 @@ export class PaxosProposer {
     this.#questions = new PaxosQuestions(deps, view, requests, replica)
   }
 
-  /** Resolves with whether the conditions held. Rejects with RequestErrors. */
+  /** Runs a conditional update. Resolves with whether its conditions held, or rejects with a RequestError. */
   async update(request: CasRequest, serial: Consistency, commit: Consistency, nowSeconds: number): Promise<boolean> {
     const { table, key } = request
     const { trace } = this.#deps.router.tracing
@@ -153,7 +160,7 @@ export class PaxosProposer {
     return true
   }
 
-  /** As Wish.decide. REQUIRES: the conditions hold. */
+  /** Encodes the update with the ballot's timestamp; see SerialOperation.decide. REQUIRES: the conditions hold. */
   #encode(request: CasRequest, ballot: Ballot, nowSeconds: number): Buffer | Ballot {
     const micros = request.newestMicros()
     if (micros >= ballot.micros && this.#timestamps.isNear(micros)) return { ...ballot, micros }
@@ -173,7 +180,7 @@ export class PaxosProposer {
     return update
   }
 
-  /** A read of one partition that sees every update decided before. Rejects with RequestErrors. */
+  /** Runs a serial read of one partition, which sees every update decided before it. Rejects with a RequestError. */
   async read(command: ReadCommand, serial: Consistency, sink: RowSink): Promise<void> {
     const { table, target } = command
     assert(target.kind === "partition", "a serial read is of one partition")
@@ -217,7 +224,10 @@ export class PaxosProposer {
     }
   }
 
-  /** Proposers of this node do not contend with each other: they wait. Resolves with what was decided for this one. */
+  /**
+   * Runs an attempt and resolves with its decided proposal. Attempts on this node queue per partition instead of
+   * contending.
+   */
   async #run(attempt: Attempt): Promise<Decided> {
     try {
       const deciding = this.#queue.run(attempt.table.id, attempt.key, () => {
@@ -227,19 +237,23 @@ export class PaxosProposer {
         )
       })
       const decided = isPromise(deciding) ? await deciding : deciding
-      // The next of the partition goes on meanwhile. It waits for the disk as well, so nobody is told of this one early.
+      // The partition's next attempt proceeds during this sync. It also waits for the disk before responding, so no
+      // client can observe this update before it is durable.
       if (decided.isAlone && !(await untilDurable(this.#deps, this.#requests)))
         throw casTimeout(attempt.serial, 0, 1, 0)
       return decided
     } catch (error) {
-      // Whatever ended the attempt: what it has proposed may be decided one day.
+      // Whatever error ended the attempt, a proposal that is still open may be decided later.
       if (!(error instanceof RequestError) || !attempt.own.areOpen) throw error
       reportUnexpected(error, this.#deps.reportBug, "a conditional update whose fate is open")
       throw new CasWriteUnknownError(attempt.serial, attempt.own.accepted, attempt.required)
     }
   }
 
-  /** All in one step. Null: it takes rounds, since something is unfinished, or others have a vote by now. REQUIRES: isAlone. */
+  /**
+   * The single-replica path: reads, decides and commits in one step. Returns null if full rounds are needed, for
+   * example because a proposal is unfinished or the partition has gained replicas. REQUIRES: isAlone.
+   */
   #decideAlone(attempt: Attempt): Maybe<Decided | null> {
     const { table, key } = attempt
     const heldBack = this.#replica.heldBack(table, key)
@@ -253,7 +267,7 @@ export class PaxosProposer {
       if (isUnfinished(state)) return null
       const since = ownedSince(this.#view, attempt)
       const { epoch } = this.#view.snapshot()
-      // Plain writes through this node come after it from now on, as after a promise.
+      // From here on, plain writes through this node get later timestamps than the ballot, as after a promise.
       const ballot = this.#ballots.next(state.promised)
       return andThen(this.#read(attempt), () => {
         const update = attempt.wish.decide(ballot)
@@ -268,7 +282,7 @@ export class PaxosProposer {
           commit: null,
         }
         if (update.length === 0) return decided
-        // From here on it may be applied, whatever fails.
+        // From here on the update may be applied even if a step fails.
         attempt.required = 1
         attempt.own.add(decided.proposal, 0)
         const committing = this.#commits.commit(attempt, decided.proposal, CONSISTENCY.one)
@@ -284,7 +298,10 @@ export class PaxosProposer {
     })
   }
 
-  /** What was read at `epoch` is void, or others than those who gave their promises may own the partition by now. */
+  /**
+   * Whether a TRUNCATE or DROP has invalidated what was read at `epoch`, or the partition's owners have changed since
+   * `since`, so that the promises may no longer be a majority.
+   */
   #hasChanged(attempt: Attempt, epoch: number, since: number): boolean {
     const { id } = attempt.table
     return (
@@ -294,7 +311,7 @@ export class PaxosProposer {
     )
   }
 
-  /** Rounds until one is decided. */
+  /** Runs Paxos rounds until a proposal of this attempt is decided, or the deadline passes. */
   async #rounds(attempt: Attempt): Promise<Decided> {
     const { clock, random, timeouts } = this.#deps
     let hasDoubted = false
@@ -303,7 +320,7 @@ export class PaxosProposer {
     for (let isFirst = true; ; isFirst = false) {
       const { read, next, write } = placementOf(this.#view, attempt)
       if (!attempt.own.areOpen) witnesses = write
-      // Owners that have come since know the latest proposal, but not what became of this attempt's.
+      // Owners that joined since then know the latest proposal, but not the outcome of this attempt's proposals.
       else if (![read, next].some((owners) => owners.every((node) => witnesses.includes(node)))) {
         throw casTimeout(attempt.serial, 0, attempt.required, attempt.contentions)
       }
@@ -318,7 +335,7 @@ export class PaxosProposer {
         ? this.#offer(attempt, ballot, participants.contacts)
         : this.#round(attempt, new ProposerRound(ballot, participants.contacts, participants.required)))
       if (effect.kind === "decided") return this.#decided(attempt, effect.proposal)
-      // Over slow links an offer that is declined would use up the time of the round that must follow it.
+      // Extend the deadline. On slow links a declined fast path would use up the time for the full round that follows.
       const tookMs = clock.monotonicMs() - begunMs
       if (isOffer && tookMs < timeouts.writeMs) attempt.untilMs += tookMs
       if (effect.kind === "finished") continue
@@ -327,14 +344,14 @@ export class PaxosProposer {
         continue
       }
       if (effect.kind === "uncertain") {
-        // The time for finding out begins with the first doubt.
+        // The first uncertain proposal starts a new timeout for resolving its outcome.
         if (!hasDoubted) attempt.untilMs = clock.monotonicMs() + timeouts.writeMs
         hasDoubted = true
         if (isOffer) attempt.own.addOffer(effect.proposal, effect.accepted)
         else attempt.own.add(effect.proposal, effect.accepted)
       }
       attempt.newest = effect.newest
-      // Replicas differ, but nobody is in the way.
+      // The replicas differ but no other proposer is contending, so there is no need to back off.
       if (isOffer && (effect.newest === null || equalBallots(effect.newest, ballot))) continue
       attempt.contentions++
       attempt.trace?.event("Some replicas have already promised a higher ballot than ours; retrying")
@@ -342,14 +359,19 @@ export class PaxosProposer {
     }
   }
 
-  /** The commit leaves before the next attempt on the partition begins, which would otherwise find this one unfinished. */
+  /**
+   * Starts the commit before the partition's next attempt begins, which would otherwise find this proposal unfinished.
+   */
   #decided(attempt: Attempt, proposal: Proposal): Decided {
     const level = proposal.update.length === 0 ? null : attempt.commit
     const commit = level === null ? null : this.#commits.commitOwn(attempt, proposal, level)
     return { proposal, isAlone: false, commit }
   }
 
-  /** One ballot in one round trip. "Contended" by no other ballot: it takes a whole round. REQUIRES: mayOffer. */
+  /**
+   * Tries to decide in one round trip. "contended" without a competing ballot means that a full round is needed.
+   * REQUIRES: canUseFastPath.
+   */
   async #offer(attempt: Attempt, ballot: Ballot, participants: readonly number[]): Promise<LastEffect> {
     const { table, key, wish, trace } = attempt
     const {
@@ -381,16 +403,17 @@ export class PaxosProposer {
         committed: committed?.ballot ?? null,
         digest: digestResponse(rows, table),
       }
-      // Not awaited: what is caught below has happened before anything was sent.
+      // Deliberately not awaited: the catch block must see only errors that occurred before anything was sent.
       return this.#questions.offer(attempt, participants, offer, command)
     } catch (error) {
-      // This replica's disk may fail, or its rows be stale and lack the element of a list. Only a quorum can refuse the update.
+      // This replica's disk may have failed, or its rows may be stale and lack a list element that the update refers
+      // to. Only a quorum read may reject the update, so fall back to a full round.
       if (kindOfError(error) !== "expected") throw error
       return NOT_OFFERED
     }
   }
 
-  /** One ballot, up to its last effect. */
+  /** Drives one full round until an effect ends it. */
   async #round(attempt: Attempt, round: ProposerRound): Promise<LastEffect> {
     const since = ownedSince(this.#view, attempt)
     let effect = await this.#prepare(attempt, round)
@@ -403,7 +426,7 @@ export class PaxosProposer {
           effect = await this.#prepare(attempt, round)
           break
         case "ready": {
-          // The update is worked out from what is read now: of the epoch before the read, and never made anew.
+          // The update depends on this read, so it carries the epoch from before the read and never gets a later one.
           const { epoch } = this.#view.snapshot()
           if (!(await this.#readInRound(attempt))) return { kind: "contended", newest: round.ballot }
           const update = attempt.wish.decide(round.ballot)
@@ -426,7 +449,7 @@ export class PaxosProposer {
     }
   }
 
-  /** Asks for promises; they may tell the fate of what this attempt proposed before. */
+  /** Runs the prepare phase. The promises may reveal that an earlier proposal of this attempt was decided. */
   async #prepare(attempt: Attempt, round: ProposerRound): Promise<Effect> {
     attempt.trace?.event(`Preparing ${ballotText(round.ballot)}`)
     const effect = await this.#questions.prepare(attempt, round)
@@ -435,7 +458,7 @@ export class PaxosProposer {
     return fate === "not decided" ? effect : { kind: "decided", proposal: fate }
   }
 
-  /** A proposal that an earlier round left behind is decided: one of this attempt, or somebody else's. */
+  /** Handles an unfinished proposal that this round has decided. It may be this attempt's own or another proposer's. */
   async #finished(
     attempt: Attempt,
     round: ProposerRound,
@@ -451,7 +474,7 @@ export class PaxosProposer {
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
       reportUnexpected(error, this.#deps.reportBug, "a conditional update that another left unfinished")
-      // Its client's trouble, not ours. The next round sees it again.
+      // Failing to commit another client's update does not fail ours. The next round finds that proposal again.
       return { kind: "contended", newest: round.ballot }
     }
   }
@@ -465,7 +488,10 @@ export class PaxosProposer {
     )
   }
 
-  /** False: replicas are emptying the table, and a later round will know of that. */
+  /**
+   * Runs the round's quorum read. Returns false if replicas are truncating the table; a later round will see the
+   * TRUNCATE.
+   */
   async #readInRound(attempt: Attempt): Promise<boolean> {
     try {
       await this.#read(attempt)

@@ -1,4 +1,4 @@
-// Puts a proposer's questions to the acceptors, its own among them, and brings their answers to the round.
+// Sends a proposer's requests to the acceptors, including this node's own, and feeds their responses to the round.
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
@@ -71,7 +71,10 @@ export class PaxosQuestions {
     })
   }
 
-  /** `command`: what the offer's digest is of. REQUIRES: this node's promise of the ballot is on its disk. */
+  /**
+   * Runs a fast-path round. `command` is the read that the request's digest covers. REQUIRES: this node's promise of
+   * the ballot is durable.
+   */
   offer(attempt: Attempt, participants: readonly number[], offer: Offer, command: ReadCommand): Promise<OfferEffect> {
     const { router } = this.#deps
     const { self } = this.#view
@@ -82,7 +85,8 @@ export class PaxosQuestions {
     const take = (from: number, answer: ProposeAnswer, requestId: number): OfferEffect | null => {
       const effect = round.answered(from, answer)
       if (effect !== "confirmed") return effect
-      // A new owner may have copied this acceptor's state by now, and would not hear of what it accepts later.
+      // The owners have changed. A new owner may already have copied this acceptor's state and would miss a later
+      // acceptance, so do not accept locally.
       if (ownedSince(this.#view, attempt) !== since) return take(self, NOT_ASKED, requestId)
       const own = router.tracing.run(attempt.trace, () => this.#replica.propose(attempt.table, attempt.key, proposal))
       this.#here(requestId, own, (given) => take(self, given, requestId))
@@ -135,7 +139,9 @@ export class PaxosQuestions {
     })
   }
 
-  /** This node is a participant. A disk that fails is a participant that does not answer. */
+  /**
+   * Feeds the local acceptor's response to the exchange. A disk error counts as a participant that does not respond.
+   */
   #here<T>(requestId: number, answer: Promise<T>, take: (answer: T) => Effect | null): void {
     const taken = answer.then((given) => this.#exchange(requestId)?.finish(take(given)))
     taken.catch((error: unknown) => failureCodeOf(error, this.#deps.reportBug, "a step of a conditional update"))
@@ -151,7 +157,10 @@ export class PaxosQuestions {
     exchange?.finish(exchange.question.take(message))
   }
 
-  /** A replica that is ahead of this node: catch up, then begin a new round. Others that fail are asked again. */
+  /**
+   * Handles a failure response. If the replica has newer metadata, this node catches up and ends the round so that a
+   * new one starts. After any other failure the request is simply resent.
+   */
   #failed({ requestId, bytes, at, epoch }: Message): void {
     const exchange = this.#exchange(requestId)
     if (exchange === null || bytes.readUInt16BE(at) !== FAILURE.staleEpoch) return
@@ -162,7 +171,9 @@ export class PaxosQuestions {
   }
 }
 
-/** A release that knows no offers reads only their head, and answers as to a prepare. */
+/**
+ * Converts a promise into a declined fast path. Releases without the fast path treat the request as a plain prepare.
+ */
 function declined({ ballot, accepted, committed }: PrepareAnswer, offered: Ballot): ProposeAnswer {
   return {
     accepted: false,

@@ -1,10 +1,12 @@
-// The acceptor of a node: takes one message of a partition after the other, keeps the new state durable before it answers.
+// This node's Paxos acceptor. It handles a partition's messages one at a time, and makes the new state durable before
+// it responds.
 //
-// INVARIANT: no answer leaves before everything that it was read from is durable, whatever the mode of the commit log. A promise
-// that a loss of power took back would let two values be decided. This holds for an answer that changes nothing, too: to a
-// question asked again while the disk is still at work on the first one, and of a commit that is only in the memtable. A record
-// of the log is durable when all before it are, and all who wait share one sync.
-// The next message of the partition need not wait for that, since what it writes is synced later.
+// INVARIANT: no response is sent until all the state it reflects is durable, in every commit log mode. A promise undone
+// by a power loss would let two values be decided. This includes responses that change nothing, such as one to a
+// request that is resent while the first is still syncing, or one that reports a commit that is only in the memtable.
+//
+// A log record is durable only when all earlier ones are, and all waiters share one sync. The partition's next message
+// therefore need not wait for the sync: whatever it writes is synced later.
 import { ByteReader, type ByteWriter, copyOf } from "../../data/bytes.ts"
 import type { LogPosition } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -51,9 +53,11 @@ export class PaxosReplica {
   readonly #queue = new PartitionQueue()
   readonly #recent: RecentBallots
   readonly #timestamps: WriteTimestamps
-  /** See `holdBack`. No more than writes wait in the store, and those that have failed meanwhile. */
+  /**
+   * The partitions blocked by `holdBack`. Their number is bounded by the writes that are waiting or have just failed.
+   */
   readonly #heldBack = new Map<string, Promise<void>>()
-  /** Of the last step that changed something. */
+  /** The commit log position of the last step that changed any state. */
   #written: LogPosition | null = null
 
   constructor(deps: CoordinatorDeps, timestamps: WriteTimestamps) {
@@ -64,7 +68,9 @@ export class PaxosReplica {
     deps.router.handle(VERB.paxosPropose, (message) => this.#receivePropose(message))
   }
 
-  /** `isLate`: nobody waits for the answer any more. Then the step is not taken, and the promise rejects. */
+  /**
+   * Handles a prepare. If `isLate` returns true, the requester has timed out: the step is skipped and the call rejects.
+   */
   prepare(table: TableSchema, key: Buffer, ballot: Ballot, isLate = never): Promise<PrepareAnswer> {
     const { trace } = this.#deps.router.tracing
     const step = (state: AcceptorState): Step<PrepareAnswer> => {
@@ -80,7 +86,8 @@ export class PaxosReplica {
           : `Promise rejected; a later ballot than ${ballotText(ballot)} has it`,
       )
       if (stepped.state !== state) this.#recent.promised(ballot)
-      // What is decided under it is written at its time. Plain writes through this node come after it from now on.
+      // An update decided under this ballot is written with its timestamp. Make later plain writes through this node
+      // newer.
       if (stepped.answer.promised) this.#timestamps.follow(ballot.micros)
       return stepped
     }
@@ -112,12 +119,12 @@ export class PaxosReplica {
     const { trace } = tracing
     const { table } = command
     const { ballot, epoch } = offer.proposal
-    // The rows after the state: they have every commit that it tells of.
+    // Read the rows after the state, so that they include every commit that the state reports.
     const step = (state: AcceptorState): Maybe<Step<ProposeAnswer>> =>
       andThen(
         tracing.run(trace, () => readOfferedRows(store, command)),
         (rows) => {
-          // A TRUNCATE may have begun while the offer waited for its turn, or for the disk.
+          // A TRUNCATE may have begun while the request was queued or waiting for the disk.
           const isEmptied = voided.isEmptied(table.id) || isVoid(table.id, epoch, metadata.current())
           const isDeclined = isEmptied || this.#isTooOld(table, ballot)
           const stepped = consider(state, offer, rows === null || isDeclined ? null : digestResponse(rows, table))
@@ -133,16 +140,17 @@ export class PaxosReplica {
   }
 
   /**
-   * `work` with the acceptor's state, and no message of the partition in between: for a proposer that needs nobody else. What it
-   * writes is to settle its ballot.
+   * Runs `work` on the acceptor's state while the partition's messages wait, for a proposer that is the only replica.
+   * `work` is responsible for recording its ballot, by writing a commit.
    */
   alone<T>(table: TableSchema, key: Buffer, work: (state: AcceptorState) => Maybe<T>): Maybe<T> {
     return this.#withState(table, key, work)
   }
 
   /**
-   * The commit of `alone` has failed, but may still wait in the store; and no acceptance tells of it. Every step of the partition is
-   * refused until it has landed, or never will. REQUIRES: it is still that work's turn.
+   * Blocks a partition after a commit made in `alone` has failed. The write may still be waiting in the store, and no
+   * accepted proposal records it, so every Paxos step on the partition is rejected until the write is applied or
+   * definitely dropped. REQUIRES: that call of `alone` still holds the partition.
    */
   holdBack(table: TableSchema, key: Buffer): void {
     const name = nameOf(table.id, key)
@@ -154,12 +162,14 @@ export class PaxosReplica {
       )
   }
 
-  /** Resolves when steps of the partition are taken again; null: they are. */
+  /** Returns a promise that resolves when the partition is unblocked, or null if it is not blocked. */
   heldBack(table: TableSchema, key: Buffer): Promise<void> | null {
     return this.#heldBack.size === 0 ? null : (this.#heldBack.get(nameOf(table.id, key)) ?? null)
   }
 
-  /** In the partition's turn. No promise is made while all is in memory. */
+  /**
+   * Queues `work` on the partition and passes it the stored state. It runs synchronously if everything is in memory.
+   */
   #withState<T>(
     table: TableSchema,
     key: Buffer,
@@ -184,8 +194,8 @@ export class PaxosReplica {
   }
 
   /**
-   * Resolves when all steps that have been asked for so far are taken, and durable: an accepted offer must not be copied to a new
-   * owner while a loss of power could take back the promise that made it a proposal.
+   * Resolves when all steps requested so far are complete and durable. Streaming waits for this: an accepted fast-path
+   * proposal must not be copied to a new owner while a power loss could still undo the promise that made it valid.
    */
   async settled(): Promise<void> {
     await this.#queue.settled()
@@ -271,7 +281,10 @@ export class PaxosReplica {
     )
   }
 
-  /** Answers with `verb`, or with a failure. Rejects only with what ends the process. */
+  /**
+   * Runs `work` for a remote request, and responds with `verb` or a failure. Rejects only on errors fatal to the
+   * process.
+   */
   async #serve<Answer>(
     message: Message,
     { requiredEpoch, table, key }: PaxosHead,
@@ -289,7 +302,7 @@ export class PaxosReplica {
       const behind = caughtUp(this.#deps, requiredEpoch, timeouts.writeMs / 2)
       if (isPromise(behind)) await behind
       const isLate = (): boolean => {
-        // Again in the partition's turn: the range may have got other owners while the step waited.
+        // Check again once the step is dequeued, because the range may have changed owners while it waited.
         this.#table(table, key, requiredEpoch)
         return begun.isLate
       }
@@ -308,12 +321,16 @@ export class PaxosReplica {
     }
   }
 
-  /** Throws Refusal when the sender is behind in a way that matters. Not by the envelope: a question may be repeated in a newer one. */
+  /**
+   * Looks up the table. Throws Refusal if it is gone or being truncated, or if the sender missed a TRUNCATE or a change
+   * of owners. `senderEpoch` comes from the payload, because a resent request may have a newer epoch in its envelope.
+   */
   #table(id: number, key: Buffer, senderEpoch: number): TableSchema {
     const snapshot = this.#deps.metadata.current()
     const table = snapshot.schema.tableById(id)
     if (table === null) throw new Refusal(FAILURE.unknownTable)
-    // The rows are gone before the TRUNCATE counts: an update that is made of their absence would be told applied, and be void.
+    // The rows are removed before the TRUNCATE's epoch takes effect. An update based on their absence would be reported
+    // as applied and then discarded.
     if (this.#deps.voided.isEmptied(id)) throw new Refusal(FAILURE.voided)
     if (senderEpoch < snapshot.epoch) {
       const token = tokenOf(key)

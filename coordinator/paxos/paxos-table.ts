@@ -1,13 +1,13 @@
-// The acceptor's state as a row of system.paxos, which every node keeps for itself: partition key is the user's partition
-// key, clustering the user's table.
+// Stores the acceptor's state as a row of system.paxos, a table that is local to each node. Its partition key is the
+// user's partition key, and its clustering is the UUID of the user's table.
 //
-// Each cell has its ballot's microseconds as timestamp, so that reconciliation keeps the latest promise, the latest accepted
-// proposal and the latest commit, in whatever order they are written; a commit's tombstones remove proposals up to it. So a
-// commit needs no read: it is one mutation with the user's update and this row's, applied as any write and kept as any hint.
-// The blob of a proposal is its mutation, which says its own size, and behind it its lineage.
+// Each cell's timestamp is its ballot's microseconds, so reconciliation keeps the latest promise, accepted proposal and
+// commit in whatever order they are written. A commit's tombstones remove the accepted proposals up to its ballot. A
+// commit therefore needs no read: it is one mutation holding both the user's update and this row, and can be applied
+// and hinted like any write. A proposal's blob is its mutation, which starts with its size, followed by its lineage.
 //
-// An update expires by when it was first proposed, not by when its cell is written (lifetimes.ts). Its ballot may live
-// longer, and still voids whatever was accepted before. It is then read as a proposal that changes nothing.
+// An update expires relative to when it was first proposed, not to when its cell was written (lifetimes.ts). Its ballot
+// may live longer and still supersedes earlier acceptances. It is then read as a proposal that changes nothing.
 import { MutationWriter } from "../../data/mutation.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { LocalStore, RowSink } from "../../data/local-store.ts"
@@ -33,7 +33,7 @@ const NO_UPDATE = Buffer.alloc(0)
 const MAX_EXPIRY_SECONDS = 0xfffffffe
 const UUID_BYTES = 16
 const EPOCH_BYTES = 4
-/** What a mutation of the row takes at most beside its key and a proposal. */
+/** An upper bound on the size of a mutation of the row, excluding its key and proposal. */
 const ROW_BYTES = 224
 
 /** The columns of a proposal, in the order of their ids. */
@@ -42,7 +42,7 @@ const COMMITTED: ProposalColumns = ["most_recent_commit", "most_recent_commit_at
 const ACCEPTED: ProposalColumns = ["proposal", "proposal_ballot", "proposal_version"]
 const PROMISED = "in_progress_ballot"
 
-/** The row while one call reads or writes it: a step makes no object for a cell. */
+/** Scratch space for the row that is being read or written, so that a Paxos step allocates no object per cell. */
 const flat = new FlatRow()
 
 export function paxosTable(schema: Schema): TableSchema {
@@ -57,7 +57,7 @@ function columnId(paxos: TableSchema, name: string): number {
   return column.id
 }
 
-/** Parsing the table's UUID for each step took a twentieth of a conditional update. */
+/** Caches each table's clustering. Parsing the UUID on every step would cost 5% of a conditional update. */
 const clusterings = new WeakMap<TableSchema, Buffer>()
 
 function clusteringOf(table: TableSchema): Buffer {
@@ -70,7 +70,10 @@ function clusteringOf(table: TableSchema): Buffer {
   return clustering
 }
 
-/** Reads the state. What was proposed or committed before `validFrom` (an epoch) is left out; its ballots still count. */
+/**
+ * Reads a partition's acceptor state. Proposals and commits from before the epoch `validFrom` are omitted, but their
+ * ballots still count.
+ */
 export function loadState(
   store: LocalStore,
   paxos: TableSchema,
@@ -145,14 +148,14 @@ class StateSink implements RowSink {
     reader.skip(reader.remaining === 0 ? 0 : readUint32(bytes, from), "update")
     const update = copyOf(bytes, from, reader.at)
     const proposal = { ballot, epoch: empty.epoch, update, lineage: readLineage(reader, reader.remaining / NAME_BYTES) }
-    // The cell may outlive the update: an earlier release wrote it, or gc_grace_seconds has been lowered since.
+    // The cell may outlive the update if an older release wrote it, or if gc_grace_seconds has since been lowered.
     return this.#nowSeconds < updateExpirySeconds(this.#table, proposal) ? proposal : empty
   }
   #ballot(bytes: Buffer, name: string): Ballot | null {
     const cell = this.#liveCell(name)
     return cell < 0 ? null : ballotOfUuid(bytes, flat.starts[cell])
   }
-  /** -1: there is none. */
+  /** Returns the index of the column's live cell, or -1 if there is none. */
   #liveCell(name: string): number {
     const cell = flat.find(columnId(this.#paxos, name), 0)
     if (cell < 0 || flat.kinds[cell] === CELL_KIND.tombstone) return -1
@@ -160,14 +163,17 @@ class StateSink implements RowSink {
   }
 }
 
-/** Proposers send a commit's update on to replicas that lack it, so it has to remain a mutation: one of no table. */
+/**
+ * Stands in for a commit whose update has expired. Proposers forward a commit's update to replicas that lack it, so it
+ * must still be a valid mutation; this one updates no table.
+ */
 function expiredCommit({ ballot, epoch }: Proposal, key: Buffer): Proposal {
   const writer = new MutationWriter(ROW_BYTES + key.length)
   writer.begin(key, 0, key.length)
   return { ballot, epoch, update: Buffer.from(writer.end()), lineage: [ballot.micros] }
 }
 
-/** A page of system.paxos, as at most one mutation for each partition of a keyspace's tables. */
+/** Converts a page of system.paxos into mutations: at most one for each partition of each table in the keyspace. */
 export abstract class PaxosPage implements RowSink {
   readonly mutations: Buffer[] = []
   live = 0
@@ -206,21 +212,22 @@ export abstract class PaxosPage implements RowSink {
 }
 
 /**
- * Another node's page, as mutations that make this node accept the latest proposals. A commit becomes a mere
- * acceptance: to know of a commit says that one has its rows. The next round finishes it if need be.
+ * Converts a page of another node's system.paxos into mutations that make this node accept the latest proposals. A
+ * commit is downgraded to an acceptance, because a commit record would claim that this node has the commit's rows. The
+ * next round finishes the proposal if necessary.
  */
 export class LatestProposals extends PaxosPage {
   protected mutationOf({ accepted, committed }: AcceptorState, table: TableSchema, key: Buffer): Buffer | null {
-    // A commit has removed all proposals up to it.
+    // A commit removes all proposals up to its ballot, so an accepted proposal that remains is newer.
     const latest = accepted ?? committed
     if (latest === null) return null
-    // Finishing an acceptance writes its update again, which for a commit is allowed only within the grace period.
+    // Finishing an acceptance writes its update again, which for a commit is safe only within gc_grace_seconds.
     const expirySeconds = (latest === committed ? replayExpirySeconds : updateExpirySeconds)(table, latest)
     return acceptMutation(this.paxos, table, key, latest, this.nowSeconds, expirySeconds)
   }
 }
 
-/** This node's own page, as the updates of its commits that may still be written again. */
+/** Extracts from a page of this node's system.paxos the committed updates that are still safe to write again. */
 export class CommittedUpdates extends PaxosPage {
   protected mutationOf({ committed }: AcceptorState, table: TableSchema): Buffer | null {
     if (committed === null || committed.epoch < table.descriptor.truncationEpoch) return null
@@ -229,14 +236,17 @@ export class CommittedUpdates extends PaxosPage {
   }
 }
 
-/** The cells of one message, set in the order of their columns. REQUIRES: one is written at a time. */
+/**
+ * Builds the cells that one Paxos message writes. They must be set in column order. REQUIRES: only one row is built at
+ * a time, because all share the scratch row.
+ */
 class PaxosRow {
   readonly #paxos: TableSchema
   readonly #ballot: Ballot
   readonly #nowSeconds: number
   readonly #ttlSeconds: number
   readonly #expirySeconds: number
-  /** The ballot, then of a proposal its epoch and its blob. */
+  /** The cell values: the ballot, followed by the epoch and blob if there is a proposal. */
   readonly #values: ByteWriter
 
   constructor(paxos: TableSchema, table: TableSchema, ballot: Ballot, proposal: Proposal | null, nowSeconds: number) {
@@ -270,7 +280,7 @@ class PaxosRow {
     for (const name of columns) this.#set(name, null, 0, 0)
   }
 
-  /** Without an expiry: a tombstone. */
+  /** Appends a cell, or a tombstone if `expirySeconds` is null. */
   #set(name: string, expirySeconds: number | null, from: number, to: number): void {
     const column = columnId(this.#paxos, name)
     const cell = flat.count++
@@ -286,7 +296,10 @@ class PaxosRow {
     flat.ends[cell] = to
   }
 
-  /** The row alone, or behind `update`, a mutation of the same key. */
+  /**
+   * Encodes the row as a mutation. If `update`, a mutation of the same key, is given, the row is appended to a copy of
+   * it.
+   */
   mutation(key: Buffer, update: Buffer | null = null): Buffer {
     const writer = new MutationWriter(ROW_BYTES + (update ?? key).length + this.#values.length)
     if (update === null) writer.begin(key, 0, key.length)
@@ -325,7 +338,7 @@ export function acceptMutation(
   return row.mutation(key)
 }
 
-/** The user's update, and that it is committed: one mutation. REQUIRES: the update is not empty. */
+/** Builds one mutation with the user's update and its commit record. REQUIRES: the update is not empty. */
 export function commitMutation(
   schema: Schema,
   table: TableSchema,
@@ -336,7 +349,7 @@ export function commitMutation(
   return commitRow(schema, table, proposal, nowSeconds).mutation(key, proposal.update)
 }
 
-/** Only that it is committed, for a replica that has got the rows in another way. */
+/** Builds a mutation with only the commit record, for a replica that has received the rows in another way. */
 export function commitRecordMutation(
   schema: Schema,
   table: TableSchema,

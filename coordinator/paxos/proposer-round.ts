@@ -1,21 +1,21 @@
-// One ballot of one proposer, as a pure state machine: answers in, at most one effect out.
+// One full Paxos round of one proposer, as a pure state machine: each response yields at most one effect.
 //
 //   preparing ── a quorum promised ──> finishing (an older proposal may be decided: propose it again) ──> "finished"
 //    ^   │  │                     └──> ready ── `propose` ──> proposing ── a quorum accepted ──> "decided"
-//    │   │  └── refused by too many ──> "contended"                  └── refused ──> "contended" or "uncertain"
-//    └───┴── some missed the last commit ("repair"): they are told it, then asked for their promise again
+//    │   │  └── too many rejected ──> "contended"                   └── rejected ──> "contended" or "uncertain"
+//    └───┴── some missed the last commit ("repair"): it is sent to them, and they are asked to promise again
 //
-// 1. Before anything new is proposed, whatever a quorum may have accepted is decided under this ballot.
-// 2. Before anything new is proposed, each of a quorum has the last commit on its disk: once there is a later one, nobody asks
-//    for this one any more. A promise says so, because it is answered when all that it was read from is durable. So who is told
-//    the commit is asked again, though it has promised already.
-// 3. A proposal of our own that some may have accepted, but no quorum that is known, is uncertain: another proposer may finish
-//    it. One that nobody accepted never will be.
+// 1. Before anything new is proposed, any proposal that a quorum may have accepted is decided under this ballot.
+// 2. Before anything new is proposed, the last commit is durable on a quorum, because Paxos never repairs it once a
+//    later commit exists. A promise proves this, since acceptors respond only when their state is durable. That is why
+//    a repaired replica must promise again.
+// 3. A proposal of our own that some acceptors may have accepted, but no known quorum, is uncertain: another proposer
+//    may finish it. A proposal that no acceptor accepted can never be decided.
 import { type Ballot, isAfter, laterBallot } from "./ballot.ts"
 import { type PrepareAnswer, type Proposal, type ProposeAnswer, isUnfinished, proposalAfter } from "./acceptor.ts"
 
 export type Effect =
-  /** Tell these nodes the commit, then ask for promises again. `holders` have it. */
+  /** Send the commit to `nodes`, then prepare again. `holders` are the replicas that already have it. */
   | {
       readonly kind: "repair"
       readonly commit: Proposal
@@ -25,13 +25,13 @@ export type Effect =
   | { readonly kind: "ready" }
   /** Propose to all participants. */
   | { readonly kind: "propose"; readonly proposal: Proposal }
-  /** Somebody else's proposal is decided: commit it, and start again. */
+  /** An earlier round's unfinished proposal is now decided. Commit it and start a new round. */
   | { readonly kind: "finished"; readonly proposal: Proposal }
-  /** Ours is decided: commit it. */
+  /** Our own proposal is decided. Commit it. */
   | { readonly kind: "decided"; readonly proposal: Proposal }
-  /** Start again with a ballot after `newest`. */
+  /** Start a new round with a ballot after `newest`. */
   | { readonly kind: "contended"; readonly newest: Ballot | null }
-  /** As contended, but our proposal may be decided one day. `accepted`: by so many for certain. */
+  /** Like "contended", but our proposal may still be decided later. `accepted` counts the known acceptances. */
   | {
       readonly kind: "uncertain"
       readonly proposal: Proposal
@@ -51,25 +51,25 @@ export class ProposerRound {
   #newest: Ballot | null = null
   readonly #answered = new Set<number>()
   #accepted = 0
-  /** Refused it, but may have accepted it before. */
+  /** The number of acceptors that rejected the proposal but may have accepted it earlier. */
   #superseded = 0
 
-  /** `required`: a majority of all replicas, of which `participants` are those that are up. */
+  /** `participants` are the live replicas, and `required` is a majority of all replicas. */
   constructor(ballot: Ballot, participants: readonly number[], required: number) {
     this.ballot = ballot
     this.#participants = participants
     this.#required = required
   }
 
-  /** Who has not answered the current question. */
+  /** The participants that have not responded in the current phase. */
   get waiting(): readonly number[] {
     return this.#participants.filter((node) => !this.#answered.has(node))
   }
-  /** The last commit that a quorum of promises told of. */
+  /** The latest commit reported by the quorum of promises. */
   get committed(): Proposal | null {
     return this.#committed
   }
-  /** What this round finishes, with the ballot under which it was found. */
+  /** The unfinished proposal that this round is finishing, with the ballot under which it was found. */
   get unfinished(): Proposal | null {
     return this.#unfinished
   }
@@ -81,7 +81,7 @@ export class ProposerRound {
     return this.#promises.size + this.waiting.length < this.#required ? this.#contended() : null
   }
 
-  /** Our own proposal. REQUIRES: the round is ready. */
+  /** Proposes our own update. REQUIRES: the round has yielded "ready". */
   propose(update: Buffer, epoch: number): Effect {
     return this.#propose(proposalAfter(this.#committed, this.ballot, epoch, update), "proposing")
   }
@@ -100,11 +100,11 @@ export class ProposerRound {
     if (this.#accepted + waiting >= this.#required) return null
     if (!isOwn || proposal.update.length === 0) return this.#contended()
     if (this.#accepted + this.#superseded > 0) return this.#uncertain()
-    // Nobody so far. Whoever is left decides whether it is certain.
+    // No acceptor has accepted so far. The remaining responses determine whether the proposal has certainly failed.
     return waiting === 0 ? this.#contended() : null
   }
 
-  /** Nobody answers any more. */
+  /** Ends the round when no more responses are expected. */
   expire(): Effect {
     return this.#phase === "proposing" && (this.#proposal as Proposal).update.length > 0
       ? this.#uncertain()
@@ -127,7 +127,7 @@ export class ProposerRound {
       if (promise.accepted !== null && supersedes(promise.accepted, accepted)) accepted = promise.accepted
     }
     this.#committed = committed
-    // Whoever proposed it first has seen to the last commit.
+    // No repair is needed first: the original proposer already made sure that a quorum has the last commit.
     if (accepted !== null && isUnfinished({ accepted, committed })) {
       this.#unfinished = accepted
       return this.#propose({ ...accepted, ballot: this.ballot }, "finishing")
@@ -171,7 +171,10 @@ export class ProposerRound {
   }
 }
 
-/** Of two acceptances under one ballot, an empty one says that the update has expired (lifetimes.ts). */
+/**
+ * Whether `proposal` takes precedence over `other`. Under the same ballot an empty proposal wins, because it means that
+ * the update has expired (lifetimes.ts).
+ */
 function supersedes(proposal: Proposal, other: Proposal | null): boolean {
   if (other === null || isAfter(proposal.ballot, other.ballot)) return true
   return proposal.ballot.micros === other.ballot.micros && proposal.update.length === 0

@@ -1,13 +1,15 @@
-// Ballots that this process has promised lately, and whether it accepted a proposal under them: what an acceptor's state forgets once
-// something later is accepted. With it a proposal that comes too late is refused as "never accepted", so that its proposer may try anew.
+// Remembers the ballots that this process promised recently, and whether it accepted a proposal under each. The stored
+// acceptor state loses this once a later proposal is accepted. With it, a late proposal can be rejected as "never
+// accepted", so that its proposer can safely retry.
 //
-// A promise is remembered for ten to twenty seconds, longer than any proposer waits. Of one that is not, nothing can be said.
+// A promise is remembered for 10 to 20 seconds, longer than any proposer waits. A ballot that is not remembered may
+// have been accepted.
 import type { Clock } from "../../runtime/clock.ts"
 import type { Ballot } from "./ballot.ts"
 
 const REMEMBERED_MS = 10_000
 
-/** Whether something was accepted, by proposer and microseconds. */
+/** Whether a proposal was accepted under a ballot, by proposer id and then by microseconds. */
 type Uses = Map<number, Map<number, boolean>>
 
 export class RecentBallots {
@@ -28,7 +30,7 @@ export class RecentBallots {
     this.#find(ballot)
     this.#note(ballot, true)
   }
-  /** Promised, and nothing was accepted under it. */
+  /** Whether the ballot is known to have been promised with nothing accepted under it. */
   isUnused(ballot: Ballot): boolean {
     return this.#find(ballot) === false
   }

@@ -1,6 +1,6 @@
-// A commit that a replica has missed, and that is older than gc_grace_seconds. Writing its update again could bring
-// back a deleted row. Instead the replica is sent the update's deletions, which are always safe, and the rows that the
-// update wrote are repaired from the replicas that have the commit.
+// Repairs a replica that missed a commit older than gc_grace_seconds. Writing the update again could resurrect a
+// deleted row. Instead the replica is sent the update's deletions, which are always safe, and the rows that the update
+// wrote are read-repaired from the replicas that have the commit.
 import type { RowSink } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { decodeUpdates } from "../../data/mutation-parts.ts"
@@ -12,14 +12,14 @@ import type { NodeId } from "../../runtime/network.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { PagedRead } from "../reads/paged-read.ts"
 
-/** See NodeCoordinator.reconcile. */
+/** Reads from the given replicas and repairs those that differ; see NodeCoordinator.reconcile. */
 export interface Reconciler {
   reconcile(command: ReadCommand, replicas: readonly NodeId[], sink: RowSink): Promise<unknown>
 }
 
 const DISCARD: RowSink = { partition() {}, rangeTombstone() {}, row: () => true, partitionEnd() {} }
 
-/** The tombstones and expired cells of the update; null if it has none. */
+/** Returns a mutation with only the update's tombstones and expired cells, or null if it has none. */
 export function deletionsOf(update: Buffer, key: Buffer, nowSeconds: number): Buffer | null {
   const updates = decodeUpdates(update)
     .map((one) => ({ ...one, rows: one.rows.flatMap((row) => deadPart(row, nowSeconds) ?? []) }))
@@ -52,7 +52,7 @@ export async function repairRowsOf(
   const slices = rows
     .filter(({ isStatic }) => !isStatic)
     .map(({ clustering }) => ({ start: clustering, startInclusive: true, end: clustering, endInclusive: true }))
-  // Every read returns the static row, so the first row will do for an update of static columns alone.
+  // Every read returns the static row, so reading the first row is enough for an update of static columns only.
   const readsFirstRow = table.clustering.length === 0 || slices.length === 0
   const command: ReadCommand = {
     table: { ...table, options: { ...table.options, readRepair: "BLOCKING" } },

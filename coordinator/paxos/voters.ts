@@ -1,4 +1,4 @@
-// Who has a vote on the conditional updates of a partition.
+// Determines which replicas take part in Paxos for a partition, and how many of them form a majority.
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { Placement, Token } from "../../data/topology.ts"
@@ -11,11 +11,12 @@ export interface Participants {
   readonly required: number
 }
 
+/** The parts of a conditional update or serial read that determine its participants. */
 export interface Voting {
   readonly table: TableSchema
   readonly token: Token
   readonly serial: Consistency
-  /** Of the commit; null: a read. */
+  /** The consistency level of the commit, or null for a serial read. */
   readonly commit: Consistency | null
 }
 
@@ -23,22 +24,24 @@ export function placementOf(view: ClusterView, { table, token }: Voting): Placem
   return view.snapshot().placement(table.keyspace, token.high, token.low)
 }
 
-/** Throws UnavailableError when there is no majority to ask. */
+/** Returns the live participants and the number that must agree. Throws UnavailableError if too few are up. */
 export function participantsOf(view: ClusterView, attempt: Voting): Participants {
   const { serial } = attempt
   const placement = placementOf(view, attempt)
   if (placement === LOCAL_PLACEMENT) return { contacts: [view.self], required: 1 }
-  // While the range moves a majority of both is needed: new owners learn by their copy only what was decided before it began.
+  // During a range movement, a majority of both the old and the new owners is needed, because streaming gives the new
+  // owners only what was decided before it began.
   const nodes = placement.write.filter((node) => view.counts(node, serial))
   const contacts = nodes.filter((node) => view.isAlive(node))
-  // With fewer owners than the factor, a majority of them may miss what was decided before the others were removed.
+  // If there are fewer owners than the replication factor, a majority of them may miss a value that was decided before
+  // the others were removed. So require the keyspace's quorum, or all owners if there are fewer.
   const quorum = view.requiredForRead(attempt.table.keyspace, quorumOf(serial))
   const required = Math.max(majorityAmong(placement.read, nodes, quorum), majorityAmong(placement.next, nodes))
   if (contacts.length < required || nodes.length === 0) throw new UnavailableError(serial, required, contacts.length)
   return { contacts, required }
 }
 
-/** This node is the only one with a vote, and the only one that gets the commit. */
+/** Whether this node is the partition's only replica, and its acknowledgement alone satisfies the commit level. */
 export function isAlone(view: ClusterView, attempt: Voting): boolean {
   const { table, serial, commit } = attempt
   const { read, write } = placementOf(view, attempt)
@@ -53,7 +56,10 @@ export function isAlone(view: ClusterView, attempt: Voting): boolean {
   return commit === null || (commit !== CONSISTENCY.eachQuorum && view.requiredForWrite(table.keyspace, commit) === 1)
 }
 
-/** This node and any other participant are a majority, and enough for a read; and the range does not move. */
+/**
+ * Whether the fast path applies: this node and any one other participant form a majority and a read quorum, and the
+ * range is not moving.
+ */
 export function mayOffer(view: ClusterView, attempt: Voting, { contacts, required }: Participants): boolean {
   if (required !== OFFER_MAJORITY || !contacts.includes(view.self)) return false
   const { read, next, write } = placementOf(view, attempt)
@@ -63,19 +69,19 @@ export function mayOffer(view: ClusterView, attempt: Voting, { contacts, require
   )
 }
 
-/** The level of plain reads and writes that asks as many as a serial one. */
+/** The non-serial consistency level that needs the same replicas as a serial one. */
 export function quorumOf(serial: Consistency): Consistency {
   return serial === CONSISTENCY.localSerial ? CONSISTENCY.localQuorum : CONSISTENCY.quorum
 }
 
-/** Since which epoch the partition has its owners. */
+/** The epoch at which the partition's owners last changed. */
 export function ownedSince(view: ClusterView, attempt: Voting): number {
   return placementOf(view, attempt).since
 }
 
 /**
- * So many of `nodes` have a majority of `owners` among them, whichever they are; and `atLeast` owners, or all if there
- * are fewer.
+ * Returns how many of `nodes` must respond so that any such set includes a majority of `owners`, and at least `atLeast`
+ * owners (or all of them, if there are fewer).
  */
 function majorityAmong(owners: readonly number[], nodes: readonly number[], atLeast = 0): number {
   const voting = owners.filter((node) => nodes.includes(node)).length

@@ -1,11 +1,14 @@
-// How conditional updates wait: not for ever, and not at all for what is done at once.
+// Helpers for conditional updates: waits with a timeout, and chaining that stays synchronous when there is no wait.
 import type { RequestError } from "../../cql/errors.ts"
 import { type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { Completion } from "../requests/coordinator.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { InFlight, RequestTable } from "../requests/request-table.ts"
 
-/** True: everything that was read or written here until now is on the disk. False: that takes longer than a write may. */
+/**
+ * Resolves with true once everything read or written on this node so far is durable, or with false after the write
+ * timeout.
+ */
 export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: RequestTable): Promise<boolean> {
   return new Promise((resolve) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(false) }
@@ -22,7 +25,7 @@ export function untilDurable({ store, timeouts }: CoordinatorDeps, requests: Req
   })
 }
 
-/** Settles as `work` does, or resolves with null when that takes longer. */
+/** Settles as `work` does, or resolves with null after `timeoutMs`. */
 export function within<T>(requests: RequestTable, patienceMs: number, work: Promise<T>): Promise<T | null> {
   return new Promise((resolve, reject) => {
     const waiting: InFlight = { requestId: 0, expire: () => resolve(null) }
@@ -41,7 +44,9 @@ export function andThen<T, U>(value: Maybe<T>, goOn: (value: T) => Maybe<U>): Ma
   return isPromise(value) ? value.then(goOn) : goOn(value)
 }
 
-/** Nothing when it has ended well before `start` returns. */
+/**
+ * Runs a Completion-style operation. Returns nothing if it succeeds before `start` returns, and otherwise a promise.
+ */
 export function completed(start: (completion: Completion) => void): Maybe<void> {
   let outcome: RequestError | null | undefined
   let done = (error: RequestError | null): void => {

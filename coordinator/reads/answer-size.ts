@@ -1,20 +1,20 @@
-// The limits on the size of a replica's answer to a read.
+// The limits on the size of a replica's response to a read.
 import { type Consistency, ReadFailureError, type ReplicaFailure } from "../../cql/errors.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { MAX_MESSAGE_SIZE } from "../../runtime/network.ts"
 
-/** The protocol's RequestFailureReason READ_SIZE: the answer does not fit in a message. */
+/** The protocol's RequestFailureReason READ_SIZE: the response does not fit in a message. */
 export const READ_SIZE = 4
 
 /** The message flags of a read hold the base-2 logarithm of its byte limit above their three lowest bits. */
 const LIMIT_SHIFT = 3
 
-/** Rounds down to a limit that the message flags can hold. Infinity: no limit. */
+/** Rounds a byte limit down to a power of two, which the message flags can hold. Infinity means no limit. */
 export function roundedPageBytes(bytes: number): number {
   return bytes === Infinity ? bytes : 2 ** (31 - Math.clz32(Math.max(2, bytes)))
 }
 
-/** REQUIRES: a result of `roundedPageBytes`. */
+/** Encodes a byte limit as message flags. REQUIRES: `bytes` is a result of `roundedPageBytes`. */
 export function flagsOfPageBytes(bytes: number): number {
   return bytes === Infinity ? 0 : (31 - Math.clz32(bytes)) << LIMIT_SHIFT
 }
@@ -24,7 +24,7 @@ export function pageBytesOfFlags(flags: number): number {
   return exponent === 0 ? Infinity : (1 << exponent) >>> 0
 }
 
-/** A replica could not send its answer, because it is larger than any message may be. */
+/** A replica could not send its response, because it exceeds the maximum message size. */
 export class AnswerTooLargeError extends ReadFailureError {
   constructor(
     { keyspace, name }: TableSchema,

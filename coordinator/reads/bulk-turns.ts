@@ -1,35 +1,41 @@
-// Reads for another node's copy of many rows. They are served one after the other, and clients go first:
+// Throttles the bulk reads with which another node streams rows from this one. They run one at a time and give way to
+// client traffic:
 //
-//   nobody else asks this node for anything    the next one follows in the next turn of the event loop
-//   others do                                  it rests for REST times as long as the last one took, so that they lose a twentieth of it at most
-//   more bytes than `stream_throughput_outbound` allows    it waits until they are allowed
+//   this node is otherwise idle              the next read runs in the next event loop iteration
+//   this node has other work                 it pauses PAUSE_FACTOR times as long as the last read took, so that
+//                                            streaming takes about 5% of its time
+//   `stream_throughput_outbound` exceeded    it waits until the limit allows more bytes
 //
-// Whoever copies has few such reads in flight: that is all the credit there is.
+// There is no other flow control: the requester keeps only a few such reads in flight.
 //
-// INVARIANT: a read sees all that this node took on before it had the reader's metadata epoch. Such writes did not go to the new owner.
+// INVARIANT: a read sees every write that this node accepted before it had the requester's metadata epoch. Those writes
+// were not sent to the new owner.
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Message } from "../requests/messages.ts"
 import type { WaitingRequest } from "../requests/waiting-requests.ts"
 
 const REST = 19
-/** Those that wait behind a slow one must not run out of time. */
+/** Caps the pause, so that the reads queued behind a slow one do not time out. */
 const LONGEST_REST_MS = 250
-/** So much is asked by others in a second, or at once: a node has always some work of its own. */
+/**
+ * The node is busy from this many other operations per second, or BUSY_AT_ONCE between two bulk reads. The thresholds
+ * are above zero because a node always has some background work.
+ */
 const BUSY_PER_SECOND = 20
 const BUSY_AT_ONCE = 4
 const LOOK_EVERY_MS = 200
 
 export interface BulkLimits {
-  /** 0: no limit. */
+  /** The outbound throughput limit, or 0 for no limit. */
   readonly bytesPerSecond: number
-  /** What this node's store has done since its start. */
+  /** The number of reads and writes that this node's store has done since it started. */
   operations(): number
 }
 
 const NO_LIMITS: BulkLimits = { bytesPerSecond: 0, operations: () => 0 }
 
-/** Ends when the read is answered or refused. */
+/** Serves one read, and finishes when its response or rejection has been sent. */
 type Read = (message: Message) => Maybe<void>
 
 interface Waiting {
@@ -46,16 +52,16 @@ export class BulkTurns {
   #isResting = false
   readonly #fence: (() => Promise<unknown>) | null
   #fencedEpoch = 0
-  /** What the store had done when the last of these reads had ended. */
+  /** The store's operation count when the last bulk read ended. */
   #operations = 0
-  /** What it has done for others since `#lookedMs`. */
+  /** The number of other operations since `#sampledMs`. */
   #others = 0
   #lookedMs = 0
   #isBusy = false
-  /** Until when the bytes that were sent take what is allowed. */
+  /** The time until which the bytes already sent use up the throughput limit. */
   #paidUntilMs = 0
 
-  /** `fence` resolves when all writes that this node has taken on are applied. */
+  /** `fence` resolves when all writes that this node has accepted are applied. */
   constructor(
     deps: Pick<CoordinatorDeps, "clock" | "waiting" | "bulk">,
     read: Read,
@@ -81,7 +87,7 @@ export class BulkTurns {
     if (!this.#isResting) this.#rest(0)
   }
 
-  /** An answer of so many bytes has left. */
+  /** Charges a sent response against the throughput limit. */
   sent(bytes: number): void {
     const { bytesPerSecond } = this.#limits
     if (bytesPerSecond > 0)
@@ -105,7 +111,7 @@ export class BulkTurns {
     if (next === undefined) return
     const { message, waiting } = next
     const { leftMs } = waiting
-    // Nobody waits for it any more: it costs nothing.
+    // The requester has timed out, so skip the read without a pause.
     if (!waiting.end()) return this.#rest(0)
     const begunMs = this.#deps.clock.monotonicMs()
     this.#look(begunMs)
@@ -120,7 +126,9 @@ export class BulkTurns {
     this.#rest(this.#isBusy ? Math.min(LONGEST_REST_MS, REST * (this.#deps.clock.monotonicMs() - begunMs)) : 0)
   }
 
-  /** What others asked for while such a read was served has been done since then. */
+  /**
+   * Updates `#isBusy` from the other operations since the last bulk read ended, which include those that it delayed.
+   */
   #look(nowMs: number): void {
     const done = this.#limits.operations() - this.#operations
     this.#others += done

@@ -3,9 +3,9 @@ import type { Bound } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { Token } from "../../data/topology.ts"
 
-/** Passes everything on, counts live rows as limits do, and remembers whether the reader had enough. */
+/** Forwards rows to a sink, counts live rows as LIMIT does, and records whether the read was stopped or cut short. */
 export class CountingSink implements RowSink {
-  /** Live rows; a partition of which only the static row is live counts one. */
+  /** The number of live rows. A partition with only a live static row counts as one. */
   live = 0
   isStopped = false
   readonly maxBytes: number | undefined

@@ -1,4 +1,5 @@
-// Runs read exchanges: sends the command, reads the local replica directly, and takes the answers.
+// Runs read exchanges (read-exchange.ts): sends the command to remote replicas, reads the local replica directly,
+// collects the responses, and contacts a spare replica after a failure or for speculative retry.
 import { type Consistency, type RequestError } from "../../cql/errors.ts"
 import { clientErrorOf } from "../../cql/unexpected.ts"
 import type { LocalStore } from "../../data/local-store.ts"
@@ -23,7 +24,7 @@ import { Speculation, roundedDelayMs, speculativeDelayMs } from "./speculation.t
 
 export class Exchanges {
   readonly held: HeldAnswers
-  /** The byte limit of answers, unless a command has a lower one. */
+  /** The byte limit of responses, unless a command has a lower one. */
   readonly pageBytes: number
   readonly #deps: CoordinatorDeps
   readonly #readLocally: LocalStore["read"]
@@ -50,7 +51,7 @@ export class Exchanges {
     this.#requests = requests
     this.#speculations = speculations
     this.#latency = latency
-    // Half of the time is for waiting, so that a refusal comes while another node may be tried.
+    // A read waits for admission for at most half its timeout, so that a rejected client can still try another node.
     this.held = new HeldAnswers(deps.clock, deps.timeouts.readMs / 2, deps.maxHeldAnswerBytes)
     this.pageBytes = roundedPageBytes(this.held.pageBytes)
     deps.router.handle(VERB.readData, (message) => this.#answered(message, false))
@@ -58,7 +59,7 @@ export class Exchanges {
     deps.router.handle(VERB.readFailed, (message) => this.#failed(message))
   }
 
-  /** `digests`: all but the first replica are asked for a digest only. */
+  /** Starts an exchange. If `digests` is true, all replicas but the first are asked only for a digest. */
   start(
     command: ReadCommand,
     consistency: Consistency,
@@ -86,11 +87,11 @@ export class Exchanges {
 
   #askContacts(exchange: ReadExchange, replicas: ReadReplicas, digests: boolean): void {
     this.#speculate(exchange, replicas.contacts)
-    // Remote replicas first: they work while this node reads.
+    // Send to remote replicas first, so that they work while this node reads.
     const { self } = this.#view
     const { contacts } = replicas
     const patienceMs = this.#timeoutMs(exchange.command)
-    // All of them, before the first can fail.
+    // Mark all contacts as waiting before sending, or an immediate failure would make the exchange look hopeless.
     for (let index = contacts.length - 1; index >= 0; index--) exchange.waiting.push(contacts[index] as NodeId)
     for (let index = contacts.length - 1; index >= 0 && !exchange.isDone; index--) {
       const node = contacts[index] as NodeId
@@ -107,13 +108,14 @@ export class Exchanges {
   #maxBytes({ command: { pageBytes }, required }: ReadExchange): number {
     if (pageBytes === undefined) return this.pageBytes
     if (pageBytes === Infinity) return pageBytes
-    // An older release ignores the limit and resends all that follows with each page: the fewer pages, the better.
+    // An older release ignores the limit and resends all remaining rows with each page, so use as few pages as
+    // possible.
     if (required > 1 && this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null) return this.pageBytes
     return Math.min(roundedPageBytes(pageBytes), this.pageBytes)
   }
 
   #speculate(exchange: ReadExchange, contacts: readonly NodeId[]): void {
-    // A copy is slow on purpose where there is much else to do.
+    // Bulk reads are throttled deliberately on a busy replica, so a slow response is no reason to speculate.
     if (exchange.spares.length === 0 || exchange.command.isBulk === true) return
     let averageMs = 0
     for (const node of contacts) averageMs = Math.max(averageMs, this.#latency.averageMs(node))
@@ -122,7 +124,7 @@ export class Exchanges {
       this.#speculations.add(new Speculation(exchange, this.#askSpare), roundedDelayMs(delayMs))
   }
 
-  /** Called when nobody knows any more what was traced. */
+  /** Contacts one more replica. This runs from timers and message handlers, so it restores the exchange's trace. */
   #ask(exchange: ReadExchange, node: NodeId | undefined, digest: boolean): void {
     if (node === undefined) return
     exchange.waiting.push(node)
@@ -142,7 +144,9 @@ export class Exchanges {
       )
   }
 
-  /** A message that the network does not take is an answer, too: another replica is asked. */
+  /**
+   * Sends the read to one replica. If the network rejects the message, that replica fails at once and a spare is tried.
+   */
   #send(exchange: ReadExchange, node: NodeId, digest: boolean, patienceMs: number): void {
     const { command } = exchange
     const { router } = this.#deps
@@ -160,9 +164,9 @@ export class Exchanges {
     const { table, target } = command
     const token = target.kind === "partition" ? target.token : target.range.end
     const snapshot = this.#view.snapshot()
-    // Also of system.paxos, which has no owners: the source must know of the move.
+    // The source of a stream must know of the range movement, even for system.paxos, which has no placement of its own.
     if (command.isBulk === true) return snapshot.epoch
-    // A search is of all ranges, and counts on the index: without it writes do not add their vectors.
+    // A vector search covers all ranges, and the replica must know of the index, or its writes would not index vectors.
     if (command.namesOf !== undefined) return snapshot.epoch
     return Math.max(snapshot.placement(table.keyspace, token.high, token.low).since, tableEpoch(snapshot, table.id))
   }
@@ -212,7 +216,7 @@ export class Exchanges {
   #settle(exchange: ReadExchange, node: NodeId, bytes: Buffer, isDigest: boolean): void {
     if (exchange.isDone || !exchange.answer(node, bytes, isDigest)) return
     if (exchange.isSatisfied()) this.#finish(exchange, null)
-    // Enough digests, and whoever was asked for the data is not coming.
+    // Every contacted replica has responded, but none with data, so ask a spare.
     else if (exchange.waiting.length === 0) this.#replace(exchange)
   }
 
@@ -233,7 +237,10 @@ export class Exchanges {
     exchange.finish(error)
   }
 
-  /** Their answers will find nobody. Unmeasured, a replica that always loses against a spare would be asked first for ever. */
+  /**
+   * Records a pessimistic latency for the replicas that did not respond in time, since late responses are ignored.
+   * Otherwise a replica that always loses to a spare would never be measured and would keep being contacted first.
+   */
   #measureLate({ waiting, startedMs }: ReadExchange): void {
     const atLeastMs = this.#deps.clock.monotonicMs() - startedMs
     for (const node of waiting) this.#latency.measured(node, Math.max(2 * atLeastMs, this.#latency.averageMs(node)))

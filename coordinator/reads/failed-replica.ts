@@ -1,10 +1,10 @@
-// Which replica made a merged read fail. The errors of the protocol do not say: a timeout names no node.
+// Records which replica caused a merged read to fail. Protocol errors cannot carry this: a timeout names no node.
 import type { RequestError } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 
 const failedReplicas = new WeakMap<RequestError, NodeId>()
 
-/** Returns the error. */
+/** Associates a replica with the error, and returns the error. */
 export function withFailedReplica(error: RequestError, node: NodeId | undefined): RequestError {
   if (node !== undefined) failedReplicas.set(error, node)
   return error

@@ -1,37 +1,41 @@
-// Bytes of answers that this node keeps for the reads it coordinates: from this node's store and from others, until as many
-// replicas have answered as the level asks for, or until they are merged.
+// Admission control for the reads that this node coordinates. It bounds the memory held by replica responses, local and
+// remote, until enough have arrived for the consistency level or until they are merged.
 //
-//   below the bound      reads begin at once
-//   from the bound on    reads of tables whose answers are large wait, in order, and are refused when that takes too long. What has
-//                        begun goes on, and small reads never wait
-//   over twice that      large answers that still come are not kept, unless they are of the read that holds it: their reads are refused
+//   below the limit         reads start immediately
+//   at or above the limit   reads of tables with large responses queue, and are rejected if they wait too long.
+//                           Running reads continue, and small reads never wait
+//   over twice the limit    a large response is dropped and its read rejected. The read's own bytes are not
+//                           counted in this check
 //
-// Of a table whose answers are large, a read that has begun counts as much as others took of late, until its own answers weigh more.
+// For a table with large responses, a running read is charged the table's recent average size until its actual
+// responses exceed that.
 //
-// INVARIANT: large answers take at most twice the bound, and those of one read more. The bound on the requests of all clients is one on how
-// many reads wait, and on how many small answers there are (cql/protocol/server-connection.ts).
+// INVARIANT: large responses hold at most twice the limit, plus the responses of one read. The number of queued reads
+// and of small responses is bounded by the limit on client requests (cql/protocol/server-connection.ts).
 import { OverloadedError } from "../../cql/errors.ts"
 import type { TableId } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
 
-/** Few large reads at a time are as fast as many, and small ones wait behind fewer of them in the replicas. */
+/**
+ * A few concurrent large reads are as fast as many, and small reads then queue behind fewer of them on the replicas.
+ */
 const MAX_BYTES = 32 * 1024 * 1024
 const LARGE_BYTES = 16 * 1024
-/** Reads that waited begin for so long in one turn of the event loop, and others are served in between. */
+/** The time spent starting queued reads before yielding to the event loop. */
 const LONGEST_TURN_MS = 10
-/** One read has so small a part in what the next ones are expected to take. */
+/** Each read contributes one part in this many to its table's moving average of response size. */
 const SHARE_OF_ONE = 8
 
 export function overloadedByReads(): OverloadedError {
   return new OverloadedError("Server is in overloaded state. Cannot accept more requests at this point")
 }
 
-/** Nothing has been asked for it. */
+/** A read that is queued for admission. No replica has been contacted for it yet. */
 export interface WaitingRead {
-  /** Whoever asked would not take the answer. */
+  /** Whether the client no longer wants the result. */
   readonly isUnwanted: boolean
-  /** Part of what was asked for has been read, and takes memory until the rest is here: such reads go first. */
+  /** Whether the request already holds partial results in memory. Such reads are admitted first. */
   readonly holdsPart: boolean
   begin(): void
   refuse(error: OverloadedError): void
@@ -44,7 +48,7 @@ export class HeldAnswers {
   readonly #first = new Map<WaitingRead, Timer>()
   readonly #others = new Map<WaitingRead, Timer>()
   #bytes = 0
-  /** What reads of a table take, where that is much. */
+  /** The moving average of response bytes per read, only for tables with large responses. */
   readonly #usual = new Map<TableId, number>()
   #willBegin = false
   readonly #beginWaiting = (): void => this.#begin()
@@ -55,14 +59,16 @@ export class HeldAnswers {
     this.#maxBytes = maxBytes
   }
 
-  /** The byte limit of one answer, so that the pages of one read from a few replicas fit within the bound. */
+  /**
+   * The byte limit of one response, chosen so that one read's pages from a few replicas fit within the overall limit.
+   */
   get pageBytes(): number {
     return this.#maxBytes / 4
   }
   get bytes(): number {
     return this.#bytes
   }
-  /** A read of this table that has not begun has to wait. */
+  /** Whether a new read of this table must queue. */
   isFullFor(table: TableId): boolean {
     return this.#bytes >= this.#maxBytes && this.#usual.has(table)
   }
@@ -76,24 +82,27 @@ export class HeldAnswers {
     queue.set(read, timer)
   }
 
-  /** What a read that begins is expected to take; counted from now on. */
+  /** Reserves the expected response size for a read that is starting, and returns it. */
   expect(table: TableId): number {
     const bytes = this.#usual.size === 0 ? 0 : (this.#usual.get(table) ?? 0)
     this.#bytes += bytes
     return bytes
   }
 
-  /** `own`: what is counted for this read already. False: there is no room, and the bytes are not to be kept. */
+  /**
+   * Charges more bytes to a read that is already charged `own`. Returns false if there is no room, and the caller must
+   * then drop the bytes.
+   */
   add(table: TableId, bytes: number, own: number): boolean {
-    // Known before the read is done: many may begin in one turn.
+    // Mark the table as large before this read finishes, because many reads may start in one event loop iteration.
     if (bytes >= LARGE_BYTES && !this.#usual.has(table)) this.#usual.set(table, bytes)
-    // By what the others hold: a read that is larger than the bound by itself is done all the same.
+    // Count only the other reads' bytes, so that a single read larger than the limit can still complete.
     if (this.#bytes - own > 2 * this.#maxBytes && bytes >= LARGE_BYTES) return false
     this.#bytes += bytes
     return true
   }
 
-  /** A read is done: `bytes` were counted for it, and its answers took `weight`. */
+  /** Releases the `bytes` charged to a finished read. `weight` is the actual size of its responses. */
   release(table: TableId, bytes: number, weight: number): void {
     this.#bytes -= bytes
     assert(this.#bytes >= 0, "answers are released once")
@@ -124,7 +133,8 @@ export class HeldAnswers {
         if (this.#clock.monotonicMs() >= endMs) break
       }
     } finally {
-      // Until here: a read that fails at once releases what it took, and the loop goes on by itself.
+      // Cleared only now: a read that fails at once calls `release`, which must not schedule a pass while the loop
+      // runs.
       this.#willBegin = false
       if (this.#first.size + this.#others.size > 0) this.#beginAtTurnEnd()
     }

@@ -1,9 +1,9 @@
-// This node's own answer to a read that it coordinates. What a long read has found is counted while it goes on, and the read stops at its
-// next row when there is no room for more, or nobody needs it any more.
+// The local replica's response to a read that this node coordinates. A long read is charged to admission control as it
+// grows, and stops at the next row if there is no more room or the exchange has ended.
 import type { ReadExchange } from "./read-exchange.ts"
 import { ResponseWriter } from "./read-response.ts"
 
-/** Counted at once: small answers only when they are whole. */
+/** Bytes are charged in steps of this size. A smaller response is charged only when it is complete. */
 const STEP_BYTES = 64 * 1024
 
 export class LocalAnswer extends ResponseWriter {
@@ -21,14 +21,14 @@ export class LocalAnswer extends ResponseWriter {
     return this.out.length - this.#countedBytes < STEP_BYTES ? goesOn : this.#count()
   }
 
-  /** Called once, at the end. False: there was no room for all of it. */
+  /** Charges the remaining bytes, and returns false if the response did not fit. Call it once, at the end. */
   isWhole(): boolean {
     return !this.isStopped && this.#count()
   }
 
   #count(): boolean {
     const { length } = this.out
-    // An exchange that is done has released what it held, and holds nothing more.
+    // A finished exchange has released its bytes and must not be charged more.
     if (this.#exchange.isDone || !this.#exchange.hold(length - this.#countedBytes)) this.stop()
     this.#countedBytes = length
     return !this.isStopped

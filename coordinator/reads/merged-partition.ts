@@ -1,4 +1,4 @@
-// A partition as several replicas' answers make it together.
+// A partition merged from the responses of several replicas.
 import type { RowSink } from "../../data/local-store.ts"
 import type { Deletion, RangeTombstone, Row } from "../../data/row.ts"
 import { compareTokens } from "../../data/token.ts"
@@ -23,7 +23,7 @@ export function comparePartitions(aToken: Token, aKey: Uint8Array, bToken: Token
   return compareTokens(aToken, bToken) || Buffer.compare(aKey, bKey)
 }
 
-/** Live rows of a merged partition, as limits count them. */
+/** Counts a merged partition's live rows as LIMIT does: a live static row counts only if no other row is live. */
 export function liveRows(partition: MergedPartition): number {
   let rows = 0
   let statics = 0
@@ -35,7 +35,10 @@ export function liveRows(partition: MergedPartition): number {
   return rows === 0 ? statics : rows
 }
 
-/** Hands on at most `limit` live rows; false when the sink had enough. `evenIfEmpty`: a cut refers to it. */
+/**
+ * Writes a partition to the sink, with at most `limit` live rows. Returns false if the sink stopped the read. An empty
+ * partition is skipped unless `evenIfEmpty` is set, which is needed when a following `cut` refers to it.
+ */
 export function emitPartition(partition: MergedPartition, limit: number, sink: RowSink, evenIfEmpty = false): boolean {
   const isEmpty = partition.deletion === null && partition.tombstones.length === 0 && partition.rows.length === 0
   if (isEmpty && !evenIfEmpty) return true

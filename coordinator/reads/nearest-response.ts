@@ -1,16 +1,17 @@
-// What a replica answers to a read that asks it to name the nearest rows (ReadCommand.namesOf). Big-endian.
+// A replica's response to a vector search (ReadCommand.namesOf): the primary keys of its nearest rows. Big-endian.
 //
-//   f64  bound      as NearestRows has it
+//   f64  bound      see NearestRows
 //   then for each row: f64 similarity, i64 token, u16 keySize, key, u16 size, clustering
 //
-// Nothing at all: the replica cannot tell. Versions: the transport's handshake fixes them. 1: this one.
+// An empty response means that the replica cannot run the search. Versions: negotiated by the transport's handshake; 1
+// is the current one.
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { LocalStore, NearestRows } from "../../data/local-store.ts"
 import type { TableId } from "../../data/schema.ts"
 import { type NearPlace, type Nearest, decodePlace, encodePlace } from "../../data/vector-similarity.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
-/** Asks the store, and writes its answer. */
+/** Runs the search on the local store and encodes the result. */
 export async function writeNearest(
   store: LocalStore,
   table: TableId,
@@ -26,7 +27,7 @@ export async function writeNearest(
   }
 }
 
-/** Throws CorruptionError. */
+/** Decodes a response. Returns null if the replica could not run the search. Throws CorruptionError. */
 export function readNearest(response: Buffer): NearestRows | null {
   if (response.length === 0) return null
   const reader = new ByteReader(response)

@@ -13,7 +13,7 @@ import type { Token } from "../../data/topology.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { laterPartitions, restOfPartition } from "./read-position.ts"
 
-/** The partition that the sink has been told of and that may continue on the next page. */
+/** The partition that was last announced to the sink, and that may continue on the next page. */
 interface OpenPartition {
   readonly token: Token
   readonly key: Buffer
@@ -28,7 +28,7 @@ export class PagedRead implements RowSink {
   #open: OpenPartition | null = null
   /** Live rows that the limit still allows, not counting those of the open partition. */
   #left: number
-  /** Of the current page. Undefined: it was not cut. */
+  /** Where the current page ended at its byte limit (see RowSink.cut), or undefined if it did not. */
   #cut: Bound | null | undefined = undefined
   /** The current page reads only the rest of the open partition. */
   #isRest = false
@@ -37,7 +37,7 @@ export class PagedRead implements RowSink {
   #tombstones = new Set<string>()
   #previousTombstones = new Set<string>()
 
-  /** `whole` must own its bytes. */
+  /** `whole` is the complete read. It is retained, so it must not refer to borrowed buffers. */
   constructor(whole: ReadCommand, sink: RowSink) {
     this.#whole = whole
     this.#sink = sink

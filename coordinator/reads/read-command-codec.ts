@@ -1,24 +1,32 @@
-// A ReadCommand as the payload of VERB.read. Big-endian.
+// Encodes a ReadCommand as the payload of VERB.read. Big-endian.
 //
-//   u32  requiredEpoch   the replica must know the metadata up to here: the table's and the range's last change
+//   u32  requiredEpoch   the metadata epoch that the replica needs: the last change of the table or the range
 //   u32  tableId
 //   u32  nowSeconds
 //   u32  limit, u32 perPartitionLimit
-//   u8   flags           1: range (else one partition), 2: reversed, 4: slices given, 8: after given, 16: after has a clustering,
-//                        32: figures are wanted, 128: names of the nearest rows are (nearest-response.ts)
-//   partition:  i64 token, u16 keySize, key
-//   range:      i64 start, i64 end
-//   [nearest]   u16 column, u32 count, u8 similarity, u32 dimension, f32 × dimension
-//   [after]     i64 token, u16 keySize, key, [size (data/clustering-size.ts), clustering]
-//   [slices]    u32 count, { u8 bounds (1: start inclusive, 2: end inclusive, 4: sizes are u32), u16 size, start, u16 size, end }
-//               each: a limit may be longer than any clustering
-//   [figures]   u8 level; only with slices
+//   u8   flags           1: range (otherwise one partition), 2: reversed, 4: has slices, 8: has after,
+//                        16: after has a clustering, 32: return partial aggregates,
+//                        128: return the keys of the nearest rows (nearest-response.ts)
+//   partition:    i64 token, u16 keySize, key
+//   range:        i64 start, i64 end
+//   [nearest]     u16 column, u32 count, u8 similarity, u32 dimension, f32 × dimension
+//   [after]       i64 token, u16 keySize, key, [size (data/clustering-size.ts), clustering]
+//   [slices]      u32 count, then for each slice: u8 bounds, u16 size, start, u16 size, end
+//                 bounds: 1: start inclusive, 2: end inclusive, 4: sizes are u32 (a bound may be longer than
+//                 any clustering)
+//   [aggregates]  u8 level; only with slices
 //
-// The message's flag 1 asks for a digest instead of the data; 2 says that the answer is part of a copy of many rows, and is in no hurry
-// (bulk-turns.ts). Releases that do not know it answer at once. 4 says that it is for a round of Paxos (replica.ts); releases that do not
-// know it answer as to any read. The upper five bits hold the answer's byte limit (answer-size.ts); releases that do
-// not know it answer without one. Versions: the transport's handshake fixes them. 1: this one.
-// What is bad about it: the whole command goes to every replica again for each page.
+// The flags in the message envelope are separate:
+//
+// - 1 requests a digest instead of the data.
+// - 2 marks a bulk read for streaming, which the replica throttles (streaming-read-throttle.ts).
+// - 4 marks a read for a Paxos round (replica.ts).
+// - The upper five bits hold the response's byte limit (response-size.ts).
+//
+// Releases that do not know flag 2, flag 4 or the byte limit ignore them and serve an ordinary, unlimited read.
+// Versions: negotiated by the transport's handshake; 1 is the current one.
+//
+// Drawback: the whole command is sent to every replica again for each page.
 import { type ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import { readClusteringSize, writeClusteringSize } from "../../data/clustering-size.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -77,12 +85,15 @@ export function encodeReadCommand(command: ReadCommand, requiredEpoch: number, o
   if (command.figures !== undefined) out.uint8(command.figures)
 }
 
-/** The first two fields, which tell whether the rest can be understood yet. */
+/** Decodes the first two fields, which determine whether this node has the metadata to decode the rest. */
 export function decodeReadHead(reader: ByteReader): { requiredEpoch: number; tableId: number } {
   return { requiredEpoch: reader.uint32("required epoch"), tableId: reader.uint32("table id") }
 }
 
-/** REQUIRES: the reader is behind the head. Byte fields are views. Throws CorruptionError. */
+/**
+ * Decodes the rest of a command. Byte fields are slices of the reader's buffer, not copies. Throws CorruptionError.
+ * REQUIRES: `decodeReadHead` has been called.
+ */
 export function decodeReadCommand(table: TableSchema, reader: ByteReader): ReadCommand {
   const nowSeconds = reader.uint32("now")
   const limit = reader.uint32("limit")

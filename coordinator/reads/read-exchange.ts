@@ -1,8 +1,8 @@
-// One read command put to several replicas: the first is asked for data, the others for data or a digest, and the
-// exchange is done when as many as are needed have answered.
+// The state of one read command sent to several replicas. The first is asked for data and the others for data or a
+// digest. The exchange is done when enough replicas have responded, at least one of them with data.
 //
-// A replica that fails, or is slower than it should be, is replaced by a spare one, which is asked for data; answers of
-// both are good. What came late finds no exchange any more.
+// When a replica fails or is slow, a spare replica is asked for data, and responses from both count. Responses that
+// arrive after the exchange has ended are ignored.
 import { type Consistency, ReadFailureError, ReadTimeoutError, type RequestError } from "../../cql/errors.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -13,15 +13,15 @@ import { AnswerTooLargeError, READ_SIZE } from "./answer-size.ts"
 import type { HeldAnswers } from "./held-answers.ts"
 
 export interface ExchangeListener {
-  /** Once. With an error nothing else of the exchange counts. */
+  /** Called once, when the exchange ends. If `error` is set, the exchange's responses must not be used. */
   exchanged(exchange: ReadExchange, error: RequestError | null): void
-  /** Its answers are needed longer than `exchanged` takes: whoever listens calls `release`. */
+  /** Whether the listener uses the responses after `exchanged` returns. It must then call `release` itself. */
   readonly keepsAnswers?: boolean
 }
 
 export interface ReadAnswer {
   readonly node: NodeId
-  /** A read response, or 16 bytes of digest. */
+  /** An encoded response (read-response.ts), or a 16-byte digest. */
   readonly bytes: Buffer
   readonly isDigest: boolean
 }
@@ -35,15 +35,15 @@ export class ReadExchange implements InFlight {
   readonly trace: Trace | null
   readonly answers: ReadAnswer[] = []
   readonly failures: { readonly address: string; readonly code: number }[] = []
-  /** Asked and not answered. */
+  /** The replicas that were contacted and have not responded. */
   readonly waiting: NodeId[] = []
   /** Live replicas not asked yet, best first. */
   readonly spares: NodeId[]
-  /** Set by a replica that knows of a later change: the whole read is done again at that epoch. */
+  /** The newer metadata epoch reported by a replica, or 0. A failed read is retried once this node has that epoch. */
   staleEpoch = 0
   startedMs = 0
   readonly #held: HeldAnswers
-  /** What is counted for it, and what its answers take. */
+  /** The bytes charged to admission control. This starts as an estimate; `#weight` is the responses' actual size. */
   #counted: number
   #weight = 0
   #done = false
@@ -71,7 +71,7 @@ export class ReadExchange implements InFlight {
     return this.#done
   }
 
-  /** So many bytes more are kept for it. False: there is no room for them. */
+  /** Accounts for more response bytes. Returns false if admission control has no room for them. */
   hold(bytes: number): boolean {
     const more = this.#weight + bytes - this.#counted
     if (more > 0) {
@@ -82,7 +82,7 @@ export class ReadExchange implements InFlight {
     return true
   }
 
-  /** Its answers are not needed any more. Again: changes nothing. */
+  /** Returns the responses' bytes to admission control. Calling it again has no effect. */
   release(): void {
     const counted = this.#counted
     const weight = this.#weight
@@ -91,7 +91,7 @@ export class ReadExchange implements InFlight {
     this.#held.release(this.command.table.id, counted, weight)
   }
 
-  /** False when the answer was not waited for. */
+  /** Records a response. Returns false if none was expected from this node. */
   answer(node: NodeId, bytes: Buffer, isDigest: boolean): boolean {
     if (!this.#stopWaiting(node)) return false
     this.answers.push({ node, bytes, isDigest })
@@ -112,7 +112,7 @@ export class ReadExchange implements InFlight {
     return this.answers.length >= this.required && this.hasData()
   }
 
-  /** Nobody is left who could make it enough. */
+  /** Whether too few replicas remain for the exchange to succeed. */
   isHopeless(): boolean {
     if (this.spares.length > 0) return false
     return this.answers.length + this.waiting.length < this.required || (this.waiting.length === 0 && !this.hasData())

@@ -1,15 +1,16 @@
-// Merges the answers of several replicas to one command.
+// Merges the responses of several replicas to one read command.
 //
-// 1. An answer that reached a limit of rows or bytes says nothing about what follows: its FRONTIER. Behind the lowest
-//    frontier another replica's rows may be deleted or newer there, so that they are left out: the caller asks on from the
-//    frontier (short-read protection). Each round gets at least one row further.
-// 2. Partitions are merged in token and key order: the strongest partition deletion, the disjoint union of the range
-//    tombstones, and row by row the reconciliation of all replicas' versions without what those deletions cover.
-// 3. What a replica lacks of the merged partition is its repair. A row of which it has no trace is not repaired with
-//    tombstones that it may have purged.
+// 1. A response that reached a row or byte limit says nothing about the rows after its last position, its FRONTIER.
+//    Past the lowest frontier, another replica's rows may have been deleted or overwritten on the replica that stopped.
+//    They are left out, and the caller continues from the frontier (short read protection). Each round advances by at
+//    least one row.
+// 2. Partitions are merged in token and key order. The result has the newest partition deletion, the disjoint union of
+//    the range tombstones, and each row reconciled from all versions, minus what those deletions cover.
+// 3. Whatever a replica lacks of the merged partition becomes its read repair. A replica with no trace of a row is not
+//    sent tombstones that it may have purged.
 //
-// Rows of a view are entries: they merge by the entry merge and nobody is repaired, since a joined entry must not be
-// pushed (views.md, section 0).
+// A view's rows are entries, which have their own merge rule. They are never read-repaired, because a merged entry may
+// describe a state that no base replica ever had (views.md, section 0).
 import { ByteReader } from "../../data/bytes.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { mergeRows } from "../../data/reconcile.ts"
@@ -42,10 +43,13 @@ export interface ReplicaAnswer {
 export interface MergedAnswer {
   readonly partitions: MergedPartition[]
   readonly repairs: PartitionRepair[]
-  /** Some answer ended at a limit: there may be more behind `cutAt` of the last partition, or behind that partition when null. */
+  /**
+   * Whether some response ended at a limit. More rows may then follow `cutAt` in the last partition, or follow that
+   * partition if `cutAt` is null.
+   */
   readonly isCut: boolean
   readonly cutAt: Bound | null
-  /** Some answer ended at its byte limit. */
+  /** Whether some response ended at its byte limit. */
   readonly isFull: boolean
 }
 
@@ -77,7 +81,7 @@ class Merger {
     return { partitions, repairs, isCut: frontier !== null, cutAt: null, isFull }
   }
 
-  /** The lowest last position of an answer that reached the limit; null: all answers are complete. */
+  /** The lowest end position among the responses that reached a limit, or null if all are complete. */
   #frontier(answers: readonly ReplicaAnswer[]): ReadPosition | null {
     let lowest: ReadPosition | null = null
     for (const { partitions } of answers) {
@@ -91,7 +95,7 @@ class Merger {
     return lowest
   }
 
-  /** The same within one partition, for answers that reached the limit per partition. */
+  /** The frontier within one partition, among the responses that reached the per-partition limit. */
   #partitionFrontier(versions: readonly (ResponsePartition | null)[]): Bound | null {
     let lowest: Bound | null = null
     if (this.#command.perPartitionLimit === NO_LIMIT) return null
@@ -102,14 +106,14 @@ class Merger {
     return lowest
   }
 
-  /** How far an answer that reached a limit has read in the partition. Null: to its end. */
+  /** How far into the partition a response that reached a limit has read. Null means to its end. */
   #endOf({ cut, rows }: ResponsePartition): Bound | null {
     if (cut !== undefined) return cut
     const last = rows.at(-1)
     return last === undefined || last.isStatic ? null : boundAfterRow(rowClustering(last.bytes), this.#command.reversed)
   }
 
-  /** The earlier in reading order; null is the end. */
+  /** Returns the earlier bound in reading order. Null stands for the end of the partition. */
   #lower(a: Bound | null, b: Bound | null): Bound | null {
     if (a === null) return b
     if (b === null) return a
@@ -152,7 +156,7 @@ class Merger {
       if (version === null) continue
       deletion = strongerDeletion(deletion, version.deletion)
       for (const tombstone of version.tombstones) {
-        // Past the frontier a replica may have left out tombstones that it has: they must not be taken for missing.
+        // Past the frontier, a replica may have tombstones that it did not send. They must not be treated as missing.
         const first = this.#command.reversed ? endBound(tombstone) : startBound(tombstone)
         if (end === null || this.#compareBounds(first, end) < 0) tombstones.push(tombstone)
       }
@@ -174,7 +178,7 @@ class Merger {
     return merged
   }
 
-  /** A merge of sorted lists: at each step all versions of the next clustering. */
+  /** Merges the replicas' sorted rows, taking all versions of the next clustering at each step. */
   #mergeRows(
     versions: readonly (ResponsePartition | null)[],
     merged: MergedPartition,
@@ -227,7 +231,7 @@ class Merger {
   }
 }
 
-/** For each partition in order: the version of every answer, or null. */
+/** Groups the responses by partition, in order. Each group has every response's version of the partition, or null. */
 function groupPartitions(answers: readonly ReplicaAnswer[]): (ResponsePartition | null)[][] {
   const groups: (ResponsePartition | null)[][] = []
   const at = answers.map(() => 0)

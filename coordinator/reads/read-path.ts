@@ -1,13 +1,14 @@
-// Reads at a consistency level.
+// The coordinator's read path: reads at a consistency level.
 //
-// 1. A virtual table is read here, whatever the level.
-// 2. One replica is enough and this node is one: the store writes into the caller's sink, and when all is in memory the
-//    read is done before `read` returns.
-// 3. Otherwise one replica is asked for the data and the others for digests (exchanges.ts). Equal digests: the data goes to
-//    the sink. Else all are asked for the data, which is merged, and who was behind is repaired first (read-reconciler.ts).
-// 4. A range goes piece by piece round the ring, each piece to its own replicas, until the limit is reached
+// 1. A virtual table is read locally, whatever the level.
+// 2. If one replica is enough and this node is a replica, the store writes straight into the caller's sink. When all
+//    the data is in memory, the read completes before `read` returns.
+// 3. Otherwise one replica is asked for data and the others for digests (exchanges.ts). If the digests match, the data
+//    goes to the sink. On a mismatch all of them are asked for data, which is merged, and stale replicas are repaired
+//    before the read completes (read-reconciler.ts).
+// 4. A range read walks the ring one piece at a time, each with its own replicas, until the limit is reached
 //    (ring-pieces.ts).
-// 5. Every answer has a byte limit. When one ends there, the read continues page by page (paged-read.ts), unless the
+// 5. Every response has a byte limit. If one reaches it, the read continues page by page (paged-read.ts), unless the
 //    caller asked for a single page.
 import {
   CONSISTENCY,
@@ -67,7 +68,7 @@ export class ReadPath {
     this.#latency = latency
   }
 
-  /** As Coordinator.read. */
+  /** Implements Coordinator.read for plain partition and range reads. */
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     validateForRead(consistency)
     const { table, target } = command
@@ -86,13 +87,19 @@ export class ReadPath {
     else this.#readReplicas(command, placement.read, consistency, sink, completion)
   }
 
-  /** From exactly these nodes, merged and repaired where they differ. Nobody else is asked when one fails, or has newer metadata. */
+  /**
+   * Reads from exactly these nodes, merging and repairing where they differ. There is no retry if one of them fails or
+   * has newer metadata.
+   */
   readFrom(command: ReadCommand, nodes: readonly number[], sink: RowSink, completion: Completion): void {
     const replicas = { required: nodes.length, contacts: [...nodes], spares: [] }
     new DigestRead(this, command, CONSISTENCY.all, sink, completion, replicas, Infinity).start(this.#exchanges)
   }
 
-  /** Reads here and at once, when this node is a replica and nothing needs merging. False: `read` has to do it, and what the sink got counts for nothing. REQUIRES: `isOneEnough`. */
+  /**
+   * The fast path for local reads: serves the read synchronously if this node is a replica and the store can do so. On
+   * false, the caller must discard what the sink received and use `read`. REQUIRES: `isOneEnough`.
+   */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const { store } = this.#deps
     if (store.readDirect === undefined) return false
@@ -102,17 +109,17 @@ export class ReadPath {
       return store.readDirect(read, sink)
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
-      // A damaged file: the long way meets it as well, and knows what to tell the client.
+      // A file is damaged. The normal path will hit the same error and report it to the client.
       return false
     }
   }
 
-  /** One replica's answer satisfies the level. */
+  /** Whether a single replica's response satisfies the consistency level. */
   isOneEnough(keyspace: string, consistency: Consistency): boolean {
     return consistency !== CONSISTENCY.eachQuorum && this.#view.requiredForRead(keyspace, consistency) === 1
   }
 
-  /** This node's answer alone satisfies the level. */
+  /** Whether this node's response alone satisfies the consistency level. */
   #isEnough(keyspace: string, placement: Placement, consistency: Consistency): boolean {
     return this.isOneEnough(keyspace, consistency) && placement.read.includes(this.#view.self)
   }
@@ -181,7 +188,9 @@ export class ReadPath {
     )
   }
 
-  /** Replicas are chosen when its turn comes: others may own the data by then. */
+  /**
+   * Queues a read for admission. Its replicas are chosen when it is admitted, because ownership may change meanwhile.
+   */
   #readLater(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { tracing } = this.#deps.router
     const { trace } = tracing
@@ -203,10 +212,10 @@ export class ReadPath {
     })
   }
 
-  /** By the metadata of now. Throws UnavailableError. */
+  /** Starts a read using the current metadata. Throws UnavailableError. */
   #readAgain(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void {
     const { table, target } = command
-    // What had one set of replicas may have several by now.
+    // A range that had one replica set may have been split among several since.
     if (
       target.kind === "range" &&
       ringPieces(command, this.#view.snapshot().ranges(table.keyspace), (node) => this.#view.isAlive(node)).length > 1
@@ -223,7 +232,7 @@ export class ReadPath {
     )
   }
 
-  /** The answers of an exchange: equal digests, or a merge. */
+  /** Completes a read from a successful exchange: returns the data if the digests match, and otherwise merges. */
   finish(read: DigestRead, exchange: ReadExchange): void {
     try {
       const data = exchange.answers.find(({ isDigest }) => !isDigest)
@@ -241,13 +250,13 @@ export class ReadPath {
     read.completion.done(null)
   }
 
-  /** The replicas differ, or their answers ended at the byte limit. */
+  /** Completes a read after a digest mismatch, or after the responses reached the byte limit. */
   async #finishSlowly(read: DigestRead, exchange: ReadExchange, data: ReadAnswer, isEqual: boolean): Promise<void> {
     const { command, consistency } = read
     const { trace } = exchange
     const pages = command.pageBytes === undefined ? new PagedRead(ownReadCommand(command), read.sink) : null
     const sink = pages ?? read.sink
-    // The answers of this exchange must not stand in the way of the next one.
+    // Release this exchange's bytes, or admission control could block the follow-up reads.
     exchange.release()
     if (isEqual) replayResponse(data.bytes, sink)
     else if (this.#mustReadWhole(command, data)) {
@@ -266,15 +275,16 @@ export class ReadPath {
   }
 
   /**
-   * Older releases digest their whole answer, which never matches a page, and may be unable to send it for a merge.
-   * This node's own answer needs no message, so it can do without the limit.
+   * Whether to repeat the read without a byte limit, during a rolling upgrade. Older releases digest their whole
+   * response, which never matches a page, and may be unable to send it for a merge. The local response needs no
+   * message, so it can exceed the limit.
    */
   #mustReadWhole(command: ReadCommand, data: ReadAnswer): boolean {
     if (command.pageBytes !== undefined || data.node !== this.#view.self || !isCutResponse(data.bytes)) return false
     return this.#deps.metadata.outdatedMember(FEATURE_LEVEL.operations) !== null
   }
 
-  /** Reads a further command in the way of `read`: at its level, or from its nodes. */
+  /** Runs a follow-up command for `read`, at the same consistency level or from the same fixed nodes. */
   #readPage(read: DigestRead, command: ReadCommand, sink: RowSink, trace: Trace | null): Promise<void> {
     return new Promise((resolve, reject) => {
       const completion: Completion = {
@@ -292,7 +302,7 @@ export class ReadPath {
     })
   }
 
-  /** A replica was ahead of this node's metadata: catch up, choose again. */
+  /** Retries a read after a replica reported newer metadata: catches up, then chooses replicas again. */
   retry(read: DigestRead, { staleEpoch, trace }: ReadExchange, refusal: RequestError): void {
     const again = async (): Promise<void> => {
       await caughtUpOr(this.#deps, staleEpoch, refusal)
@@ -372,7 +382,7 @@ export class ReadPath {
   }
 }
 
-/** Whether all replicas have what the one has whose data came. */
+/** Whether every response has the same digest as the data response. */
 function areEqual({ answers }: ReadExchange, data: ReadAnswer, table: TableSchema): boolean {
   if (answers.length === 1) return true
   const digest = digestResponse(data.bytes, table)
@@ -381,7 +391,7 @@ function areEqual({ answers }: ReadExchange, data: ReadAnswer, table: TableSchem
   )
 }
 
-/** One read of data and digests. */
+/** One read that asks one replica for data and the others for digests. */
 class DigestRead {
   readonly command: ReadCommand
   readonly consistency: Consistency
@@ -389,7 +399,7 @@ class DigestRead {
   readonly completion: Completion
   readonly #path: ReadPath
   readonly #replicas: ReadReplicas
-  /** Of the metadata that the replicas were chosen by. */
+  /** The metadata epoch at which the replicas were chosen, or Infinity if the caller fixed them. */
   readonly #epoch: number
 
   constructor(
@@ -410,7 +420,7 @@ class DigestRead {
     this.#epoch = epoch
   }
 
-  /** The nodes given to `readFrom`. Null: the replicas were chosen for a consistency level. */
+  /** The nodes given to `readFrom`, or null if the replicas were chosen for a consistency level. */
   get fixedNodes(): readonly number[] | null {
     return this.#epoch === Infinity ? this.#replicas.contacts : null
   }

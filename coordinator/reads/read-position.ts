@@ -1,6 +1,6 @@
 // Where a page of a read ended, and the command that continues from there.
 //
-// A position inside a partition is a bound between rows, not a row: a page can end behind a range tombstone.
+// A position inside a partition is a bound between rows, not a row: a page can end after a range tombstone.
 import { type Bound, compareBounds, sliceEnd, sliceStart } from "../../data/range-tombstones.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
 import type { Token } from "../../data/topology.ts"
@@ -12,16 +12,19 @@ const WHOLE_PARTITION: ClusteringSlice = { start: NO_BYTES, startInclusive: true
 export interface ReadPosition {
   readonly token: Token
   readonly key: Buffer
-  /** The partition has been read up to here, in reading order. Null: all of it has. */
+  /** How far the partition has been read, in reading order. Null means that all of it has been read. */
   readonly bound: Bound | null
 }
 
-/** The bound that follows a row in reading order. Null without clustering columns: the row is its whole partition. */
+/**
+ * The bound that follows a row in reading order. It is null without clustering columns, where the row ends its
+ * partition.
+ */
 export function boundAfterRow(clustering: Uint8Array, reversed: boolean): Bound | null {
   return clustering.length === 0 ? null : { prefix: clustering, side: reversed ? -1 : 1 }
 }
 
-/** Reads the rest of the position's partition, with the limits of `whole`. Null: nothing of it is left. */
+/** A command for the rest of the position's partition, with the limits of `whole`, or null if nothing of it remains. */
 export function restOfPartition(whole: ReadCommand, { token, key, bound }: ReadPosition): ReadCommand | null {
   if (bound === null) return null
   const compare = whole.table.compareClustering
@@ -38,7 +41,7 @@ export function restOfPartition(whole: ReadCommand, { token, key, bound }: ReadP
   return slices.length === 0 ? null : { ...whole, target: { kind: "partition", token, key }, slices, after: null }
 }
 
-/** Reads the partitions that follow the position's, with the limits of `whole`. Null: it reads only that one. */
+/** A command for the partitions after the position, with the limits of `whole`, or null for a single-partition read. */
 export function laterPartitions(whole: ReadCommand, { token, key }: ReadPosition): ReadCommand | null {
   return whole.target.kind === "partition" ? null : { ...whole, after: { token, key, clustering: null } }
 }

@@ -1,7 +1,8 @@
-// The slow half of a read: full data from all replicas contacted, merged (read-merge.ts), those that were behind repaired
-// and waited for, and on past the frontier until the limit is reached or all is read.
+// The slow path of a read, after a digest mismatch. It fetches full data from all contacted replicas, merges it
+// (read-merge.ts), and performs blocking read repair. For short read protection it repeats this from the merge's
+// frontier until the limit is reached or all rows are read.
 //
-// It reads one page: when an answer ends at its byte limit, the sink gets what is merged so far and is told the cut.
+// It reads one page: when a response ends at its byte limit, the sink receives the rows merged so far and then a `cut`.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -40,7 +41,10 @@ export class ReadReconciler {
     this.#writes = writes
   }
 
-  /** Merged rows go to the sink; rejects with RequestErrors only. REQUIRES: every contact is needed. `repaired` is told how many mutations each round has sent. */
+  /**
+   * Writes the merged rows to the sink. `repaired` is called with the number of repair mutations sent in each round.
+   * Rejects only with a RequestError. REQUIRES: `replicas.required` is the number of contacts.
+   */
   async read(
     command: ReadCommand,
     replicas: ReadReplicas,
@@ -49,7 +53,10 @@ export class ReadReconciler {
     trace: Trace | null,
     repaired: ((mutations: number) => void) | null = null,
   ): Promise<void> {
-    /** The partition that is being read on; its rows are kept until it is whole, since its tombstones go first. */
+    /**
+     * The partition that may continue in the next round. Its rows are buffered, because its tombstones must precede
+     * them.
+     */
     let open: MergedPartition | null = null
     let left = command.limit
     let next: ReadCommand | null = command
@@ -100,7 +107,10 @@ export class ReadReconciler {
     }
   }
 
-  /** `epoch`: of this node when it asked. The answers are kept until they are released. */
+  /**
+   * Fetches data from all contacts, and returns it with the epoch at which it was requested. The caller must release
+   * the exchange.
+   */
   async #exchange(
     command: ReadCommand,
     replicas: ReadReplicas,
@@ -109,7 +119,7 @@ export class ReadReconciler {
   ): Promise<{ exchange: ReadExchange; epoch: Epoch }> {
     for (;;) {
       const { epoch } = this.#view.snapshot()
-      // Part of the answer may be with the client: only the same replicas can go on with it.
+      // The client may already have part of the result, so only the same replicas can continue the read.
       if (!this.#areOwners(command, replicas))
         throw new ReadTimeoutError(consistency, replicas.required, replicas.required, false)
       const { exchange, error } = await new Promise<{ exchange: ReadExchange; error: RequestError | null }>(
@@ -149,8 +159,8 @@ export class ReadReconciler {
   }
 
   /**
-   * Waits for every repair: a later read at this level must not find less. They were made when they were read, at `readAt`: a
-   * TRUNCATE since then has made them void.
+   * Sends read repairs and waits for all of them, so that a later read at this level cannot see older data. They carry
+   * `readAt`, the epoch of the read, so a TRUNCATE since then invalidates them.
    */
   async #repair(
     command: ReadCommand,
@@ -197,7 +207,7 @@ function* batches(repairs: readonly PartitionRepair[], sizes: InternalSizes): Ge
   if (batch.length > 0) yield batch
 }
 
-/** Where to read on; null: the limit is reached or everything was read. */
+/** Returns the command for the next round, or null if the limit is reached or everything has been read. */
 function continuation(
   whole: ReadCommand,
   round: ReadCommand,
@@ -205,21 +215,23 @@ function continuation(
   merged: MergedAnswer,
   left: number,
 ): ReadCommand | null {
-  // A live static row counts only when no row behind it does: until the partition is whole it takes up no limit.
+  // A live static row counts only if no other row is live, so it uses none of the limit until the partition is
+  // complete.
   const rows = open.rows.filter(({ row, live }) => live && !row.isStatic).length
   const inPartition = Math.min(left, whole.perPartitionLimit) - rows
   const more = left - Math.min(liveRows(open), whole.perPartitionLimit)
   const position = { token: open.token, key: open.key, bound: merged.cutAt }
   const rest = inPartition > 0 ? restOfPartition(whole, position) : null
-  // The rest of this partition first, by itself: its own limit is partly used up.
+  // Finish this partition with a command of its own, because its per-partition limit is partly used up.
   if (rest !== null) return { ...rest, limit: inPartition, perPartitionLimit: NO_LIMIT }
   const isPart = round.target.kind === "partition"
-  // A range goes on behind the partition when its answers were cut there, or when the partition was finished by itself.
+  // A range read continues after the partition if the responses were cut there, or if this round read only that
+  // partition.
   const later = more > 0 && (merged.isCut || isPart) ? laterPartitions(whole, position) : null
   return later === null ? null : { ...later, limit: more }
 }
 
-/** Adds what a later round found of the same partition; the static row has been seen. */
+/** Appends a later round's rows of the same partition, except the static row, which the first round returned. */
 function extend(open: MergedPartition, more: MergedPartition, command: ReadCommand): void {
   open.deletion = strongerDeletion(open.deletion, more.deletion)
   open.tombstones = disjointRangeTombstones(

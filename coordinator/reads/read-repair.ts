@@ -1,4 +1,4 @@
-// What a replica lacks of a merged partition, as mutations for it.
+// Computes read repairs: the mutations that give a replica what it lacks of a merged partition.
 import { ByteWriter } from "../../data/bytes.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { compareDeletions } from "../../data/range-tombstones.ts"
@@ -22,8 +22,8 @@ export interface PartitionRepair {
 }
 
 /**
- * Empty when the replica has everything. `theirs`: the replica's partition, null when it has no trace of it; `rows`: its
- * version of each merged row.
+ * Returns the repair mutations for one replica, or none if it is up to date. `theirs` is the replica's version of the
+ * partition, or null if it returned nothing for it. `rows` maps each merged row to the replica's version.
  */
 export function repairsOf(
   command: ReadCommand,
@@ -43,7 +43,7 @@ export function repairsOf(
     if (part !== null) missing.push(part)
   }
   if (deletion === null && tombstones.length === 0 && missing.length === 0) return []
-  // Items of a mutation are in clustering order, also when the read was not.
+  // A mutation's items must be in clustering order, even if the read was reversed.
   if (command.reversed) missing.reverse()
   const writer = new MutationWriter(512)
   writer.begin(merged.key, 0, merged.key.length)
@@ -90,7 +90,10 @@ function missingTombstones(
   return merged.filter((tombstone) => !present.has(identity(tombstone)))
 }
 
-/** What of the merged row the replica's version lacks; null: nothing. `purgedBefore`: tombstones older than this it may have purged. */
+/**
+ * Returns the part of a merged row that the replica lacks, or null. A replica without the row is not sent tombstones
+ * older than `purgedBefore`, because it may have purged them.
+ */
 function missingPart(merged: Row, theirs: Row | null, purgedBefore: number): Row | null {
   const missing = rowDifference(merged, theirs)
   if (missing === null || theirs !== null) return missing

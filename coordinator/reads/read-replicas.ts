@@ -1,4 +1,4 @@
-// Which replicas a read asks: as many as the level needs, this node first, then those that answer fast.
+// Chooses the replicas for a read: as many as the consistency level needs, this node first and then the fastest.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -8,9 +8,9 @@ import type { ReplicaLatency } from "./replica-latency.ts"
 
 export interface ReadReplicas {
   readonly required: number
-  /** `required` of them. */
+  /** The replicas to contact; there are `required` of them. */
   readonly contacts: NodeId[]
-  /** Other live replicas that could take over. */
+  /** The other live replicas, for speculative retry or to replace a failed contact. */
   readonly spares: NodeId[]
 }
 
@@ -36,6 +36,6 @@ export function chooseReplicas(
     if (nodes.length < needed) return new UnavailableError(consistency, needed, nodes.length)
     pushAll(contacts, nodes.slice(0, needed))
   }
-  // A spare of another data centre cannot stand in for one of this, so that there is none.
+  // EACH_QUORUM uses no spares, because a replica in one data centre cannot replace one in another.
   return { required, contacts, spares: [] }
 }

@@ -1,22 +1,23 @@
-// What a replica answers to a read: the stream of RowSink calls, as the payload of VERB.readData. Big-endian.
+// A replica's response to a read: the sequence of RowSink calls, encoded as the payload of VERB.readData. Big-endian.
 //
-//   entries, each:
-//   u8 tag
-//   1 partition         i64 token, u16 keySize, key, u8 flags (1: deletion), [deletion: i64 timestamp, u32 localDeletionTime]
+//   each entry is a u8 tag, followed by:
+//   1 partition         i64 token, u16 keySize, key, u8 flags (1: deletion),
+//                       [deletion: i64 timestamp, u32 localDeletionTime]
 //   2 row, 3 live row   a row (row-format.ts), which begins with its size
 //   4 range tombstone   a range tombstone (row-format.ts)
 //   5 end of partition
 //   6 cut               i8 side (0: after the last partition), u32 size, clustering prefix, u8 6
 //
-// A cut is the last entry of a response that ended at its byte limit, and is sent only if the request named one. It
-// repeats its tag, so that the last byte of a response tells whether it is complete.
+// A cut is the last entry of a response that ended at its byte limit, and is sent only if the request set a limit. It
+// repeats its tag, so that the last byte of a response shows whether it is complete.
 //
-// The digest (VERB.readDigest, 16 bytes) is the MD5 of these bytes; of a view only of the partitions and rows that are
-// live, since what cannot be seen may differ between replicas that agree on what can (views.md, section 0). Where equal
-// clusterings may have other bytes (data/key-forms.ts) it is that of the key forms.
+// The digest (VERB.readDigest, 16 bytes) is the MD5 of these bytes. For a view it covers only live rows and their
+// partitions, because replicas that agree on the visible rows may differ in the invisible ones (views.md, section 0).
+// If equal clusterings can have different bytes, it covers their canonical key forms (data/key-forms.ts).
 //
-// Versions: the transport's handshake fixes them. 1: this one.
-// What is bad about it: a row is never split, so a row that is larger than a message cannot be sent.
+// Versions: negotiated by the transport's handshake; 1 is the current one.
+//
+// Drawback: a row is never split, so a row that is larger than a message cannot be sent.
 import { type Buffer, md5 } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { writeClusteringSize } from "../../data/clustering-size.ts"
@@ -35,7 +36,7 @@ import type { Token } from "../../data/topology.ts"
 
 export const ENTRY = { partition: 1, row: 2, liveRow: 3, rangeTombstone: 4, partitionEnd: 5, cut: 6 } as const
 
-/** A sink that writes the response. One at a time may be in use. */
+/** A sink that encodes a response. It serves one read at a time, and can be reused after `reset`. */
 export class ResponseWriter implements RowSink {
   readonly out: ByteWriter
   maxBytes = Infinity
@@ -49,7 +50,7 @@ export class ResponseWriter implements RowSink {
     this.out.reset()
     this.#isStopped = false
   }
-  /** Nobody needs the response any more: the next row ends the read. */
+  /** Abandons the response, so that the read ends at the next row. */
   stop(): void {
     this.#isStopped = true
   }
@@ -94,7 +95,9 @@ export function isCutResponse(response: Buffer): boolean {
   return response.length > 0 && response[response.length - 1] === ENTRY.cut
 }
 
-/** Hands a response on to a sink, as if it were read here. False when the sink stopped it. Throws CorruptionError. */
+/**
+ * Decodes a response into a sink, as a local read would. Returns false if the sink stopped it. Throws CorruptionError.
+ */
 export function replayResponse(response: Buffer, sink: RowSink): boolean {
   const reader = new ByteReader(response)
   while (reader.remaining > 0) {
@@ -153,7 +156,7 @@ function rowSize(reader: ByteReader): number {
   return size
 }
 
-/** 16 bytes. */
+/** Computes the 16-byte digest of a response. */
 export function digestResponse(response: Buffer, { kind, keyForms }: Pick<TableSchema, "kind" | "keyForms">): Buffer {
   if (kind !== "view" && keyForms.clustering === null) return md5(response)
   const digested = new ResponseWriter()
@@ -162,7 +165,9 @@ export function digestResponse(response: Buffer, { kind, keyForms }: Pick<TableS
   return md5(digested.out.view())
 }
 
-/** Passes everything on with clusterings in their key form. What comes out is no response any more: sizes are those of before. */
+/**
+ * Encodes rows with their clusterings in canonical key form. The output is only for digests: row sizes are not valid.
+ */
 class FormedClusterings implements RowSink {
   readonly #to: ResponseWriter
   readonly #form: (clustering: Uint8Array) => Buffer
@@ -196,7 +201,7 @@ class FormedClusterings implements RowSink {
   }
 }
 
-/** Keeps live rows and the partitions that have one. */
+/** A filter that forwards only live rows and the partitions that have one. */
 class LiveRows implements RowSink {
   readonly #to: RowSink
   #partition: { token: Token; key: Uint8Array; deletion: Deletion | null } | null = null

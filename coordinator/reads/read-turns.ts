@@ -1,10 +1,11 @@
-// Reads of other nodes, of which many may come in one chunk from the network. When those served took LONGEST_MS, the next ones wait for
-// another turn of the event loop, in order: clients, heartbeats and writes are served in between.
+// Time-slices the reads that this replica serves for other nodes, since many may arrive in one network chunk. After
+// MAX_SLICE_MS of reading, further reads queue in order for a later event loop iteration, so that clients, heartbeats
+// and writes are served in between.
 //
-// The time is added up over turns: who reads little waits for the end of a turn once in LONGEST_MS of work, which nobody notices.
-// Reads that wait are copied, and bounded like all that wait (requests/waiting-requests.ts).
+// The time accumulates across iterations, so a lightly loaded node also yields once per MAX_SLICE_MS of work, which is
+// negligible. Queued reads are copied, and count against the limit on waiting requests (requests/waiting-requests.ts).
 //
-// INVARIANT: while a read waits here, `#spentMs` is at least LONGEST_MS, so that none overtakes it.
+// INVARIANT: while any read is queued, `#spentMs` is at least MAX_SLICE_MS, so that no new read overtakes it.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { Message, MessageHandler } from "../requests/messages.ts"
@@ -69,7 +70,7 @@ export class ReadTurns {
     while (served < postponed.length && this.#spentMs < LONGEST_MS) {
       const { message, waiting } = postponed[served++] as Postponed
       const { leftMs } = waiting
-      // Nobody waits for it any more: it costs nothing.
+      // Skip the read if its requester has timed out.
       if (waiting.end()) this.#serve(leftMs === Infinity ? message : { ...message, patienceMs: Math.ceil(leftMs) })
     }
     this.#postponed = postponed.slice(served)

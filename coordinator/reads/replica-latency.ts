@@ -1,10 +1,12 @@
-// How fast replicas have answered lately: who is asked first.
+// Keeps a moving average of each replica's read latency, which determines the order in which replicas are contacted.
 import type { Random } from "../../runtime/random.ts"
 import type { NodeId } from "../../runtime/network.ts"
 
 /** Weight of the newest measurement. */
 const WEIGHT = 0.15
-/** One in so many choices takes the second best first, so that a replica that was slow once is measured again. */
+/**
+ * One in this many reads prefers the second fastest replica, so that a replica that was once slow is measured again.
+ */
 const EXPLORE_ONE_IN = 64
 
 export class ReplicaLatency {
@@ -20,12 +22,12 @@ export class ReplicaLatency {
     this.#averageMs.set(node, old === undefined ? latencyMs : old + WEIGHT * (latencyMs - old))
   }
 
-  /** Milliseconds; 0 for a node that has not been asked yet, which is therefore asked soon. */
+  /** A replica's average latency. It is 0 until the replica is measured, so that a new one is contacted soon. */
   averageMs(node: NodeId): number {
     return this.#averageMs.get(node) ?? 0
   }
 
-  /** Sorts in place: `first` is kept in front, then the fast ones. */
+  /** Sorts in place: the node `first` at the front, then the others from fastest to slowest. */
   sort(nodes: NodeId[], first: NodeId): void {
     nodes.sort((a, b) => (a === first ? -1 : b === first ? 1 : this.averageMs(a) - this.averageMs(b)))
     const own = nodes[0] === first ? 1 : 0

@@ -1,4 +1,4 @@
-// A read response taken apart, for merging. Rows stay bytes until a merge needs them.
+// Splits a read response into partitions and rows for merging. Rows stay encoded until the merge needs them.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
@@ -18,15 +18,15 @@ export interface ResponsePartition {
   readonly key: Buffer
   readonly deletion: Deletion | null
   readonly tombstones: RangeTombstone[]
-  /** Static row first. */
+  /** The rows, with the static row first. */
   readonly rows: ResponseRow[]
-  /** Live rows, as limits count them. */
+  /** The number of live rows, as LIMIT counts them. */
   live: number
   /** Set in the last partition of a response that ended at its byte limit: see RowSink.cut. */
   cut?: Bound | null
 }
 
-/** REQUIRES: `response` is kept. Throws CorruptionError. */
+/** Decodes a response. The result refers to `response`, which must not be reused. Throws CorruptionError. */
 export function readResponse(response: Buffer): ResponsePartition[] {
   const reader = new ResponseReader(response)
   replayResponse(response, reader)

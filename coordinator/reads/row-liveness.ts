@@ -5,7 +5,10 @@ import type { Row } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { entryVisible } from "../../data/view-entry.ts"
 
-/** Whether the row counts for limits: of a view, whether readers see the entry. REQUIRES: a merged row of the partition. */
+/**
+ * Whether a row is live and so counts towards limits. A view's entry is live if it is visible to readers. REQUIRES:
+ * `row` is a merged row of the partition with this key.
+ */
 export function isRowLive(table: TableSchema, key: Uint8Array, row: Row, nowSeconds: number): boolean {
   if (table.kind !== "view") return isLive(row, nowSeconds)
   return entryVisible(table, row, [...partitionKeyValues(table, key), ...decodeClustering(row.clustering)], nowSeconds)

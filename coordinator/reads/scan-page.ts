@@ -1,4 +1,4 @@
-// One page of a scan over everything in a token range, tombstones included, for streams, repairs and scrubs.
+// One page of a scan over everything in a token range, tombstones included, for streams, repairs and view scrubs.
 //
 // A page ends at its byte limit or at its limit of live rows, whichever comes first. Replicas of releases without a
 // byte limit honour only the second. The object holds no state of the scan, so a failed page is simply made again.
@@ -19,20 +19,22 @@ export interface ScanOptions extends Pick<ReadCommand, "table" | "nowSeconds" | 
 }
 
 export class ScanPage implements RowSink {
-  /** Read it into this object. */
+  /** The command that reads this page. Run it with this object as the sink. */
   readonly command: ReadCommand
-  /** For a read that the local store answers directly. */
+  /** The byte limit, which the local store takes from the sink when it serves the read directly. */
   readonly maxBytes: number
   readonly #sink: RowSink | null
   #partition: Omit<ReadPosition, "bound"> | null = null
-  /** Of the partition's last row; empty: it has none, or can have only one. */
+  /**
+   * The clustering of the partition's last row. It is empty if there is no row or the table has no clustering columns.
+   */
   readonly #clustering = new ByteWriter(64)
   /** Live rows as the limit counts them: a partition with only a live static row counts one. */
   #live = 0
   #isStaticCounted = false
   #cut: Bound | null | undefined = undefined
 
-  /** `from`: the `end` of the previous page, or null for the first. `sink` receives what is read. */
+  /** `from` is the `end` of the previous page, or null for the first page. `sink` receives the rows. */
   constructor({ range, ...options }: ScanOptions, from: ReadPosition | null, sink: RowSink | null) {
     const target = { kind: "range", range } as const
     const whole = { ...options, target, slices: null, reversed: false, perPartitionLimit: NO_LIMIT, after: null }
@@ -41,7 +43,7 @@ export class ScanPage implements RowSink {
     this.#sink = sink
   }
 
-  /** Where the next page starts, once this one is read. Null: the range is complete. */
+  /** Where the next page starts, or null if the range is complete. Valid once this page has been read. */
   get end(): ReadPosition | null {
     const { target, limit } = this.command
     if (this.#cut === undefined && this.#live < limit) {

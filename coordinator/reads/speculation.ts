@@ -1,8 +1,8 @@
-// Speculative retry: how long a read waits before it asks one more replica (table option speculative_retry).
+// Speculative retry: how long a read waits before it contacts one more replica (table option speculative_retry).
 //
-// ALWAYS, NEVER and a number of milliseconds mean what they say. A percentile is estimated from the replicas' moving
-// average, as a multiple of it: latencies are skewed, and asking one replica more now and then is cheap. MIN and MAX
-// take the smaller or larger of their two operands.
+// ALWAYS, NEVER and a number of milliseconds are taken literally. A percentile is approximated as a multiple of the
+// replicas' average latency; latencies are skewed, and an occasional extra read is cheap. MIN and MAX take the smaller
+// or larger of their two operands.
 import type { InFlight } from "../requests/request-table.ts"
 import type { ReadExchange } from "./read-exchange.ts"
 
@@ -10,7 +10,7 @@ const LEAST_MS = 4
 const MULTIPLE_AT_50 = 1
 const MULTIPLE_AT_99 = 4
 
-/** Milliseconds; Infinity: never. */
+/** Returns the delay for a speculative_retry value, or Infinity if the read never speculates. */
 export function speculativeDelayMs(option: string, averageMs: number): number {
   const text = option.trim().toUpperCase()
   const both = /^(MIN|MAX)\((.+),(.+)\)$/.exec(text)
@@ -29,12 +29,12 @@ export function speculativeDelayMs(option: string, averageMs: number): number {
   return fixed === null ? Infinity : Number(fixed[1])
 }
 
-/** The next power of two: the deadline queue keeps one queue for each delay. */
+/** Rounds up to a power of two, because RequestTable keeps a separate queue for each distinct delay. */
 export function roundedDelayMs(delayMs: number): number {
   return 2 ** Math.ceil(Math.log2(Math.max(1, delayMs)))
 }
 
-/** The moment at which an exchange that is not done asks a spare replica. */
+/** A timer that makes an unfinished exchange contact a spare replica. */
 export class Speculation implements InFlight {
   requestId = 0
   readonly #exchange: ReadExchange

@@ -1,13 +1,14 @@
-// One budget for all that this node sends to nodes that were away: hints, parked obligations, dirty ranges.
-// It holds only while the node has other work, so that an idle cluster catches up as fast as it can.
+// One shared rate limit for the backlog that this node sends to nodes that were down: hints, parked view obligations
+// and dirty ranges. It applies only while this node has other work, so that an idle cluster catches up as fast as it
+// can.
 import type { Clock } from "../../runtime/clock.ts"
 
-/** A node always has a little work of its own. */
+/** The request rate from which the node counts as busy. It is above zero because a node always has background work. */
 const BUSY_PER_SECOND = 100
 const SAMPLE_MS = 200
 
 export interface Pace {
-  /** Resolves when so many more rows may be sent, in a later turn of the event loop. */
+  /** Resolves, in a later event loop iteration, when this many more rows may be sent. */
   take(rows: number): Promise<void>
 }
 
@@ -21,7 +22,7 @@ export class BacklogPace implements Pace {
   #isBusy = false
   #paidUntilMs = 0
 
-  /** `rowsPerSecond` 0: no limit. `requests`: a count that rises with the work which must not suffer. */
+  /** A `rowsPerSecond` of 0 means no limit. `requests` returns a running count of the foreground work to protect. */
   constructor(clock: Clock, rowsPerSecond: number, requests: () => number) {
     this.#clock = clock
     this.#rowsPerSecond = rowsPerSecond

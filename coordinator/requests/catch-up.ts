@@ -1,4 +1,4 @@
-// "My metadata is behind": whoever meets a newer epoch than its own waits for it here, and then goes on.
+// Helpers for a node whose metadata is behind: they wait until it has applied a given epoch, and then continue.
 import type { RequestError } from "../../cql/errors.ts"
 import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -9,12 +9,18 @@ import type { WaitingRequest } from "./waiting-requests.ts"
 
 export type CatchUpDeps = Pick<CoordinatorDeps, "metadata" | "clock">
 
-/** Nothing when this node has the epoch. Else it resolves when it has, or rejects with MetadataUnavailableError after `patienceMs`. */
+/**
+ * Returns nothing if this node has the epoch. Otherwise returns a promise that resolves when it does, or rejects with
+ * MetadataUnavailableError after `timeoutMs`.
+ */
 export function caughtUp({ metadata, clock }: CatchUpDeps, epoch: Epoch, patienceMs: number): Maybe<void> {
   return metadata.current().epoch >= epoch ? undefined : metadata.waitFor(epoch, clock.monotonicMs() + patienceMs)
 }
 
-/** For a read that a replica refused with `refusal` because this node is behind: throws that when the epoch does not come in time. */
+/**
+ * Catches up after a replica rejected a read because this node is behind. Throws `refusal`, the read's original error,
+ * if the epoch does not arrive within the read timeout.
+ */
 export async function caughtUpOr(
   deps: CatchUpDeps & Pick<CoordinatorDeps, "timeouts">,
   epoch: Epoch,
@@ -27,7 +33,7 @@ export async function caughtUpOr(
   }
 }
 
-/** Goes on with `then` when this node has the epoch, at once if it can, or with `late` when it does not come in time. */
+/** Calls `then` once this node has the epoch, synchronously if possible, or `late` if it does not arrive in time. */
 export function onceCaughtUp(
   deps: CatchUpDeps,
   epoch: Epoch,
@@ -41,8 +47,9 @@ export function onceCaughtUp(
 }
 
 /**
- * A handler of messages that need a metadata epoch: `handle` is called when this node has it, `late` when it does not come in
- * time, or too much waits already. A message that has to wait is copied, and dropped when its sender has given up meanwhile.
+ * Wraps a handler of messages that need a metadata epoch. `handle` is called once this node has the epoch. `late` is
+ * called if the epoch does not arrive in time or too many requests are already waiting. A message that must wait is
+ * copied, and is dropped if its sender times out meanwhile.
  */
 export function afterCatchUp(
   deps: CatchUpDeps & Pick<CoordinatorDeps, "waiting">,
@@ -68,7 +75,7 @@ export function afterCatchUp(
     const own: Message = { ...message, bytes: Buffer.from(message.bytes) }
     const goOn = (): void => {
       const { leftMs } = waiting
-      // What is left of its patience is for the waits that may follow.
+      // Pass on the remaining timeout, for any further waits.
       if (waiting.end()) handle(leftMs === Infinity ? own : { ...own, patienceMs: Math.ceil(leftMs) })
     }
     onceCaughtUp(deps, epoch, patienceMs, goOn, (error) => {
@@ -77,7 +84,7 @@ export function afterCatchUp(
   }
 }
 
-/** Of requests whose payload begins with it. */
+/** Reads the required epoch from a request whose payload begins with it. */
 export function epochNeeded({ bytes, at }: Message): Epoch {
   return bytes.readUInt32BE(at)
 }

@@ -1,4 +1,4 @@
-// What the coordinator is made from.
+// The dependencies and settings from which a coordinator is constructed.
 import type { Consistency } from "../../cql/errors.ts"
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
@@ -19,7 +19,7 @@ export interface CoordinatorTimeouts {
   readonly readMs: number
   readonly rangeMs: number
   readonly writeMs: number
-  /** These three may be left out: see `allTimeouts`. */
+  /** This and the next two timeouts are optional; `allTimeouts` supplies their defaults. */
   readonly counterWriteMs?: number
   readonly casContentionMs?: number
   readonly truncateMs?: number
@@ -33,33 +33,40 @@ export function allTimeouts(given: CoordinatorTimeouts): Required<CoordinatorTim
 
 export const DEFAULT_TIMEOUTS: CoordinatorTimeouts = { readMs: 5_000, rangeMs: 10_000, writeMs: 2_000 }
 
-/** Keeps mutations for replicas that did not get them. */
+/** Stores hints for replicas that missed a write. */
 export interface HintSink {
   /**
-   * Copies the mutation, made at `madeAt`. False: not kept (over its bound, or the peer has been away for too long).
-   * `writtenAtSeconds` is when the mutation was first written, if that was not just now. The hint's age counts from it.
+   * Stores a copy of a mutation created at epoch `madeAt`. Returns false if it is not stored, for example because the
+   * peer's hints are at their size limit or the hint window has passed. The hint's age counts from `writtenAtSeconds`,
+   * the time of the original write, which defaults to now.
    */
   add(node: NodeId, mutation: Buffer, madeAt: Epoch, writtenAtSeconds?: number): boolean
   /**
-   * Hands what was added to the operating system, and where acknowledgements wait for the disk to that, before it returns or resolves:
-   * an acknowledgement at ANY rests on it. False: something could not be kept.
+   * Writes the added hints to the operating system, and syncs them if the commit log mode syncs before acknowledging.
+   * An acknowledgement at level ANY depends on this. Returns false if any hint could not be stored.
    */
   store(): Maybe<boolean>
 }
 
 /** Change data capture. */
 export interface ChangeSink {
-  /** Some table's changes are captured. */
+  /** Whether CDC is enabled on any table. */
   readonly isOn: boolean
-  /** Keeps the mutation's updates of such tables. Throws or rejects with DiskError. A promise: the acknowledgement waits for it. */
+  /**
+   * Records the mutation's updates of CDC tables. If it returns a promise, the acknowledgement waits for it. Throws or
+   * rejects with DiskError.
+   */
   record(mutation: Buffer): Maybe<void>
 }
 
-/** Holds a replica's acknowledgement until synchronous views have the write. */
+/** Delays a base replica's acknowledgement until the synchronous views have the write. */
 export interface ViewWaits {
-  /** False: there is no such view. */
+  /** Whether any synchronous view exists. */
   readonly isUsed: boolean
-  /** Calls `apply` at once and gives its result once the views have the mutation at `level`. Rejects with ViewTimeoutError. */
+  /**
+   * Calls `apply` immediately, and returns its result once the views have the mutation at consistency `level`. Rejects
+   * with ViewTimeoutError.
+   */
   around(mutation: Buffer, level: Consistency, timeoutMs: number, apply: () => Maybe<boolean>): Maybe<boolean>
 }
 
@@ -75,25 +82,25 @@ export interface CoordinatorDeps {
   readonly hints: HintSink
   readonly voided: VoidedTables
   readonly waiting: WaitingRequests
-  /** Derives view obligations; null: no views. */
+  /** Derives view obligations from a write, or is null if views are not maintained. */
   readonly derive: Derive | null
   readonly viewWaits?: ViewWaits
   readonly virtualTables: ReadonlyMap<TableId, VirtualTable>
   readonly timeouts: CoordinatorTimeouts
-  /** The store answers a write only when the commit log is synced. */
+  /** Whether the store completes a write only after the commit log is synced. */
   readonly syncsBeforeAck?: boolean
   readonly reportBug: ReportBug
   readonly sizes: InternalSizes
-  /** What reads for other nodes' copies leave to clients; unset: they do not rest. */
+  /** The inputs for throttling streaming reads (reads/streaming-read-throttle.ts). If unset, they are not throttled. */
   readonly bulk?: { readonly bytesPerSecond: number; operations(): number }
-  /** See TimedStore.writesSettled; unset: no write ever waits. */
+  /** See TimedStore.writesSettled. If unset, writes are assumed never to wait in the store. */
   readonly writesSettled?: () => Promise<void>
-  /** See writes/unanswered-writes.ts; unset: its own bound. */
+  /** Overrides the limit on unacknowledged bytes per replica (writes/unanswered-writes.ts). */
   readonly maxUnansweredBytes?: number
-  /** See reads/held-answers.ts; unset: its own bound. */
+  /** Overrides the memory limit for read responses (reads/read-admission.ts). */
   readonly maxHeldAnswerBytes?: number
-  /** Unset: those of aggregates/spans.ts. */
+  /** Overrides the size settings for partial aggregates (aggregates/spans.ts). */
   readonly figureSizes?: FigureSizes | undefined
-  /** Of clients; see mutation-size.ts. */
+  /** The largest mutation that a client may write (mutation-size.ts). */
   readonly maxMutationBytes: number
 }

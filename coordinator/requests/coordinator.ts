@@ -1,25 +1,33 @@
-// What a node does for a client on all replicas of the data: the interface that `execute.ts` runs plans on.
+// The coordinator's interface for replicated reads and writes, against which `execute.ts` runs statement plans.
 import type { Consistency, RequestError, WriteType } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { Epoch } from "../../data/schema.ts"
 
-/** Told once how a request went, possibly before the call that started it returns; never when that call throws. */
+/**
+ * Receives a request's outcome. `done` is called once, possibly before the call that started the request returns, and
+ * never if that call throws.
+ */
 export interface Completion {
   done(error: RequestError | null): void
-  /** Of reads: whoever asked would not take the answer. */
+  /** For reads: the client no longer wants the result, so the read may be abandoned. */
   readonly isUnwanted?: boolean
-  /** Of reads: this is not the first for the same request, whose answer takes memory already. */
+  /**
+   * For reads: the same client request already holds earlier results in memory, so admission control prefers this read.
+   */
   readonly holdsPart?: boolean
 }
 
 export interface Coordinator {
   /**
-   * Writes the `count` mutations of one keyspace that `mutations` starts with, one behind the other, to all their replicas and
-   * completes when each has `consistency` acknowledgements. The bytes are copied where they are kept; what follows them does not matter.
+   * Writes the first `count` mutations in `mutations`, which are concatenated and belong to one keyspace, to all their
+   * replicas. Completes when each has reached the consistency level. Bytes that must be kept are copied, and trailing
+   * bytes are ignored.
    *
-   * `readAt`: the mutations were worked out from what was read, and this node's metadata epoch was so when the read began. They are
-   * never made anew: of a table that was truncated since they count as written. Unset: they say the same whenever they are made.
+   * Set `readAt` if the mutations were computed from a read; it is this node's metadata epoch when that read began.
+   * Such mutations are never retried at a later epoch: if their table was truncated since, they are discarded and count
+   * as written. Without `readAt`, the mutations are independent of existing data and are retried after a concurrent
+   * TRUNCATE.
    */
   write(
     keyspace: string,
@@ -31,8 +39,9 @@ export interface Coordinator {
     readAt?: Epoch,
   ): void
   /**
-   * Reads at the consistency level: data from one replica, digests from the others, merge and blocking read repair on
-   * mismatch, short-read protection; for views the entry merge and visibility. The sink gets merged rows, in order.
+   * Reads at the consistency level: data from one replica and digests from the others, with a merge and blocking read
+   * repair on a mismatch, and short read protection. For views it merges entries and applies their visibility rule. The
+   * sink receives the merged rows in order.
    */
   read(command: ReadCommand, consistency: Consistency, sink: RowSink, completion: Completion): void
 }

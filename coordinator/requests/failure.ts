@@ -1,30 +1,30 @@
-// Why a replica could not do what it was asked. Payload of VERB.writeFailed and VERB.readFailed: u16 code.
+// The reasons why a replica fails a request. The payload of VERB.writeFailed and VERB.readFailed is one such u16 code.
 import { type Consistency, type RequestError, WriteFailureError, WriteTimeoutError } from "../../cql/errors.ts"
 import { UnexpectedError, requestErrorOf } from "../../cql/unexpected.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import { MetadataUnavailableError } from "../cluster/cluster-metadata.ts"
 
-/** The first ones are the protocol's (RequestFailureReason); the others stay between nodes. */
+/** Codes below 0x100 are the CQL protocol's RequestFailureReason. The others are used only between nodes. */
 export const FAILURE = {
   unknown: 0,
   timeout: 2,
   incompatibleSchema: 3,
-  /** The sender's metadata is older than the last change of the range or the table: fetch it and send again. */
+  /** The sender's metadata predates the last change of the range or the table. It must catch up and resend. */
   staleEpoch: 0x100,
-  /** The table is gone. */
+  /** The table does not exist. */
   unknownTable: 0x101,
-  /** Of the mutation what a TRUNCATE or DROP has made void since it was made was left out; the rest is applied. */
+  /** A TRUNCATE or DROP invalidated the request. For a mutation, the updates of unaffected tables were applied. */
   voided: 0x102,
-  /** These bytes are no mutation: nobody will ever take them. */
+  /** The bytes are not a valid mutation, so retrying can never succeed. */
   corrupt: 0x103,
-  /** Too much waits there already: nothing was done, and may be asked again later. */
+  /** Too much work is waiting on the replica. Nothing was done, and the request may be retried later. */
   overloaded: 0x104,
-  /** The mutation is applied, but too few owners of a synchronous view have answered in time. */
+  /** The mutation was applied, but too few replicas of a synchronous view acknowledged it in time. */
   viewTimeout: 0x110,
 } as const
 
-/** The code that a client may see. */
+/** Maps a failure code to one that the CQL protocol defines. */
 export function clientFailureCode(code: number): number {
   if (code === FAILURE.staleEpoch || code === FAILURE.unknownTable || code === FAILURE.voided)
     return FAILURE.incompatibleSchema
@@ -32,12 +32,12 @@ export function clientFailureCode(code: number): number {
   return code < 0x100 ? code : FAILURE.unknown
 }
 
-/** All of them had no time for it, or were not reached: the client is told of a timeout, as if it had waited for one. */
+/** Whether every failure was a timeout, an overload or an unreachable replica. The client then gets a timeout error. */
 export function areTimeouts(failures: readonly { readonly code: number }[]): boolean {
   return failures.length > 0 && failures.every(({ code }) => clientFailureCode(code) === FAILURE.timeout)
 }
 
-/** Thrown to refuse a request of another node with a failure code. */
+/** Thrown to reject another node's request with a failure code. */
 export class Refusal extends Error {
   override readonly name = "Refusal"
   readonly code: number
@@ -47,7 +47,9 @@ export class Refusal extends Error {
   }
 }
 
-/** What the sender of a request is told of an error. A bug is reported; throws on what ends the process. */
+/**
+ * Maps an error to the failure code for the requester. Reports bugs, and rethrows errors that are fatal to the process.
+ */
 export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: string): number {
   if (error instanceof Refusal) return error.code
   if (error instanceof ViewTimeoutError) return FAILURE.viewTimeout
@@ -59,14 +61,14 @@ export function failureCodeOf(error: unknown, reportBug: ReportBug, doing: strin
   return error instanceof CorruptionError ? FAILURE.corrupt : FAILURE.unknown
 }
 
-/** The store has no room for a write now: it has changed nothing. */
+/** Whether the store rejected a write because it has no room at present. Nothing was changed. */
 export function isOverload(error: unknown): boolean {
   return error instanceof Error && (error.name === "MemtablesFullError" || error.name === "CompactionBehindError")
 }
 
 /**
- * For this node as one replica of several: what the client is to be told at once; null: this replica has failed, and others may do.
- * A bug is a failure like that of any other replica, and reported.
+ * Classifies an error from the local replica on the coordinator. Returns an error to send to the client at once, or
+ * null if it counts as one replica's failure and the others may still succeed. A bug is reported and returns null.
  */
 export function refusalHere(error: unknown, reportBug: ReportBug, doing: string): RequestError | null {
   const refused = requestErrorOf(error)
@@ -75,15 +77,15 @@ export function refusalHere(error: unknown, reportBug: ReportBug, doing: string)
   return null
 }
 
-/** For whoever asks on nobody's behalf: a bug that no client is told of is reported all the same. */
+/** Reports a bug behind an error that no client will see, as in background work. */
 export function reportUnexpected(error: RequestError | null, reportBug: ReportBug, doing: string): void {
   if (error instanceof UnexpectedError) reportBug(error.cause, doing)
 }
 
-/** A node refuses a mutation, and always will. */
+/** A replica rejected a mutation permanently, so it must not be retried. */
 export class UndeliverableError extends WriteFailureError {}
 
-/** The base table has the write, and a synchronous view will get it, but has not in time. */
+/** The base table has the write, but a synchronous view did not acknowledge it in time. The view will still get it. */
 export class ViewTimeoutError extends WriteTimeoutError {
   constructor(consistency: Consistency, received: number, required: number) {
     super(

@@ -1,7 +1,10 @@
 import type { RequestError } from "../../cql/errors.ts"
 import type { Completion } from "./coordinator.ts"
 
-/** Completes once all of several parts have, with the first error if there was one. */
+/**
+ * Combines several operations into one Completion, which is called after all have finished, with the first error if
+ * any.
+ */
 export class GroupCompletion implements Completion {
   #left: number
   #error: RequestError | null = null

@@ -1,9 +1,9 @@
-// How often which values came, at a few nanoseconds each: whole numbers in buckets of a logarithmic scale.
+// A histogram of integers with logarithmic buckets. Recording a value takes a few nanoseconds.
 //
-// Values below 16 have a bucket each; above, every power of two has 16 of them, so that a value is told to within 6 %. The counts are
-// in two arrays: of the window that runs and of the one before. `tick`, called every few seconds, ends a window after WINDOW_SECONDS.
-// So percentiles and the maximum are of the last five to ten minutes, the count of all time, and the rate, an average that forgets
-// exponentially, of about the last minute.
+// Each value below 16 has its own bucket. Above that, each power of two has 16 buckets, so values are accurate to 6%.
+// Counts are kept for the current and the previous window; `tick`, called every few seconds, starts a new window after
+// WINDOW_SECONDS. Percentiles and the maximum therefore cover the last five to ten minutes, and the count covers all
+// time. The rate is an exponentially weighted average over about the last minute.
 const LINEAR = 16
 const LINEAR_BITS = 4
 const LARGEST = 0x7fffffff
@@ -12,17 +12,20 @@ const WINDOW_SECONDS = 300
 const RATE_SECONDS = 60
 
 export interface Distribution {
-  /** Since the start. */
+  /** The number of values since the process started. */
   readonly count: number
   readonly perSecond: number
-  /** 0 when nothing came in the last minutes. */
+  /** The percentiles and the maximum are 0 if there were no recent values. */
   readonly median: number
   readonly percentile99: number
   readonly percentile999: number
   readonly max: number
 }
 
-/** Of the last minutes; all 0 when nothing came. */
+/**
+ * Statistics of the last five to ten minutes, all 0 if there were no values. Serialized as JSON; property names are
+ * part of the format.
+ */
 export interface Spread {
   readonly min: number
   readonly mean: number
@@ -48,7 +51,7 @@ export class LatencyHistogram {
   #tickedCount = 0
   #isTicked = false
 
-  /** A value from 0 on, `times` times; fractions are cut off. */
+  /** Records a non-negative value `times` times. Fractions are truncated. */
   record(value: number, times: number): void {
     const whole = value < LARGEST ? value | 0 : LARGEST
     const bucket = bucketOf(whole)
@@ -57,7 +60,7 @@ export class LatencyHistogram {
     this.#count += times
   }
 
-  /** Counts something whose value nobody has looked at: what is recorded stands for it. */
+  /** Counts an event that was not measured. The sampled values stand in for it. */
   skip(): void {
     this.#count++
   }
@@ -66,7 +69,7 @@ export class LatencyHistogram {
     return this.#count
   }
 
-  /** `seconds` have passed since the last call. */
+  /** Updates the rate and rotates the windows. `seconds` is the time since the last call. */
   tick(seconds: number): void {
     const rate = (this.#count - this.#tickedCount) / seconds
     this.#tickedCount = this.#count
@@ -96,13 +99,13 @@ export class LatencyHistogram {
     }
   }
 
-  /** Adds the counts of the last minutes to `counts`, and returns the highest value among them. */
+  /** Adds the recent bucket counts to `counts`, and returns the recent maximum. */
   addTo(counts: Float64Array): number {
     for (let bucket = 0; bucket < BUCKETS; bucket++) counts[bucket] = (counts[bucket] as number) + this.#at(bucket)
     return Math.max(this.#windowMax, this.#beforeMax)
   }
 
-  /** The largest value of the bucket that it falls in. */
+  /** Returns the upper bound of the bucket that contains the percentile. */
   #percentile(share: number): number {
     let total = 0
     for (let bucket = 0; bucket < BUCKETS; bucket++) total += this.#at(bucket)
@@ -118,7 +121,7 @@ export class LatencyHistogram {
   }
 }
 
-/** Of all the histograms together. */
+/** Computes the statistics of several histograms combined. */
 export function spreadOf(histograms: readonly LatencyHistogram[]): Spread {
   const counts = new Float64Array(BUCKETS)
   const max = histograms.reduce((highest, histogram) => Math.max(highest, histogram.addTo(counts)), 0)

@@ -1,16 +1,18 @@
-// The text of a request as traces and in-memory logs keep it: without passwords, bounded, and a copy.
+// Prepares a request's text for traces and in-memory logs: it is copied, truncated, and stripped of passwords.
 import { withoutPasswords } from "../../cql/language/redaction.ts"
 import { truncated } from "../../runtime/bounded-text.ts"
 
 export interface LoggedText {
   readonly text: string
-  /** The request's error must not be kept either, because errors quote statements. */
+  /**
+   * Whether the text was redacted. The request's error must then not be logged either, because errors quote statements.
+   */
   readonly isRedacted: boolean
 }
 
-/** `statements`: one, or those of a batch. */
+/** `statements` holds a single statement, or all statements of a batch. */
 export function loggedText(statements: readonly string[], maxBytes: number): LoggedText {
-  // Redaction comes first: it needs the whole statement to tell whether it parses.
+  // Redact before truncating, because redaction needs to parse the whole statement.
   const shown = statements.map((statement) => withoutPasswords(statement))
   const isRedacted = shown.some((text, index) => text !== statements[index])
   return { text: truncated(shown.join("; "), maxBytes), isRedacted }

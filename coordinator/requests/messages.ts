@@ -1,24 +1,25 @@
-// The envelope of messages between nodes and their dispatch. Big-endian.
+// The envelope of internode messages, and their dispatch. Big-endian.
 //
 //   offset  field
 //   0       u8   verb         see VERB
-//   1       u8   flags        verb's own
-//   2       u32  requestId    the sender's number for the exchange; an answer carries the request's; 0: no answer expected
-//   6       u32  epoch        metadata epoch of the sender: of the route, where a payload has an epoch of its own
-//   10      u32  patience     milliseconds from now that the sender waits for an answer; 0: it may come at any time
-//   14      payload           the rest; the transport frames carry length and CRC
+//   1       u8   flags        specific to the verb
+//   2       u32  requestId    chosen by the sender and echoed in the response; 0 if no response is expected
+//   6       u32  epoch        the sender's metadata epoch, used for routing; a payload may have its own epoch too
+//   10      u32  timeout      milliseconds for which the sender waits for a response; 0 for no limit
+//   14      payload           the rest; the transport's frames carry the length and CRC
 //
-// While a request is traced (trace.ts), what it asks of another node travels inside a message `traced`, so that nothing else has to
-// know of tracing. Its payload: 16 bytes session, u32 the session's node, then the message with an envelope of its own.
+// A message sent for a traced request (trace.ts) is wrapped in a `traced` message, so that other code need not know
+// about tracing. Its payload is the 16-byte session id, the session's node as a u32, and then the inner message with
+// its own envelope.
 //
-// Patience is a span and no time, since clocks of nodes differ. What is not waited for any more is dropped: in the sender's link
-// (runtime/real/outgoing-link.ts), and by the receiver before and after each wait (waiting-requests.ts).
+// The timeout is a duration and not a deadline, because node clocks differ. Expired messages are dropped by the
+// sender's link (runtime/real/outgoing-link.ts), and by the receiver before and after each wait (waiting-requests.ts).
 //
-// Versions: the transport's handshake fixes the version of all of this. 1: mutations went without the epoch at which they were
-// made, and no message with its patience. 2: this one. Releases without `traced` drop it, so that traced requests that need them fail.
-// What is bad about it: the request id is 32 bits and wraps after 4 billion requests of one node; the tables of
-// requests in flight are far smaller. The time between the two nodes counts for nobody: a message that was long on its way is
-// taken for a fresh one.
+// Versions: negotiated by the transport's handshake. Version 1 lacked the timeout and the epoch at which a mutation was
+// created; 2 is the current one. Releases without `traced` drop it, so traced requests that need those nodes fail.
+//
+// Drawbacks: the request id wraps after 4 billion requests from one node, although far fewer are ever in flight. Time
+// in transit is not counted against the timeout, so a long-delayed message is treated as fresh.
 import { type ReportBug, SharedStateError, kindOfError } from "../../runtime/bugs.ts"
 import type { Lane, Network, NodeId } from "../../runtime/network.ts"
 import { LANE } from "../../runtime/network.ts"
@@ -29,10 +30,11 @@ import { CurrentTrace, type Trace, type TracePart } from "./trace.ts"
 export const ENVELOPE_SIZE = 14
 
 /**
- * Verbs 1-31 data, 32-63 views, 64-95 control (msgpack payload). Numbers are never reused.
- * A `write` is for the owners of its range. A `hint`, a `readRepair`, a row of the `batchLog` and a `paxosCommit` that was missed are
- * for the node that they are sent to, whoever owns the range. All are answered with writeAck (payload: u32 × more requests
- * that are acknowledged) or writeFailed.
+ * The message types: 1-31 for data, 32-63 for views, and 64-95 for control (msgpack payload). Numbers are never reused.
+ *
+ * A `write` is routed to the owners of its range. A `hint`, a `readRepair`, a `batchLog` row and a missed `paxosCommit`
+ * are addressed to one particular node. The response to all five is writeFailed or writeAck, whose payload lists the
+ * u32 ids of further requests that it acknowledges.
  */
 export const VERB = {
   write: 1,
@@ -71,7 +73,10 @@ export const VERB = {
   clock: 67,
 } as const
 
-/** The requests that can be traced, by the names that traces have for them: Cassandra's, where it has such. Who gets one ends its `trace`. */
+/**
+ * The traceable requests and their names in traces, which are Cassandra's where it has one. The handler of such a
+ * request must end its `trace`.
+ */
 const REQUEST_NAMES: readonly (string | undefined)[] = Object.assign(
   new Array<string | undefined>(256).fill(undefined),
   {
@@ -94,12 +99,12 @@ export interface Message {
   readonly flags: number
   readonly requestId: number
   readonly epoch: number
-  /** How long the sender waits from the arrival on; 0: for ever. */
+  /** How long the sender waits for a response, counted from the message's arrival. 0 means no limit. */
   readonly patienceMs: number
-  /** Payload is `bytes[at, bytes.length)`, valid during the call only. */
+  /** The payload is `bytes[at, bytes.length)`. It is valid only until the handler returns. */
   readonly bytes: Buffer
   readonly at: number
-  /** Set when the request that it is part of is traced: whoever answers the message ends it. */
+  /** Set if the message belongs to a traced request. The handler must end it when it responds. */
   readonly trace: TracePart | null
 }
 
@@ -108,16 +113,16 @@ export type MessageHandler = (message: Message) => void
 /** Decides whether a peer's message is handled now. It may copy a message that it rejects, and `deliver` it later. */
 export type MessageGate = (from: NodeId, bytes: Buffer) => boolean
 
-/** Dispatches what the network brings, and sends. One per node. */
+/** Sends internode messages, and dispatches received ones to their verb's handler. There is one per node. */
 export class MessageRouter {
   readonly tracing = new CurrentTrace()
   gate: MessageGate = () => true
-  /** The cluster has refused this node's data: only `hello` is sent and received. */
+  /** Set when the cluster has rejected this node's data as stale. Only `hello` messages are then sent and received. */
   isFenced = false
   readonly #network: Network
   readonly #handlers: (MessageHandler | null)[] = new Array<MessageHandler | null>(256).fill(null)
   readonly #out = new ByteWriter(4096)
-  /** Of the message in `#out`. */
+  /** The timeout of the message being built in `#out`. */
   #patienceMs = 0
   #trace: Trace | null = null
   #verb = 0
@@ -159,14 +164,14 @@ export class MessageRouter {
     this.#linkListeners.push(listener)
   }
 
-  /** The one listener is told of each message that comes, except those of control, before it is handled. */
+  /** Sets the single listener that is called before each data or view message is handled. */
   onWork(listener: () => void): void {
     this.#worked = listener
   }
 
   /**
-   * Starts a message; append the payload to the writer returned, then `send` it to one or several nodes. After `patienceMs` nobody
-   * needs it any more; 0: it never is too late.
+   * Starts a message. Append the payload to the returned writer, then `send` it to one or more nodes. The message may
+   * be dropped after `timeoutMs`; 0 means that it never expires.
    */
   begin(verb: number, flags: number, requestId: number, patienceMs = 0): ByteWriter {
     const out = this.#out
@@ -198,7 +203,10 @@ export class MessageRouter {
     this.#out.uint32(trace.coordinator)
   }
 
-  /** Sends what `begin` started. False: dropped, the peer is over its bound or has no link. */
+  /**
+   * Sends the message that `begin` started. Returns false if it was dropped, because the peer's queue is full, there is
+   * no link, or this node is fenced.
+   */
   send(to: NodeId, lane: Lane = LANE.data): boolean {
     const bytes = this.#out.view()
     if (this.isFenced && bytes[0] !== VERB.hello) return false
@@ -207,7 +215,7 @@ export class MessageRouter {
     return isSent
   }
 
-  /** What came inside a message `traced`. */
+  /** Dispatches the message that was wrapped in a `traced` message. */
   receiveTraced(from: NodeId, bytes: Buffer, trace: TracePart, address: string): void {
     trace.event(`${REQUEST_NAMES[bytes[0] ?? 0] ?? "Unknown"} message received from /${address}`)
     this.#receive(from, bytes, trace)
@@ -216,7 +224,7 @@ export class MessageRouter {
   #receive(from: NodeId, bytes: Buffer, trace: TracePart | null = null): void {
     const verb = bytes[0]
     const handler = verb === undefined ? null : (this.#handlers[verb] ?? null)
-    // A verb of a newer release: dropped, as the network may drop anything.
+    // An unknown verb comes from a newer release. Dropping it is safe, because the network may drop any message.
     if (handler === null || bytes.length < ENVELOPE_SIZE) return
     const message = {
       from,
@@ -238,8 +246,9 @@ export class MessageRouter {
   }
 
   /**
-   * A message that cannot be read is as good as lost, which any may be: whoever sent it asks again or gives up. So is one of a read
-   * or write at which something broke. The other verbs change obligations and metadata: what breaks there ends the process.
+   * Handles an exception from a handler. An undecodable message is treated as lost, so its sender retries or times out,
+   * and so is a read or write that hit a bug. View and control verbs change obligations and metadata, so a bug in their
+   * handlers terminates the process.
    */
   #failed({ verb, from }: Message, error: unknown): void {
     const kind = kindOfError(error)

@@ -1,7 +1,8 @@
-// The largest mutation that a client may write: max_mutation_size, half a segment of the commit log.
+// Enforces max_mutation_size, the largest mutation that a client may write: half a commit log segment.
 //
-// It is refused here, before anybody has it, and nowhere else: what is made of it (view entries, a batch's row, the commit of a
-// conditional update, which has it twice) is larger, and a replica takes whatever another one took.
+// Only the coordinator checks it, before any replica has the mutation. Replicas must not: derived mutations are larger
+// (view entries, a batch log row, and a Paxos commit, which contains the update twice), and a replica must accept
+// whatever another replica has accepted.
 import { jsonText } from "../../cql/values/value-text.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { combineMutations } from "../../data/combine-mutations.ts"
@@ -11,7 +12,10 @@ import { partitionKeyValues } from "../../data/partition-key.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { mutationSizeAt } from "./mutation-tables.ts"
 
-/** Why these mutations, `count` of them one behind the other, cannot be written; null: they can. Those of one partition are one. */
+/**
+ * Checks `count` concatenated mutations, and returns an error if one exceeds `limit`, or otherwise null. Mutations of
+ * the same partition count as one.
+ */
 export function oversizedMutation(
   mutations: Buffer,
   count: number,
@@ -36,7 +40,7 @@ export function oversizedMutation(
   return null
 }
 
-/** As Cassandra writes a partition key: the values with colons between them. */
+/** Formats a partition key as Cassandra does, with colons between the values. */
 function keyText(table: TableSchema, key: Buffer): string {
   const texts = partitionKeyValues(table, key).map((value, index) => {
     const json = jsonText((table.partitionKey[index] as TableSchema["partitionKey"][number]).type, value)

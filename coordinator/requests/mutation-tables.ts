@@ -1,4 +1,4 @@
-// What the coordinator must know of a mutation's bytes beyond its key: the tables it writes.
+// Reads what the coordinator needs from an encoded mutation: its size, and the metadata epoch that its tables require.
 import { readUint16, readUint32 } from "../../data/bytes.ts"
 import { updatesAt } from "../../data/mutation-updates.ts"
 import type { Epoch, TableId } from "../../data/schema.ts"
@@ -10,12 +10,12 @@ export function mutationSizeAt(mutations: Buffer, at: number): number {
   return readUint32(mutations, at)
 }
 
-/** The metadata a replica must have to do as meant: the last change, or TRUNCATE, of the table. */
+/** The epoch of the table's last schema change or TRUNCATE. A replica needs it to handle a request correctly. */
 export function tableEpoch(snapshot: Snapshot, id: TableId): Epoch {
   return Math.max(snapshot.schema.tableById(id)?.descriptor.epoch ?? 0, snapshot.truncationEpoch(id))
 }
 
-/** The same for all tables of a mutation, and for the range it lies in. */
+/** The epoch that a replica needs for a mutation: the last change of any of its tables or of its range's owners. */
 export function requiredEpoch(mutation: Buffer, snapshot: Snapshot, placement: Placement): Epoch {
   let epoch = placement.since
   let at = updatesAt(mutation)

@@ -1,8 +1,9 @@
-// Work on partitions, one after the other for each, in order of arrival; different partitions do not wait for each other.
+// A per-partition lock: work on one partition runs serially in arrival order, and different partitions run
+// independently.
 import { type Maybe, isPromise } from "../../runtime/pure.ts"
 
 export class PartitionQueue {
-  /** The end of the queue of each partition that is being worked on. */
+  /** The tail of the queue of each partition that has work in progress. */
   readonly #ends = new Map<string, Promise<void>>()
 
   /** Resolves when all work that is queued now has ended. */
@@ -11,8 +12,8 @@ export class PartitionQueue {
   }
 
   /**
-   * Settles as `work` does. With nobody before it `work` begins at once, and costs no promise unless it makes one.
-   * REQUIRES: `work` does not queue more work of its own partition.
+   * Queues `work` and settles as it does. If the partition is free, `work` starts immediately, and no promise is
+   * allocated unless it returns one. REQUIRES: `work` does not queue more work on its own partition.
    */
   run<T>(table: number, key: Buffer, work: () => Promise<T>): Promise<T>
   run<T>(table: number, key: Buffer, work: () => Maybe<T>): Maybe<T>

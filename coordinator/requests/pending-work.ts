@@ -1,4 +1,5 @@
-// Lets somebody wait for all work that has begun, and not for what begins later. It costs no allocation of its own for each piece.
+// Lets a caller wait for all the work started so far, but not for work that starts later. Tracking a piece of work
+// allocates no object of its own.
 
 class Generation {
   open = 0
@@ -18,7 +19,7 @@ export class PendingWork {
     work.then(generation.ended, generation.ended)
   }
 
-  /** Resolves when all that was added before the call has succeeded or failed. */
+  /** Resolves when all the work added before this call has succeeded or failed. */
   settled(): Promise<void> {
     const generation = this.#current
     if (generation.open === 0) return this.#earlier

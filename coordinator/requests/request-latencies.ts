@@ -1,8 +1,9 @@
-// How long clients' requests took, by table and kind: for system_views.coordinator_*_latency.
+// Records client request latencies by table and operation, for system_views.coordinator_*_latency.
 //
-// Reading the clock for each request would cost a tenth of the whole request. So those that come in one read from a socket share its
-// start, and those of them that are done before it ends are only counted, and recorded together when it ends: that is when their
-// answers leave. Who waited for replicas reads the clock when it is done.
+// Reading the clock for each request would cost a tenth of the whole request. So all requests that arrive in one socket
+// read share its start time. Those that complete during that socket read are only counted, and are recorded together
+// when it ends, which is when their responses are sent. A request that waited for replicas reads the clock when it
+// completes.
 import type { TableId } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { LatencyHistogram } from "./latency-histogram.ts"
@@ -11,12 +12,12 @@ import { SlowQueries } from "./slow-queries.ts"
 export const OPERATION = { read: 0, scan: 1, write: 2 } as const
 export type Operation = (typeof OPERATION)[keyof typeof OPERATION]
 
-/** Of one table; the index is an Operation. */
+/** One table's histograms, indexed by Operation. */
 export type OperationHistograms = readonly [LatencyHistogram, LatencyHistogram, LatencyHistogram]
 
 class TableLatencies {
   readonly histograms: OperationHistograms = [new LatencyHistogram(), new LatencyHistogram(), new LatencyHistogram()]
-  /** Done in the read that goes on, by Operation. */
+  /** The number of requests completed during the current socket read, by Operation. */
   readonly done = [0, 0, 0]
   isWaiting = false
 }
@@ -26,21 +27,21 @@ export class RequestLatencies {
   readonly #byTable = new Map<TableId, TableLatencies>()
   #lastId: TableId = -1
   #last: TableLatencies = new TableLatencies()
-  /** Microseconds, of conditional updates on all tables. */
+  /** The latency of conditional updates on all tables, in microseconds. */
   readonly conditional = new LatencyHistogram()
-  /** With requests that were done in the read that goes on. */
+  /** The tables with requests that completed during the current socket read. */
   readonly #waiting: TableLatencies[] = []
-  /** When the read began that goes on; 0: none does. */
+  /** When the current socket read began, or 0 outside a socket read. */
   #readMs = 0
 
-  /** What was done at once, in the read that brought it, was not slow. */
+  /** The slow query log. A request that completes within its own socket read never counts as slow. */
   readonly slow = new SlowQueries()
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** Returns what the clock says. */
+  /** Marks the start of a socket read, and returns the monotonic time. */
   readBegins(): number {
     this.#readMs = this.#clock.monotonicMs()
     return this.#readMs
@@ -63,12 +64,12 @@ export class RequestLatencies {
     this.#readMs = 0
   }
 
-  /** When a request that begins now began, for `done`. */
+  /** Returns the start time of a request that begins now, to be passed to `done`. */
   begin(): number {
     return this.#readMs === 0 ? this.#clock.monotonicMs() : this.#readMs
   }
 
-  /** Also of a request that failed. `statement`: as Reply.statement. */
+  /** Records a finished request, whether it succeeded or failed. `statement` is its text, as in Reply.statement. */
   done(id: TableId, operation: Operation, begunMs: number, statement: string | readonly string[] | null): void {
     const table = id === this.#lastId ? this.#last : this.#find(id)
     if (begunMs !== this.#readMs) {
@@ -84,12 +85,12 @@ export class RequestLatencies {
     this.#waiting.push(table)
   }
 
-  /** Null: there were no requests for the table yet. Values are microseconds. */
+  /** Returns a table's histograms, in microseconds, or null if it has had no requests. */
   of(id: TableId): OperationHistograms | null {
     return this.#byTable.get(id)?.histograms ?? null
   }
 
-  /** `seconds` have passed since the last call. `isKnown`: whether the table is there still. */
+  /** Advances the histograms by `seconds`, and discards those of tables for which `isKnown` returns false. */
   tick(seconds: number, isKnown: (id: TableId) => boolean): void {
     for (const [id, { histograms }] of this.#byTable) {
       if (isKnown(id)) for (const histogram of histograms) histogram.tick(seconds)

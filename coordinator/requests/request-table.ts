@@ -1,19 +1,19 @@
-// Requests in flight: found by the number that an answer carries, and expired by one timer.
+// The requests in flight. They are looked up by the id that a response carries, and expired by a single timer.
 //
-// 1. Numbers count up and are not used again for 4 billion requests, so that a late answer finds nothing. Each process begins
-//    somewhere else: what was asked by one that has died is answered to the next. The slot is the number's low bits; a slot
-//    still taken is skipped, and the table doubles when it is half full.
-// 2. There are few different timeouts, so that a queue for each is in order by itself. A request that is done stays in
-//    its queue until it reaches the head; only the heads are looked at.
-// 3. One timer is set to the earliest head of a request that is still open.
+// 1. Ids increase and are not reused for 4 billion requests, so a late response matches nothing. Each process starts at
+//    a random id, because responses to a dead process's requests may reach its successor. An id's low bits select its
+//    slot; ids whose slot is occupied are skipped, and the table doubles when it is half full.
+// 2. There are few distinct timeouts, so each has a FIFO queue that is naturally ordered by deadline. A finished
+//    request stays in its queue until it reaches the head, and only the heads are examined.
+// 3. The timer is set to the earliest deadline among the heads.
 import { type ReportBug, kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { assert } from "../../runtime/pure.ts"
 
 export interface InFlight {
-  /** Given by `add`, 0 when not in flight. */
+  /** Assigned by `add`, and 0 while the request is not in flight. */
   requestId: number
-  /** The deadline has passed; the request has been removed from the table. */
+  /** Called when the deadline has passed, after the request has been removed from the table. */
   expire(): void
 }
 
@@ -30,10 +30,13 @@ export class RequestTable {
   #timer: Timer | null = null
   #timerAtMs = Infinity
   #stopped = false
-  /** Numbers that stand in a queue, or stood for such, to those that took their place. Nearly always empty. */
+  /**
+   * Maps the old id of each renumbered request to its replacement, since the deadline queue keeps the original id. It
+   * is almost always empty.
+   */
   readonly #renumbered = new Map<number, number>()
 
-  /** `first`: a random number of 32 bits. */
+  /** `first` is a random 32-bit number from which ids start. */
   constructor(clock: Clock, reportBug: ReportBug, first: number) {
     this.#clock = clock
     this.#reportBug = reportBug
@@ -59,8 +62,8 @@ export class RequestTable {
   }
 
   /**
-   * The request goes on under another number and with the deadline it had: answers to what was asked under the old one find
-   * nothing. REQUIRES: in flight.
+   * Gives a request a new id and keeps its deadline, so that responses to the old id are ignored. REQUIRES: the request
+   * is in flight.
    */
   renumber(request: InFlight): number {
     const old = request.requestId
@@ -70,7 +73,7 @@ export class RequestTable {
     return id
   }
 
-  /** REQUIRES: in flight. */
+  /** REQUIRES: the request is in flight. */
   remove(request: InFlight): void {
     const slot = request.requestId & this.#mask
     assert(this.#slots[slot] === request, "a request is removed once")
@@ -79,7 +82,7 @@ export class RequestTable {
     this.#open--
   }
 
-  /** Expires nothing any more. */
+  /** Stops the timer, so that no more requests expire. */
   stop(): void {
     this.#stopped = true
     if (this.#timer !== null) this.#clock.cancel(this.#timer)
@@ -98,7 +101,7 @@ export class RequestTable {
     return id
   }
 
-  /** The request that came into a queue under this number, if it is still open. */
+  /** Returns the request that was queued under this id, following any renumbering, or null if it has finished. */
   #queued(id: number): InFlight | null {
     const next = this.#renumbered.size === 0 ? undefined : this.#renumbered.get(id)
     return next === undefined ? this.get(id) : this.#queued(next)
@@ -129,7 +132,7 @@ export class RequestTable {
     if (next < this.#timerAtMs) this.#arm(next)
   }
 
-  /** Drops what is done from the head, expires what is due, and leaves an open request that is not due at the head. */
+  /** Removes finished requests from the head and expires overdue ones, stopping at the first that is not yet due. */
   #expire(queue: DeadlineQueue, nowMs: number): void {
     while (queue.size > 0) {
       const request = this.#queued(queue.headId)
@@ -142,7 +145,7 @@ export class RequestTable {
     }
   }
 
-  /** The others expire too, whatever becomes of this one. */
+  /** Expires one request. A bug in its callback is reported, so that the other requests still expire. */
   #expireOne(request: InFlight): void {
     try {
       request.expire()
@@ -164,12 +167,12 @@ export class RequestTable {
     const old = this.#slots
     this.#slots = new Array<InFlight | null>(old.length * 2).fill(null)
     this.#mask = this.#slots.length - 1
-    // Two requests that had different slots cannot come to share one: the mask only grew.
+    // Requests in different slots cannot collide, because the mask only gained a bit.
     for (const request of old) if (request !== null) this.#slots[request.requestId & this.#mask] = request
   }
 }
 
-/** Requests of one timeout, a ring that doubles. */
+/** A FIFO queue of the requests with one timeout, in a ring buffer that doubles when full. */
 class DeadlineQueue {
   readonly timeoutMs: number
   size = 0

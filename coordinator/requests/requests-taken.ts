@@ -1,8 +1,8 @@
-// Requests that must not be done twice, though their message may come twice: who asked, and under which number.
+// Deduplicates non-idempotent requests by sender and request id, because the network may deliver a message twice.
 //
-// The two copies of a message travel at the same time, so that one is remembered for 10 to 20 seconds: in the set of now or in the
-// one before. Each process numbers its requests from somewhere else (request-table.ts): one that was started anew is not taken for
-// the old one.
+// Duplicates arrive close together, so a request is remembered for only 10 to 20 seconds, in the current set or the
+// previous one. Each process starts its request ids at a random value (request-table.ts), so a restarted node's
+// requests are not mistaken for duplicates.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 
@@ -19,7 +19,7 @@ export class RequestsTaken {
     this.#sinceMs = clock.monotonicMs()
   }
 
-  /** False when it was taken before. */
+  /** Records a request. Returns false if it is a duplicate. */
   take(from: NodeId, requestId: number): boolean {
     const nowMs = this.#clock.monotonicMs()
     if (nowMs - this.#sinceMs >= REMEMBERED_MS) {

@@ -1,12 +1,12 @@
-// Clients' requests that took long: for system_views.slow_queries. The last ones are kept, each text once for a table: how often it
-// was slow, and how slow.
+// The slow query log behind system_views.slow_queries. It keeps the most recent slow queries, one entry per table and
+// query text, with how often and by how much each was slow.
 import type { TableId } from "../../data/schema.ts"
 import { loggedText } from "./logged-text.ts"
 
 export interface SlowQuery {
   readonly table: TableId
   readonly query: string
-  /** When it was slow last. */
+  /** When the query was last slow. */
   atMicros: number
   times: number
   minMs: number
@@ -20,12 +20,12 @@ const MOST = 1000
 const MAX_QUERY_BYTES = 2000
 
 export class SlowQueries {
-  /** Milliseconds from which on a request is slow; 0: none is. */
+  /** The duration from which a request counts as slow. 0 disables the log. */
   thresholdMs = DEFAULT_SLOW_QUERY_MS
-  /** The one that was slow last is the last. */
+  /** The entries, ordered from least to most recently slow. */
   readonly #queries = new Map<string, SlowQuery>()
 
-  /** `statement`: as Reply.statement, which a batch has several of. */
+  /** Records a slow request. `statement` is its text as in Reply.statement, which is an array for a batch. */
   add(table: TableId, statement: string | readonly string[] | null, tookMs: number, nowMicros: number): void {
     const query = loggedText(typeof statement === "string" ? [statement] : (statement ?? []), MAX_QUERY_BYTES).text
     const key = `${table} ${query}`

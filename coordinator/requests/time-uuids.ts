@@ -10,7 +10,7 @@ const MAX_STEPS_BACK = BigInt(MAX_CLOCK_STEP_BACK_MICROS) * 10n
 
 export class TimeUuids {
   readonly #clock: Clock
-  /** Clock sequence and node. */
+  /** The last eight bytes of each UUID: the clock sequence and the node number. */
   readonly #tail: Buffer
   #last = 0n
 
@@ -18,11 +18,11 @@ export class TimeUuids {
     this.#clock = clock
     this.#tail = Buffer.from(random.bytes(8))
     this.#tail[0] = ((this.#tail[0] as number) & 0x3f) | 0x80
-    // The multicast bit says that the node number is no network card's.
+    // The multicast bit marks the node number as random and not a MAC address.
     this.#tail[2] = (this.#tail[2] as number) | 0x01
   }
 
-  /** 16 bytes. */
+  /** Returns the next UUID as 16 bytes. */
   next(): Buffer {
     const now = BigInt(this.#clock.nowMicros()) * 10n + GREGORIAN_TO_UNIX_STEPS
     if (this.#last - now > MAX_STEPS_BACK) {

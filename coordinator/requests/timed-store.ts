@@ -1,9 +1,9 @@
-// A LocalStore that counts and times what this node does with its own tables, for system_views.local_*_latency, rows_per_read and
-// tombstones_per_read, and tells traces of it. Everything else goes straight to the store.
+// A LocalStore wrapper that counts and times this node's local reads and writes, for system_views.local_*_latency,
+// rows_per_read and tombstones_per_read, and adds them to traces. All other calls go straight to the store.
 //
-// Two readings of the clock for each operation would cost a tenth of it. So every operation counts, but only the first of each
-// OPERATIONS_PER_TIMING on a table is timed; and of OPERATIONS_PER_COUNTING reads one has its rows counted, which needs a sink in
-// between, so that it goes the long way. What is timed ends when the store is done, not when the disk has synced what was written.
+// Reading the clock twice per operation would cost a tenth of it. So every operation is counted, but only one in
+// OPERATIONS_PER_TIMING per table is timed. One read in OPERATIONS_PER_COUNTING has its rows counted, which needs an
+// extra sink and so bypasses `readDirect`. Timing ends when the store returns, not when the write is synced.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type {
   ApplySource,
@@ -37,24 +37,24 @@ import { OPERATION, type OperationHistograms } from "./request-latencies.ts"
 import { CurrentTrace } from "./trace.ts"
 import { type ReadCounts, tracedApply, tracedDerive, tracedRead } from "./traced-store.ts"
 
-/** Powers of two. */
+/** Sampling intervals; both are powers of two. */
 const OPERATIONS_PER_TIMING = 16
 const OPERATIONS_PER_COUNTING = 64
 const UPDATES_AT = 6
 
-/** Of one table. */
+/** The local read and write statistics of one table. */
 export class TableFigures {
-  /** Microseconds, by Operation. */
+  /** Latencies in microseconds, indexed by Operation. */
   readonly latencies: OperationHistograms = [new LatencyHistogram(), new LatencyHistogram(), new LatencyHistogram()]
-  /** Live rows, and deletions and dead rows, that a read came across. */
+  /** Live rows per read. `tombstones` counts the deletions and dead rows per read. */
   readonly rows = new LatencyHistogram()
   readonly tombstones = new LatencyHistogram()
-  /** Files that a read had to look into. */
+  /** SSTables consulted per read. */
   readonly sstables = new LatencyHistogram()
-  /** Writes by bucket of the ring; null until a repair has asked for them. */
+  /** Write counts per token bucket, or null until a repair first calls `writesIn`. */
   arrivals: Uint32Array | null = null
 
-  /** Counts a mutation that comes, and gives the histogram of writes. */
+  /** Counts an incoming mutation in its token bucket, and returns the write latency histogram. */
   written(mutation: Buffer): LatencyHistogram {
     if (this.arrivals !== null) (this.arrivals[bucketIndex(mutationTokenHigh(mutation))] as number)++
     return this.latencies[OPERATION.write]
@@ -62,7 +62,7 @@ export class TableFigures {
 }
 
 export class TimedStore implements LocalStore {
-  /** Told of every partition that is read by its key or written, while an operator samples them. */
+  /** Set while an operator samples partitions. It is called for every single-partition read and every write. */
   sample: ((table: TableId, key: Uint8Array, isWrite: boolean) => void) | null = null
   readonly #store: LocalStore
   readonly #clock: Clock
@@ -73,7 +73,7 @@ export class TimedStore implements LocalStore {
   #lastId: TableId = -1
   #last = new TableFigures()
 
-  /** `tableById`: for traces, which name tables. */
+  /** `tableById` resolves table names for traces. */
   constructor(
     store: LocalStore,
     clock: Clock,
@@ -86,19 +86,19 @@ export class TimedStore implements LocalStore {
     this.#tableById = tableById
   }
 
-  /** Null: nothing was done with the table yet. */
+  /** Returns a table's statistics, or null if it has not been read or written. */
   of(id: TableId): TableFigures | null {
     return this.#byTable.get(id) ?? null
   }
 
-  /** Reads and writes of tables that were used of late. Rises, but for tables that are dropped. */
+  /** The total number of reads and writes. It only increases, except when a dropped table's counts are discarded. */
   operations(): number {
     let count = 0
     for (const { latencies } of this.#byTable.values()) for (const histogram of latencies) count += histogram.count
     return count
   }
 
-  /** `seconds` have passed since the last call. `isKnown`: whether the table is there still. */
+  /** Advances the histograms by `seconds`, and discards those of tables for which `isKnown` returns false. */
   tick(seconds: number, isKnown: (id: TableId) => boolean): void {
     for (const [id, { latencies, rows, tombstones, sstables }] of this.#byTable) {
       if (isKnown(id)) for (const histogram of [...latencies, rows, tombstones, sstables]) histogram.tick(seconds)
@@ -136,8 +136,8 @@ export class TimedStore implements LocalStore {
   }
 
   /**
-   * A number that changes with every write to the range from now on, with some beside it, and when the table loses a file.
-   * REQUIRES: it does not wrap around.
+   * Returns a change counter for a token range. From the first call on, it changes with every write to the range, with
+   * some writes near it, and when one of the table's SSTables is quarantined. REQUIRES: the range does not wrap around.
    */
   writesIn(id: TableId, { start, end }: TokenRange): number {
     const arrivals = (this.#of(id).arrivals ??= new Uint32Array(BUCKET_COUNT))
@@ -147,7 +147,7 @@ export class TimedStore implements LocalStore {
       .reduce((sum, count) => sum + count, losses)
   }
 
-  /** Resolves when all writes that have begun are applied or refused. */
+  /** Resolves when all writes started so far have been applied or rejected. */
   writesSettled(): Promise<void> {
     return this.#waitingWrites.settled()
   }
@@ -210,7 +210,7 @@ export class TimedStore implements LocalStore {
     else histogram.record((this.#clock.monotonicMs() - begunMs) * 1000, 1)
   }
 
-  /** A mutation of several tables is timed as one of the first of them. */
+  /** Counts the write for the mutation's other tables. Its latency is recorded only for the first table. */
   #countOthers(mutation: Buffer): void {
     const tables = tablesOf(mutation)
     for (let index = 1; index < tables.length; index++)
@@ -284,7 +284,7 @@ export class TimedStore implements LocalStore {
   }
 }
 
-/** Passes everything on and counts it. */
+/** Forwards a read to a sink, and counts its rows, tombstones and SSTables. */
 class ReadCounter implements RowSink, ReadCounts {
   rows = 0
   tombstones = 0

@@ -1,22 +1,25 @@
-// What this node does for requests that other nodes trace.
+// Distributed tracing. A trace part is the work that one node does for a request that another node is tracing.
 //
-// 1. A request for another node that is sent while something is traced travels inside a message `traced` (messages.ts), which says
-//    to whose session it belongs. Answers travel as always.
-// 2. The receiver begins a part, and hands the request on with it. Whatever works for the request adds events.
-// 3. With its answer the part ends, and its events go to the session's node in one message `traceReport`. It leaves before the answer,
-//    so that a request that is answered has the events of those who answered it.
-// 4. Parts begin parts: the leader of a counter update asks other replicas, a base replica tells the owners of a view. All report to
-//    the session's node, and each says how many others it has set to work, so that this one knows whether any are missing.
+// 1. A request sent while a trace is active is wrapped in a `traced` message (messages.ts), which names the session.
+//    Responses are sent as usual.
+// 2. The receiver begins a part and passes it to the request's handler, which adds events to it.
+// 3. The part ends with the response, and its events go to the session's node in one `traceReport`. The report is sent
+//    before the response, so a completed request has the events of the replicas that responded.
+// 4. Parts can begin other parts, as when a counter leader writes to other replicas or a base replica updates view
+//    replicas. All parts report to the session's node. Each reports how many parts it began, so that the session knows
+//    whether any are missing.
 //
-// A part whose node dies, or whose report is lost, is missing in the trace, and nothing else.
+// If a node dies or its report is lost, its part is missing from the trace and nothing else is affected.
 //
-// traceReport, big-endian, behind the envelope:
+// The traceReport payload, big-endian:
+//
 //   offset  field
 //   0       16 bytes  session
-//   16      u16       asked     parts that this one has begun
+//   16      u16       asked     number of parts that this one began
 //   18      u16       events
-//   20      × events: 16 bytes event id (its time is when it happened), u32 elapsed microseconds, u16 size, activity in UTF-8
-// Versions: 1: this one. What is bad about it: a part tells nothing until it ends.
+//   20      × events: 16 bytes event id (a time UUID), u32 elapsed microseconds, u16 size, activity in UTF-8
+//
+// Versions: 1 is the current one. Drawback: a part reports nothing until it ends.
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import { utf8Prefix } from "../../runtime/bounded-text.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -27,17 +30,17 @@ import { type Message, type MessageRouter, VERB } from "./messages.ts"
 import { TimeUuids } from "./time-uuids.ts"
 import type { TracePart } from "./trace.ts"
 
-/** Of one part; what comes after is not told. */
+/** The limit on events per part. Later events are dropped. */
 const MAX_EVENTS = 1000
-/** That one part begins: a deletion may change very many rows of views. */
+/** The limit on the parts that one part may fork, since a deletion can change very many view rows. */
 export const MAX_FORKS = 100
 const MAX_ACTIVITY_BYTES = 0xffff
 
 export interface TraceEvent {
-  /** The time in it is when it happened: clients show it and sort by it. */
+  /** A time UUID of when the event happened. Clients display this time and sort by it. */
   readonly id: Buffer
   readonly activity: string
-  /** Since the part began. */
+  /** The time since the part began. */
   readonly elapsedMicros: number
 }
 
@@ -74,14 +77,14 @@ export interface TracePartsDeps {
   readonly router: MessageRouter
   readonly clock: Clock
   readonly random: Random
-  /** As traces show a node. */
+  /** Returns a node's address as traces display it. */
   readonly addressOf: (node: NodeId) => string
 }
 
 export class TraceParts {
   readonly ids: TimeUuids
   readonly #deps: TracePartsDeps
-  /** Takes what belongs to this node's sessions. */
+  /** Receives the reports for this node's own sessions. */
   #listener: (from: NodeId, report: TraceReport) => void = () => undefined
 
   /** Registers its handlers with the router. */

@@ -1,31 +1,38 @@
-// One traced request, as seen by whatever works for it. Whoever does something worth telling asks `CurrentTrace` whether a request is
-// traced now. Nearly always none is, and then that one look is all that tracing costs.
+// The interface through which code adds events to a traced request. Code checks `CurrentTrace` for an active trace;
+// there almost never is one, and that check is then the whole cost of tracing. A trace is one of:
 //
-//   session   of the node whose client asked: gathers the events of all parts and writes them to system_traces (statements/tracing.ts)
-//   part      what another node does for the request, or what goes on after the answer: reports once, when it has ended
-//             (trace-parts.ts)
+//   session   on the client's coordinator. It collects the events of all parts and writes them to system_traces
+//             (statements/tracing.ts)
+//   part      another node's work for the request, or work that continues after the response. It reports once,
+//             when it ends (trace-parts.ts)
 import type { NodeId } from "../../runtime/network.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
 export interface Trace {
-  /** 16 bytes, in the answer and in the tables. */
+  /** The 16-byte session id, as returned to the client and stored in system_traces. */
   readonly session: Buffer
-  /** Gathers what happened. */
+  /** The node that collects the session's events. */
   readonly coordinator: NodeId
-  /** REQUIRES: a sentence as Cassandra's tracing has it. */
+  /** Adds an event. `activity` should be worded like Cassandra's trace events. */
   event(activity: string): void
-  /** The node was sent a message of `size` bytes, and will report what it does for the request. */
+  /** Records that a message of `size` bytes was sent to the node, so that the session expects a report from it. */
   asked(node: NodeId, message: string, size: number): void
-  /** Something that goes on by itself. Whoever began it ends it. Null: there are so many that nobody could read more. */
+  /**
+   * Begins a part for work that continues independently. The caller must end it. Returns null if there are too many
+   * parts.
+   */
   fork(): TracePart | null
 }
 
 export interface TracePart extends Trace {
-  /** Reports. Again: changes nothing. */
+  /** Ends the part and sends its report. Calling it again has no effect. */
   end(): void
 }
 
-/** What is done now is traced by `trace`; null: by nobody. One for each node. What goes on later must be resumed with `run`. */
+/**
+ * Holds the trace of the code that is running now, or null. There is one per node. The trace does not follow
+ * asynchronous continuations, which must restore it with `run`.
+ */
 export class CurrentTrace {
   trace: Trace | null = null
 

@@ -1,4 +1,4 @@
-// What a node does with its own tables for a request that is traced, told as Cassandra tells it.
+// Adds trace events, in Cassandra's wording, for the local reads and writes of a traced request.
 import type { Derive } from "../../data/local-store.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -8,15 +8,18 @@ import { Buffer, type Maybe, isPromise } from "../../runtime/pure.ts"
 import { tablesOf } from "../../data/mutation-updates.ts"
 import type { Trace } from "./trace.ts"
 
-/** Of one read, as far as it has come. */
+/** The running totals of one read. */
 export interface ReadCounts {
   readonly rows: number
   readonly tombstones: number
-  /** That had a part of the partition. */
+  /** The number of SSTables that contained part of the partition. */
   readonly sstables: number
 }
 
-/** `tables`: of the mutation; null: not known. `derives`: views are told of what changes. */
+/**
+ * Traces a local write. `tables` are the mutation's tables, with null for an unknown one. `derives` is whether view
+ * updates are derived from it.
+ */
 export function tracedApply<T>(
   trace: Trace,
   tables: readonly (TableSchema | null)[],
@@ -32,7 +35,10 @@ export function tracedApply<T>(
   })
 }
 
-/** The same derivation, which tells of the entries that this node writes for itself. It goes without the flat way. */
+/**
+ * Wraps view derivation so that it traces the view entries that this node writes locally. The wrapper omits the
+ * optimized flat-row form of derivation.
+ */
 export function tracedDerive(trace: Trace, derive: Derive, tableById: (id: TableId) => TableSchema | null): Derive {
   return (table, existing, incoming, merged, out) =>
     derive(table, existing, incoming, merged, {
@@ -48,7 +54,7 @@ function tellView(trace: Trace, table: TableSchema | null): void {
   if (table?.kind === "view") trace.event(`Updating view ${table.keyspace}.${table.name}`)
 }
 
-/** `sstables`: that the table has. */
+/** Traces a local read. `sstables` is the table's total number of SSTables. */
 export function tracedRead(
   trace: Trace,
   { table, target }: ReadCommand,
@@ -64,7 +70,7 @@ export function tracedRead(
   })
 }
 
-/** What fails is told by whoever answers. */
+/** Calls `onSuccess` once `work` has succeeded. A failure is traced by the code that responds to the request. */
 function whenDone<T>(work: Maybe<T>, tell: () => void): Maybe<T> {
   if (!isPromise(work)) {
     tell()
@@ -76,7 +82,10 @@ function whenDone<T>(work: Maybe<T>, tell: () => void): Maybe<T> {
   })
 }
 
-/** An index read narrows its range to the tokens of rows, and the token of a masked key would give the key away. */
+/**
+ * Formats a token range, unless the partition key is masked: an index read narrows its range to the tokens of matching
+ * rows, which would reveal their keys.
+ */
 function rangeText({ partitionKey }: TableSchema, { start, end }: TokenRange): string {
   return partitionKey.some(({ mask }) => mask !== undefined) ? "" : ` for (${tokenText(start)}, ${tokenText(end)}]`
 }

@@ -1,12 +1,13 @@
-// Requests of other nodes that wait in this one: for metadata, for blocks from the disk, for room in the memtables or for their turn.
-// What can be done at once never comes here.
+// Bounds the memory of requests from other nodes that are waiting on this one: for metadata, disk reads, memtable space
+// or a place in a queue. Requests that are served immediately are not counted. A request may be dropped in two ways:
 //
-//   refused   too much waits already. Whoever asked is told at once: a write becomes a hint, a read goes to another replica
-//   expired   whoever asked has given up meanwhile. It is dropped without an answer: there is a hint by now, or a timeout
+//   refused   too much is already waiting. The sender is notified at once, so a write becomes a hint and a read
+//             goes to another replica
+//   expired   the sender timed out meanwhile. No response is sent: the sender has stored a hint or reported a timeout
 //
-// INVARIANT: what waits here takes at most MAX_BYTES, and one message more. Half of that is for writes alone, so that a disk that
-// reads slowly does not keep this node from taking them.
-// Beyond that each node has a reserve of its own, so that one that floods this node does not shut the others out.
+// INVARIANT: waiting requests take at most MAX_BYTES plus one message. Reads may use only half of that, so that slow
+// disk reads do not block writes. In addition each peer has a small reserve, so that one that floods this node does not
+// shut out the others.
 import type { Clock } from "../../runtime/clock.ts"
 import type { NodeId } from "../../runtime/network.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -14,19 +15,19 @@ import { FAILURE, Refusal } from "./failure.ts"
 import { type Message, VERB } from "./messages.ts"
 
 const MAX_BYTES = 32 * 1024 * 1024
-/** What a request takes beside its message: with it the bound on bytes is one on their number, too. */
+/** The overhead charged per request, so that the byte limit also limits the number of requests. */
 const REQUEST_BYTES = 1024
 
-/** Of the bound, for each node. */
+/** Each peer's reserve, as a fraction of the limit. */
 const RESERVE = 1 / 64
 
 const OVERLOADED = new Refusal(FAILURE.overloaded)
 
 export interface DroppedMessages {
-  /** Nobody waited for them any more. */
+  /** Requests dropped because their sender had timed out. */
   expired: number
   expiredBytes: number
-  /** Too much waited. */
+  /** Requests rejected because too much was waiting. */
   refused: number
 }
 
@@ -51,12 +52,15 @@ export class WaitingRequests {
     return this.#count
   }
 
-  /** Before anything is done for a request that may have to wait. Throws Refusal. */
+  /** Throws Refusal if there is no room for the request. Call it before starting any request that may have to wait. */
   admit(message: Message): void {
     if (this.#bytes * 2 >= this.#maxBytes) this.#admitHalfFull(message)
   }
 
-  /** The request has to wait. Its patience has begun with its arrival, which was in this turn of the event loop. */
+  /**
+   * Registers a request that has to wait. Its timeout counts from now, so call this in the event loop iteration in
+   * which it arrived.
+   */
   begin(message: Message): WaitingRequest {
     const waiting = new WaitingRequest(
       this,
@@ -69,7 +73,7 @@ export class WaitingRequests {
     return waiting
   }
 
-  /** For people: what was dropped since the start of the process. */
+  /** The requests dropped since the process started, by verb, for monitoring. */
   droppedByVerb(): ReadonlyMap<number, Readonly<DroppedMessages>> {
     return this.#byVerb
   }
@@ -129,7 +133,7 @@ export class WaitingRequest {
     this.#deadlineMs = deadlineMs
   }
 
-  /** Infinity: whoever asked waits for ever. */
+  /** The time left until the sender's timeout, or Infinity if it has none. */
   get leftMs(): number {
     return this.#all.leftMs(this.#deadlineMs)
   }
@@ -137,7 +141,10 @@ export class WaitingRequest {
     return this.leftMs <= 0
   }
 
-  /** The wait is over. False: too late, and nobody is to be answered. Called once. */
+  /**
+   * Ends the wait; call it exactly once. Returns false if the sender has timed out, and no response should then be
+   * sent.
+   */
   end(): boolean {
     const { isLate } = this
     this.#all.ended(this, isLate)

@@ -1,15 +1,15 @@
-// The server's timestamps for writes whose client gave none: the clock's microseconds, but always later than the last
-// one, so that two writes of one coordinator never tie.
+// Generates server-side timestamps for writes whose client gave none. Each is the clock's microseconds but always later
+// than the previous one, so two writes through one coordinator never tie.
 //
-// Conditional updates write at the time of their ballots, which come from here as well. So of a plain write and a conditional
-// update through one node the one that came later wins. Ballots of other nodes that this one has
-// promised are followed: a plain write after such an update wins here too, though this node's clock may be behind.
+// Conditional updates are written with their ballot's time, which also comes from here. So when a plain write and a
+// conditional update go through the same node, the later one wins. The generator also advances past the ballots that
+// this node promises to other nodes, so a plain write after such an update wins even if this node's clock is behind.
 //
-// When the clock is set back by more than MAX_CLOCK_STEP_BACK_MICROS, the timestamps go back with it.
+// If the clock is set back by more than MAX_CLOCK_STEP_BACK_MICROS, the timestamps go back with it.
 import type { Clock } from "../../runtime/clock.ts"
 import { MAX_CLOCK_STEP_BACK_MICROS, highOf, lowOf } from "../../data/timestamp.ts"
 
-/** A clock that is further ahead is wrong, and must not carry all others away. */
+/** A clock that is further ahead than this is considered wrong. Following it would spread the error to other nodes. */
 const MOST_LEAD_MICROS = 1_000_000
 
 export class WriteTimestamps {
@@ -22,14 +22,14 @@ export class WriteTimestamps {
     this.#clock = clock
   }
 
-  /** Sets `high` and `low`. `nowMicros`: when the clock has just been read. */
+  /** Stores the next timestamp in `high` and `low`. Pass `nowMicros` if the clock has just been read. */
   next(nowMicros = this.#clock.nowMicros()): void {
     this.#last = Math.max(this.lastMicros(nowMicros) + 1, nowMicros)
     this.high = highOf(this.#last)
     this.low = lowOf(this.#last)
   }
 
-  /** The last one given out or followed; 0 if the clock has been corrected since. */
+  /** The last timestamp issued or followed, or 0 if the clock has since been set far back. */
   lastMicros(nowMicros = this.#clock.nowMicros()): number {
     if (this.#last - nowMicros <= MAX_CLOCK_STEP_BACK_MICROS) return this.#last
     // The caller's reading of the clock may be old.
@@ -37,16 +37,16 @@ export class WriteTimestamps {
     return this.#last
   }
 
-  /** The next one is later than this time of another clock. */
+  /** Makes later timestamps exceed this one from another clock, unless it is implausibly far ahead. */
   follow(micros: number): void {
     if (micros > this.lastMicros() && this.isNear(micros)) this.#last = micros
   }
-  /** Not so far ahead of this clock that it can only be wrong, or made up. */
+  /** Whether a timestamp is plausible, meaning at most MAX_LEAD_MICROS ahead of this node's clock. */
   isNear(micros: number): boolean {
     return micros - this.#clock.nowMicros() <= MOST_LEAD_MICROS
   }
 
-  /** The next one as microseconds. */
+  /** Returns the next timestamp as a number of microseconds. */
   nextMicros(): number {
     this.next()
     return this.#last

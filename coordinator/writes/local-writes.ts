@@ -1,8 +1,9 @@
-// Writes to this node's own store. What a TRUNCATE or DROP has made void since a mutation was made is left out, whoever sent
-// it and however late it comes; the other tables' part of it is as good as ever.
+// Applies writes to this node's own store. An update is skipped if its table was truncated or dropped after the
+// mutation was created, whoever sent it and however late it arrives. The mutation's updates of other tables are still
+// applied.
 //
-// A replica refuses a write for a range that it has handed over, also a hint or a repair. The row would stay behind
-// the cleanup, get no deletions, and be back when the node owns the range again.
+// A replica rejects a write, hint or read repair for a range that it has handed over. Otherwise the row would outlast
+// the cleanup, miss later deletions, and reappear if the node owned the range again.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { mutationTokenHigh, mutationTokenLow } from "../../data/mutation.ts"
 import { firstTable, keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
@@ -15,21 +16,28 @@ import { caughtUp } from "../requests/catch-up.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import { FAILURE, Refusal } from "../requests/failure.ts"
 
-/** Of a write that is made when it is applied: nothing can have made it void. */
+/**
+ * The `madeAt` epoch of a write that is applied as soon as it is created, so that no TRUNCATE can have invalidated it.
+ */
 export const MADE_NOW: Epoch = 0xffffffff
 
-/** Of the time that a write has: the rest is for telling the client what has failed. */
+/**
+ * The fraction of a write's timeout spent waiting for synchronous views. The rest leaves time to report the failure.
+ */
 const VIEW_SHARE = 0.9
 
 /** Writes that another node has addressed to this one as an owner. */
 const ROUTED: ReadonlySet<ApplySource> = new Set<ApplySource>(["replica", "hint", "read_repair"])
 
-/** Whether what was written to the table at `madeAt` is void by now. REQUIRES: the snapshot knows every table that was known then. */
+/**
+ * Whether the table was truncated or dropped after epoch `madeAt`, which invalidates writes created then. REQUIRES: the
+ * snapshot is at least as new as the creation of every table known at `madeAt`.
+ */
 export function isVoid(table: TableId, madeAt: Epoch, snapshot: Snapshot): boolean {
   return snapshot.schema.tableById(table) === null || snapshot.truncationEpoch(table) > madeAt
 }
 
-/** Is told of the writes to system.batches. */
+/** Observes the writes to system.batches. */
 export interface BatchWatcher {
   around(mutation: Buffer, apply: () => Maybe<boolean>, arrivalMicros: number | null): Maybe<boolean>
 }
@@ -45,27 +53,28 @@ export class LocalWrites {
     return isPromise(waiting) ? waiting.then(this.#part) : false
   }
 
-  /** `batches`: null where none come. */
+  /** `batches` may be null if this instance never writes to system.batches. */
   constructor(deps: CoordinatorDeps, batches: BatchWatcher | null = null) {
     this.#deps = deps
     this.#batches = batches
   }
 
   /**
-   * True: all of the mutation is applied. False: a part of it, or all, was void, and this node's metadata says so by now. Else as
-   * LocalStore.apply; rejects with MetadataUnavailableError, too. `patienceMs`: as there.
+   * Applies a mutation created at epoch `madeAt`. Returns true if all of it was applied. Returns false if a TRUNCATE or
+   * DROP, which this node's metadata then shows, invalidated some or all of it. Errors and `timeoutMs` are as for
+   * LocalStore.apply; it may also reject with MetadataUnavailableError.
    */
   apply(mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
     const { voided, metadata, store, derive, changes } = this.#deps
     if (voided.epoch !== 0 && tablesOf(mutation).some((table) => voided.has(table)))
       return this.#applyLater(Buffer.from(mutation), madeAt, source, patienceMs)
     const snapshot = metadata.current()
-    // Nothing is newer than what both knew.
+    // A mutation that is as new as this node's metadata cannot have been invalidated.
     const good =
       madeAt >= snapshot.epoch ? mutation : keepUpdates(mutation, (table) => !isVoid(table, madeAt, snapshot))
     if (good === null) return false
     if (madeAt < snapshot.epoch && ROUTED.has(source)) this.#checkOwnership(good, snapshot)
-    // Rows that only change their owner are no changes.
+    // Streamed rows only move to a new owner, so CDC does not record them.
     const captured = changes?.isOn === true && source !== "stream" ? changes.record(good) : undefined
     const applied: Maybe<LogPosition> = store.apply(good, source, derive, patienceMs)
     if (captured !== undefined)
@@ -74,7 +83,10 @@ export class LocalWrites {
     return good === mutation
   }
 
-  /** As `apply`, but done only when synchronous views have the mutation at `level`; at ANY nobody waits. Rejects with ViewTimeoutError, too. */
+  /**
+   * Like `apply`, but completes only when the synchronous views have the mutation at consistency `level`. At ANY it
+   * does not wait for them. It may also reject with ViewTimeoutError.
+   */
   applyAt(level: Consistency, mutation: Buffer, madeAt: Epoch, source: ApplySource, patienceMs = 0): Maybe<boolean> {
     const { viewWaits, timeouts } = this.#deps
     if (source === "batch" && this.#batches !== null) {
@@ -83,7 +95,7 @@ export class LocalWrites {
       return this.#batches.around(mutation, this.apply.bind(this, mutation, madeAt, source, patienceMs), arrivalMicros)
     }
     if (viewWaits?.isUsed !== true || level === CONSISTENCY.any) return this.apply(mutation, madeAt, source, patienceMs)
-    // Bound, since a closure would cost every call of this method a context.
+    // Use `bind`, because a closure would make V8 allocate a context on every call of this method.
     const apply = this.apply.bind(this, mutation, madeAt, source, patienceMs)
     return viewWaits.around(mutation, level, VIEW_SHARE * (patienceMs || timeouts.writeMs), apply)
   }

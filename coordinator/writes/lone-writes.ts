@@ -1,5 +1,5 @@
-// Writes whose only replica is this node: applied and answered in one synchronous step, without a request record. Nothing is
-// allocated when the store is done at once.
+// The fast path for writes whose only replica is this node. They are applied and completed in one synchronous step,
+// without a WriteRecord. Nothing is allocated if the store does not have to wait.
 import { type Consistency, WriteFailureError, WriteTimeoutError, type WriteType } from "../../cql/errors.ts"
 import { requestErrorOf } from "../../cql/unexpected.ts"
 import type { Epoch } from "../../data/schema.ts"
@@ -24,7 +24,7 @@ export class LoneWrites {
     this.#requests = requests
   }
 
-  /** `readAt`: as Coordinator.write. */
+  /** Applies a mutation locally. See Coordinator.write for `readAt`. */
   write(mutation: Buffer, readAt: Epoch, consistency: Consistency, writeType: WriteType, completion: Completion): void {
     let applied: Maybe<boolean>
     try {
@@ -33,13 +33,13 @@ export class LoneWrites {
       this.#fail(error, consistency, writeType, completion)
       return
     }
-    // What a TRUNCATE overtook came before it: it is done, too.
+    // A write that a TRUNCATE invalidated is ordered before that TRUNCATE, so it also counts as successful.
     if (!isPromise(applied)) completion.done(null)
     else this.#answerLater(applied, consistency, writeType, completion)
   }
 
   #answerLater(applied: Promise<boolean>, consistency: Consistency, writeType: WriteType, client: Completion): void {
-    // The store bounds a wait for room, but not one for a disk that hangs.
+    // The store limits a wait for memtable space, but not a wait for a sync, so guard against a hung disk.
     const completion = this.#deps.syncsBeforeAck === true ? this.#withDeadline(client, consistency, writeType) : client
     applied.then(
       () => completion.done(null),

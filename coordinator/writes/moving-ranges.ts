@@ -1,6 +1,6 @@
-// Writes to a range that changes its owners, or has got more of them: the owners of today, who are read, and those to be must each
-// reach the level by themselves. One acknowledgement counts for both. So a read of either finds the write, and a new owner that
-// stalls stops nobody.
+// Consistency checks for writes during a range movement or a replication increase. The current owners, which serve
+// reads, and the future owners must each reach the consistency level on their own; a node in both sets counts for both.
+// A read from either set therefore finds the write, and one stalled new owner does not block writes.
 import { type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -8,11 +8,11 @@ import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isEachQuorum, quorumsByDataCenter } from "../cluster/consistency.ts"
 import type { Replication } from "../cluster/replication.ts"
 
-/** What one set of owners must acknowledge. */
+/** The acknowledgements required from one set of owners. */
 export interface OwnersQuorum {
   readonly nodes: readonly NodeId[]
   readonly required: number
-  /** EACH_QUORUM: of each data centre. */
+  /** For EACH_QUORUM, the number required in each data centre. */
   readonly byDataCenter: ReadonlyMap<string, number> | null
 }
 
@@ -26,7 +26,7 @@ export function ownersQuorum(
   return { nodes, required: view.blockFor(consistency, replication), byDataCenter }
 }
 
-/** Null where nothing moves. */
+/** Returns the requirements for the current and the future owners, or null if the range is not moving. */
 export function quorumsOfMove(
   view: ClusterView,
   keyspace: string,
@@ -39,7 +39,7 @@ export function quorumsOfMove(
   return [of(placement.read, view.readReplication(keyspace)), of(placement.next, view.snapshot().replication(keyspace))]
 }
 
-/** Whether those that are `given` are enough of these owners. */
+/** Whether the owners for which `given` returns true satisfy the requirement. */
 export function isReached(
   view: ClusterView,
   { nodes, required, byDataCenter }: OwnersQuorum,
@@ -53,7 +53,7 @@ export function isReached(
   )
 }
 
-/** Why too few of them are up; null: enough are. */
+/** Returns an error if either set of owners has too few live nodes, and otherwise null. */
 export function unavailableForMove(
   view: ClusterView,
   quorums: readonly OwnersQuorum[],

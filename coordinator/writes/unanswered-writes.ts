@@ -1,13 +1,13 @@
-// How much each replica has been sent and has not answered. The coordinator keeps those mutations in its memory, so there is a
-// bound for each replica: what is beyond it is not sent, but kept on the disk as a hint at once, as for a node that is down.
+// Tracks the bytes of the writes that each replica has not yet responded to. The coordinator holds those mutations in
+// memory, so each replica has a limit. Beyond it a write is not sent but stored as a hint, as if the replica were down.
 import type { NodeId } from "../../runtime/network.ts"
 
 const MAX_BYTES_PER_NODE = 32 * 1024 * 1024
-/** What a write takes beside its bytes: with it the bound on bytes is one on their number, too. */
+/** The overhead charged per write, so that the byte limit also limits the number of writes. */
 const WRITE_BYTES = 1024
 
 export class UnansweredWrites {
-  /** By node: their numbers are small. */
+  /** Outstanding bytes, indexed by node id. Ids are small, so an array is enough. */
   readonly #bytes: number[] = []
   readonly #maxBytes: number
 
@@ -25,7 +25,7 @@ export class UnansweredWrites {
     while (this.#bytes.length <= node) this.#bytes.push(0)
     this.#bytes[node] = (this.#bytes[node] as number) + size + WRITE_BYTES
   }
-  /** It has answered, or is not waited for any more. */
+  /** Releases a write's bytes once the replica has responded or is no longer awaited. */
   done(node: NodeId, size: number): void {
     this.#bytes[node] = (this.#bytes[node] as number) - size - WRITE_BYTES
   }

@@ -1,18 +1,18 @@
-// Whether enough replicas are up for a write at its level.
+// Checks whether enough replicas are up for a write's consistency level.
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import type { Placement } from "../../data/topology.ts"
 import type { ClusterView } from "../cluster/cluster-view.ts"
 import { isEachQuorum, quorum } from "../cluster/consistency.ts"
 import { quorumsOfMove, unavailableForMove } from "./moving-ranges.ts"
 
-/** Why a write cannot be tried now; null: it can. */
+/** Returns an error if too few replicas are up, or null if the write can be attempted. */
 export function unavailableForWrite(
   view: ClusterView,
   keyspace: string,
   placement: Placement,
   consistency: Consistency,
 ): UnavailableError | null {
-  // At ANY a hint will do, and this node can always keep one.
+  // At ANY a hint is enough, and this node can always store one.
   if (consistency === CONSISTENCY.any) return null
   const quorums = quorumsOfMove(view, keyspace, placement, consistency)
   if (quorums !== null) return unavailableForMove(view, quorums, consistency)

@@ -5,7 +5,7 @@ import type { ClusterView } from "../cluster/cluster-view.ts"
 import type { CoordinatorDeps } from "../requests/coordinator-deps.ts"
 import type { WriteRecord } from "./write-record.ts"
 
-/** True when a hint was kept. */
+/** Returns true if a hint was stored. */
 export function hint(deps: CoordinatorDeps, view: ClusterView, record: WriteRecord, node: NodeId): boolean {
   if (record.isDelivery) return false
   const { schema } = view.snapshot()

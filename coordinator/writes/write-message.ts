@@ -1,14 +1,16 @@
-// A mutation on its way to a node, the payload of the verbs in SOURCES. Big-endian, behind the envelope of requests/messages.ts.
+// The payload of a message that carries a mutation, for the verbs in SOURCES. Big-endian. It follows the envelope of
+// requests/messages.ts.
 //
 //   offset  field
-//   0       u32  needed    the node's metadata must be this new: the last change of the tables and of the range
-//   4       u32  madeAt    epoch of what the mutation says
+//   0       u32  needed    the metadata epoch that the replica needs: the last change of the tables or the range
+//   4       u32  madeAt    the epoch at which the mutation was created
 //   8       mutation       mutation.ts
 //
-// The envelope's epoch is that of the route: who owns the range was looked up then. Hints, repairs and batches are sent much
-// later than they were made, so the two differ.
+// The envelope's epoch is the one at which the sender looked up the range's owners. It differs from madeAt for hints,
+// repairs and batches, which may be sent long after they were created.
 //
-// The envelope's flags are the consistency level at which synchronous views must have the mutation; 0 (ANY): they are not waited for.
+// The envelope's flags hold the consistency level at which synchronous views must have the mutation. With 0 (ANY), the
+// replica does not wait for them.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ApplySource } from "../../data/local-store.ts"
@@ -17,7 +19,7 @@ import { type Message, type MessageRouter, VERB } from "../requests/messages.ts"
 
 export const WRITE_HEAD_SIZE = 8
 
-/** What the store is told of where a mutation comes from. */
+/** Maps each write verb to the source that is passed to the store. */
 export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySource>([
   [VERB.write, "replica"],
   [VERB.hint, "hint"],
@@ -26,7 +28,7 @@ export const SOURCES: ReadonlyMap<number, ApplySource> = new Map<number, ApplySo
   [VERB.paxosCommit, "replica"],
 ])
 
-/** Starts a message; the mutation is to follow. */
+/** Starts a write message. The caller appends the mutation. */
 export function beginWrite(
   router: MessageRouter,
   verb: number,

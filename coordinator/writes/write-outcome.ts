@@ -12,7 +12,7 @@ export function isSatisfied(view: ClusterView, record: WriteRecord): boolean {
     : areReached(view, record, record.quorums, (state) => state === REPLICA.acknowledged)
 }
 
-/** Even if everybody who is still waited for acknowledges. */
+/** Whether the write cannot reach its consistency level even if every outstanding replica acknowledges. */
 export function isHopeless(view: ClusterView, record: WriteRecord): boolean {
   if (record.quorums === null) return record.candidates - record.failures.length < record.required
   return !areReached(

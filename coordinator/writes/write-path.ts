@@ -1,21 +1,24 @@
-// Writes: a mutation goes to all its replicas, and the client has its answer when enough of them have it.
+// The coordinator's write path: sends a mutation to all its replicas, and responds once the consistency level is
+// reached.
 //
-// 1. The token in the mutation gives the placement; with too few replicas up the client is told so and nothing is written.
-// 2. When this node is the only replica, the mutation is applied and the answer given in one synchronous step.
-// 3. Otherwise the mutation is kept in a pooled record, encoded once into a message, sent to each replica that is up, and
-//    applied here if this node is one. Answers find the record by its number.
-// 4. At the consistency level the client is answered; the record stays until all replicas have answered or the deadline.
-// 5. Who was down, has not answered by the deadline or refuses, gets a hint. So does who has too much to answer already, or to whom the
-//    network takes no more; and this node itself, when its store had no room. Nobody does for a view's table: its rows come from the
-//    base replicas only. When too few replicas have time for a client's only write, nothing is written, and it is told so (OverloadedError).
-// 6. A replica that knows of a later change says so, and this node catches up. `voided`: the table was truncated or dropped
-//    after the mutation was made; `staleEpoch`: others own the range.
+// 1. The mutation's token determines the replicas. If too few are up, nothing is written (UnavailableError).
+// 2. If this node is the only replica, the mutation is applied and completed in one synchronous step.
+// 3. Otherwise the mutation is kept in a pooled WriteRecord, encoded into one message, sent to each live replica, and
+//    applied locally if this node is a replica. Responses find the record by its request id.
+// 4. The client gets its response at the consistency level. The record stays until all replicas respond or it times
+//    out.
+// 5. A hint is stored for a replica that is down, times out, rejects the write, has too many unacknowledged bytes, or
+//    cannot be sent to. This node also hints itself if its store is overloaded. Writes to a view's table are never
+//    hinted, because only base replicas produce view rows. If too many replicas are overloaded and the mutation is the
+//    client's whole request, nothing is written (OverloadedError).
+// 6. A replica with newer metadata may reject the write as `truncated` (the table was truncated or dropped after the
+//    mutation was created) or `staleEpoch` (the range has other owners). This node catches up, and then:
 //
-//      refused while the client waits     a new attempt: made anew, at the epoch of now, for all owners; what was acknowledged
-//                                         before is forgotten, since it may be gone by now
-//      ... and worked out from a read     void: it counts as done; whoever read works it out again. Stale: a new attempt for all
-//                                         owners, made when it was made
-//      refused when the client has gone   void: done. Stale: a hint for each owner that lacks it
+//      the client is waiting         retries on all owners at the current epoch. Earlier acknowledgements are
+//                                    discarded, because the data behind them may be gone
+//      ... and the mutation was      truncated: counts it as done; the caller may compute it again.
+//      computed from a read          staleEpoch: retries on all owners, keeping the original epoch
+//      the client has its response   truncated: counts it as done. staleEpoch: hints the owners that lack it
 import {
   CONSISTENCY,
   type Consistency,
@@ -78,7 +81,7 @@ export class WritePath {
     deps.router.handle(VERB.writeFailed, (message) => this.#refused(message, message.bytes.readUInt16BE(message.at)))
   }
 
-  /** As Coordinator.write. */
+  /** Implements Coordinator.write. */
   write(
     keyspace: string,
     mutations: Buffer,
@@ -102,8 +105,8 @@ export class WritePath {
   }
 
   /**
-   * As `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a batch or a Paxos commit.
-   * Its hints keep that age, so that it cannot outlive a tombstone that covers it.
+   * Like `write`, for one mutation that was first written at `writtenAtSeconds`: a hint, a logged batch or a Paxos
+   * commit. Any new hints keep that age, so that the mutation cannot outlive a tombstone that covers it.
    */
   replay(
     keyspace: string,
@@ -119,8 +122,9 @@ export class WritePath {
   }
 
   /**
-   * Sends a mutation made at `madeAt` to one node and tells when it has all of it that is not void. `verb` says what it is. No hint
-   * when it fails; the error is a WriteTimeoutError or a WriteFailureError, an UndeliverableError when the node never will take it.
+   * Sends a mutation created at epoch `madeAt` to one node, as a message of type `verb`. Completes when the node has
+   * applied every part that a TRUNCATE or DROP has not invalidated. A failure stores no hint and is reported as
+   * WriteTimeoutError or WriteFailureError, or as UndeliverableError if it is permanent.
    */
   deliver(verb: number, keyspace: string, mutation: Buffer, madeAt: Epoch, to: NodeId, completion: Completion): void {
     const record = this.#records.take(keyspace, mutation, CONSISTENCY.one, "SIMPLE", completion)
@@ -134,7 +138,7 @@ export class WritePath {
     this.#send(record, requiredEpoch(mutation, this.#view.snapshot(), this.#placement(record)))
   }
 
-  /** Why the mutation cannot be written at the level now; null: it can be tried. */
+  /** Returns an error if too few of the mutation's replicas are up for the consistency level, and otherwise null. */
   unavailable(keyspace: string, mutation: Buffer, consistency: Consistency): UnavailableError | null {
     const snapshot = this.#view.snapshot()
     const placement = snapshot.placement(keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
@@ -183,7 +187,7 @@ export class WritePath {
     this.#attempt(record, snapshot, placement)
   }
 
-  /** REQUIRES: the record is in flight and has no replicas yet. */
+  /** Starts one attempt to write to all replicas. REQUIRES: the record is in flight and has no replicas yet. */
   #attempt(record: WriteRecord, snapshot: Snapshot, placement: Placement): void {
     const view = this.#view
     const replication = snapshot.replication(record.keyspace)
@@ -197,8 +201,9 @@ export class WritePath {
   }
 
   /**
-   * Refuses a write whose replicas have no time. Not a part of something: of a batch, a counter or a conditional update others have
-   * something by now. There the replicas without time get hints.
+   * Rejects a write whose replicas are overloaded, and returns whether it did. Part of a batch, counter update or
+   * conditional update is never rejected, because other parts may already be applied; its overloaded replicas get
+   * hints.
    */
   #isRefused(record: WriteRecord): boolean {
     const busy = record.nodes.find((node) => this.#view.isAlive(node) && !this.#unanswered.hasRoom(node))
@@ -212,7 +217,10 @@ export class WritePath {
     return true
   }
 
-  /** The record may have been sent to some when something breaks: it stays until its time is up, and its client is told now. */
+  /**
+   * Sends the record. If that throws, the client gets the error at once, but the record stays until it times out,
+   * because some replicas may already have the mutation.
+   */
   #start(record: WriteRecord, epoch: number): void {
     const id = record.requestId
     try {
@@ -223,7 +231,10 @@ export class WritePath {
     }
   }
 
-  /** Hints come first: once the last replica that is up has answered, which may be this node at once, the record is gone. */
+  /**
+   * Stores hints before sending, because the record is released when the last live replica responds, and the local
+   * replica may do so synchronously.
+   */
   #hintAndSend(record: WriteRecord, epoch: number): void {
     let hinted = false
     for (let index = 0; index < record.nodes.length; index++) {
@@ -241,7 +252,7 @@ export class WritePath {
     this.#close(record)
   }
 
-  /** At ANY, with no replica up: the hints are the write. */
+  /** Completes a write at level ANY with no live replica. It succeeds once its hints are stored. */
   #finishHinted(record: WriteRecord): void {
     const id = record.requestId
     const stored = (areKept: boolean): void => {
@@ -255,14 +266,16 @@ export class WritePath {
     else stored(kept)
   }
 
-  /** A new attempt begins when nobody knows any more what was traced. */
+  /** Sends under the record's trace, which must be restored when a retry starts from a message handler. */
   #send(record: WriteRecord, epoch: number): void {
     const { tracing } = this.#deps.router
     if (record.trace === tracing.trace) this.#sendToAll(record, epoch)
     else tracing.run(record.trace, () => this.#sendToAll(record, epoch))
   }
 
-  /** Sends to every replica that is waited for, and applies here last: the others are at work meanwhile. */
+  /**
+   * Sends to every awaited replica. The local write comes last, so that the remote replicas work in parallel with it.
+   */
   #sendToAll(record: WriteRecord, epoch: number): void {
     const { router } = this.#deps
     const self = this.#view.self
@@ -292,9 +305,9 @@ export class WritePath {
       record.states[index] = REPLICA.unsent
       unsent = true
     }
-    // Only now: whoever is told of a failure may begin something else, and the message is needed for all replicas.
+    // Report failures only now: a completion may start another message, which would overwrite the shared send buffer.
     if (unsent) this.#failUnsent(record)
-    // With this node to wait for, the record is still open.
+    // The record is still open, because the local replica has not responded yet.
     if (local) this.#applyHere(record)
   }
 
@@ -304,7 +317,7 @@ export class WritePath {
       if (record.states[index] !== REPLICA.unsent) continue
       record.states[index] = REPLICA.waiting
       this.#settle(record, record.nodes[index] as NodeId, false, FAILURE.timeout)
-      // That was the last one.
+      // That was the last awaited replica, and the record has been released.
       if (this.#requests.get(id) !== record) return
     }
   }
@@ -354,7 +367,7 @@ export class WritePath {
     )
   }
 
-  /** The message's own request and those its payload names. */
+  /** Handles a writeAck, which acknowledges the request in its envelope and any further ones listed in its payload. */
   #acknowledged({ requestId, from, bytes, at }: Message): void {
     this.#answered(requestId, from, true, 0)
     for (let next = at; next + 4 <= bytes.length; next += 4) this.#answered(readUint32(bytes, next), from, true, 0)
@@ -367,7 +380,7 @@ export class WritePath {
     }
     if (!(this.#requests.get(requestId) instanceof WriteRecord)) return
     const record = (): WriteRecord | null => {
-      // Meanwhile there may have been a new attempt, under another number, because another replica said the same.
+      // Look the record up again: another replica's rejection may have started a retry under a new id meanwhile.
       const open = this.#requests.get(requestId)
       return open instanceof WriteRecord ? open : null
     }
@@ -413,24 +426,24 @@ export class WritePath {
   }
 
   #fail(record: WriteRecord, node: NodeId, code: number): void {
-    // This node itself gets one when it had no time. What else its disk refuses, a hint on the same disk does not mend.
+    // The local replica gets a hint only if it was overloaded. After a disk error, a hint on the same disk is no help.
     if (node !== this.#view.self || code === FAILURE.overloaded) hint(this.#deps, this.#view, record, node)
     if (!this.#view.counts(node, record.consistency)) return
     record.failures.push({ node, code })
     if (record.completion !== null && isHopeless(this.#view, record)) this.#finish(record, failure(this.#view, record))
   }
 
-  /** Answers the client; what is still missing is waited for without it. */
+  /** Responds to the client. The record keeps waiting for the remaining replicas. */
   #finish(record: WriteRecord, error: RequestError | null): void {
     const completion = record.completion
     record.completion = null
     completion?.done(error)
   }
 
-  /** Everybody has answered. */
+  /** Releases the record once no replica is awaited. */
   #close(record: WriteRecord): void {
     this.#requests.remove(record)
-    // Only data centres can be short now, or a level that asks for more replicas than there are.
+    // The client is still waiting only if a data centre fell short, or the level needs more replicas than exist.
     if (record.completion !== null)
       this.#finish(record, record.failures.length > 0 ? failure(this.#view, record) : timeout(record))
     this.#records.release(record)
@@ -449,7 +462,7 @@ export class WritePath {
     return this.#view.snapshot().placement(record.keyspace, mutationTokenHigh(mutation), mutationTokenLow(mutation))
   }
 
-  /** A replica refused as `code` says, and this node knows why by now. */
+  /** Handles a `truncated` or `staleEpoch` rejection, after this node has caught up with the metadata. */
   #reconsider(record: WriteRecord, node: NodeId, code: number): void {
     const isVoid = code === FAILURE.voided
     if (record.completion !== null && !record.isDelivery && (record.isRenewable || !isVoid)) this.#attemptAgain(record)
@@ -466,7 +479,7 @@ export class WritePath {
       record.madeAt = snapshot.epoch
       const left = keepUpdates(record.mutation(), (table) => snapshot.schema.tableById(table) !== null)
       if (left === null || left.length < record.size) {
-        // There may be another table of that name by now: the client must not think that it has the write.
+        // A table was dropped. A new one may have the same name, and the client must not believe that it has the write.
         record.failures.push({ node: this.#view.self, code: FAILURE.unknownTable })
         this.#finish(record, failure(this.#view, record))
         this.#records.forgetAnswers(record)
@@ -480,7 +493,7 @@ export class WritePath {
     this.#attempt(record, snapshot, this.#placement(record))
   }
 
-  /** The range has new owners, and the client has gone. */
+  /** Stores hints for the range's new owners, when the client is no longer waiting and so there is no retry. */
   #hintOwners(record: WriteRecord, refusing: NodeId): void {
     for (const node of this.#placement(record).write) {
       if (record.nodes.includes(node)) continue
@@ -492,7 +505,7 @@ export class WritePath {
   }
 }
 
-/** Hints and repairs wait for no view. */
+/** The consistency level for synchronous views. Deliveries such as hints and repairs do not wait for views. */
 function viewLevel({ isDelivery, consistency }: WriteRecord): Consistency {
   return isDelivery ? CONSISTENCY.any : consistency
 }

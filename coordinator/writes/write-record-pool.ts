@@ -49,7 +49,7 @@ export class WriteRecordPool {
     return record
   }
 
-  /** Nobody is waited for any more. */
+  /** Stops waiting for the record's replicas, releases their outstanding bytes, and clears their responses. */
   forgetAnswers(record: WriteRecord): void {
     for (let index = 0; record.waiting > 0 && index < record.nodes.length; index++) {
       if (record.states[index] === REPLICA.waiting) this.#unanswered.done(record.nodes[index] as NodeId, record.size)

@@ -1,7 +1,8 @@
-// One mutation on its way to its replicas. Pooled: a write allocates nothing once the pool is warm.
+// The coordinator's state for one mutation in flight. Records are pooled, so a write allocates nothing once the pool is
+// warm.
 //
-// A replica is `down` from the start, or `waiting` until it has `acknowledged` or `failed`; `unsent` is one that was to be waited for,
-// but the network did not take its message. A new attempt begins with all of them anew, under another request number.
+// A replica is either `down` from the start, or `waiting` until it becomes `acknowledged` or `failed`. `unsent` briefly
+// marks a replica whose message the network rejected. A retry resets all replicas and uses a new request id.
 import { CONSISTENCY, type Consistency, type WriteType } from "../../cql/errors.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { NodeId } from "../../runtime/network.ts"
@@ -23,12 +24,12 @@ export class WriteRecord implements InFlight {
   requestId = 0
   keyspace = ""
   verb = 0
-  /** The bytes are kept for hints and for sending again: `bytes[0, size)`. */
+  /** A copy of the mutation in `bytes[0, size)`, kept for hints and retries. */
   bytes: Buffer = Buffer.allocUnsafeSlow(1024)
   size = 0
   consistency: Consistency = CONSISTENCY.one
   writeType: WriteType = "SIMPLE"
-  /** Null once the client has its answer. */
+  /** Null once the client has its response. */
   completion: Completion | null = null
   trace: Trace | null = null
   /** The replicas and, at the same index, their REPLICA state. */
@@ -37,22 +38,33 @@ export class WriteRecord implements InFlight {
   required = 0
   received = 0
   waiting = 0
-  /** Replicas whose answer could count. */
+  /** The number of contacted replicas that count towards the consistency level. */
   candidates = 0
   failures: ReplicaFailureCode[] = []
-  /** EACH_QUORUM: acknowledgements still missing in each data centre. */
+  /** For EACH_QUORUM, the acknowledgements still missing in each data centre. */
   missingByDataCenter: Map<string, number> | null = null
-  /** While the range changes its owners: these decide, and `required` is for errors. Null: nothing moves. */
+  /**
+   * During a range movement, the requirements that decide success; `required` is then used only in errors. Otherwise
+   * null.
+   */
   quorums: readonly OwnersQuorum[] | null = null
-  /** For one node alone, which whoever sends it sees to: no hint, no other owners. */
+  /**
+   * Whether this is a WritePath.deliver to a single node. The caller handles failures, so there are no hints or
+   * retries.
+   */
   isDelivery = false
-  /** Metadata epoch of what the mutation says: a TRUNCATE after it makes it void, on every replica and in every hint. */
+  /**
+   * The metadata epoch at which the mutation was created. A later TRUNCATE invalidates it on every replica and in
+   * hints.
+   */
   madeAt: Epoch = 0
-  /** When the mutation was first written, for the age of its hints. Undefined: just now. */
+  /** When the mutation was first written, which determines the age of its hints. Undefined means now. */
   writtenAtSeconds: number | undefined = undefined
-  /** It says the same whenever it is made: a new attempt is made at the epoch of then. */
+  /** Whether the mutation is independent of any read, so that a retry may advance `madeAt` to the current epoch. */
   isRenewable = false
-  /** It is all that its client asked for, and nobody has it yet: when it is refused, nothing was done. */
+  /**
+   * Whether the mutation is the client's whole request and has not been sent yet, so that rejecting it leaves no trace.
+   */
   isRefusable = false
   readonly #onExpire: (record: WriteRecord) => void
 
