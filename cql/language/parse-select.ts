@@ -6,7 +6,7 @@ import { parseTableName } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 import { TOKEN } from "./tokens.ts"
 
-/** Behind SELECT. */
+/** Parses the rest of a statement after SELECT. */
 export function parseSelect(stream: TokenStream): SelectStatement {
   const json = takeModifier(stream, "json")
   const distinct = takeModifier(stream, "distinct")
@@ -42,7 +42,7 @@ export function parseSelect(stream: TokenStream): SelectStatement {
   }
 }
 
-/** Nothing when no HAVING follows. */
+/** Parses an optional HAVING clause. Returns an empty object if there is none. */
 export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"> {
   if (!stream.isWord("having")) return {}
   const having: GroupCondition[] = []
@@ -61,8 +61,8 @@ export function parseHaving(stream: TokenStream): Pick<SelectStatement, "having"
 }
 
 /**
- * JSON and DISTINCT are also names of columns: they are words of the statement wherever selectors follow, as in `JSON
- * -n` and `JSON [a, b]`.
+ * Consumes JSON or DISTINCT if it is used as a keyword. Both are also valid column names, so they count as keywords
+ * only where selectors follow, as in `JSON -n` and `JSON [a, b]`.
  */
 function takeModifier(stream: TokenStream, word: string): boolean {
   if (!stream.isWord(word) || stream.isWord("from", 1) || stream.isWord("as", 1)) return false
@@ -72,7 +72,7 @@ function takeModifier(stream: TokenStream, word: string): boolean {
   return !isOperand && !isFactor && stream.takeWord(word)
 }
 
-/** `[a..b]`, which no list is. */
+/** Whether the tokens at look-ahead `start` form a slice, `[a..b]`, rather than a list literal. */
 function isSlice(stream: TokenStream, start: number): boolean {
   if (!stream.isSymbol("[", start)) return false
   for (let at = start + 1, depth = 1; depth > 0 && stream.kind(at) !== TOKEN.end; at++) {
@@ -83,7 +83,7 @@ function isSlice(stream: TokenStream, start: number): boolean {
   return false
 }
 
-/** GROUP BY, ORDER BY. */
+/** Consumes `word` followed by BY, as in GROUP BY and ORDER BY. Returns false if the clause is absent. */
 export function takeClause(stream: TokenStream, word: string): boolean {
   if (!stream.takeWord(word)) return false
   stream.expectWord("by")

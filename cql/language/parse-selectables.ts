@@ -1,5 +1,5 @@
-// The SELECT clause: what is selected, with arithmetic, element and field access. The grammar of terms with columns in
-// it.
+// Parses the selectors of a SELECT clause. The grammar is that of terms (parse-terms.ts), extended with columns and
+// with element and field access.
 import type { Selector } from "./ast-dml.ts"
 import type { Selectable } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
@@ -7,7 +7,7 @@ import { negate, parseLeaf, parseSetOrMap, parseTerm, parseTypeHint, takeNegativ
 import { isFunctionCall, parseFunctionName, parseNativeType } from "./parse-types.ts"
 import type { TokenStream } from "./token-stream.ts"
 
-/** `*` (null) or selectors. */
+/** Parses the list of selectors. Returns null for `*`. */
 export function parseSelectors(stream: TokenStream): Selector[] | null {
   return stream.takeSymbol("*") ? null : stream.list(parseSelector)
 }
@@ -60,7 +60,7 @@ function parseFactor(stream: TokenStream): Selectable {
   return negate(operand)
 }
 
-/** Something with any number of `.field`, `[key]` and `[from..to]` behind it. */
+/** Parses an operand followed by any number of `.field`, `[key]` and `[from..to]` suffixes. */
 function parseModified(stream: TokenStream): Selectable {
   return parseModifiers(stream, parseGroup(stream))
 }
@@ -78,7 +78,7 @@ function parseModifiers(stream: TokenStream, receiver: Selectable): Selectable {
   }
 }
 
-/** Behind "[". */
+/** Parses an element or slice selection after the "[". */
 function parseSubSelection(stream: TokenStream, operand: Selectable): Selectable {
   const from = stream.isSymbol("..") ? null : parseTerm(stream)
   if (stream.takeSymbol("..")) {
@@ -127,7 +127,10 @@ function parseColumnOrCall(stream: TokenStream): Selectable {
   return { kind: "function", name, arguments: stream.listUntil(")", parseSelectable) }
 }
 
-/** Calls with a syntax of their own. */
+/**
+ * Parses the calls that have their own syntax: COUNT(*), WRITETIME, MAXWRITETIME, TTL and CAST. Returns null for other
+ * calls.
+ */
 function parseSpecialCall(stream: TokenStream): Selectable | null {
   const name = stream.text()
   switch (name) {

@@ -1,4 +1,4 @@
-// CREATE, ALTER and DROP of keyspaces, tables and materialized views.
+// Parses CREATE and ALTER for keyspaces, tables and materialized views.
 import { pushAll } from "../../data/arrays.ts"
 import { SyntaxError } from "../errors.ts"
 import type {
@@ -27,7 +27,7 @@ import type { TokenStream } from "./token-stream.ts"
 
 const parseColumn = (stream: TokenStream): string => stream.identifier()
 
-/** Behind CREATE KEYSPACE. */
+/** Parses the rest of a statement after CREATE KEYSPACE. */
 export function parseCreateKeyspace(stream: TokenStream): CreateKeyspaceStatement {
   const ifNotExists = takeIfNotExists(stream)
   const keyspace = stream.nameOf("keyspace")
@@ -35,7 +35,7 @@ export function parseCreateKeyspace(stream: TokenStream): CreateKeyspaceStatemen
   return { kind: "createKeyspace", keyspace, ifNotExists, properties: parseProperties(stream) }
 }
 
-/** Behind ALTER KEYSPACE. */
+/** Parses the rest of a statement after ALTER KEYSPACE. */
 export function parseAlterKeyspace(stream: TokenStream): AlterKeyspaceStatement {
   const ifExists = takeIfExists(stream)
   const keyspace = stream.nameOf("keyspace")
@@ -43,7 +43,7 @@ export function parseAlterKeyspace(stream: TokenStream): AlterKeyspaceStatement 
   return { kind: "alterKeyspace", keyspace, ifExists, properties: parseProperties(stream) }
 }
 
-/** Behind CREATE TABLE. */
+/** Parses the rest of a statement after CREATE TABLE. */
 export function parseCreateTable(stream: TokenStream): CreateTableStatement {
   const ifNotExists = takeIfNotExists(stream)
   const table = parseTableName(stream)
@@ -51,7 +51,7 @@ export function parseCreateTable(stream: TokenStream): CreateTableStatement {
   const primaryKeys: PrimaryKeyDefinition[] = []
   stream.expectSymbol("(")
   do {
-    // Every definition but the first may be empty.
+    // Extra commas are allowed anywhere after the first definition.
     if ((stream.isSymbol(")") || stream.isSymbol(",")) && columns.length + primaryKeys.length > 0) continue
     if (stream.takeWords("primary", "key")) primaryKeys.push(parsePrimaryKey(stream))
     else if (!stream.isIdentifier() && columns.length + primaryKeys.length > 0) throw stream.mismatch("')'")
@@ -71,7 +71,7 @@ function parseColumnDefinition(stream: TokenStream, mayBeKey: boolean): ColumnDe
   return { name, type, static: isStatic, primaryKey, mask }
 }
 
-/** Behind MASKED. */
+/** Parses a column mask after MASKED. */
 function parseMask(stream: TokenStream): ColumnMask {
   stream.expectWord("with")
   if (stream.takeWord("default")) return { function: null, arguments: [] }
@@ -80,7 +80,7 @@ function parseMask(stream: TokenStream): ColumnMask {
   return { function: name, arguments: stream.listUntil(")", parseTerm) }
 }
 
-/** Behind PRIMARY KEY: `(a, b)` or `((a, b), c)`. */
+/** Parses what follows PRIMARY KEY: `(a, b)` or `((a, b), c)`. */
 function parsePrimaryKey(stream: TokenStream, parseName = parseColumn): PrimaryKeyDefinition {
   stream.expectSymbol("(")
   let partitionKey: string[]
@@ -99,7 +99,7 @@ interface TableProperties {
   readonly properties: readonly Property[]
 }
 
-/** WITH, if it is there. */
+/** Parses an optional WITH clause. */
 function parseTableProperties(stream: TokenStream, parseName = parseColumn): TableProperties {
   const clusteringOrder: ClusteringOrder[] = []
   const properties: Property[] = []
@@ -113,7 +113,7 @@ function parseTableProperties(stream: TokenStream, parseName = parseColumn): Tab
   return { clusteringOrder, compactStorage, properties }
 }
 
-/** Behind CLUSTERING ORDER. */
+/** Parses what follows CLUSTERING ORDER. */
 function parseClusteringOrder(stream: TokenStream, parseName: typeof parseColumn): ClusteringOrder[] {
   stream.expectWord("by")
   stream.expectSymbol("(")
@@ -127,7 +127,7 @@ function parseClusteringOrder(stream: TokenStream, parseName: typeof parseColumn
   return order
 }
 
-/** Behind ALTER TABLE. */
+/** Parses the rest of a statement after ALTER TABLE. */
 export function parseAlterTable(stream: TokenStream): AlterTableStatement {
   const ifExists = takeIfExists(stream)
   const table = parseTableName(stream)
@@ -176,7 +176,7 @@ function oneOrParenthesised<T>(stream: TokenStream, parse: (stream: TokenStream)
   return items
 }
 
-/** `a TO b AND c TO d`. */
+/** Parses `a TO b AND c TO d`. */
 export function parseRenames(stream: TokenStream): { from: string; to: string }[] {
   const renames: { from: string; to: string }[] = []
   do {
@@ -187,7 +187,7 @@ export function parseRenames(stream: TokenStream): { from: string; to: string }[
   return renames
 }
 
-/** Behind CREATE MATERIALIZED VIEW. */
+/** Parses the rest of a statement after CREATE MATERIALIZED VIEW. */
 export function parseCreateView(stream: TokenStream): CreateViewStatement {
   const start = stream.at
   try {
@@ -216,7 +216,8 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   if (hasKey) stream.expectWord("key")
   const primaryKey = hasKey ? parsePrimaryKey(stream, parseName) : { partitionKey: [], clustering: [] }
   const properties = parseTableProperties(stream, parseName)
-  // Here, so that whatever is left over gets advice too.
+  // Check for the end here rather than in parse.ts, so that an error about trailing tokens also gets advice
+  // (`withAdvice`).
   stream.expectEnd()
   return {
     kind: "createView",
@@ -232,7 +233,7 @@ function parseViewDefinition(stream: TokenStream): CreateViewStatement {
   }
 }
 
-/** Behind ALTER MATERIALIZED VIEW. */
+/** Parses the rest of a statement after ALTER MATERIALIZED VIEW. */
 export function parseAlterView(stream: TokenStream): AlterViewStatement {
   const ifExists = takeIfExists(stream)
   const view = parseTableName(stream)

@@ -1,4 +1,4 @@
-// Terms: constants, bind markers, collections, tuples, user type values, function calls, casts and arithmetic.
+// Parses terms: constants, bind markers, collections, tuples, user type values, function calls, casts and arithmetic.
 //
 //   term     = product { ("+" | "-") product }
 //   product  = factor { ("*" | "/" | "%") factor }
@@ -11,7 +11,7 @@ import { isFunctionCall, parseFunctionName, parseNativeType, parseType } from ".
 import type { TokenStream } from "./token-stream.ts"
 
 export function parseTerm(stream: TokenStream): Term {
-  // Most terms are one token in a list.
+  // Fast path: most terms are a single token in a list.
   const leaf = stream.isSymbol(",", 1) || stream.isSymbol(")", 1) ? parseLeaf(stream) : null
   return leaf ?? parseSum(stream)
 }
@@ -23,7 +23,7 @@ function parseSum(stream: TokenStream): Term {
   for (;;) {
     const operator = stream.isSymbol("+") ? "+" : stream.isSymbol("-") ? "-" : null
     if (operator === null) break
-    // `c = t + c`: the column behind the term belongs to the assignment.
+    // In `c = t + c`, the column after the term belongs to the assignment, not to the term.
     if (operator === "+" && stream.isIdentifier(1) && !isCallBehind(stream)) break
     stream.next()
     stream.link()
@@ -42,7 +42,7 @@ const WORDS_BEHIND_TERMS = new Set(
   ),
 )
 
-/** Other words and constants end a statement here. */
+/** Whether the current token may follow a term. Any other word or constant is a syntax error at this point. */
 function mayFollowTerm(stream: TokenStream): boolean {
   if (stream.kind() === TOKEN.symbol || stream.kind() === TOKEN.end) return true
   return stream.kind() === TOKEN.word && WORDS_BEHIND_TERMS.has(stream.text())
@@ -80,14 +80,17 @@ function parseFactor(stream: TokenStream): Term {
 
 const SIGNED: ReadonlySet<ConstantType> = new Set(["integer", "float", "duration"])
 
-/** Behind a type hint: `(int)-1` is a constant, and `(int) - 1` takes one from a column of that name. */
+/**
+ * Consumes a negative constant after a type hint, or returns null. `(int)-1` is a constant with a hint, while `(int) -
+ * 1` subtracts 1 from a column named int.
+ */
 export function takeNegativeConstant(stream: TokenStream): Constant | null {
   if (!stream.isNegativeConstant()) return null
   stream.next()
   return negate(parseLeaf(stream) as Constant) as Constant
 }
 
-/** Numbers and durations take the sign themselves. */
+/** Negates an operand. For a numeric or duration constant, the sign becomes part of the constant. */
 export function negate<E extends { readonly kind: string }>(
   operand: E | Constant,
 ): Constant | { readonly kind: "negation"; readonly operand: E } {
@@ -126,7 +129,10 @@ function parseComposite(stream: TokenStream): Term {
   return { kind: "function", name, arguments: stream.listUntil(")", parseTerm) }
 }
 
-/** A name could have been a call's: what stands behind it is wrong. */
+/**
+ * Builds the error for a missing term. An identifier could have begun a function call, so the error is reported at the
+ * token after it.
+ */
 function noTerm(stream: TokenStream): SyntaxError {
   const start = stream.at
   if (stream.isIdentifier()) stream.next()
@@ -143,7 +149,10 @@ function parseCast(stream: TokenStream): Term {
   return { kind: "cast", operand, type }
 }
 
-/** Behind "(": the type of a hint, consumed with its ")" when a simple term follows; null otherwise. */
+/**
+ * Parses a type hint after "(", including its ")". Returns null, consuming nothing, unless a type, ")" and a simple
+ * term follow.
+ */
 export function parseTypeHint(stream: TokenStream): ReturnType<typeof parseType> | null {
   if (stream.kind() !== TOKEN.string && stream.kind() !== TOKEN.word && stream.kind() !== TOKEN.quoted) return null
   const at = stream.at
@@ -155,7 +164,7 @@ export function parseTypeHint(stream: TokenStream): ReturnType<typeof parseType>
   return type
 }
 
-/** Moves over what may be a type: names, dots and balanced angle brackets. */
+/** Skips tokens that could form a type: names, dots and balanced angle brackets. Returns false if they cannot. */
 function skipType(stream: TokenStream): boolean {
   let open = 0
   for (;;) {
@@ -177,10 +186,10 @@ function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
       return false
     case TOKEN.symbol:
       if (stream.isNegativeConstant(ahead)) return true
-      // A colon begins a marker, or stands behind the key of a map: {('a'): 1}.
+      // A colon either begins a named bind marker or follows a map key, as in {('a'): 1}.
       return "([{?".includes(stream.text(ahead)) || (stream.isSymbol(":", ahead) && stream.isIdentifier(ahead + 1))
     case TOKEN.word:
-      // These two may be names, but begin clauses: k = ('a') GROUP BY.
+      // GROUP and PER are valid identifiers, but here they begin a clause, as in k = ('a') GROUP BY.
       if (stream.isWord("group", ahead) && stream.isWord("by", ahead + 1)) return false
       if (stream.isWord("per", ahead) && stream.isWord("partition", ahead + 1)) return false
       return (
@@ -192,7 +201,7 @@ function startsSimpleTerm(stream: TokenStream, ahead: number): boolean {
   }
 }
 
-/** Behind "{". */
+/** Parses a set, map or UDT literal after the "{". */
 function parseBraces(stream: TokenStream): Term {
   if (stream.takeSymbol("}")) return { kind: "map", entries: [] }
   if (stream.isIdentifier() && stream.isSymbol(":", 1)) {
@@ -206,7 +215,7 @@ function parseBraces(stream: TokenStream): Term {
   return parseSetOrMap(stream, parseTerm)
 }
 
-/** Behind "{", not empty: the first separator decides. */
+/** Parses a non-empty set or map literal after the "{". It is a map if a colon follows the first element. */
 export function parseSetOrMap<E>(
   stream: TokenStream,
   parse: (stream: TokenStream) => E,
@@ -228,7 +237,7 @@ export function parseSetOrMap<E>(
   return { kind: "set", elements }
 }
 
-/** A constant, null or a bind marker; null when something else stands there. */
+/** Parses a constant, the literal NULL or a bind marker. Returns null if the current token is none of these. */
 export function parseLeaf(stream: TokenStream): Constant | { readonly kind: "null" } | BindMarker | null {
   const type = CONSTANT_TYPES[stream.kind()]
   if (type !== null && type !== undefined) return { kind: "constant", type, text: stream.next() }
@@ -236,6 +245,7 @@ export function parseLeaf(stream: TokenStream): Constant | { readonly kind: "nul
   return parseMarker(stream)
 }
 
+/** The constant type of each token kind, indexed by the values of TOKEN. */
 const CONSTANT_TYPES: readonly (ConstantType | null)[] = [
   null,
   null,
@@ -275,7 +285,7 @@ export function parseMarker(stream: TokenStream): BindMarker | null {
   return null
 }
 
-/** What LIMIT, TTL and TIMESTAMP take: an integer or a marker. */
+/** Parses the argument of LIMIT, TTL or TIMESTAMP: an integer or a bind marker. */
 export function parseIntegerOrMarker(stream: TokenStream): Term {
   const marker = parseMarker(stream)
   if (marker !== null) return marker

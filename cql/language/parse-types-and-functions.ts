@@ -1,4 +1,4 @@
-// CREATE, ALTER and DROP of types, indexes, functions, aggregates and triggers.
+// Parses CREATE, ALTER and DROP for types, indexes, functions, aggregates and triggers.
 import { SyntaxError } from "../errors.ts"
 import type {
   AlterTypeStatement,
@@ -33,14 +33,14 @@ export function parseUserTypeName(stream: TokenStream): TableName {
   return type
 }
 
-/** Behind CREATE TYPE. */
+/** Parses the rest of a statement after CREATE TYPE. */
 export function parseCreateType(stream: TokenStream): CreateTypeStatement {
   const ifNotExists = takeIfNotExists(stream)
   const type = parseUserTypeName(stream)
   const fields: TypeField[] = []
   stream.expectSymbol("(")
   do {
-    // Every definition but the first may be empty.
+    // Extra commas are allowed anywhere after the first field.
     if ((stream.isSymbol(")") || stream.isSymbol(",")) && fields.length > 0) continue
     fields.push(parseField(stream))
   } while (stream.takeSymbol(","))
@@ -48,7 +48,7 @@ export function parseCreateType(stream: TokenStream): CreateTypeStatement {
   return { kind: "createType", type, ifNotExists, fields }
 }
 
-/** Behind ALTER TYPE. */
+/** Parses the rest of a statement after ALTER TYPE. */
 export function parseAlterType(stream: TokenStream): AlterTypeStatement {
   const ifExists = takeIfExists(stream)
   const type = parseUserTypeName(stream)
@@ -64,7 +64,7 @@ function parseTypeAlteration(stream: TokenStream): AlterTypeStatement["alteratio
   return { kind: "alterField", field: { name, type: parseType(stream) } }
 }
 
-/** Behind CREATE [CUSTOM] INDEX. */
+/** Parses the rest of a statement after CREATE [CUSTOM] INDEX. */
 export function parseCreateIndex(stream: TokenStream, custom: boolean): CreateIndexStatement {
   const ifNotExists = takeIfNotExists(stream)
   const index = stream.isWord("on") ? null : { keyspace: null, name: stream.nameOf("index") }
@@ -90,7 +90,7 @@ function parseIndexTarget(stream: TokenStream): IndexTarget {
   return { kind: word, column }
 }
 
-/** Behind CREATE [OR REPLACE] FUNCTION. */
+/** Parses the rest of a statement after CREATE [OR REPLACE] FUNCTION. */
 export function parseCreateFunction(stream: TokenStream, orReplace: boolean): CreateFunctionStatement {
   const ifNotExists = takeIfNotExists(stream)
   const name = parseFunctionName(stream)
@@ -119,7 +119,7 @@ export function parseCreateFunction(stream: TokenStream, orReplace: boolean): Cr
   }
 }
 
-/** Behind CREATE [OR REPLACE] AGGREGATE. */
+/** Parses the rest of a statement after CREATE [OR REPLACE] AGGREGATE. */
 export function parseCreateAggregate(stream: TokenStream, orReplace: boolean): CreateAggregateStatement {
   const ifNotExists = takeIfNotExists(stream)
   const aggregate = parseFunctionName(stream)
@@ -143,7 +143,7 @@ export function parseCreateAggregate(stream: TokenStream, orReplace: boolean): C
   }
 }
 
-/** Behind DROP FUNCTION. */
+/** Parses the rest of a statement after DROP FUNCTION. */
 export function parseDropFunction(stream: TokenStream): DropFunctionStatement {
   const ifExists = takeIfExists(stream)
   return {
@@ -154,7 +154,7 @@ export function parseDropFunction(stream: TokenStream): DropFunctionStatement {
   }
 }
 
-/** Behind DROP AGGREGATE. */
+/** Parses the rest of a statement after DROP AGGREGATE. */
 export function parseDropAggregate(stream: TokenStream): DropAggregateStatement {
   const ifExists = takeIfExists(stream)
   return {
@@ -165,12 +165,12 @@ export function parseDropAggregate(stream: TokenStream): DropAggregateStatement 
   }
 }
 
-/** `(type, ...)`, or null when there is no list. */
+/** Parses `(type, ...)`. Returns null if there is no list. */
 export function parseArgumentTypes(stream: TokenStream): TypeNode[] | null {
   return stream.takeSymbol("(") ? stream.listUntil(")", parseType) : null
 }
 
-/** Behind CREATE TRIGGER. */
+/** Parses the rest of a statement after CREATE TRIGGER. */
 export function parseCreateTrigger(stream: TokenStream): CreateTriggerStatement {
   const ifNotExists = takeIfNotExists(stream)
   const trigger = stream.identifier()
@@ -180,7 +180,7 @@ export function parseCreateTrigger(stream: TokenStream): CreateTriggerStatement 
   return { kind: "createTrigger", trigger, table, ifNotExists, className: stream.string() }
 }
 
-/** Behind DROP TRIGGER. */
+/** Parses the rest of a statement after DROP TRIGGER. */
 export function parseDropTrigger(stream: TokenStream): DropTriggerStatement {
   const ifExists = takeIfExists(stream)
   const trigger = stream.identifier()

@@ -1,4 +1,4 @@
-// Types as they are written, and names of tables, types and functions.
+// Parses CQL types, and the names of tables, types and functions.
 import type { TableName } from "./ast-dml.ts"
 import type { FunctionName, TypeNode } from "./ast-terms.ts"
 import { TOKEN } from "./tokens.ts"
@@ -10,7 +10,10 @@ const NATIVE_TYPES: ReadonlySet<string> = new Set(
   ),
 )
 
-/** `int`, `map<text, frozen<list<int>>>`, `tuple<a, b>`, `vector<float, 3>`, `ks.name`, `'class name'`. */
+/**
+ * Parses a type such as `int`, `map<text, frozen<list<int>>>`, `tuple<a, b>`, `vector<float, 3>`, `ks.name` or `'class
+ * name'`.
+ */
 export function parseType(stream: TokenStream): TypeNode {
   stream.enter()
   const type = parseTypeInside(stream)
@@ -55,13 +58,16 @@ export function isNativeTypeName(stream: TokenStream): boolean {
   return stream.kind() === TOKEN.word && NATIVE_TYPES.has(stream.text())
 }
 
-/** A native type without parameters, as CAST takes it. */
+/** Parses a native type without parameters, which is all that CAST accepts. */
 export function parseNativeType(stream: TokenStream): TypeNode {
   if (!isNativeTypeName(stream)) throw stream.noAlternative()
   return { kind: "native", name: stream.next() }
 }
 
-/** `name` or `keyspace.name`. `of`: what the name is of, where the parser says that none can be bound. */
+/**
+ * Parses `name` or `keyspace.name`. If `of` is given, a bind marker in place of the name gets a specific error that
+ * names that kind of object.
+ */
 export function parseQualifiedName(stream: TokenStream, of: "table" | "index" | null = null): TableName {
   const name = (part: "keyspace" | "table" | "index" | null): string =>
     part === null ? stream.identifier() : stream.nameOf(part)
@@ -75,7 +81,10 @@ const WORDS_BEHIND_TABLES = new Set(
   ),
 )
 
-/** Tables and views. Without a keyspace, what follows must be what may follow a table somewhere. */
+/**
+ * Parses the name of a table or view. An unqualified name is a syntax error unless the next token can follow a table
+ * name in some statement.
+ */
 export function parseTableName(stream: TokenStream): TableName {
   const table = parseQualifiedName(stream, "table")
   const follows =
@@ -86,7 +95,7 @@ export function parseTableName(stream: TokenStream): TableName {
   return table
 }
 
-/** As a table's name, but `token` is a function too. */
+/** Parses an optionally qualified function name. Unlike a table name, it may be the reserved word `token`. */
 export function parseFunctionName(stream: TokenStream): FunctionName {
   const first = functionIdentifier(stream)
   return stream.takeSymbol(".")
@@ -98,7 +107,7 @@ function functionIdentifier(stream: TokenStream): string {
   return stream.isWord("token") ? stream.next() : stream.identifier()
 }
 
-/** Is there a call: `name(` or `keyspace.name(`? */
+/** Whether a function call begins at the current token: `name(` or `keyspace.name(`. */
 export function isFunctionCall(stream: TokenStream): boolean {
   if (!stream.isIdentifier() && !stream.isWord("token")) return false
   if (stream.isSymbol("(", 1)) return true

@@ -1,4 +1,4 @@
-// Statements that work on the rows of a view:
+// Parses the view maintenance statements, which Cassandra does not have:
 //
 //   WAIT FOR [MATERIALIZED] VIEW v [USING TIMEOUT 30s]
 //   REPAIR | PRUNE MATERIALIZED VIEW v [WHERE ...] [USING setting [AND setting]...] [DRY RUN]
@@ -15,7 +15,7 @@ import { TOKEN } from "./tokens.ts"
 const JOBS = ["repair", "prune", "refresh"] as const
 const SETTINGS = ["timeout", "concurrency", "rate"] as const
 
-/** Null: the statement is none of these, and nothing was consumed. */
+/** Parses a view maintenance statement. Returns null, consuming nothing, for any other statement. */
 export function parseViewJob(stream: TokenStream): ViewJobStatement | null {
   const action = stream.takeWords("wait", "for") ? "wait" : JOBS.find((word) => stream.takeWords(word, "materialized"))
   if (action === undefined) return null

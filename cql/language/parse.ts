@@ -1,4 +1,5 @@
-// The entrance to the language: text to syntax tree, by recursive descent with at most a few tokens of look-ahead.
+// The entry point of the CQL parser, which turns text into a syntax tree. It is a recursive descent parser that mostly
+// needs only a few tokens of look-ahead.
 import type { Statement } from "./ast.ts"
 import type { SelectStatement } from "./ast-dml.ts"
 import { parseDescribe } from "./parse-describe.ts"
@@ -47,12 +48,12 @@ import { parseViewJob } from "./parse-view-jobs.ts"
 import { TokenStream } from "./token-stream.ts"
 import { checkTreeDepth } from "./tree-depth.ts"
 
-/** Parses one statement, with or without a semicolon behind it. Throws SyntaxError. */
+/** Parses one statement, with or without a trailing semicolon. Throws SyntaxError. */
 export function parseStatement(text: string): Statement {
   return parseCounted(text).statement
 }
 
-/** As `parseStatement`; says as well how many tokens the text has. */
+/** Like `parseStatement`, but also returns the number of tokens. */
 export function parseCounted(text: string): { readonly statement: Statement; readonly tokenCount: number } {
   const stream = new TokenStream(text)
   const statement = parseAny(stream)
@@ -61,7 +62,10 @@ export function parseCounted(text: string): { readonly statement: Statement; rea
   return { statement, tokenCount: stream.count }
 }
 
-/** Parses a statement made from the schema. Its depth is not limited, because earlier releases stored deeper ones. */
+/**
+ * Parses a statement generated from the stored schema. Skips the tree depth check, because earlier releases accepted
+ * and stored deeper statements.
+ */
 export function parseStored(text: string): Statement {
   const stream = new TokenStream(text)
   const statement = parseAny(stream)

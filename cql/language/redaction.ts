@@ -1,31 +1,34 @@
-// Statement texts as logs and traces may keep them.
+// Removes passwords from statement text before it is written to logs and traces.
 //
-// In a statement that parses, only the secrets are replaced, so the word PASSWORD cannot hide what a statement does
-// from the audit log. In any other text the quoting cannot be trusted, and nothing was run: everything is replaced
-// from the first place where a password could begin.
+// If the statement parses, only the secrets are replaced, so that a user cannot hide a statement from the audit log by
+// including the word PASSWORD. If it does not parse, its quoting cannot be trusted and it was never executed, so
+// everything is replaced from the first place where a password could begin.
 import type { Statement } from "./ast.ts"
 import { parseStatement } from "./parse.ts"
 
-/** Stands where a password was. */
+/** The placeholder that replaces a password. */
 export const REDACTED = "*******"
 
 const PIECES =
   /(?<comment>(?:--|\/\/)[^\r\n]*|\/\*[\s\S]*?(?:\*\/|$))|(?<literal>'[^']*'?|\$\$[\s\S]*?(?:\$\$|$))|"[^"]*"?|\w+/g
 
-/** The start of a role statement in which one keyword may be misspelled. */
+/** Matches the start of a role statement, even if one of its keywords is misspelled. */
 const ROLE_HEAD = [
   String.raw`\b(?:create|alter)\s+(?:role|user)\b(?:\s+if(?:\s+not)?\s+exists\b)?(?:\s+\w+)?(?:\s+with\b)?`,
   String.raw`\b(?:role|user)\s+(?:\w+|'\w+'|"\w+")\s+with\b`,
 ].join("|")
-/** Not CQL, but sent by mistake: cqlsh's `LOGIN name password`, and SQL's `IDENTIFIED BY password`. */
+/**
+ * Matches commands that are not CQL but get sent by mistake: cqlsh's `LOGIN name password` and SQL's `IDENTIFIED BY
+ * password`.
+ */
 const FOREIGN_HEAD = String.raw`^\s*login\s+\S+(?=\s+\S)|\bidentified\s+by\b`
-/** Ends where a password could begin. */
+/** A match ends at a position where a password could begin. */
 const BEFORE_PASSWORD = new RegExp(
   String.raw`password|(?:${ROLE_HEAD})(?:\s+(?:hashed\s+)?password)?|${FOREIGN_HEAD}`,
   "i",
 )
 
-/** The text with asterisks for everything that may be a password. It need not be a valid statement. */
+/** Replaces everything that may be a password with asterisks. The text need not be a valid statement. */
 export function withoutPasswords(text: string): string {
   const found = BEFORE_PASSWORD.exec(text)
   if (found === null) return text
@@ -34,7 +37,7 @@ export function withoutPasswords(text: string): string {
   return withoutSecrets(text, kind === "createRole" || kind === "alterRole")
 }
 
-/** Comments become a space; literals are cut at `most` characters. */
+/** Shortens a statement: each comment becomes a space, and each literal is truncated to `maxLength` characters. */
 export function abridged(text: string, most: number): string {
   return text.replace(PIECES, (piece, comment?: string) => {
     if (comment !== undefined) return " "
@@ -42,7 +45,7 @@ export function abridged(text: string, most: number): string {
   })
 }
 
-/** Null: the text does not parse. */
+/** Returns the statement's kind, or null if the text does not parse. */
 function kindOf(text: string): Statement["kind"] | null {
   try {
     return parseStatement(text).kind
@@ -51,7 +54,10 @@ function kindOf(text: string): Statement["kind"] | null {
   }
 }
 
-/** Replaces the literals after PASSWORD and after a role's OPTIONS, and suspect comments. REQUIRES: the text parses. */
+/**
+ * Replaces the literals after PASSWORD and after a role's OPTIONS, and any comment that may contain a password.
+ * REQUIRES: the text parses.
+ */
 function withoutSecrets(text: string, isRoleStatement: boolean): string {
   let state: "plain" | "due" | "hidden" = "plain"
   let isInOptions = false
@@ -60,13 +66,14 @@ function withoutSecrets(text: string, isRoleStatement: boolean): string {
     if (comment !== undefined) return isRoleStatement || BEFORE_PASSWORD.test(comment) ? `/* ${REDACTED} */` : piece
     if (literal === undefined) {
       const word = piece.toLowerCase()
-      // Numbers and booleans may stand between the literals of the map, which ends before the next AND.
+      // The OPTIONS map may contain numbers and booleans between its string literals, so keep redacting until the next
+      // AND.
       if (isRoleStatement && (word === "options" || word === "and")) isInOptions = word === "options"
       state = word === "password" || isInOptions ? "due" : "plain"
       return piece
     }
     if (state === "plain") return piece
-    // A doubled quote makes two pieces of one literal.
+    // A doubled quote splits one literal into two matches. The first has already been replaced.
     if (state === "hidden" && text[at - 1] === "'") return ""
     state = "hidden"
     // Directly after a slash the asterisks would open a comment.

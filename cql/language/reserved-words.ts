@@ -1,5 +1,5 @@
-// Keywords that cannot be names unless quoted: Cassandra's reserved list. All other keywords are names where no keyword
-// is expected.
+// Cassandra's reserved keywords, which cannot be identifiers unless quoted. Any other keyword is an identifier wherever
+// the grammar does not expect that keyword.
 
 export const RESERVED_WORDS: ReadonlySet<string> = new Set(
   (
@@ -9,7 +9,7 @@ export const RESERVED_WORDS: ReadonlySet<string> = new Set(
   ).split(" "),
 )
 
-/** Keywords that are names too; the only names that may be the value of a property. */
+/** Keywords that are also valid identifiers. They are the only identifiers allowed as the value of a property. */
 export const UNRESERVED_KEYWORDS: ReadonlySet<string> = new Set(
   (
     "access aggregate aggregates all as between called cast cidrs cluster clustering compact contains count custom datacenters default distinct exists " +
@@ -19,7 +19,7 @@ export const UNRESERVED_KEYWORDS: ReadonlySet<string> = new Set(
   ).split(" "),
 )
 
-/** Names that user types may not have. */
+/** Names that a user-defined type may not have. */
 export const RESERVED_TYPE_NAMES: ReadonlySet<string> = new Set([
   "byte",
   "complex",

@@ -4,7 +4,7 @@ import type { Resource } from "./ast-roles.ts"
 const OF_DATA: readonly Permission[] = ["ALTER", "DROP", "SELECT", "MODIFY", "AUTHORIZE", "UNMASK", "SELECT_MASKED"]
 const OF_JMX: readonly Permission[] = ["AUTHORIZE", "DESCRIBE", "EXECUTE", "MODIFY", "SELECT"]
 
-/** What may be granted on a resource, and what Cassandra calls it. */
+/** For each kind of resource: the name of Cassandra's resource class, and the permissions that can be granted on it. */
 export const APPLICABLE_PERMISSIONS: Readonly<
   Record<Resource["kind"], readonly [type: string, permissions: readonly Permission[]]>
 > = {

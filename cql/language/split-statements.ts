@@ -1,6 +1,6 @@
-// A script cut into its statements: at semicolons, but not those in texts, names, bodies of functions and comments, nor
-// those between BEGIN BATCH and APPLY BATCH. What is not closed goes on to the end. Commands of cqlsh's own end with
-// their line.
+// Splits a cqlsh script into statements at semicolons. Semicolons do not count inside strings, quoted names, function
+// bodies and comments, or between BEGIN BATCH and APPLY BATCH. An unterminated string or comment extends to the end of
+// the script. cqlsh's own commands also end at the end of their line.
 
 const PIECE =
   /'(?:[^']|'')*(?:'|$)|"(?:[^"]|"")*(?:"|$)|\$\$[\s\S]*?(?:\$\$|$)|--[^\n]*|\/\/[^\n]*|\/\*[\s\S]*?(?:\*\/|$)|;|[^'"$\-/;]+|[\s\S]/g
@@ -10,7 +10,7 @@ const OWN =
 
 export interface Split {
   readonly statements: readonly string[]
-  /** What stands behind the last semicolon. */
+  /** The incomplete text after the last complete statement. */
   readonly rest: string
 }
 
@@ -23,7 +23,7 @@ export function splitStatements(script: string): Split {
   }
   for (const [piece] of script.matchAll(PIECE)) {
     if (IS_COMMENT.test(piece)) {
-      // It parts words, as a blank does.
+      // A block comment separates words, so it becomes a space.
       text += piece.startsWith("/*") ? " " : ""
     } else if (piece === ";") {
       if (/^\s*begin\b/i.test(text) && !/\bapply\s+batch\s*$/i.test(text)) text += piece

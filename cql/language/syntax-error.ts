@@ -1,10 +1,10 @@
-// The text of syntax errors, in the form Cassandra's parser gives it: position, what was found, what was expected, and
-// the statement around it with a token in brackets: the offending one, or that at which the parser had to decide
-// between ways none of which goes on.
+// Formats syntax errors as Cassandra's ANTLR parser does: the position, what was found, what was expected, and a
+// snippet of the statement with one token in brackets. That token is either the offending one, or the one at which the
+// parser had to choose between alternatives that all failed.
 import { SyntaxError } from "../errors.ts"
 import { TOKEN, type Tokens, tokenAt } from "./tokens.ts"
 
-/** `line 1:7`: lines from 1, columns from 0. */
+/** Formats an offset as `line 1:7`. Lines count from 1 and columns from 0. */
 export function position(source: string, at: number): string {
   let line = 1
   let lineStart = 0
@@ -16,8 +16,8 @@ export function position(source: string, at: number): string {
 }
 
 /**
- * An error at token `index`: `problem` gets the token as messages quote it. `decision`: the token in brackets. The end
- * has no place.
+ * Builds the error for the token at `index`. `problem` receives the token's text and returns the description.
+ * `decision` is the token to put in brackets. An error at the end of the input has no real position and no snippet.
  */
 export function syntaxError(
   tokens: Tokens,
@@ -32,13 +32,13 @@ export function syntaxError(
   )
 }
 
-/** Strings and quoted names without their quotes, as Cassandra's lexer makes them. */
+/** Returns a token's text as Cassandra's lexer has it, which for strings and quoted names is without the quotes. */
 function tokenText(tokens: Tokens, index: number): string {
   const { kind, text, start, end } = tokenAt(tokens, index)
   return (kind === TOKEN.string || kind === TOKEN.quoted) && text !== "" ? text : tokens.source.slice(start, end)
 }
 
-/** Cassandra shows the ten tokens before the one in brackets, white space counted as tokens. */
+/** Cassandra shows the ten tokens before the bracketed one, counting white space as tokens. */
 const TOKENS_BEFORE = 10
 
 function snippet(tokens: Tokens, index: number, offending: number): string {
@@ -46,19 +46,22 @@ function snippet(tokens: Tokens, index: number, offending: number): string {
   let from = tokenAt(tokens, index).start
   for (let count = 0; first > 0 && count < TOKENS_BEFORE; count++) {
     const previousEnd = tokenAt(tokens, first - 1).end
-    // White space first, then the token before it.
+    // Step back over the white space first, and then over the token before it.
     if (from > previousEnd) from = previousEnd
     else from = tokenAt(tokens, --first).start
   }
   const start = tokenAt(tokens, index).start
-  // As many characters as the text has: quotes are counted as if they were not there.
+  // The brackets span the length of the token's text without its quotes, although they begin at the opening quote.
   const bracketEnd = start + tokenText(tokens, index).length
   const end = shownEnd(tokens, index, offending, bracketEnd)
   const before = tokens.source.slice(from, start).replaceAll("\n", "")
   return ` (${from === 0 ? "" : "..."}${before}[${tokens.source.slice(start, bracketEnd)}]${tokens.source.slice(bracketEnd, end)}${end >= tokens.source.length ? "" : "..."})`
 }
 
-/** Behind brackets that are not at the offending token stand the tokens up to it, two at most, white space counted. */
+/**
+ * Returns where the snippet ends. If the bracketed token is not the offending one, the snippet continues towards the
+ * offending token for at most two tokens, counting white space.
+ */
 function shownEnd(tokens: Tokens, index: number, offending: number, bracketEnd: number): number {
   if (offending === index) return bracketEnd
   const hasSpace = tokenAt(tokens, index + 1).start > tokenAt(tokens, index).end

@@ -1,15 +1,19 @@
-// What the parsers read from: the tokens of one statement and a position among them.
+// The parsers' cursor over the tokens of one statement.
 //
-// `is…` looks, `take…` consumes when it is there, `expect…` fails when it is not. Words are compared in lower case.
+// `is…` methods only peek. `take…` methods consume the token if it matches, and `expect…` methods throw if it does not.
+// Words are compared in lower case.
 import { SyntaxError } from "../errors.ts"
 import { tokenize } from "./lexer.ts"
 import { RESERVED_WORDS } from "./reserved-words.ts"
 import { syntaxError } from "./syntax-error.ts"
 import { TOKEN, type Token, type TokenKind, type Tokens, tokenAt } from "./tokens.ts"
 
-/** Nesting of terms and types beyond which a statement is refused, far below what the call stack holds. */
+/** The maximum nesting of terms and types. It is far below the depth that would overflow the call stack. */
 const DEEPEST = 200
-/** Operators in a row, each of which makes the tree one deeper, those around them included. */
+/**
+ * The maximum length of an operator chain such as a + b + c, including the chains that enclose it. Each link makes the
+ * syntax tree one level deeper.
+ */
 const MOST_LINKS = 1000
 
 export class TokenStream {
@@ -26,7 +30,7 @@ export class TokenStream {
     this.#current = tokenAt(this.#tokens, 0)
   }
 
-  /** Of the whole statement. */
+  /** The number of tokens in the whole statement. */
   get count(): number {
     return this.#tokens.list.length
   }
@@ -34,7 +38,10 @@ export class TokenStream {
   get at(): number {
     return this.#at
   }
-  /** Goes back to a token read before. REQUIRES: no bind marker in between. */
+  /**
+   * Backtracks to an earlier token. REQUIRES: no bind marker was consumed since then, because marker numbering is not
+   * undone.
+   */
   reset(at: number): void {
     this.#moveTo(at)
   }
@@ -45,7 +52,7 @@ export class TokenStream {
   #token(ahead: number): Token {
     return ahead === 0 ? this.#current : tokenAt(this.#tokens, this.#at + ahead)
   }
-  /** The index of the next bind marker. */
+  /** Allocates the index of the next bind marker. */
   nextMarker(): number {
     return this.#markers++
   }
@@ -55,13 +62,13 @@ export class TokenStream {
   text(ahead = 0): string {
     return this.#token(ahead).text
   }
-  /** The current token's text; moves on. */
+  /** Consumes the current token and returns its text. */
   next(): string {
     const { kind, text } = this.#current
     if (kind !== TOKEN.end) this.#moveTo(this.#at + 1)
     return text
   }
-  /** The source from token `from` to the last one consumed. */
+  /** Returns the source text from token `from` through the last consumed token. */
   sourceSince(from: number): string {
     return this.#tokens.source.slice(tokenAt(this.#tokens, from).start, this.#token(-1).end)
   }
@@ -79,7 +86,7 @@ export class TokenStream {
     if (!this.takeSymbol(symbol)) throw this.mismatch(`'${symbol}'`)
   }
 
-  /** A minus that touches its number, as a negative constant is written. */
+  /** Whether the token is a minus sign directly followed by a number or duration, without a space. */
   isNegativeConstant(ahead = 0): boolean {
     const behind = this.kind(ahead + 1)
     return (
@@ -98,7 +105,7 @@ export class TokenStream {
     this.#moveTo(this.#at + 1)
     return true
   }
-  /** Both words or none. */
+  /** Consumes two words if both match, and otherwise nothing. */
   takeWords(first: string, second: string): boolean {
     if (!this.isWord(first) || !this.isWord(second, 1)) return false
     this.#moveTo(this.#at + 2)
@@ -108,7 +115,7 @@ export class TokenStream {
     if (!this.takeWord(word)) throw this.mismatch("K_" + (word === "table" ? "COLUMNFAMILY" : word.toUpperCase()))
   }
 
-  /** A name: a word that is not reserved, or a quoted one. */
+  /** Whether the token is an identifier: an unreserved word or a quoted name. */
   isIdentifier(ahead = 0): boolean {
     const kind = this.kind(ahead)
     return kind === TOKEN.word
@@ -120,7 +127,7 @@ export class TokenStream {
     return this.next()
   }
 
-  /** A name that nothing can be bound to; `of` says whose it is. */
+  /** Consumes the name of a keyspace, table, index or role. A bind marker in its place gets a specific error. */
   nameOf(of: "keyspace" | "table" | "index" | "role"): string {
     if (this.isSymbol("?")) throw new SyntaxError(`Bind variables cannot be used for ${of} names`)
     return this.identifier()
@@ -140,13 +147,13 @@ export class TokenStream {
     return this.next() === "true"
   }
 
-  /** `item, item, ...`: one or more. */
+  /** Parses one or more comma-separated items. */
   list<T>(item: (stream: TokenStream) => T): T[] {
     const items = [item(this)]
     while (this.takeSymbol(",")) items.push(item(this))
     return items
   }
-  /** `item, item, ... close`: none or more; consumes `close`. */
+  /** Parses zero or more comma-separated items, and consumes the symbol `close` after them. */
   listUntil<T>(close: string, item: (stream: TokenStream) => T): T[] {
     if (this.takeSymbol(close)) return []
     const items = this.list(item)
@@ -154,7 +161,7 @@ export class TokenStream {
     return items
   }
 
-  /** Around everything that may contain itself. */
+  /** Enters a recursive grammar rule, enforcing MAX_DEPTH. Each call must be paired with `leave`. */
   enter(): void {
     if (++this.#depth > DEEPEST) throw this.#tooDeep(`at most ${DEEPEST} levels are allowed`)
   }
@@ -163,18 +170,22 @@ export class TokenStream {
   }
 
   /**
-   * Before each further link of a chain: an operand behind an operator, a field or an element of what stands before it.
+   * Counts one more link of a chain, enforcing MAX_LINKS. A link is a binary operator, a field access or an element
+   * access.
    */
   link(): void {
     this.#totalLinks++
     if (++this.#links > MOST_LINKS) throw this.#tooDeep(`at most ${MOST_LINKS} operators may follow each other`)
   }
-  /** At the end of a chain of so many. */
+  /** Ends a chain that had `count` links. */
   unlink(count: number): void {
     this.#links -= count
   }
 
-  /** Whether chains inside each other could make the tree deeper than a single chain may be. */
+  /**
+   * Whether the statement has so many links in total that nested chains could make the tree deeper than a single chain
+   * may be.
+   */
   get hasManyLinks(): boolean {
     return this.#totalLinks > MOST_LINKS
   }
@@ -188,7 +199,10 @@ export class TokenStream {
     throw this.mismatch("EOF")
   }
 
-  /** None of the ways in which a rule goes on fits the current token. `decision`: the token where those ways began. */
+  /**
+   * Builds the error for a token that fits none of a rule's alternatives. `decision` is the token at which the
+   * alternatives began.
+   */
   noAlternative(decision = this.#at): SyntaxError {
     return syntaxError(this.#tokens, this.#at, (token) => `no viable alternative at input '${token}'`, decision)
   }

@@ -1,4 +1,4 @@
-// The tokens of a statement, as the lexer leaves them.
+// The token types that the CQL lexer (lexer.ts) produces.
 
 export const TOKEN = {
   end: 0,
@@ -18,21 +18,22 @@ export type TokenKind = (typeof TOKEN)[keyof typeof TOKEN]
 export interface Token {
   readonly kind: TokenKind
   /**
-   * Words in lower case, quoted names and strings unescaped, symbols as themselves, literals as written; "" at the end.
+   * Words are in lower case, and quoted names and strings are unescaped. Symbols and other literals are as written. The
+   * `end` token has "".
    */
   readonly text: string
-  /** It is written as `source[start, end)`. */
+  /** The token occupies `source[start, end)`. */
   readonly start: number
   readonly end: number
 }
 
 export interface Tokens {
   readonly source: string
-  /** The last is of the kind `end`. */
+  /** The last token is always of kind `end`. */
   readonly list: readonly Token[]
 }
 
-/** Behind the last token there is the end, however far. */
+/** Returns the token at `index`, or the `end` token if the index is past the end. */
 export function tokenAt({ list }: Tokens, index: number): Token {
   return list[Math.min(index, list.length - 1)] as Token
 }

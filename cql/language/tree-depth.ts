@@ -1,11 +1,14 @@
-// Everything behind the parser walks syntax trees recursively. The parser limits nesting and the length of a chain of
-// operators separately, but the two multiply in `((a + a + ...) + a + ...)`, so the finished tree is measured as well.
+// Limits the depth of a syntax tree, because the code after the parser walks it recursively and could overflow the
+// stack. The parser limits nesting and the length of an operator chain separately, but the two multiply in `((a + a +
+// ...) + a + ...)`, so the finished tree is measured as well.
 import { SyntaxError } from "../errors.ts"
 
-/** In objects and arrays. A single chain of the greatest length fits, with room for what surrounds it. */
+/**
+ * Counted in nested objects and arrays. One chain of the maximum length fits, with room for the surrounding statement.
+ */
 const MAX_TREE_DEPTH = 1100
 
-/** Throws SyntaxError when the tree is too deep. Does not recurse. */
+/** Throws SyntaxError if the tree is too deep. The check itself is iterative. */
 export function checkTreeDepth(root: object): void {
   let level: object[] = [root]
   for (let depth = 0; level.length > 0; depth++) {

@@ -1,19 +1,23 @@
-// How clients log in: after STARTUP the server names an authenticator, the client answers with a token, once or until
-// it is right.
+// Client authentication. The server responds to STARTUP with the name of an authenticator. The client then sends a
+// token in AUTH_RESPONSE, and may retry until one is accepted.
 //
-//   PasswordAuthenticator    [authorisation id] 0 name 0 password    SASL's PLAIN (RFC 4616); the first part is ignored
+// PasswordAuthenticator uses the SASL PLAIN token (RFC 4616): `[authorization id] NUL name NUL password`. The
+// authorization id is ignored.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ERROR_CODE, RequestError } from "../errors.ts"
 import type { ClientState } from "../request.ts"
 
 export interface Authenticator {
-  /** Of Cassandra's class: drivers choose by it what they answer. */
+  /** The name of Cassandra's authenticator class. Drivers use it to choose which token to send. */
   readonly className: string
-  /** Resolves with the role; rejects with a RequestError. `remote`: "address:port". Sets `loginEpoch`. */
+  /**
+   * Checks the credentials and resolves with the role, or rejects with a RequestError. `remote` is the client's
+   * "address:port". Also sets `client.loginEpoch`.
+   */
   logIn(name: string, password: string, remote: string, client?: Pick<ClientState, "loginEpoch">): Promise<string>
 }
 
-/** Characters of name and password together. */
+/** The maximum combined length of name and password, in characters. */
 export const MAX_CREDENTIALS = 4096
 
 export interface Credentials {
@@ -21,7 +25,7 @@ export interface Credentials {
   readonly password: string
 }
 
-/** Throws RequestErrors. */
+/** Decodes a SASL PLAIN token. Throws RequestError if it is malformed. */
 export function decodeCredentials(token: Buffer | null): Credentials {
   if (token === null) throw refused("Password must not be null")
   const passwordAt = token.lastIndexOf(0) + 1

@@ -1,6 +1,8 @@
-// BATCH: <type><n><query_1>...<query_n><query_parameters without values>, each query being
-// <kind><string_or_id><n>[<name_1>]<value_1>... (section 4.1.7). The names never worked in any server (they come before
-// the flag that announces them), so values are positional.
+// Decodes BATCH (section 4.1.7 of the protocol specification): <type><n><query_1>...<query_n><query_parameters without
+// values>, where each query is <kind><string_or_id><n>[<name_1>]<value_1>...
+//
+// Values are always positional. Named values do not work in any server, because the names come before the flag that
+// announces them.
 import { ProtocolError } from "../errors.ts"
 import type { BatchEntry, BatchType } from "../request.ts"
 import { PooledValues } from "./bound-values.ts"
@@ -24,18 +26,19 @@ class PooledEntry implements BatchEntry {
   }
 }
 
-/** Decodes batches into the same objects every time. */
+/** Decodes BATCH requests, reusing the same objects for each one to avoid allocation. */
 export class BatchDecoder {
   readonly #pool: PooledEntry[] = []
   type: BatchType = "LOGGED"
-  /** As long as the batch. */
+  /** The statements of the batch that was decoded last. */
   readonly entries: PooledEntry[] = []
 
-  /** Throws ProtocolError. */
+  /** Decodes a batch into this object and `options`. Throws ProtocolError. */
   read(body: BodyReader, version: number, options: PooledQueryOptions): void {
     this.type = readType(body)
     const count = body.short("the number of queries")
-    // An entry that is not used again would keep the frame of its batch alive: each a different one, at worst.
+    // Release the entries that this batch will not reuse. Each would keep the frame of its last batch in memory, and in
+    // the worst case these are all different frames.
     for (let i = count; i < this.entries.length; i++) (this.entries[i] as PooledEntry).release()
     this.entries.length = 0
     if (this.#pool.length > KEPT_ENTRIES) this.#pool.length = KEPT_ENTRIES

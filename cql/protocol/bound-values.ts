@@ -1,5 +1,5 @@
-// The values of a request, found but not copied: offsets and lengths into the bytes the client sent. One of these
-// serves request after request; its arrays grow to the largest seen.
+// The bound values of a request, as offsets and lengths into the bytes that the client sent, so that no value is
+// copied. One instance is reused for every request, and its arrays grow to the largest value count seen.
 import { Buffer } from "../../runtime/pure.ts"
 import { readInt32 } from "../../data/bytes.ts"
 import { ProtocolError } from "../errors.ts"
@@ -41,7 +41,7 @@ export class PooledValues implements BoundValues {
     else this.#readPositional(body, version, count)
   }
 
-  // The hottest loop of the protocol: indexes the buffer directly, after its own bounds check.
+  // This is the hottest loop of the protocol code, so it bypasses BodyReader and does its own bounds checks.
   #readPositional(body: BodyReader, version: number, count: number): void {
     this.names = null
     const { buffer, end } = body

@@ -1,4 +1,4 @@
-// What the server remembers of one client connection: what handlers see of it, and the rest of a row of
+// The state of one client connection: the ClientState that request handlers see, plus the other columns of its row in
 // system_views.clients.
 import type { Encryption } from "../../runtime/byte-listener.ts"
 import type { ClientState } from "../request.ts"
@@ -14,13 +14,13 @@ export class ClientSession implements ClientState {
   driverName = ""
   driverVersion = ""
   takesAnswers = true
-  /** What STARTUP said. */
+  /** The options that the client sent in STARTUP. */
   options: ReadonlyMap<string, string> = new Map()
-  /** STARTUP has been answered, and whoever has to has logged in. */
+  /** True once STARTUP has been answered and, if authentication is required, the client has logged in. */
   ready = false
   requestCount = 0
 
-  /** Null: others can read what is said. */
+  /** Null if the connection is not encrypted. */
   readonly encryption: Encryption | null
 
   constructor(remote: string, encryption: Encryption | null) {

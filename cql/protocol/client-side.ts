@@ -1,5 +1,5 @@
-// The client's side of the protocol, for tests and scenarios: requests as bytes, answers as plain objects, and a
-// connection without a socket.
+// The client side of the native protocol, for tests and simulation scenarios. It encodes requests, parses responses
+// into plain objects, and provides an in-memory connection.
 import { Buffer, lz4Compress, lz4DecompressInto, snappyCompress, snappyDecompress } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
@@ -13,7 +13,7 @@ import { hasResultMetadataId, hasWideQueryFlags } from "./version.ts"
 
 export interface QueryParameters {
   consistency?: number
-  /** undefined in it: unset. */
+  /** An undefined element is sent as an unset value. */
   values?: readonly (Uint8Array | null | undefined)[]
   names?: readonly string[]
   skipMetadata?: boolean
@@ -32,7 +32,7 @@ export interface FrameOptions {
   compress?: FrameCompression | null
 }
 
-/** A request frame: header and body. */
+/** Encodes a request frame, with header and body. */
 export function frameBytes(opcode: number, body: Uint8Array, options: FrameOptions = {}): Buffer {
   const { version = 4, stream = 1, flags = 0, compress = null } = options
   let content: Buffer = Buffer.from(body)
@@ -135,7 +135,7 @@ export function batchFrame(
   return frameBytes(OPCODE.batch, out.view(), options)
 }
 
-/** One segment around whole envelopes, or around a part of one. */
+/** Encodes one v5 segment, which holds either whole envelopes or a part of one. */
 export function segmentBytes(payload: Buffer, options: { selfContained?: boolean; compressed?: boolean } = {}): Buffer {
   const out = Buffer.alloc(payload.length + 12)
   return out.subarray(
@@ -185,7 +185,7 @@ function writeParameters(out: ByteWriter, p: QueryParameters, version: number): 
   if (p.nowSeconds !== undefined) out.uint32(p.nowSeconds)
 }
 
-/** What a server sent: one frame. */
+/** One frame that the server sent. */
 export interface Answer {
   version: number
   flags: number
@@ -194,7 +194,7 @@ export interface Answer {
   body: Buffer
 }
 
-/** Code and message of an ERROR. */
+/** Decodes the code and message of an ERROR response. `rest` reads the fields that follow them. */
 export function errorOf(answer: Answer): { code: number; message: string; rest: ByteReader } {
   const reader = new ByteReader(answer.body)
   if ((answer.flags & FRAME_FLAG.warning) !== 0)
@@ -207,7 +207,10 @@ export function readString(reader: ByteReader): string {
   return reader.bytes(reader.uint16("size"), "string").toString()
 }
 
-/** Cuts a server's bytes into answers; `compression`: what was agreed on. Throws when something is left over. */
+/**
+ * Splits the server's output into frames. `compression` is the negotiated algorithm. Throws if the last frame is
+ * incomplete.
+ */
 export function parseFrames(bytes: Buffer, compression: FrameCompression | null = "lz4"): Answer[] {
   const answers: Answer[] = []
   let at = 0
@@ -240,7 +243,7 @@ function decompressLz4(body: Buffer): Buffer {
   return plain
 }
 
-/** The envelopes in a server's segments. */
+/** Decodes the server's v5 segments and returns the concatenated envelopes. */
 export function openSegments(bytes: Buffer, compressed: boolean): Buffer {
   const decoder = new SegmentDecoder(5, compressed)
   const parts: Buffer[] = []
@@ -255,14 +258,14 @@ export function openSegments(bytes: Buffer, compressed: boolean): Buffer {
   return Buffer.concat(parts)
 }
 
-/** A client connected by function calls. `writes` is what the server wrote, one element for each write. */
+/** An in-memory client connection to the server. `writes` holds the server's output, one element per write. */
 export class TestConnection implements ByteConnection {
   readonly remote = "127.0.0.1:50000"
   writes: Buffer[] = []
   ended = false
   destroyed = false
   paused = false
-  /** What `write` returns. */
+  /** The result of `write`. Set it to false to simulate a full socket buffer. */
   writable = true
   readonly #handlers: ByteHandlers
   #isAccepted = false
@@ -272,7 +275,7 @@ export class TestConnection implements ByteConnection {
     this.#isAccepted = true
   }
 
-  /** The client sends; the bytes are overwritten afterwards, as a socket may. */
+  /** Delivers bytes to the server and then overwrites them, as a socket that reuses its read buffer would. */
   send(...bytes: readonly Buffer[]): void {
     const chunk = Buffer.concat(bytes)
     this.#handlers.data(chunk)
@@ -281,7 +284,7 @@ export class TestConnection implements ByteConnection {
   sendEachByte(bytes: Buffer): void {
     for (let i = 0; i < bytes.length; i++) this.send(bytes.subarray(i, i + 1))
   }
-  /** The client has read what was written. */
+  /** Simulates the client reading the pending output, so that the connection drains. */
   read(): void {
     this.writable = true
     this.#handlers.drain()
@@ -289,7 +292,7 @@ export class TestConnection implements ByteConnection {
   disconnect(): void {
     this.#handlers.close()
   }
-  /** Everything the server wrote since the last call. */
+  /** Returns everything that the server wrote since the last call. */
   takeBytes(): Buffer {
     const bytes = Buffer.concat(this.writes)
     this.writes = []

@@ -1,21 +1,26 @@
-// Compression of single frames in v3 and v4 (section 5), and FRAME_FLAG.compressed says so. The body is replaced by
+// Frame compression in protocol v3 and v4 (section 5). If FRAME_FLAG.compressed is set, the body is one of:
 //   lz4      its uncompressed length, 4 bytes big-endian, and one LZ4 block
 //   snappy   one Snappy block, which begins with that length
-// v5 compresses segments instead, with LZ4 alone (segment.ts).
+// v5 compresses segments instead, and only with LZ4 (segment.ts).
 import { Buffer, lz4Compress, lz4DecompressInto, snappyCompress, snappyDecompress } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import { ProtocolError } from "../errors.ts"
 import { FRAME_FLAG, FRAME_HEADER_SIZE } from "./frame.ts"
 
-/** Below this many bytes nothing is gained: such a body is sent as it is, which the format allows. */
+/** Smaller bodies are sent uncompressed, since compressing them gains nothing. The protocol allows this. */
 export const COMPRESSION_THRESHOLD = 512
 const LENGTH_SIZE = 4
-/** No LZ4 block holds more than this many times its size: a larger promise must not make us allocate. */
+/**
+ * The highest possible LZ4 compression ratio. A larger declared size is rejected before any memory is allocated for it.
+ */
 const LARGEST_RATIO = 255
 
 export type FrameCompression = "lz4" | "snappy"
 
-/** Compresses the body of the frame that began at `start` and ends here, when that makes it smaller. */
+/**
+ * Compresses, in place, the body of the last frame in `out`, which begins at `start`. Leaves it alone unless it gets
+ * smaller.
+ */
 export function compressFrame(out: ByteWriter, start: number, compression: FrameCompression): void {
   const bodyStart = start + FRAME_HEADER_SIZE
   const size = out.length - bodyStart
@@ -30,7 +35,7 @@ export function compressFrame(out: ByteWriter, start: number, compression: Frame
   out.length = blockStart + block.length
 }
 
-/** The uncompressed body of `bytes[from, to)`. Throws ProtocolError. */
+/** Decompresses the frame body `bytes[from, to)`. Throws ProtocolError. */
 export function decompressBody(
   bytes: Buffer,
   from: number,
@@ -48,7 +53,7 @@ export function decompressBody(
   return decompressBlock(bytes, from + LENGTH_SIZE, to, size)
 }
 
-/** The LZ4 block `bytes[from, to)` of exactly `size` bytes uncompressed. Throws ProtocolError. */
+/** Decompresses the LZ4 block `bytes[from, to)`, which must yield exactly `size` bytes. Throws ProtocolError. */
 export function decompressBlock(bytes: Buffer, from: number, to: number, size: number): Buffer {
   if (size > (to - from) * LARGEST_RATIO) failBlock(to - from, size)
   const plain = Buffer.allocUnsafe(size)

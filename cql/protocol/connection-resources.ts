@@ -12,20 +12,20 @@ export interface ConnectionResources {
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
   readonly cqlVersion: string
-  /** Null: nobody logs in. */
+  /** Null if authentication is disabled. */
   readonly authenticator: Authenticator | null
   readonly maxFrameSize: number
   readonly maxInFlightRequests: number
   readonly maxInFlightBytes: number
-  /** Of all connections; and what their requests take now. */
+  /** The limit on the bytes of in-flight requests across all connections. `totalBytes` is the current amount. */
   readonly maxTotalBytes: number
   totalBytes: number
   readonly earlyFlushBytes: number
   readonly maxGatheredBytes: number
-  /** Of requests whose end has not come yet, on all connections. */
+  /** The bytes of partially received requests, across all connections. */
   gatheredBytes: number
   readonly maxUnsentBytes: number
-  /** Written for clients that do not read, on all connections. */
+  /** The bytes of responses that are waiting for slow clients to read them, across all connections. */
   unsentBytes: number
   readonly reportBug: ReportBug
 }

@@ -9,7 +9,10 @@ import type { ReplyOwner, ServerReply } from "./server-reply.ts"
 import { encodeSupported } from "./supported.ts"
 import type { ConnectionResources } from "./connection-resources.ts"
 
-/** The request's body is in `context.decoder`. REGISTER adds to `events`, the connection's subscriptions. */
+/**
+ * Dispatches one request, whose body must already be in `context.decoder`. REGISTER adds to `events`, the connection's
+ * subscriptions.
+ */
 export function dispatch(
   context: ConnectionResources,
   owner: ReplyOwner,

@@ -1,5 +1,5 @@
-// ERROR: <code><message> and what the code has beyond (section 9 of the specification). Errors that an old version does
-// not know are told as the nearest it knows, as Cassandra does.
+// Encodes ERROR: <code><message>, followed by fields that depend on the code (section 9 of the protocol specification).
+// As in Cassandra, an error that the client's protocol version lacks is sent as the closest one that it has.
 import type { ByteWriter } from "../../data/bytes.ts"
 import {
   AlreadyExistsError,
@@ -28,7 +28,8 @@ export function encodeError(out: ByteWriter, version: number, error: RequestErro
   writeFields(out, version, known)
 }
 
-// v3 has no failures; an unknown result of a conditional update has its own code since v5.
+// Maps an error to one that the protocol version has. v3 lacks the read, write and function failure errors, and
+// CAS_WRITE_UNKNOWN exists only in v5.
 function translate(error: RequestError, version: number): RequestError {
   if (error instanceof CasWriteUnknownError && !hasContentions(version)) {
     return new WriteTimeoutError(error.consistency, error.received, error.required, "CAS", 0, error.message)
@@ -94,7 +95,8 @@ function writeFailures(out: ByteWriter, version: number, failures: readonly Repl
   }
 }
 
-// "10.0.0.1:7000" and "[fe80::1]:7000" lose the port. An error must reach the client even if an address is odd.
+// Strips the port from "10.0.0.1:7000" or "[fe80::1]:7000". An unparsable address becomes 0.0.0.0, because the error
+// must still reach the client.
 function addressOnly(address: string): string {
   if (parseInetAddress(address) !== null) return address
   const bare = address.replace(/:\d+$/, "").replace(/^\[(.*)\]$/, "$1")

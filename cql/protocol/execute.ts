@@ -1,4 +1,5 @@
-// EXECUTE: <id>[<result_metadata_id>]<query_parameters>. Both ids are [short bytes], the second only in v5.
+// Decodes EXECUTE: <id>[<result_metadata_id>]<query_parameters>. Both ids are [short bytes], and the second exists only
+// in v5.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32 } from "../../data/bytes.ts"
 import type { BodyReader } from "./primitives.ts"
@@ -9,14 +10,15 @@ const SLOTS = 256
 const ID_SIZE = 16
 
 /**
- * The texts of the ids seen last. A client runs the same few statements over and over: comparing 16 bytes costs less
- * than making a string of them, and the string that is reused already knows its hash.
+ * A direct-mapped cache from recently seen 16-byte ids to their strings. Clients execute the same few statements
+ * repeatedly. Comparing 16 bytes is cheaper than creating a string, and a reused string already has its hash computed
+ * for the map lookup.
  */
 export class IdTexts {
   readonly #words = new Int32Array(SLOTS * 4)
   readonly #texts = new Array<string>(SLOTS).fill("\0".repeat(ID_SIZE))
 
-  /** The latin1 text of `buffer[at, at + size)`. */
+  /** Returns `buffer[at, at + size)` as a latin1 string. */
   text(buffer: Buffer, at: number, size: number): string {
     if (size !== ID_SIZE) return buffer.toString("latin1", at, at + size)
     const a = readInt32(buffer, at)
@@ -38,13 +40,13 @@ export class IdTexts {
   }
 }
 
-/** One EXECUTE, decoded into the same object every time. */
+/** Decodes EXECUTE requests, reusing the same object for each one to avoid allocation. */
 export class ExecuteDecoder {
   readonly #ids = new IdTexts()
   id = ""
   resultMetadataId: string | null = null
 
-  /** Throws ProtocolError. */
+  /** Decodes a request into this object and `options`. Throws ProtocolError. */
   read(body: BodyReader, version: number, options: PooledQueryOptions): void {
     this.id = this.#readId(body)
     this.resultMetadataId = hasResultMetadataId(version) ? this.#readId(body) : null

@@ -1,13 +1,16 @@
-// Cuts what arrives on one connection into frames.
+// Splits the byte stream of one client connection into frames.
 //
-// How it works: whole units (frames in v3 and v4 and before STARTUP; segments in v5) are handed on where they lie in
-// the chunk that was read. A unit whose end has not come yet is gathered in a buffer of its own and handed on from
-// there; the rest of the chunk is again read in place. So bytes are copied only at the edges of reads.
+// The stream consists of units: frames in v3, in v4 and before STARTUP, and segments in v5. A complete unit is passed
+// on in place, from the chunk that the socket delivered. An incomplete unit is gathered in a separate buffer until its
+// end arrives, and the rest of that chunk is again read in place. Bytes are therefore copied only at chunk boundaries.
 //
-// INVARIANTS: frames come out in the order they came in. Gathering grows with what has arrived, never with what a
-// header promises. While the sink is stopped nothing comes out: what was read already is held until `resume`.
+// INVARIANTS:
+// - Frames are delivered in the order in which they arrived.
+// - Buffers grow with the bytes received, never with the length that a header declares.
+// - While the sink is stopped, no frames are delivered. Bytes already read are held until `resume`.
 //
-// It knows nothing of opcodes. Too large frames are read over and reported, with whatever follows them intact.
+// This layer does not interpret opcodes. An oversized frame is skipped and reported, and the frames after it are read
+// normally.
 import { Buffer } from "../../runtime/pure.ts"
 import { frameSize, frameStream } from "./frame.ts"
 import { SegmentDecoder } from "./segment.ts"
@@ -16,15 +19,15 @@ const NO_BYTES = Buffer.alloc(0)
 const KEPT_BYTES = 64 * 1024
 
 export interface FrameSink {
-  /** One whole frame, `bytes[at, end)`; valid during the call. */
+  /** Receives one complete frame, `bytes[at, end)`. The bytes are valid only during the call. */
   frame(bytes: Buffer, at: number, end: number): void
-  /** A frame was read over. */
+  /** Reports that an oversized frame was skipped. */
   tooLarge(version: number, stream: number, size: number): void
-  /** True when no more frames are wanted for now. */
+  /** True while the sink cannot accept more frames. */
   readonly stopped: boolean
 }
 
-/** Bytes of one unit, gathered from several reads. */
+/** A growable buffer for one unit that arrives in several reads. */
 class Gathered {
   buffer: Buffer = NO_BYTES
   length = 0
@@ -51,14 +54,19 @@ export class FrameInput {
   #segments: SegmentDecoder | null = null
   #closed = false
   readonly #partial = new Gathered()
-  /** v5: an envelope that spans segments. */
+  /** In v5, gathers an envelope that spans several segments. */
   readonly #envelope = new Gathered()
-  /** What is left of a frame that is read over, and how to report it. */
+  /**
+   * The number of bytes left to skip of an oversized frame. The next three fields describe that frame for the report.
+   */
   #skip = 0
   #skipVersion = 0
   #skipStream = 0
   #skipSize = 0
-  /** Held while the sink is stopped: the rest of a segment's payload, then bytes as read. */
+  /**
+   * Input held while the sink is stopped: the rest of the current segment's payload, and then the raw bytes that
+   * followed it.
+   */
   #heldPayload: Buffer | null = null
   #held: Buffer | null = null
 
@@ -67,17 +75,17 @@ export class FrameInput {
     this.#maxFrameSize = maxFrameSize
   }
 
-  /** Of units whose end has not come yet. */
+  /** The number of bytes buffered for incomplete units. */
   get gatheredBytes(): number {
     return this.#partial.length + this.#envelope.length
   }
 
-  /** From the next byte on. */
+  /** Switches to v5 segment framing, starting with the next byte. */
   startSegments(version: number, compressed: boolean): void {
     this.#segments = new SegmentDecoder(version, compressed)
   }
 
-  /** Drops what is held and what comes. */
+  /** Discards all buffered input and ignores any that arrives later. */
   close(): void {
     this.#closed = true
     this.#held = null
@@ -86,7 +94,7 @@ export class FrameInput {
     this.#envelope.clear()
   }
 
-  /** Takes `bytes`, valid during the call. Throws FatalProtocolError. */
+  /** Processes bytes from the socket, which are valid only during the call. Throws FatalProtocolError. */
   receive(bytes: Buffer): void {
     if (this.#closed) return
     if (this.#held !== null) this.#held = Buffer.concat([this.#held, bytes])
@@ -94,7 +102,7 @@ export class FrameInput {
     else this.#process(bytes)
   }
 
-  /** Goes on with what was held. REQUIRES: the sink is not stopped. Throws FatalProtocolError. */
+  /** Processes the input that was held. REQUIRES: the sink is not stopped. Throws FatalProtocolError. */
   resume(): void {
     const payload = this.#heldPayload
     if (payload !== null) {
@@ -116,7 +124,7 @@ export class FrameInput {
     else this.#partial.append(bytes, at, bytes.length)
   }
 
-  // Hands on every whole unit of `bytes[at, ...)`; returns where it stopped.
+  // Delivers each complete unit in `bytes`, starting at `from`. Returns the offset at which it stopped.
   #run(bytes: Buffer, from: number): number {
     const end = bytes.length
     let at = from
@@ -138,7 +146,8 @@ export class FrameInput {
     return at
   }
 
-  // Adds what the gathered unit lacks; returns where the next one starts.
+  // Appends the missing bytes to the partial unit and delivers it once complete. Returns the offset of the first unused
+  // byte.
   #complete(bytes: Buffer): number {
     const partial = this.#partial
     let at = 0
@@ -156,7 +165,7 @@ export class FrameInput {
         return at
       }
       if (at === bytes.length) return at
-      // As long as the size is unknown byte by byte: the header is short.
+      // Until the size is known, append one byte at a time. This is cheap, because the header is short.
       const wanted = size === 0 ? 1 : Math.min(size - partial.length, bytes.length - at)
       partial.append(bytes, at, at + wanted)
       at += wanted

@@ -1,16 +1,16 @@
-// The header of a message, which the specification calls frame in v3 and v4 and envelope in v5:
+// The header of a native protocol message, which is called a frame in v3 and v4 and an envelope in v5:
 //
 //   offset  field
-//   0       u8   version     the lower 7 bits; 0x80 set in what the server sends
+//   0       u8   version     the lower 7 bits; 0x80 set in frames from the server
 //   1       u8   flags       FRAME_FLAG
-//   2       i16  stream      chosen by the client, echoed in the answer; -1 in events
+//   2       i16  stream      chosen by the client, echoed in the response; -1 in events
 //   4       u8   opcode
 //   5       i32  length      of the body
 //   9       body
 //
-// A frame may be split anywhere between two reads, and one read may hold many: `frameSize` looks at what there is
-// without copying it. What is bad about the format: the length stands behind fields whose meaning depends on the
-// version, so that an unknown version cannot be skipped: its connection ends.
+// A frame may be split anywhere between two reads, and one read may hold many: `frameSize` inspects the available bytes
+// without copying them. A drawback of the format is that the length comes after fields whose layout depends on the
+// version. A frame of an unknown version therefore cannot be skipped, and its connection is closed.
 import type { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32, writeInt32 } from "../../data/bytes.ts"
 import { ProtocolError } from "../errors.ts"
@@ -27,10 +27,13 @@ export const FRAME_FLAG = {
 } as const
 export const RESPONSE_BIT = 0x80
 
-/** The stream cannot be read any further: the client is told and the connection is closed. */
+/**
+ * An error after which the byte stream cannot be parsed any further. The server sends it to the client and closes the
+ * connection.
+ */
 export class FatalProtocolError extends ProtocolError {
   readonly stream: number
-  /** The version to say so in. */
+  /** The protocol version in which to send the error. */
   readonly version: number
   constructor(message: string, stream: number, version: number) {
     super(message)
@@ -40,8 +43,8 @@ export class FatalProtocolError extends ProtocolError {
 }
 
 /**
- * The size of the frame that starts at `at`, header included; 0 when `bytes[at, end)` is too short to know.
- * Throws FatalProtocolError for a version that is not spoken here and for a negative length.
+ * Returns the size of the frame that starts at `at`, including its header, or 0 if `bytes[at, end)` is too short to
+ * determine it. Throws FatalProtocolError for an unsupported version or a negative length.
  */
 export function frameSize(bytes: Buffer, at: number, end: number): number {
   const available = end - at
@@ -60,7 +63,8 @@ export function frameSize(bytes: Buffer, at: number, end: number): number {
   return FRAME_HEADER_SIZE + length
 }
 
-// Clients of versions 1 and 2 are answered in their own; newer ones in the newest we have, from which they go down.
+// A v1 or v2 client gets the error in its own version. A client that is too new gets it in the newest supported
+// version, and then downgrades.
 function failVersion(bytes: Buffer, at: number, version: number): never {
   const short = hasShortHeader(version)
   const stream = short ? bytes.readInt8(at + 2) : frameStream(bytes, at)
@@ -71,7 +75,7 @@ export function frameStream(bytes: Buffer, at: number): number {
   return (((bytes[at + 2] as number) << 24) >> 16) | (bytes[at + 3] as number)
 }
 
-/** Writes the header of an answer and returns where the frame starts, for `endFrame`. */
+/** Writes a response header and returns the frame's start offset, which the caller passes to `endFrame`. */
 export function beginFrame(out: ByteWriter, version: number, flags: number, stream: number, opcode: number): number {
   if (hasShortHeader(version)) return beginShortFrame(out, version, flags, stream, opcode)
   const start = out.grow(FRAME_HEADER_SIZE)
@@ -90,7 +94,7 @@ function beginShortFrame(out: ByteWriter, version: number, flags: number, stream
   return start
 }
 
-/** Fills in the length of the frame that began at `start` and ends here. */
+/** Fills in the body length of the last frame in `out`, which begins at `start`. */
 export function endFrame(out: ByteWriter, start: number): void {
   const buffer = out.buffer
   const headerSize = hasShortHeader((buffer[start] as number) & 0x7f) ? FRAME_HEADER_SIZE - 1 : FRAME_HEADER_SIZE

@@ -16,7 +16,7 @@ import { decodeStartup } from "./startup.ts"
 import { encodeSupported } from "./supported.ts"
 import type { ConnectionResources } from "./connection-resources.ts"
 
-/** What the handshake needs from its connection. */
+/** The operations that the handshake needs from its connection. */
 export interface HandshakeOwner {
   readonly reportBug: ReportBug
   /** Begins a frame without flags in the connection's output buffer. */
@@ -36,7 +36,7 @@ export class Handshake {
   readonly #context: ConnectionResources
   readonly #output: OutputBuffer
   #stage: "starting" | "authenticating" | "ready" = "starting"
-  /** A password is being checked. */
+  /** True while a password is being checked. */
   #isLoggingIn = false
 
   constructor(
@@ -101,7 +101,7 @@ export class Handshake {
       throw new ProtocolError(`Unexpected message ${opcodeName(opcode)}, expecting SASL_RESPONSE`)
     if (flags !== 0) this.#owner.openBody(flags)
     const { name, password } = decodeCredentials(body.bytes())
-    // They are kept while the attempt waits for its turn.
+    // Limit the size of the credentials, because they stay in memory while the login attempt is queued.
     if (name.length + password.length > MAX_CREDENTIALS) throw refused("Provided username and/or password are too long")
     this.#isLoggingIn = true
     const login = authenticator.logIn(name, password, this.#connection.remote, this.#session)
@@ -123,7 +123,7 @@ export class Handshake {
     this.#session.ready = true
     const out = this.#output.writer
     this.#owner.beginFrame(this.#session.version, stream, OPCODE.authSuccess)
-    // No token: there is nothing more to prove.
+    // AUTH_SUCCESS carries a null token, since PLAIN has no further step.
     out.int32(-1)
     this.#owner.endFrame()
   }

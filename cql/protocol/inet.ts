@@ -1,9 +1,12 @@
-// [inet] and [inetaddr]: addresses as 4 or 16 bytes.
+// Encodes the protocol types [inet] and [inetaddr], which hold an IP address as 4 or 16 bytes.
 import { assert, Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 
-/** "10.0.0.1" or "fe80::1" (also "::ffff:10.0.0.1") as 4 or 16 bytes; null when it is no address. */
+/**
+ * Parses an address such as "10.0.0.1", "fe80::1" or "::ffff:10.0.0.1" into 4 or 16 bytes. Returns null if it is
+ * invalid.
+ */
 export function parseInetAddress(text: string): Buffer | null {
   if (!text.includes(":")) return parseVersion4(text)
   const halves = text.split("::")
@@ -38,7 +41,7 @@ function parseGroups(text: string): number[] | null {
   return bytes
 }
 
-/** [inetaddr]. REQUIRES: an address, no name. */
+/** Writes an [inetaddr]. REQUIRES: `address` is an IP address, not a host name. */
 export function writeInetAddress(out: ByteWriter, address: string): void {
   const bytes = parseInetAddress(address)
   assert(bytes !== null, "not an address: " + address)
@@ -46,7 +49,7 @@ export function writeInetAddress(out: ByteWriter, address: string): void {
   out.bytes(bytes)
 }
 
-/** [inet]: address and port. */
+/** Writes an [inet], which is an address and a port. */
 export function writeInet(out: ByteWriter, address: string, port: number): void {
   writeInetAddress(out, address)
   out.int32(port)

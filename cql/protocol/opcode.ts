@@ -1,4 +1,4 @@
-// The messages of the native protocol (section 2.4 of its specification).
+// The opcodes of the native protocol's messages (section 2.4 of its specification).
 
 export const OPCODE = {
   error: 0x00,
@@ -40,7 +40,7 @@ const NAMES = [
   "AUTH_RESPONSE",
   "AUTH_SUCCESS",
 ]
-/** One bit per opcode. */
+/** The opcodes that a client may send, as a bit set indexed by opcode. */
 const FROM_CLIENTS = [
   OPCODE.startup,
   OPCODE.credentials,

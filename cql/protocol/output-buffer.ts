@@ -1,46 +1,50 @@
-// What is to be sent to one client, gathered until the end of an event: one write to the socket instead of one per
-// answer, which is worth about ten times (a socket wake-up costs more than a request).
+// Collects the responses for one client until the end of the current event, so that they go out in one socket write
+// instead of one each. This is about ten times faster, because a socket wake-up costs more than a request.
 //
-// In v3 and v4 the bytes are handed to the socket where they were written. Mostly the kernel takes them at once and the
-// slab is used again from its front (new slabs for answers of 20 KiB cost a fifth of their time, in page faults and in
-// giving them back). While some are on their way later answers go behind them, and into a new slab when there is no
-// room. In v5 bytes are copied into segments and the slab is always used again.
+// In v3 and v4 the socket gets a view of the buffer (the slab), without a copy. Usually the kernel accepts the bytes
+// immediately, and the slab is reused from its start. (Allocating new slabs for 20 KiB responses costs a fifth of their
+// time, in page faults and in freeing memory.) While a write is still in progress, later responses are appended after
+// it, or go into a new slab if there is no room. In v5 the bytes are copied into segments, so the slab can always be
+// reused.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { encodeSegments } from "./segment.ts"
 
 const SMALLEST_SLAB = 4 * 1024
 /**
- * Twice what the server lets gather: answers of 20 KiB then grow no buffer, which took a seventh of the time of a
- * slice.
+ * Twice the server's early flush threshold, so that 20 KiB responses never grow the buffer. Growing it costs a seventh
+ * of the time of a slice query.
  */
 const LARGEST_SLAB = 128 * 1024
 /**
- * After so many small writes in a row the slab is exchanged for a smaller one: many connections are idle most of the
- * time.
+ * After this many consecutive small writes the slab is replaced with a smaller one, because many connections are idle
+ * most of the time.
  */
 const SMALL_WRITES = 64
 
 export class OutputBuffer {
   readonly writer = new ByteWriter(SMALLEST_SLAB, MOST_ANSWER_BYTES + LARGEST_SLAB)
   #from = 0
-  /** Writes in a row that a much smaller slab would have held. */
+  /** The number of consecutive writes that would have fitted in a much smaller slab. */
   #small = 0
   #inSegments = false
   #compressed = false
 
-  /** Bytes that wait to be taken. */
+  /** The number of buffered bytes that have not yet been handed to the socket. */
   get pending(): number {
     return this.writer.length - this.#from
   }
 
-  /** From the next `take` on. REQUIRES: nothing is pending. */
+  /** Switches to v5 segment framing, starting with the next `take`. REQUIRES: no bytes are pending. */
   startSegments(compressed: boolean): void {
     this.#inSegments = true
     this.#compressed = compressed
   }
 
-  /** Everything that is pending, for the socket. REQUIRES: only whole frames are pending; `taken` follows. */
+  /**
+   * Returns the pending bytes for the socket. REQUIRES: only whole frames are pending, and the caller then calls
+   * `taken`.
+   */
   take(): Buffer {
     const { writer } = this
     return this.#inSegments
@@ -48,7 +52,10 @@ export class OutputBuffer {
       : writer.buffer.subarray(this.#from, writer.length)
   }
 
-  /** The socket has what `take` gave; `isFree`: nobody looks at it, or at anything taken before it, any more. */
+  /**
+   * Called after the result of `take` was written to the socket. `isFree` means that the socket no longer references
+   * those bytes or any earlier ones, so the slab can be overwritten.
+   */
   taken(isFree: boolean): void {
     const { writer } = this
     const written = this.pending
@@ -63,7 +70,7 @@ export class OutputBuffer {
     } else this.#from = writer.length
   }
 
-  // Room for several writes like the last one.
+  // Allocates a slab with room for several writes of the size of the last one.
   #newSlab(written: number): void {
     this.writer.buffer = Buffer.allocUnsafeSlow(Math.min(Math.max(written * 8, SMALLEST_SLAB), LARGEST_SLAB))
     this.writer.length = 0

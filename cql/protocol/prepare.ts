@@ -1,10 +1,10 @@
-// PREPARE: <query>, a [long string]; in v5 <query><flags>[<keyspace>].
+// Decodes PREPARE: <query> as a [long string], or in v5 <query><flags>[<keyspace>].
 import type { BodyReader } from "./primitives.ts"
 import { hasRequestKeyspace } from "./version.ts"
 
 const KEYSPACE_FLAG = 0x01
 
-/** Throws ProtocolError. */
+/** Decodes the body of a PREPARE request. Throws ProtocolError. */
 export function decodePrepare(
   body: BodyReader,
   version: number,

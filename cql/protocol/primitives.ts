@@ -1,7 +1,9 @@
-// The building blocks of message bodies (section 3 of the specification): [byte], [short], [int], [string], [long
-// string], [bytes], [short bytes], [string list], [string map], ... `BodyReader` reads them where they lie, in a chunk
-// read from the socket; it is bounds-checked against its body, because more frames follow behind. It is one object per
-// server, set to one body after the other, so that reading a request allocates nothing.
+// Reads and writes the primitive types of message bodies (section 3 of the protocol specification): [byte], [short],
+// [int], [string], [long string], [bytes], [short bytes], [string list], [string map] and so on.
+//
+// `BodyReader` reads in place, from the chunk that the socket delivered. It checks bounds against the end of the body
+// rather than of the chunk, because more frames may follow. Each server has one reader, which is reset for each body,
+// so that reading a request allocates nothing.
 import { assert, Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32 } from "../../data/bytes.ts"
 import { ProtocolError } from "../errors.ts"
@@ -10,7 +12,7 @@ const NO_BYTES = Buffer.alloc(0)
 const MAX_STRING_BYTES = 0xffff
 const REPLACEMENT = "\ufffd"
 
-/** A request that is not what its opcode says: answered with a protocol error; the connection goes on. */
+/** Throws the protocol error for a body that is too short for its opcode. The connection stays open. */
 export function notEnoughBytes(what: string): never {
   throw new ProtocolError("Not enough bytes to read " + what)
 }
@@ -44,7 +46,7 @@ export class BodyReader {
     this.at = at + 4
     return readInt32(this.buffer, at)
   }
-  /** Moves past `size` bytes and returns where they start. */
+  /** Skips `size` bytes and returns the offset at which they start. */
   take(size: number, what: string): number {
     const at = this.at
     if (size > this.end - at) notEnoughBytes(what)
@@ -60,7 +62,7 @@ export class BodyReader {
     if (size < 0) throw new ProtocolError("Invalid string length " + size)
     return this.#utf8(this.take(size, "an UTF8 serialized string preceded by its 4 bytes length"))
   }
-  /** A view of [bytes]; null for a negative length. */
+  /** Reads a [bytes] value without copying it. Returns null for a negative length. */
   bytes(): Buffer | null {
     const size = this.int("the 4 bytes length of a byte array")
     if (size < 0) return null
@@ -82,7 +84,7 @@ export class BodyReader {
     }
     return map
   }
-  /** Custom payloads are meant for query handlers of somebody else's: read over. */
+  /** Skips a [bytes map]. Custom payloads are meant for third-party query handlers, so this server ignores them. */
   skipBytesMap(): void {
     const count = this.short("the size of a bytes map")
     for (let i = 0; i < count; i++) {
@@ -94,8 +96,8 @@ export class BodyReader {
     }
   }
 
-  // What was taken last, [from, at), as text. Damaged UTF-8 decodes to replacement characters, so that the strict and
-  // slow decoder has to look only at texts that hold one.
+  // Decodes the bytes just taken, [from, at), as UTF-8. Invalid UTF-8 decodes to replacement characters, so the slow
+  // strict check is needed only for strings that contain one.
   #utf8(from: number): string {
     const text = this.buffer.toString("utf8", from, this.at)
     if (text.includes(REPLACEMENT)) requireUtf8(this.buffer.subarray(from, this.at))
@@ -109,7 +111,7 @@ function requireUtf8(bytes: Buffer): void {
   }
 }
 
-/** REQUIRES: at most 65,535 bytes. */
+/** Writes a [string]. REQUIRES: at most 65,535 bytes. */
 export function writeString(out: ByteWriter, text: string): void {
   const size = Buffer.byteLength(text)
   assert(size <= MAX_STRING_BYTES, "a [string] of the protocol holds at most 65535 bytes")
@@ -118,7 +120,7 @@ export function writeString(out: ByteWriter, text: string): void {
   out.buffer.write(text, at, size, "utf8")
 }
 
-/** A text for people, cut where it does not fit into a [string]. */
+/** Writes human-readable text as a [string], truncating it if it is too long. */
 export function writeMessage(out: ByteWriter, text: string): void {
   // A UTF-16 unit takes at most three bytes.
   const fits = text.length * 3 <= MAX_STRING_BYTES || Buffer.byteLength(text) <= MAX_STRING_BYTES

@@ -1,9 +1,9 @@
-// <query_parameters> of QUERY and EXECUTE, and the part of them that BATCH has (section 4.1.4):
+// Decodes the <query_parameters> of QUERY and EXECUTE, and the subset that BATCH uses (section 4.1.4):
 //
 //   <consistency><flags>[<n>[name_1]<value_1>...][<result_page_size>][<paging_state>][<serial_consistency>]
 //   [<timestamp>][<keyspace>][<now_in_seconds>]
 //
-// flags is a [byte], in v5 an [int]. Cassandra reads over flags it does not know, and so do we.
+// <flags> is a [byte], or an [int] in v5. Unknown flags are ignored, as in Cassandra.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CONSISTENCY, type Consistency, ProtocolError } from "../errors.ts"
 import type { QueryOptions } from "../request.ts"
@@ -44,7 +44,7 @@ export class PooledQueryOptions implements QueryOptions {
   keyspace: string | null = null
   nowSeconds = SERVER_TIME
 
-  /** Reads all of it. Throws ProtocolError. */
+  /** Decodes the parameters, overwriting those of the previous request. Throws ProtocolError. */
   read(body: BodyReader, version: number): void {
     this.consistency = readConsistency(body)
     const flags = readFlags(body, version)
@@ -69,7 +69,7 @@ export class PooledQueryOptions implements QueryOptions {
     if (this.hasTimestamp) this.#readTimestamp(body)
     if ((flags & OPTIONAL_FLAGS) !== 0 && hasRequestKeyspace(version)) {
       if ((flags & QUERY_FLAG.keyspace) !== 0) this.keyspace = body.string()
-      // An unsigned number of seconds: good until 2106.
+      // Read the seconds as unsigned, which works until 2106.
       if ((flags & QUERY_FLAG.nowInSeconds) !== 0) this.nowSeconds = body.int("now in seconds") >>> 0
     }
   }

@@ -1,4 +1,4 @@
-// QUERY: <query><query_parameters>, the first a [long string].
+// Decodes QUERY: <query><query_parameters>, where <query> is a [long string].
 import type { BodyReader } from "./primitives.ts"
 import type { PooledQueryOptions } from "./query-options.ts"
 

@@ -1,5 +1,5 @@
-// The objects that requests are decoded into. Requests are decoded and handed over one at a time, so all connections of
-// a server share one set: it stays in the processor's caches, and an idle connection costs little.
+// The reusable objects that requests are decoded into. Requests are decoded and dispatched one at a time, so all
+// connections of a server share one set. This keeps the objects in the CPU caches and makes an idle connection cheap.
 import { BatchDecoder } from "./batch.ts"
 import { ExecuteDecoder } from "./execute.ts"
 import { BodyReader } from "./primitives.ts"

@@ -1,10 +1,14 @@
-// What a request's header may say. A client that says anything else has lost its place, or speaks to somebody else.
+// Validates the header of a request frame. An invalid header means that the client has lost frame synchronization or is
+// speaking another protocol, so the error is fatal to the connection.
 import type { Buffer } from "../../runtime/pure.ts"
 import { FatalProtocolError, RESPONSE_BIT, frameStream } from "./frame.ts"
 import { type Opcode, isOpcode, isRequestOpcode, opcodeName } from "./opcode.ts"
 import { versionName } from "./version.ts"
 
-/** Of the frame at `at`. `established`: the version of the connection, 0 before STARTUP. Throws FatalProtocolError. */
+/**
+ * Validates the header of the frame at `at` and returns its opcode. `established` is the connection's protocol version,
+ * or 0 before STARTUP. Throws FatalProtocolError.
+ */
 export function requestOpcode(bytes: Buffer, at: number, established: number): Opcode {
   const first = bytes[at] as number
   const version = first & ~RESPONSE_BIT

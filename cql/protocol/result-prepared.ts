@@ -3,7 +3,7 @@
 //   <id>[<result_metadata_id>]<metadata><result_metadata>
 //   metadata: <flags><columns_count>[<pk_count><pk_index_1>...][<keyspace><table>]<column>...
 //
-// The result metadata id came with v5, the partition key's indexes with v4.
+// The result metadata id exists only in v5, and the partition key indexes only in v4 and later.
 import { md5 } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { PreparedDescription } from "../metadata.ts"
@@ -21,7 +21,7 @@ export function encodePrepared(
   const { resultMetadata } = statement
   out.int32(RESULT_KIND.prepared)
   writeShortBytes(out, statement.id)
-  // A statement without rows has the digest of no columns.
+  // For a statement that returns no rows, the id is the MD5 digest of empty input.
   if (hasResultMetadataId(version)) writeShortBytes(out, resultMetadata === null ? md5() : resultMetadata.id)
   writeBindVariables(out, version, statement)
   if (resultMetadata === null) {

@@ -3,8 +3,8 @@
 //   <metadata><rows_count><rows_content>
 //   metadata: <flags><columns_count>[<paging_state>][<new_metadata_id>][<keyspace><table>]<column>...
 //
-// The column part is encoded once for each result metadata and protocol version and then copied; rows arrive as bytes.
-// NO_METADATA goes out only when the client asked with SKIP_METADATA: there are drivers that cannot read it otherwise.
+// The column specifications are encoded once per result metadata and protocol version, and rows come already encoded.
+// NO_METADATA is sent only if the client set SKIP_METADATA, because some drivers cannot handle it otherwise.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter, readInt32, writeInt32 } from "../../data/bytes.ts"
 import type { ColumnSpecification, ResultMetadata } from "../metadata.ts"
@@ -20,7 +20,7 @@ export const METADATA_FLAG = {
   metadataChanged: 0x08,
 } as const
 
-/** Columns as they go out: the flags they need, and `[<keyspace><table>]<column>...`. */
+/** Encoded column specifications, `[<keyspace><table>]<column>...`, and the metadata flags that go with them. */
 export interface EncodedColumns {
   readonly flags: number
   readonly bytes: Buffer
@@ -42,14 +42,14 @@ export function encodeColumns(columns: readonly ColumnSpecification[], version: 
       writeString(out, column.keyspace)
       writeString(out, column.table)
     }
-    // The text of a selected term may be longer than a name can be.
+    // A column that is named after a selected term can be too long for a [string], so its name may be truncated.
     writeMessage(out, column.name)
     writeTypeOption(out, column.type, version)
   }
   return { flags: isGlobal ? METADATA_FLAG.globalTablesSpec : 0, bytes: out.take() }
 }
 
-/** The encoded columns of every result metadata in use. */
+/** Caches the encoded column specifications of each result metadata in use, per protocol version. */
 export class ColumnsCache {
   readonly #byVersion = Array.from({ length: NEWEST_VERSION + 1 }, () => new WeakMap<ResultMetadata, EncodedColumns>())
 
@@ -64,7 +64,7 @@ export class ColumnsCache {
   }
 }
 
-/** Writes the metadata of a page; `encodeRows` writes all of it. */
+/** Writes only the <metadata> part of a result. `encodeRows` writes a complete Rows result. */
 export function writeResultMetadata(
   out: ByteWriter,
   version: number,
@@ -96,7 +96,8 @@ export function writeResultMetadata(
 }
 
 /**
- * The same in parts, for whoever appends rows himself: everything in front of them. Returns where their number belongs.
+ * Begins a Rows result for a caller that appends the rows itself and then calls `endRows`. Returns the offset of the
+ * row count.
  */
 export function beginRows(
   out: ByteWriter,
@@ -112,7 +113,10 @@ export function beginRows(
   return out.grow(4)
 }
 
-/** `from`: where `beginRows` began. */
+/**
+ * Completes a result begun by `beginRows` with the row count and paging state. `from` is the offset at which the result
+ * begins.
+ */
 export function endRows(
   out: ByteWriter,
   from: number,
@@ -122,7 +126,7 @@ export function endRows(
 ): void {
   writeInt32(out.buffer, countAt, count)
   if (pagingState === null) return
-  // Known only now, and in front of columns and rows, which make way.
+  // The paging state is known only now, but precedes the columns and rows, so move those back to make room.
   const flagsAt = from + 4
   const stateAt = from + 12
   const end = out.length
@@ -134,7 +138,7 @@ export function endRows(
   writeInt32(out.buffer, flagsAt, readInt32(out.buffer, flagsAt) | METADATA_FLAG.hasMorePages)
 }
 
-/** `rows`: `count` rows of [bytes] values. */
+/** Encodes a complete Rows result. `rows` holds `count` rows, already encoded as [bytes] values. */
 export function encodeRows(
   out: ByteWriter,
   version: number,

@@ -1,4 +1,5 @@
-// RESULT of kind Schema_change: <change><target><options> (section 4.2.5.5). An EVENT carries the same.
+// Encodes a RESULT of kind Schema_change: <change><target><options> (section 4.2.5.5 of the protocol specification). A
+// SCHEMA_CHANGE event has the same fields.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { SchemaEvent } from "../request.ts"
 import { writeMessage, writeMessageList, writeString } from "./primitives.ts"
@@ -13,7 +14,7 @@ export function encodeSchemaChange(out: ByteWriter, version: number, event: Sche
 export function writeSchemaChange(out: ByteWriter, version: number, event: SchemaEvent): void {
   const isFunction = event.target === "FUNCTION" || event.target === "AGGREGATE"
   if (isFunction && !hasFunctionTargets(version)) {
-    // v3 cannot name functions: the keyspace has changed.
+    // v3 has no function or aggregate targets, so report that the keyspace was updated.
     writeString(out, "UPDATED")
     writeString(out, "KEYSPACE")
     writeString(out, event.keyspace)
@@ -22,7 +23,8 @@ export function writeSchemaChange(out: ByteWriter, version: number, event: Schem
   writeString(out, event.change)
   writeString(out, event.target)
   writeString(out, event.keyspace)
-  // A signature, or a name that an older release accepted, may not fit. Drivers then miss one refresh.
+  // A signature, or a name that an older release accepted, may be too long for a [string]. It is then truncated, and
+  // drivers miss one schema refresh.
   if (event.target !== "KEYSPACE") writeMessage(out, event.name)
   if (isFunction) writeMessageList(out, event.argumentTypes ?? [])
 }

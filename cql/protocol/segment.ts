@@ -1,5 +1,5 @@
-// Segments: what carries envelopes in v5 after STARTUP (native_protocol_v5.spec, section 2). All numbers of a segment
-// are little-endian.
+// Segments: the checksummed framing that carries envelopes in v5 after STARTUP (native_protocol_v5.spec, section 2).
+// All numbers in a segment are little-endian.
 //
 //   uncompressed            header of 6 bytes
 //   bits 0..16              payload length
@@ -14,13 +14,14 @@
 //   bits 35..39             0
 //   3 bytes                 CRC24 of the first 5 bytes
 //
-//   then in both            payload, CRC32 of the payload (its initial bytes FA 2D 55 CA)
+//   then in both            payload, CRC32 of the payload (seeded with the bytes FA 2D 55 CA)
 //
-// A self-contained segment holds whole envelopes, one or more. An envelope of more than 131,071 bytes is cut over
+// A self-contained segment holds one or more whole envelopes. An envelope of more than 131,071 bytes is split across
 // several segments that are not self-contained and hold nothing else.
 //
-// A damaged segment ends its connection: nothing behind it can be trusted. What is bad about the format: the length is
-// trusted for its own CRC24 only, and small answers pay 10 bytes each unless several share a segment.
+// A corrupt segment closes its connection, because nothing after it can be trusted. Drawbacks of the format: the length
+// is protected only by the header's CRC24, and each small response has 10 bytes of overhead unless several share a
+// segment.
 import { Buffer, crc32, lz4Compress } from "../../runtime/pure.ts"
 import { ProtocolError } from "../errors.ts"
 import { COMPRESSION_THRESHOLD, decompressBlock } from "./compression.ts"
@@ -62,12 +63,12 @@ export function payloadCrc(payload: Uint8Array): number {
   return crc32(payload, CRC32_INIT)
 }
 
-/** Reads segments of one connection, one after the other into the same fields. */
+/** Decodes the segments of one connection. Each `open` overwrites the result of the previous one. */
 export class SegmentDecoder {
   readonly #compressed: boolean
   readonly #version: number
   readonly #headerSize: number
-  /** What `open` found: envelopes, or a part of one, in `payload[from, to)`. */
+  /** The result of `open`: `payload[from, to)` holds whole envelopes or a part of one. */
   payload: Buffer = Buffer.alloc(0)
   from = 0
   to = 0
@@ -80,8 +81,8 @@ export class SegmentDecoder {
   }
 
   /**
-   * The size of the segment that starts at `at`; 0 when `bytes[at, end)` is too short to know. Throws
-   * FatalProtocolError.
+   * Verifies the header of the segment at `at` and returns the segment's size, or 0 if `bytes[at, end)` is too short to
+   * determine it. Throws FatalProtocolError.
    */
   size(bytes: Buffer, at: number, end: number): number {
     if (end - at < this.#headerSize) return 0
@@ -92,7 +93,7 @@ export class SegmentDecoder {
     return this.#headerSize + this.#lengthAsSent(bytes, at) + CRC32_SIZE
   }
 
-  /** Checks and uncompresses the segment `bytes[at, end)`. Throws FatalProtocolError. */
+  /** Verifies the payload checksum of the segment `bytes[at, end)` and decompresses it. Throws FatalProtocolError. */
   open(bytes: Buffer, at: number, end: number): void {
     const from = at + this.#headerSize
     const to = end - CRC32_SIZE
@@ -139,7 +140,7 @@ function uncompressedLength(bytes: Buffer, at: number): number {
   return (bytes.readUIntLE(at + 2, 3) >>> 1) & 0x1ffff
 }
 
-/** The envelopes `bytes[from, to)`, which must be whole, as segments in a buffer of its own. */
+/** Packs the envelopes in `bytes[from, to)`, which must be complete, into segments in a new buffer. */
 export function encodeSegments(bytes: Buffer, from: number, to: number, compressed: boolean): Buffer {
   const overhead = (compressed ? 5 : 3) + CRC24_SIZE + CRC32_SIZE
   const count = countSegments(bytes, from, to)
@@ -173,7 +174,8 @@ function envelopeSize(bytes: Buffer, at: number): number {
   return FRAME_HEADER_SIZE + bytes.readInt32BE(at + FRAME_HEADER_SIZE - 4)
 }
 
-// Where the self-contained segment that starts at `from` ends; `from` itself when the first envelope is too large.
+// Returns the end of the envelopes, starting at `from`, that fit into one self-contained segment. Returns `from` if the
+// first envelope is too large.
 function segmentEnd(bytes: Buffer, from: number, to: number): number {
   let end = from
   while (end < to) {

@@ -1,27 +1,27 @@
-// One client's connection.
+// The server side of one native protocol connection.
 //
-//   1. STARTUP fixes the version; in v5 everything behind its answer travels in segments, both ways.
+//   1. STARTUP fixes the protocol version. In v5, all messages after its response use segments, in both directions.
 //
-//      stage            understands            goes on with
-//      starting         OPTIONS, STARTUP       STARTUP: answered with READY, or with AUTHENTICATE where clients log in
-//      authenticating   AUTH_RESPONSE          the right password; a wrong one changes nothing
+//      stage            accepts                advances on
+//      starting         OPTIONS, STARTUP       STARTUP; the response is READY, or AUTHENTICATE if login is required
+//      authenticating   AUTH_RESPONSE          a correct password; after a wrong one the client may retry
 //      ready            everything else
 //
-//   2. Requests are decoded where they lie and given to the handler, whose answers may come at once or later, in any
-//      order; each carries its request's stream id.
-//   3. Answers are gathered and written once: at the end of the read that brought the requests, or, when they come
-//      later or acknowledge writes, at the end of that turn of the event loop. `beforeWrite` is called before every
-//      write.
+//   2. Requests are decoded in place and passed to the handler. It may respond immediately or later, in any order,
+//      since each response carries the stream id of its request.
+//   3. Responses are buffered and written together at the end of the socket read that delivered the requests. Responses
+//      that come later, or that acknowledge writes, are written at the end of the event loop iteration. `beforeWrite`
+//      is called before every socket write.
 //
-// Back pressure: reading stops when the requests in flight exceed a number or a total size, or when the client does not
-// read its answers; it starts again at half of that. Frames that were read already wait in FrameInput. Requests in
-// flight by then are still answered; when too much waits for the client, or for all of them, large answers are refused
-// as overload. When the requests of all connections together take too much, new ones are refused: drivers take another
-// node.
+// Back pressure: the connection stops reading when its in-flight requests exceed a count or size limit, or when the
+// client does not read its responses. It resumes at half the limits. Frames that were already read wait in FrameInput,
+// and in-flight requests still complete. If too many unsent bytes are queued for this client or for all clients, large
+// responses are replaced with an Overloaded error. If the requests of all connections use too much memory, new requests
+// are rejected as Overloaded, so that drivers try another node.
 //
-// Errors: what cannot be trusted any further (an unknown version or opcode, a damaged segment) is told and the
-// connection ends. A request that is broken in itself, or breaks something here, is answered with an error, and the
-// next one is read. Other connections never notice. An answer to a request whose connection has gone is dropped.
+// Errors: if the byte stream can no longer be trusted (an unknown version or opcode, a corrupt segment), the server
+// sends an error and closes the connection. A request that is malformed or triggers a bug gets an error response, and
+// the next one is read. Other connections are not affected. A response for a closed connection is dropped.
 import { type ReportBug, SharedStateError, kindOfError, ofSharedState } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
@@ -45,27 +45,33 @@ import type { ConnectionResources } from "./connection-resources.ts"
 import { dispatch } from "./dispatch.ts"
 import { Handshake, type HandshakeOwner } from "./handshake.ts"
 
-/** What a request takes beside its frame. */
+/** The memory charged for each in-flight request in addition to its frame. */
 const REQUEST_BYTES = 1024
-/** Of a request of a client that has yet to log in, as native_transport_max_auth_message_size. */
+/**
+ * The request size limit for a client that has not yet logged in, like Cassandra's
+ * native_transport_max_auth_message_size.
+ */
 const MAX_STRANGER_BYTES = 128 * 1024
 
-/** What the connections of one server share. */
+/** The resources and callbacks that all connections of one server share. */
 export interface ConnectionContext extends ConnectionResources {
   beforeWrite(): void
-  /** Something was acknowledged that `beforeWrite` has yet to hand over. */
+  /** Whether there are acknowledged writes that `beforeWrite` has not yet handed to the operating system. */
   hasUnwritten(): boolean
-  /** Asks for `turnEnded` at the end of this turn of the event loop. */
+  /** Schedules a call of the connection's `turnEnded` for the end of this event loop iteration. */
   atTurnEnd(connection: ServerConnection): void
-  /** The connection is gone. */
+  /** Called when the connection has closed. */
   closed(connection: ServerConnection): void
-  /** The last answer of a connection that is being drained is on its way. */
+  /** Called when a draining connection has written its last response. */
   drained(connection: ServerConnection): void
 }
 
-/** Smaller answers are never refused: those of all requests in flight take less than one large one. */
+/**
+ * Responses up to this size are never rejected. Even one for every in-flight request takes less memory than one large
+ * response.
+ */
 const SMALL_ANSWER_BYTES = 4 * 1024
-/** How much more all connections together may hold for clients than one. */
+/** The limit on unsent bytes across all connections, as a multiple of the limit for one connection. */
 const TOTAL_SHARE = 8
 
 export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner, ReplyOwner {
@@ -73,7 +79,10 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   readonly columns: ColumnsCache
   readonly errors: Map<ErrorCode, number>
   stopped = false
-  /** See ProtocolServer.endSilent: its calls without a request, and the session's requests at the last one. */
+  /**
+   * State for ProtocolServer.closeIdle: the number of its consecutive calls that saw no activity, and the session's
+   * request count at the last call.
+   */
   silentCalls = 0
   requestsSeen = -1
   readonly #context: ConnectionContext
@@ -92,9 +101,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   #closed = false
   #inFlight = 0
   #inFlightBytes = 0
-  /** Of a request whose end has not come yet, as counted in the context. */
+  /** This connection's contribution to `context.gatheredBytes`, the bytes of partially received requests. */
   #gatheredBytes = 0
-  /** Written since the client stopped reading. */
+  /** The bytes written to the socket since the client stopped reading. */
   #unsentBytes = 0
   #frameStart = 0
 
@@ -114,7 +123,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   get inFlight(): number {
     return this.#inFlight
   }
-  /** It has to log in, and has not. */
+  /** True if authentication is required and the client has not yet logged in. */
   get isStranger(): boolean {
     return !this.session.ready && this.#context.authenticator !== null
   }
@@ -151,8 +160,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#context.closed(this)
   }
 
-  // Many clients that each send most of a large request would take all memory. Whoever adds to too much is let go: the
-  // request has not come, so that nothing of it was done.
+  // Enforces the server-wide limit on partially received requests. Without it, many clients that each send most of a
+  // large request could exhaust memory. A connection that adds bytes beyond the limit is closed, which is safe because
+  // its request has not started.
   #countGathered(): void {
     const { gatheredBytes } = this.#input
     const more = gatheredBytes - this.#gatheredBytes
@@ -165,21 +175,21 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     if (more > 0 && isTooMuch) this.destroy()
   }
 
-  /** The end of a turn in which answers came that no read was waiting for. */
+  /** Flushes the responses that were deferred to the end of the event loop iteration. */
   turnEnded(): void {
     this.#waitsForTurnEnd = false
     this.#flush()
     if (this.stopped) this.#goOn()
   }
 
-  /** See ProtocolServer.hold. */
+  /** Pauses or resumes reading requests, for ProtocolServer.hold. */
   hold(isHeld: boolean): void {
     this.#isHeld = isHeld
     if (isHeld) this.#stop()
     else if (this.stopped) this.#goOn()
   }
 
-  /** Takes no more requests; answers what is in flight, then ends. */
+  /** Stops reading requests, and closes the connection once the in-flight ones have completed. */
   startDrain(): void {
     this.#draining = true
     this.#stop()
@@ -189,7 +199,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     if (!this.#closed) this.#connection.destroy()
   }
 
-  /** Tells the client, if it registered for such events. */
+  /** Sends an event to the client, if it registered for that type. */
   send(event: ServerEvent): void {
     if (this.#closed || !this.#events.has(eventType(event))) return
     const out = this.#output.writer
@@ -211,8 +221,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   }
 
   /**
-   * An eighth beyond the bound is for connections that ask for little: one client's flood must not get all others
-   * refused.
+   * Whether a request may exceed the server-wide memory limit. A reserve of one eighth above it is kept for connections
+   * with little in flight, so that a flood from one client does not get all other clients rejected.
    */
   #mayUseReserve(): boolean {
     const { totalBytes, maxTotalBytes } = this.#context
@@ -243,14 +253,14 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       dispatch(this.#context, this, this.version, this.#events, opcode, reply)
     } catch (error) {
       const answer = clientErrorOf(error)
-      // What breaks behind the answer is nobody's but the log's.
+      // If the response has already been written, the error can only be logged.
       if (!reply.answered) reply.error(answer)
       else this.reportBug(error, reply.doing)
     }
     if (this.#isOverBound(1)) this.#stop()
   }
 
-  // Compression and what may stand in front of a body.
+  // Decompresses the request body and skips its custom payload, as the frame's flags require.
   openBody(flags: number): void {
     const { body } = this.#context.decoder
     if ((flags & FRAME_FLAG.compressed) !== 0 && !hasSegments(this.version)) {
@@ -270,7 +280,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   startFraming(version: number, compression: FrameCompression | null): void {
     const compressed = compression !== null
     if (hasSegments(version)) {
-      // The answer itself is the last message outside a segment.
+      // Flush first, because the response to STARTUP is the last message that is sent outside a segment.
       this.#flush()
       this.#output.startSegments(compressed)
       this.#input.startSegments(version, compressed)
@@ -284,7 +294,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   }
 
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter {
-    // It may be another request's by now, which got this one's answer.
+    // Replies are pooled, so a second response might go to a different request that has reused this object.
     if (reply.answered) throw new SharedStateError("a request is answered once")
     reply.answered = true
     const out = this.#output.writer
@@ -332,7 +342,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#context.totalBytes -= requestSize + REQUEST_BYTES
   }
 
-  /** Throws when the answer that was begun last would wait behind too much. */
+  /** Throws OverloadedError if the current response is large and too many unsent bytes are already queued. */
   #refuseUnread(): void {
     if (!this.#blocked || this.#output.writer.length - this.#frameStart <= SMALL_ANSWER_BYTES) return
     const { maxUnsentBytes, unsentBytes } = this.#context
@@ -370,9 +380,9 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.endFrame()
   }
 
-  // Answers to writes wait for the end of the turn, so that all connections read in it share one write to the commit
-  // log:
-  // with one request per read that is half of what the request costs.
+  // Acknowledgements of writes wait for the end of the event loop iteration, so that all connections read in that
+  // iteration share one commit log write. With one request per socket read, that write would be half the cost of the
+  // request.
   #flushOrWait(): void {
     if (this.#output.pending === 0 || !this.#context.hasUnwritten()) this.#flush()
     else this.#flushAtTurnEnd()
@@ -390,7 +400,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
       this.#context.beforeWrite()
     } catch (error) {
       if (kindOfError(error) !== "expected") throw ofSharedState(error)
-      // What these answers say cannot be kept (the commit log has failed): none of them may leave.
+      // The commit log has failed, so the writes that these responses acknowledge may be lost. None of the responses
+      // may be sent.
       this.destroy()
       return
     }
@@ -413,8 +424,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
   }
 
   /**
-   * What came cannot be trusted any further; or something broke outside of any request, and then neither can this
-   * connection.
+   * Closes the connection after an error outside any request. A fatal protocol error is first sent to the client, and
+   * any other error is reported as a bug. An error in shared state is rethrown.
    */
   #fail(error: unknown): void {
     if (!(error instanceof FatalProtocolError)) {
@@ -434,7 +445,7 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#input.close()
   }
 
-  // Nothing is read or written any more; what was written is still sent.
+  // Closes the connection gracefully: nothing more is read or written, but bytes already written are still sent.
   #end(): void {
     this.#closed = true
     this.#input.close()
@@ -454,7 +465,8 @@ export class ServerConnection implements ByteHandlers, FrameSink, HandshakeOwner
     this.#connection.pause()
   }
 
-  // Whether what stopped the reading is over: then first what was held, then the socket.
+  // Resumes reading if nothing prevents it any more. Buffered frames are processed first, and then the socket is
+  // resumed.
   #goOn(): void {
     if (this.#draining) return this.#endWhenDrained()
     if (this.#closed || this.#isHeld || this.#isOverBound(0.5)) return

@@ -1,5 +1,5 @@
-// The answer to one request. Replies are pooled: one is taken when a request arrives and goes back when it is answered,
-// so a handler must forget it then.
+// The object through which a handler responds to one request. Replies are pooled: one is taken when a request arrives
+// and returned once it has been answered, so a handler must not use it after responding.
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
@@ -14,19 +14,22 @@ import { encodePrepared } from "./result-prepared.ts"
 import { type ColumnsCache, beginRows, encodeRows, endRows } from "./result-rows.ts"
 import { encodeSchemaChange } from "./result-schema-change.ts"
 
-/** The connection, as its replies see it. */
+/** The operations that a reply needs from its connection. */
 export interface ReplyOwner {
   readonly columns: ColumnsCache
   readonly version: number
-  /** How many of each there were, over all connections. */
+  /** The number of error responses per error code, across all connections. */
   readonly errors: Map<ErrorCode, number>
-  /** Begins the frame that answers `reply`. Throws what ends the process when it has been answered already. */
+  /**
+   * Begins the response frame for `reply`. If it has already been answered, throws SharedStateError, which ends the
+   * process.
+   */
   beginReply(reply: ServerReply, opcode: Opcode): ByteWriter
-  /** Ends that frame; the reply may serve another request from now on. */
+  /** Completes the response frame. From then on the reply may be reused for another request. */
   endReply(reply: ServerReply): void
-  /** Forgets the frame that was begun last. */
+  /** Discards the response frame that was begun last. */
   dropReply(reply: ServerReply): void
-  /** The answer could not be encoded: that is told instead. When even that fails the connection ends. */
+  /** Sends an error in place of a response that could not be encoded. If that fails too, the connection is closed. */
   failReply(reply: ServerReply, error: unknown): void
   readonly reportBug: ReportBug
 }
@@ -37,15 +40,15 @@ export class ServerReply implements Reply {
   warnings: string[] | null = null
   traced = false
   tracingId: Buffer | null = null
-  /** Of the request. */
+  /** The stream id of the request. */
   stream = 0
   requestSize = 0
   skipMetadata = false
   answered = true
-  /** Its answer could not be encoded. */
+  /** True if encoding a response for this request has already failed once. */
   failed = false
   readonly #owner: ReplyOwner
-  // Between `beginRows` and `endRows`.
+  // These three fields are valid between `beginRows` and `endRows`.
   #out: ByteWriter | null = null
   #rowsFrom = 0
   #rowCountAt = 0
@@ -55,7 +58,7 @@ export class ServerReply implements Reply {
     this.#owner = owner
   }
 
-  /** Takes on a request. */
+  /** Resets the reply for a new request. */
   open(stream: number, requestSize: number, traced: boolean): void {
     this.stream = stream
     this.requestSize = requestSize
@@ -68,7 +71,7 @@ export class ServerReply implements Reply {
     this.failed = false
   }
 
-  /** For the log. */
+  /** Describes the request for the log. */
   get doing(): string {
     const { statement } = this
     if (statement === null) return `a request of ${this.client.remote}`

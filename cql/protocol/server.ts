@@ -1,4 +1,4 @@
-// The native protocol's server side: all client connections of one cluster node.
+// The native protocol server, which manages all client connections of one cluster node.
 import { addressOf } from "../../data/cidr.ts"
 import type { ReportBug } from "../../runtime/bugs.ts"
 import type { ByteConnection, ByteHandlers } from "../../runtime/byte-listener.ts"
@@ -14,77 +14,86 @@ import { type ConnectionContext, ServerConnection } from "./server-connection.ts
 
 export interface ProtocolServerOptions {
   readonly handler: RequestHandler
-  /** Calls `fn` once at the end of this turn of the event loop (Clock.atTurnEnd). */
+  /** Calls `fn` once at the end of this event loop iteration (Clock.atTurnEnd). */
   readonly atTurnEnd: (fn: () => void) => void
   /**
-   * Called before every write to a socket: what was acknowledged must be with the operating system first. When it
-   * throws, other than for a bug, the answers are not sent and the connection ends.
+   * Called before every socket write, to hand acknowledged writes to the operating system first. If it throws an
+   * expected error (as opposed to a bug), the responses are not sent and the connection is closed.
    */
   readonly beforeWrite: () => void
   /**
-   * Whether `beforeWrite` has something to do; then answers wait for the end of the turn and share it. Default: never.
+   * Whether `beforeWrite` has work to do. If so, responses wait for the end of the event loop iteration and share that
+   * work. Defaults to always false.
    */
   readonly hasUnwritten?: () => boolean
   readonly reportBug: ReportBug
-  /** Default: nobody logs in. */
+  /** By default, authentication is disabled. */
   readonly authenticator?: Authenticator | null
-  /** More connections, of all clients or of one address, are closed at once. Default: no limit. */
+  /**
+   * Limits on the number of connections, in total and per client address. Connections beyond them are closed
+   * immediately. By default there is no limit.
+   */
   readonly maxConnections?: number
   readonly maxConnectionsPerAddress?: number
-  /** Told once when they begin to be closed. */
+  /** Called with a log line once each time the server starts closing connections because of those limits. */
   readonly overLimit?: (line: string) => void
-  /** Told in SUPPORTED; default "3.4.7". */
+  /** The CQL version reported in SUPPORTED. Defaults to "3.4.7". */
   readonly cqlVersion?: string
-  /** Header included; default 16 MiB. */
+  /** The maximum size of a request frame, including its header. Defaults to 16 MiB. */
   readonly maxFrameSize?: number
-  /** Of one connection, above which it is not read; default 8192. */
+  /** The server stops reading from a connection that has more in-flight requests than this. Defaults to 8192. */
   readonly maxInFlightRequests?: number
-  /** Bytes of the requests in flight of one connection, above which it is not read; default 16 MiB. */
+  /** The server stops reading from a connection whose in-flight requests exceed this size. Defaults to 16 MiB. */
   readonly maxInFlightBytes?: number
-  /** Of the requests in flight of all connections, with 1 KiB for each; more are refused. Default 128 MiB. */
+  /**
+   * The limit on the size of in-flight requests across all connections, counting 1 KiB extra for each. Further requests
+   * are rejected. Defaults to 128 MiB.
+   */
   readonly maxTotalBytes?: number
-  /** Answers are written before the end of the event when so much has gathered; default 64 KiB. */
+  /**
+   * Buffered responses are written before the end of the current event once they exceed this size. Defaults to 64 KiB.
+   */
   readonly earlyFlushBytes?: number
   /**
-   * Of requests that have not come whole, on all connections; whoever sends more of one is disconnected. Default 512
-   * MiB.
+   * The limit on the bytes of partially received requests across all connections. A client that adds bytes beyond it is
+   * disconnected. Defaults to 512 MiB.
    */
   readonly maxGatheredBytes?: number
   /**
-   * What may wait for one client that does not read; large answers beyond are refused. Default 64 MiB; all clients
-   * together: eight times that.
+   * The limit on the bytes queued for one client that does not read. Beyond it, large responses are replaced with an
+   * error. Defaults to 64 MiB. The limit for all clients together is eight times as high.
    */
   readonly maxUnsentBytes?: number
 }
 
 export interface ProtocolServer {
-  /** For ByteListener.listen. */
+  /** Accepts a new connection. Pass it to ByteListener.listen. */
   readonly accept: (connection: ByteConnection) => ByteHandlers
-  /** The clients that have said STARTUP. */
+  /** Returns the sessions of the clients that have completed the handshake. */
   clients(): ClientSession[]
-  /** Connections, also those that have not said STARTUP. */
+  /** The number of connections, including those that have not completed the handshake. */
   readonly connectionCount: number
-  /** Errors that clients were answered, by their code, since the start. */
+  /** The number of error responses since the server started, per error code. */
   readonly errors: ReadonlyMap<ErrorCode, number>
-  /** Tells the clients that registered for such events. */
+  /** Sends an event to every client that registered for its type. */
   broadcast(event: ServerEvent): void
   /**
-   * Called at a steady rate. Closes connections that have not logged in after some calls, and those that were idle for
-   * `idleCalls`.
+   * Must be called at a fixed interval. Closes connections that have not logged in within MAX_SILENT_CALLS calls, and
+   * those that have been idle for more than `idleCalls` calls.
    */
   endSilent(idleCalls?: number): void
-  /** While clients are held no request is read, also not of new connections; those in flight are answered. */
+  /** Pauses or resumes reading requests on all connections, including new ones. In-flight requests still complete. */
   hold(isHeld: boolean): void
-  /** Some request is in flight. */
+  /** True if any request is in flight. */
   readonly hasRequests: boolean
-  /** Refuses new connections. */
+  /** Rejects new connections from now on. */
   stopAccepting(): void
   /**
-   * Refuses new connections, takes no more requests, answers those in flight, ends the connections; resolves when all
-   * answers are on their way.
+   * Shuts down gracefully: rejects new connections, stops reading requests, completes the in-flight ones and closes the
+   * connections. Resolves once all responses have been written.
    */
   drain(): Promise<void>
-  /** Closes everything at once. */
+  /** Closes all connections immediately. */
   destroy(): void
 }
 
@@ -157,7 +166,10 @@ class Server implements ProtocolServer {
     return accepted
   }
 
-  /** Counts the connection in any case: it is forgotten when it has closed. */
+  /**
+   * Counts a new connection and returns whether it is within the limits. A rejected connection is counted too, because
+   * closing it decrements the count.
+   */
   #hasRoom(address: string): boolean {
     const { maxConnections = Infinity, maxConnectionsPerAddress = Infinity, overLimit } = this.#limits
     const count = (this.#perAddress.get(address) ?? 0) + 1

@@ -1,18 +1,18 @@
-// STARTUP: <options>, a [string map]. Cassandra takes the keys in any case.
+// Decodes STARTUP: <options>, a [string map]. As in Cassandra, the keys are case-insensitive.
 import { ProtocolError } from "../errors.ts"
 import type { FrameCompression } from "./compression.ts"
 import type { BodyReader } from "./primitives.ts"
 import { hasSegments } from "./version.ts"
 
 export interface Startup {
-  /** Keys in upper case. */
+  /** The client's options, with the keys in upper case. */
   readonly options: ReadonlyMap<string, string>
   readonly compression: FrameCompression | null
 }
 
 const OLDEST_CQL_MAJOR = 3
 
-/** `version`: of the protocol. Throws ProtocolError. */
+/** Decodes and validates the body of STARTUP. `version` is the protocol version. Throws ProtocolError. */
 export function decodeStartup(body: BodyReader, version: number): Startup {
   const options = new Map<string, string>()
   for (const [key, value] of body.stringMap()) options.set(key.toUpperCase(), value)
@@ -26,7 +26,7 @@ function checkCqlVersion(text: string): void {
   const match = /^(\d+)\.(\d+)/.exec(text)
   if (match === null) throw new ProtocolError("Invalid version value: " + text)
   const major = Number(match[1])
-  // 2.99 was the name of CQL 3 before it was released.
+  // Version 2.99 is accepted, because it was the pre-release version of CQL 3.
   if (major < OLDEST_CQL_MAJOR && !(major === 2 && Number(match[2]) >= 99)) {
     throw new ProtocolError(
       `CQL version ${text} is not supported by the binary protocol (supported version are >= 3.0.0)`,

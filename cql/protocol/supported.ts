@@ -1,11 +1,15 @@
-// OPTIONS has no body; SUPPORTED answers it: a [string multimap] of what this server speaks.
+// Encodes SUPPORTED, the response to OPTIONS: a [string multimap] of the versions and compression algorithms that this
+// server supports.
 import type { ByteWriter } from "../../data/bytes.ts"
 import { writeString, writeStringList } from "./primitives.ts"
 import { versionNames } from "./version.ts"
 
-/** `cqlVersion`: "3.4.7". Snappy is offered, as Cassandra does, but refused in v5. */
+/**
+ * Encodes the body of SUPPORTED. `cqlVersion` is a version such as "3.4.7". As in Cassandra, Snappy is advertised even
+ * though STARTUP rejects it in v5.
+ */
 export function encodeSupported(out: ByteWriter, cqlVersion: string): void {
-  // Clients read COMPRESSION without asking whether it is there.
+  // COMPRESSION must always be present, because clients read it without checking.
   out.uint16(3)
   writeString(out, "PROTOCOL_VERSIONS")
   writeStringList(out, versionNames())

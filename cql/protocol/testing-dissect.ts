@@ -1,5 +1,6 @@
-// Frames as annotated hexdumps: every field on a line of its own, with its offset, its bytes and what they mean.
-// Written against the specification and not with the codecs of this folder, so that a golden file is a second opinion.
+// A test helper that formats frames as annotated hexdumps, with one field per line: its offset, its bytes and their
+// meaning. It is written from the specification and does not use this folder's codecs, so that the golden files are an
+// independent check.
 import { assert, Buffer } from "../../runtime/pure.ts"
 
 const BYTES_PER_LINE = 12
@@ -115,7 +116,7 @@ class Dissector {
   }
 }
 
-/** One frame of v3, v4 or v5, which must be all of `bytes`, field by field. */
+/** Dissects one v3, v4 or v5 frame field by field. `bytes` must hold exactly that frame. */
 export function dissectFrame(bytes: Buffer): string[] {
   const d = new Dissector(bytes)
   const version = d.byte("version", (value) => `${value & 0x7f}, ${value > 0x7f ? "response" : "request"}`) & 0x7f
@@ -354,7 +355,7 @@ function dissectTypes(d: Dissector, count: number, named: boolean): void {
   }
 }
 
-/** One v5 segment, which must be all of `bytes`; its payload is not looked into. */
+/** Dissects one v5 segment, without decoding its payload. `bytes` must hold exactly that segment. */
 export function dissectSegment(bytes: Buffer, compressed: boolean): string[] {
   const d = new Dissector(bytes)
   const words = compressed ? BigInt(bytes.readUIntLE(0, 5)) : BigInt(bytes.readUIntLE(0, 3))
@@ -373,7 +374,7 @@ export function dissectSegment(bytes: Buffer, compressed: boolean): string[] {
   return d.lines
 }
 
-/** The bytes of a dump. */
+/** Converts an annotated hexdump back into bytes. */
 export function bytesOfDump(lines: readonly string[]): Buffer {
   return Buffer.from(lines.map((line) => line.slice(7, 7 + BYTES_PER_LINE * 3 - 1).replaceAll(" ", "")).join(""), "hex")
 }

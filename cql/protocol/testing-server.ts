@@ -1,4 +1,4 @@
-// A server whose handler records what it is given, and clients for it: what the tests of this folder share.
+// Shared helpers for this folder's tests: a server whose handler records its calls, and in-memory clients for it.
 import { assert, Buffer } from "../../runtime/pure.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import type { BatchEntry, BatchType, QueryOptions, Reply, RequestHandler } from "../request.ts"
@@ -20,7 +20,7 @@ export interface Call {
   reply: Reply
 }
 
-/** Copies what is valid during the call only. */
+/** Copies the options, which are pooled and valid only during the handler call. */
 function copyOptions(options: QueryOptions): Record<string, unknown> {
   const { values, pagingState, ...rest } = options as QueryOptions & Record<string, unknown>
   return {
@@ -65,7 +65,7 @@ export class Recorder implements RequestHandler {
   }
 }
 
-/** A bug goes on up, and ends the test. */
+/** Rethrows a reported bug, so that it fails the test. */
 function throwOn(error: unknown): never {
   throw error
 }

@@ -1,5 +1,6 @@
-// [option]: a CQL type as result metadata carry it (section 4.2.5.2). Types that a version has no id for travel as
-// custom types, by the name of the Java class that real drivers know them by.
+// Encodes a CQL type as an [option] in result metadata (section 4.2.5.2 of the protocol specification). A type that has
+// no id in the client's protocol version is sent as a custom type, under the Cassandra class name that drivers
+// recognize.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { writeString } from "./primitives.ts"
@@ -115,8 +116,8 @@ function writeCustom(out: ByteWriter, type: CqlType): void {
 }
 
 /**
- * Cassandra's class, with those of its parameters. `isWithin`: within a tuple or something frozen, which say nothing of
- * what is frozen in them, since all is.
+ * Returns Cassandra's Java class name for a type, including its parameters. `isWithin` is true inside a tuple or a
+ * frozen type, where everything is frozen and the FrozenType wrapper is therefore omitted.
  */
 export function className(type: CqlType, isWithin = false): string {
   const inner = (part: CqlType): string => className(part, isWithin || ("frozen" in type && type.frozen))
@@ -138,7 +139,7 @@ export function className(type: CqlType, isWithin = false): string {
       return frozen(type.frozen, `UserType(${[type.keyspace, hex(type.name), ...fields].join(",")})`)
     }
     case "vector":
-      // The blanks are Cassandra's.
+      // The spaces around the comma match Cassandra's output.
       return CLASS_PREFIX + `VectorType(${inner(type.element)} , ${type.dimension})`
   }
 }

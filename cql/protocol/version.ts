@@ -1,5 +1,5 @@
-// What differs between the versions of the native protocol, as named questions. Nothing else in this folder compares
-// version numbers. The source is native_protocol_v3.spec to v5.spec, sections "Changes from".
+// The differences between native protocol versions, as named predicates, so that the codecs in this folder never
+// compare version numbers themselves. The source is the "Changes from" sections of native_protocol_v3.spec to v5.spec.
 
 export const OLDEST_VERSION = 3
 export const NEWEST_VERSION = 5
@@ -7,52 +7,58 @@ export const NEWEST_VERSION = 5
 export function isSupportedVersion(version: number): boolean {
   return version >= OLDEST_VERSION && version <= NEWEST_VERSION
 }
-/** Versions 1 and 2 had headers of 8 bytes with a stream id of one byte; errors must still reach their clients. */
+/**
+ * Versions 1 and 2 have an 8-byte header with a one-byte stream id. They are not supported, but their clients must be
+ * able to read the error that says so.
+ */
 export function hasShortHeader(version: number): boolean {
   return version === 1 || version === 2
 }
-/** After STARTUP everything travels in segments with checksums. */
+/** Whether all messages after STARTUP are sent in checksummed segments. */
 export function hasSegments(version: number): boolean {
   return version >= 5
 }
 export function hasUnsetValues(version: number): boolean {
   return version >= 4
 }
-/** Warnings and custom payloads. */
+/** Whether frames can carry warnings and custom payloads. */
 export function hasWarnings(version: number): boolean {
   return version >= 4
 }
 export function hasWideQueryFlags(version: number): boolean {
   return version >= 5
 }
-/** `keyspace` and `now_in_seconds` of a request. */
+/** Whether a request can specify `keyspace` and `now_in_seconds`. */
 export function hasRequestKeyspace(version: number): boolean {
   return version >= 5
 }
 export function hasResultMetadataId(version: number): boolean {
   return version >= 5
 }
-/** PREPARED says where the partition key is among the bind markers. */
+/** Whether a Prepared result lists the bind markers that make up the partition key. */
 export function hasPartitionKeyIndexes(version: number): boolean {
   return version >= 4
 }
-/** ReadFailure, WriteFailure and FunctionFailure; before, they are told as timeouts. */
+/**
+ * Whether the ReadFailure, WriteFailure and FunctionFailure errors exist. Older clients get a timeout for the first
+ * two, and an invalid request error for the third.
+ */
 export function hasFailureErrors(version: number): boolean {
   return version >= 4
 }
-/** Failures carry an address and a reason for each replica, not just their number. */
+/** Whether failure errors list each failed replica's address and reason, rather than only a count. */
 export function hasFailureReasons(version: number): boolean {
   return version >= 5
 }
-/** A write timeout of a conditional update tells how often it lost. */
+/** Whether the write timeout of a conditional update includes the number of contentions. */
 export function hasContentions(version: number): boolean {
   return version >= 5
 }
-/** SCHEMA_CHANGE has FUNCTION and AGGREGATE targets. */
+/** Whether SCHEMA_CHANGE has the FUNCTION and AGGREGATE targets. */
 export function hasFunctionTargets(version: number): boolean {
   return version >= 4
 }
-/** date, time, smallint and tinyint have ids of their own. */
+/** Whether date, time, smallint and tinyint have their own type ids. */
 export function hasSmallTypes(version: number): boolean {
   return version >= 4
 }
@@ -60,7 +66,7 @@ export function hasDurationType(version: number): boolean {
   return version >= 5
 }
 
-/** As Cassandra writes a version: "4/v4". */
+/** Formats a version as Cassandra does, for example "4/v4". */
 export function versionName(version: number): string {
   return version + "/v" + version
 }

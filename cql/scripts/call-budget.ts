@@ -1,14 +1,14 @@
-// The time that the function calls of one row or one write may take together, and the meter that enforces it.
+// The time budget that the UDF calls of one row or one write share, and the meter that enforces it.
 //
-// The engine asks for fuel after every FUEL_PER_CHECK units of work, wherever it is: in a body, in a built-in function
-// or in the regular expression matcher (runtime/real/wasm-meter.ts). `refuel` throws when the budget is used up by the
-// clock or by the count of units. The count makes the limit deterministic in the simulator, whose clock stands still
-// meanwhile.
+// The QuickJS engine calls `refuel` after every FUEL_PER_CHECK units of work (fuel), whether it is running a body, a
+// built-in function or the regular expression matcher (runtime/real/wasm-meter.ts). `refuel` throws once the budget is
+// exhausted, either in elapsed time or in fuel. Counting fuel makes the limit deterministic in the simulator, whose
+// clock does not advance during a call.
 import { ScriptError } from "./script-host.ts"
 
 /** About 0.1 ms of work. */
 const FUEL_PER_CHECK = 50_000
-/** Somewhat more than fast machines manage, so that the clock decides where there is one. */
+/** Somewhat more than a fast machine manages, so that with a real clock the time limit is reached first. */
 const FUEL_PER_MS = 3_000_000
 
 export interface BudgetDeps {
@@ -17,7 +17,7 @@ export interface BudgetDeps {
   readonly atTurnEnd?: (fn: () => void) => void
 }
 
-/** The engine was stopped in the middle of its work, and must be discarded. */
+/** Thrown when the engine was interrupted in the middle of its work. The engine must then be discarded. */
 export class EngineStopped extends ScriptError {
   readonly reason: "time" | "memory"
 
@@ -30,10 +30,10 @@ export class EngineStopped extends ScriptError {
 export class CallBudget {
   readonly #deps: BudgetDeps
   #limitMs = Infinity
-  /** Spent by earlier calls of the same row or write. */
+  /** The time and fuel that earlier calls of the same row or write have used. */
   #spentMicros = 0
   #spentFuel = 0
-  /** Of the running work, including what earlier calls spent. */
+  /** The start time and fuel count of the running work, both adjusted to include what earlier calls used. */
   #begunMicros = 0
   #fuel = 0
   /** Stays set until the next run, so that no code can catch the error and continue. */
@@ -48,7 +48,7 @@ export class CallBudget {
     this.#deps = deps
   }
 
-  /** The calls that follow belong to another row or request. */
+  /** Starts a new budget, for the calls of another row or request. */
   reset(): void {
     this.#spentMicros = 0
     this.#spentFuel = 0
@@ -70,7 +70,7 @@ export class CallBudget {
     return result
   }
 
-  /** Runs work that has a limit of its own and is not charged to any call. */
+  /** Runs work under its own time limit, without charging it to the budget. */
   separately<T>(limitMs: number, work: () => T): T {
     this.#begunMicros = this.#deps.nowMicros()
     this.#fuel = 0
@@ -84,7 +84,7 @@ export class CallBudget {
     try {
       result = work()
     } catch (error) {
-      // Cleaning up in a stopped engine can fail in other ways, which hide the cause.
+      // Cleanup in a stopped engine can throw other errors, which would hide the real cause.
       throw this.#stopped ?? error
     }
     if (this.#stopped !== null) throw this.#stopped
@@ -101,7 +101,10 @@ export class CallBudget {
     return FUEL_PER_CHECK
   }
 
-  /** A body that caught this error could tell how much memory other calls have left. */
+  /**
+   * Stops the engine when it runs out of memory. A body must not be able to catch this error, because it could then
+   * measure how much memory other calls have left.
+   */
   readonly outOfMemory = (): void => {
     this.#stopped ??= new EngineStopped("memory", "InternalError: out of memory")
   }

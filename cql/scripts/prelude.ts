@@ -1,13 +1,14 @@
-// The JavaScript that every sandbox runs before the body of a function. It is a text: nothing of it runs in Node.js.
+// The JavaScript that a sandbox evaluates before any function body. It is only a string here; none of it runs in
+// Node.js.
 //
-// 1. Tames what could make two runs differ: Math.random and everything that would read the clock throws.
-// 2. Refuses at once some built-in calls that could only time out: array methods on lengths above a million, searches
-//    of a long text in a long text.
-// 3. Freezes every built-in object, so that a body can keep nothing from one call to the next. Properties that programs
-//    like to set on their own objects (toString, name, message) stay settable there.
-// 4. Gives `Decimal` to bodies, and to the host a function `make(argumentShapes, returnShape, body)` that wraps the
-//    body:
-//    values come in as plain wires (wire.ts) and leave as such, or as a TypeError that says what was wrong.
+// 1. It removes nondeterminism: Math.random, and everything that would read the clock, throws.
+// 2. It immediately rejects some built-in calls that could only time out: array methods on more than a million
+//    elements, and searches for a long string in a long string.
+// 3. It freezes every built-in object, so that a body cannot keep state between calls. Properties that programs
+//    commonly set on their own objects (toString, name, message) can still be set there.
+// 4. It provides `Decimal` to bodies, and evaluates to a function `make(argumentShapes, returnShape, body)` that wraps
+//    a body for the host. The wrapper takes and returns wire values (wire.ts), and throws a descriptive TypeError for a
+//    result of the wrong type.
 export const PRELUDE = String.raw`(() => {
 "use strict"
 const { apply, defineProperty, ownKeys, getOwnPropertyDescriptor, getPrototypeOf } = Reflect

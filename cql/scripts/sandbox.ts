@@ -1,16 +1,17 @@
-// Runs bodies of functions in QuickJS, a JavaScript interpreter in WebAssembly that has no way out: no modules, files,
-// sockets, timers. Bodies in Java are translated first (../java/translate.ts).
+// Runs the bodies of user-defined functions in QuickJS, a JavaScript interpreter compiled to WebAssembly that has no
+// access to modules, files, sockets or timers. Java bodies are first translated to JavaScript (../java/translate.ts).
 //
-// 1. The engine is loaded at the first use: a *world* is an engine with its own bounded memory, and one context in it
-//    that prelude.ts has prepared. All functions live in it. It takes some 10 ms to make.
-// 2. A call passes its arguments as wires (wire.ts), one handle each, and gets a wire back.
-// 3. call-budget.ts stops the engine at the deadline, wherever it is. The world is then discarded, because its state is
-//    unknown; functions load themselves into the next one when they are called. Loading is not charged to a call.
-// 4. Earlier calls can leave garbage that QuickJS has not collected. A call that runs out of memory in a used world is
-//    therefore repeated once in a new one, which is safe because functions have no side effects.
+// 1. The engine is created on first use, which takes about 10 ms. It has its own bounded memory and one context,
+//    prepared by prelude.ts, in which all functions run.
+// 2. A call passes each argument as a wire value (wire.ts) in its own handle, and gets a wire value back.
+// 3. call-budget.ts interrupts the engine at the deadline, wherever it is. The engine is then discarded, because its
+//    state is unknown. Each function is loaded into the next engine on its next call; loading is not charged to the
+//    call.
+// 4. Earlier calls can leave garbage that QuickJS has not collected. A call that runs out of memory in a used engine is
+//    therefore retried once in a new one, which is safe because functions have no side effects.
 //
-// INVARIANT: no call can observe another: the globals are frozen, and a body is called without `this`.
-// Bodies run on the main thread, one after the other, as everything that answers requests does.
+// INVARIANT: no call can observe another, because the globals are frozen and a body is called without `this`. Bodies
+// run one at a time on the main thread, like all request processing.
 import type { QuickJSContext, QuickJSHandle, QuickJSWASMModule } from "quickjs-emscripten-core"
 import { pushAll } from "../../data/arrays.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -33,33 +34,40 @@ import { asBuffer } from "../../data/bytes.ts"
 
 const STACK_BYTES = 256 * 1024
 const MAX_KEPT = 256
-/** Of the definitions that are kept. The one used last stays, however large it is. */
+/**
+ * The limit on the total length of the cached definitions. The most recently used one is kept regardless of its size.
+ */
 const MAX_KEPT_CHARACTERS = 4 << 20
-/** For parsing a body, unless the limit of a call is higher. */
+/** The time limit for parsing a body. The limit for a call applies instead if it is higher. */
 const LOAD_TIMEOUT_MS = 1000
 
 export interface SandboxDeps extends BudgetDeps {
-  /** A new engine, whose memory never grows beyond so many bytes. */
+  /** Creates a QuickJS instance whose memory is limited to `memoryBytes`. */
   readonly load: (memoryBytes: number, meter: Pick<CallBudget, "refuel" | "outOfMemory">) => QuickJSWASMModule
-  /** Called when the first function in Java is made. */
+  /** Called when the first Java function is compiled. */
   readonly loadJavaParser: () => JavaParser
   readonly limits: ScriptLimits
 }
 
+/** One QuickJS instance, with the functions that are loaded into it. */
 interface World {
   readonly context: QuickJSContext
   /**
-   * What wraps a body for the host, by language: the prelude's function, and that of Java's runtime once it is needed.
+   * The function that wraps a body for the host, per language. The prelude provides the JavaScript one; the Java
+   * runtime is loaded on demand.
    */
   readonly make: Map<ScriptLanguage, QuickJSHandle>
-  /** The loaded functions. They are held here so that nothing keeps the memory of a discarded world alive. */
+  /**
+   * The loaded functions. The handles are stored here rather than in LoadedScript, so that nothing keeps the memory of
+   * a discarded engine alive.
+   */
   readonly handles: Map<LoadedScript, QuickJSHandle>
 }
 
 export class ScriptSandbox implements ScriptHost {
   readonly #deps: SandboxDeps
   readonly #budget: CallBudget
-  /** By definition, the one used last at the end. */
+  /** An LRU cache of scripts, keyed by definition. The most recently used one is last. */
   readonly #scripts = new Map<string, LoadedScript>()
   #keptCharacters = 0
   #world: World | null = null
@@ -90,12 +98,15 @@ export class ScriptSandbox implements ScriptHost {
       if (oldest === script || (this.#scripts.size <= MAX_KEPT && this.#keptCharacters <= MAX_KEPT_CHARACTERS)) return
       this.#scripts.delete(oldestKey)
       this.#keptCharacters -= oldestKey.length
-      // A plan that still holds it loads it again.
+      // A statement plan that still references the evicted script reloads it on its next call.
       this.#guarded(() => this.#unload(oldest))
     }
   }
 
-  /** Null for JavaScript. Throws ScriptError, with the line, when the body is no Java that can be translated. */
+  /**
+   * Translates a Java body to JavaScript, and returns null for a JavaScript body. Throws ScriptError, with the line
+   * number, if the Java cannot be translated.
+   */
   #translated(definition: ScriptDefinition): string | null {
     if (definition.language !== "java") return null
     this.#javaParser ??= this.#deps.loadJavaParser()
@@ -129,11 +140,14 @@ export class ScriptSandbox implements ScriptHost {
     return budget.call(this.#deps.limits.failTimeoutMs, () => script.call(context, handle, args, budget.refuel))
   }
 
-  /** The script's function in the current world. Throws ScriptError when the body is no JavaScript. */
+  /**
+   * Returns the script's function in the current engine, loading it if necessary. Throws ScriptError if the body is not
+   * valid JavaScript.
+   */
   #loaded(script: LoadedScript): QuickJSHandle {
     const known = this.#world?.handles.get(script)
     if (known !== undefined) return known
-    // The prelude and Java's runtime are our own code, and need no limit.
+    // The prelude and the Java runtime are trusted code, and need no time limit.
     const make = this.#budget.separately(Infinity, () => this.#makerOf(script.language))
     const { context, handles } = this.#world as World
     const limitMs = Math.max(LOAD_TIMEOUT_MS, this.#deps.limits.failTimeoutMs)
@@ -148,7 +162,7 @@ export class ScriptSandbox implements ScriptHost {
     this.#budget.separately(Infinity, () => handle?.dispose())
   }
 
-  /** What wraps a body in that language. Makes a world if there is none. */
+  /** Returns the function that wraps bodies of this language. Creates an engine if there is none. */
   #makerOf(language: ScriptLanguage): QuickJSHandle {
     this.#world ??= this.#newWorld()
     const { context, make } = this.#world
@@ -165,11 +179,11 @@ export class ScriptSandbox implements ScriptHost {
   }
 }
 
-/** One function: how it is loaded into a world, and how its arguments and results are converted. */
+/** One function. It loads itself into an engine, and converts its arguments and results. */
 class LoadedScript {
   readonly #definition: ScriptDefinition
   readonly #isPlain: readonly boolean[]
-  /** A body in Java, translated. */
+  /** The JavaScript translation of a Java body. Null for a JavaScript body. */
   readonly #java: string | null
 
   constructor(definition: ScriptDefinition, java: string | null) {
@@ -182,7 +196,9 @@ class LoadedScript {
     return this.#definition.language
   }
 
-  /** Returns the wire of the result. `checkDeadline` throws when the call has taken too long. */
+  /**
+   * Calls the function and returns the result as a wire value. `checkDeadline` throws once the call has taken too long.
+   */
   call(
     context: QuickJSContext,
     call: QuickJSHandle,
@@ -212,7 +228,9 @@ class LoadedScript {
     }
   }
 
-  /** The function that the host calls. `make` wraps bodies of this language. */
+  /**
+   * Compiles the body and returns the wrapper that the host calls. `make` is the wrapping function for this language.
+   */
   wrapped(context: QuickJSContext, make: QuickJSHandle): QuickJSHandle {
     return this.#java === null ? this.#wrappedScript(context, make) : this.#wrappedJava(context, make, this.#java)
   }
@@ -231,8 +249,9 @@ class LoadedScript {
     const { argumentNames, argumentTypes, returnType, body } = this.#definition
     const parameters = argumentNames.join(", ")
     const code = `(function (${parameters}) { "use strict"; ${body}\n})`
-    // What is one body in a function and in a method is one in truth: a text that closes the one and goes on with
-    // statements of its own, which would be run here and now, cannot be the other as well.
+    // Guard against code injection by compiling the text both as a function body and as a method body. A text that
+    // closes the function early and adds its own statements, which would run at load time, cannot be valid in both
+    // forms.
     for (const wrapped of [code, `({ body(${parameters}) { "use strict"; ${body}\n} })`])
       take(context, context.evalCode(wrapped, "body", { compileOnly: true }), (handle) => handle.dispose())
     const own = [evaluated(context, code)]
@@ -249,7 +268,10 @@ class LoadedScript {
   }
 }
 
-/** Text goes as JSON: the package's strings end at a character of code 0. */
+/**
+ * Creates a QuickJS handle for a wire value. Strings are passed as JSON, because the QuickJS binding truncates a string
+ * at a NUL character.
+ */
 function handleOf(context: QuickJSContext, wire: Wire, plain: boolean): QuickJSHandle {
   if (wire === null) return context.null
   if (!plain) return context.newString(JSON.stringify(wire))
@@ -261,7 +283,7 @@ function evaluated(context: QuickJSContext, code: string): QuickJSHandle {
   return take(context, context.evalCode(code), (handle) => handle)
 }
 
-/** The value of a result as the host sees it; throws what the sandbox threw as a ScriptError. */
+/** Unwraps a QuickJS result into a host value. An exception from the sandbox is thrown as a ScriptError. */
 function take(context: QuickJSContext, result: ReturnType<QuickJSContext["callFunction"]>): unknown
 function take<T>(
   context: QuickJSContext,
@@ -294,7 +316,7 @@ function errorText(problem: unknown): string {
   return `${typeof name === "string" ? name : "Error"}: ${String(message)}`
 }
 
-/** Shapes whose wires come as JSON. */
+/** The shapes whose wire values the sandbox returns as JSON text. */
 const ENCODED: ReadonlySet<string> = new Set([
   "blob",
   "decimal",

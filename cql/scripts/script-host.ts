@@ -1,4 +1,4 @@
-// What runs the bodies of user-defined functions, as the rest of the language sees it.
+// The interface through which the CQL layer runs the bodies of user-defined functions. sandbox.ts implements it.
 import type { CqlType } from "../../data/cql-type.ts"
 
 /** Languages that bodies may be written in. */
@@ -10,35 +10,40 @@ export interface ScriptDefinition {
   readonly argumentNames: readonly string[]
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
-  /** Decides in Java between int and Integer. */
+  /** In Java, this selects boxed types (Integer) if true, and primitive types (int) if false. */
   readonly calledOnNullInput: boolean
-  /** The statements of a function. */
+  /** The source text of the function's statements. */
   readonly body: string
 }
 
-/** Arguments are serialised values or null. Throws ScriptError. */
+/** A compiled function. The arguments and the result are serialized values or null. Throws ScriptError. */
 export type Script = (args: readonly (Uint8Array | null)[]) => Buffer | null
 
 export interface ScriptHost {
-  /** Throws ScriptError when the body is not of its language. The same definition again costs a look-up. */
+  /** Compiles a function, or returns it from the cache. Throws ScriptError if the body is not valid in its language. */
   compile(definition: ScriptDefinition): Script
-  /** The calls that follow are of another request, or another row: together they may take as long as one call. */
+  /**
+   * Starts a new time budget for the next request or row. All calls until the next `begin` share the time limit of one
+   * call.
+   */
   begin(): void
 }
 
 export interface ScriptLimits {
-  /** Of one call, and of all calls of one write or one row. */
+  /** The time limit for one call, and also for all calls of one write or one row together. */
   readonly failTimeoutMs: number
-  /** Of the engine, all functions and the values they work on; 16 MiB at least. */
+  /** The memory limit of the engine, including all functions and the values they work on. At least 16 MiB. */
   readonly memoryBytes: number
 }
 
-/** A function takes microseconds; while it computes, its node answers nobody else. */
+/**
+ * The timeout is short because a typical call takes microseconds, and the node serves no other request while a call
+ * runs.
+ */
 export const DEFAULT_SCRIPT_LIMITS: ScriptLimits = { failTimeoutMs: 200, memoryBytes: 64 * 1024 * 1024 }
 
 /**
- * A body that its language does not know, that threw, took too long or too much, or returned what is no value of its
- * type.
+ * Thrown when a body does not compile, throws, exceeds its time or memory limit, or returns a value of the wrong type.
  */
 export class ScriptError extends Error {
   override readonly name = "ScriptError"

@@ -1,18 +1,18 @@
-// How values cross the border of a sandbox. A *shape* tells the sandbox's side (prelude.ts) what a type looks like
-// there; a *wire* is a value as JSON can hold it. docs/reference/functions.md has the table of what a body sees and may
-// return.
+// Converts CQL values to and from the form in which they cross the UDF sandbox boundary. A *wire* value is the
+// JSON-compatible form of a CQL value. A *shape* describes a CQL type to the code inside the sandbox (prelude.ts).
+// docs/reference/functions.md lists the values that a body receives and may return.
 //
 //   type                           shape        wire
 //   boolean                        boolean      true, false
-//   tinyint, smallint, int         whole        number; text of digits on the way back
-//   float, double                  number       number, or text of what JSON has no word for: NaN, Infinity, -0
+//   tinyint, smallint, int         whole        number; a string of digits when returned
+//   float, double                  number       number, or a string for values that JSON lacks: NaN, Infinity, -0
 //   ascii, text, uuid, timeuuid, inet  text     text
-//   bigint, counter, varint, time  bigint       text of digits
+//   bigint, counter, varint, time  bigint       string of digits
 //   decimal                        decimal      [digits, scale]
-//   blob                           blob         text of one character per byte
+//   blob                           blob         string with one character per byte
 //   date                           date         days since 1970
-//   timestamp                      timestamp    text of milliseconds since 1970
-//   duration                       duration     [months, days, text of nanoseconds]
+//   timestamp                      timestamp    string of milliseconds since 1970
+//   duration                       duration     [months, days, string of nanoseconds]
 //   list, vector                   [list, e]    array          set   [set, e]   array
 //   map                            [map, k, v]  array of pairs
 //   tuple                          [tuple, ..]  array with nulls
@@ -52,7 +52,7 @@ const NATIVE_SHAPES: Readonly<Record<NativeTypeName, string>> = {
   duration: "duration",
 }
 
-/** A result that is no value of the return type. */
+/** Thrown when a function's result is not a valid value of its return type. */
 export class WireError extends Error {
   override readonly name = "WireError"
 }
@@ -75,19 +75,20 @@ export function shapeOf(type: CqlType): Shape {
   }
 }
 
-/** Wires of these types go in as they are; of all others as JSON text. */
+/** Whether wire values of this type are passed into the sandbox directly. All others are passed as JSON text. */
 export function isPlain(type: CqlType): boolean {
   const shape = shapeOf(type)
   return shape === "boolean" || shape === "whole" || shape === "number"
 }
 
-/** The size of QuickJS's largest bigint. The digits of a larger one would take seconds to work out. */
+/** The size of QuickJS's largest bigint. Converting a larger number to digits would take seconds. */
 const MAX_NUMBER_BITS = 2 ** 20
 const LARGE_NUMBER_BITS = 2 ** 13
 
 /**
- * Null for an empty value of a type that has none. `checkDeadline` is called before each number whose digits take long.
- * Throws ScriptError. REQUIRES: the bytes are valid.
+ * Converts a serialized value to a wire value. An empty value becomes null, unless the type allows empty values.
+ * `checkDeadline` is called before each large number is converted to digits. Throws ScriptError. REQUIRES: the bytes
+ * are valid for the type.
  */
 export function toWire(type: CqlType, bytes: Buffer, checkDeadline: () => void): Wire {
   const value = operationsOf(type).decode(bytes)
@@ -148,7 +149,7 @@ function nativeToWire(name: NativeTypeName, value: CqlValue): Wire {
   return value as string | boolean
 }
 
-/** Throws WireError. */
+/** Converts a wire value to a serialized value of the given type. Throws WireError. */
 export function fromWire(type: CqlType, wire: Wire): Buffer | null {
   if (wire === null) return null
   const bytes = encodeValue(type, wireToValue(type, wire))
