@@ -11,7 +11,7 @@ else await run()
 
 async function run() {
   if (process.env.BELVEDERE_RELAUNCHED !== undefined) (await import("./launcher/relaunch.mjs")).endWithWrapper()
-  // The compiled form of every module is kept on disk: the second start loads in half the time.
+  // Cache the compiled form of every module on disk, which halves the load time of later starts.
   module.enableCompileCache()
   const bundle = await findBundle()
   if (bundle === null) return (await import("../cli/main.ts")).main(process.argv)
@@ -21,7 +21,10 @@ async function run() {
   scripts.keep("started")
 }
 
-/** Commands whose start counts run from a bundle of the modules (docs/decisions/0060-bundle.md): its directory, or null. */
+/**
+ * Commands whose startup time matters run from a bundle of the modules (docs/decisions/0060-bundle.md). Returns the
+ * bundle's directory, or null to load the modules individually.
+ */
 async function findBundle() {
   if (!["start", "node", "nodetool"].includes(process.argv[2]) || process.env.BELVEDERE_BUNDLE === "off") return null
   const beside = (path) => join(import.meta.dirname, path)

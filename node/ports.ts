@@ -1,5 +1,6 @@
-// What a cluster node gets from the world: real in cluster-node.ts, simulated in simulation/cluster/simulated-node.ts.
-// Nothing else of node/ that a node is wired from knows the time, a socket, a file or chance by another way.
+// A node's ports: its interfaces to the outside world. cluster-node.ts provides the real ones, and
+// simulation/cluster/simulated-node.ts the simulated ones. The parts of a node get time, sockets, files and randomness
+// only through them, so that a whole node can run in the simulator.
 import type { ByteListener } from "../runtime/byte-listener.ts"
 import type { Clock } from "../runtime/clock.ts"
 import type { Disk } from "../runtime/disk.ts"
@@ -15,7 +16,7 @@ import type { Identity } from "./support/identity.ts"
 import type { AuditLog } from "./security/audit-log.ts"
 import type { NodeActivity } from "./system-tables/system-source.ts"
 
-/** The storage engine; without its operations where a simulation puts a store of its own in its place. */
+/** The storage engine. `operations` and `compactions` are absent when a simulation substitutes its own store. */
 export type NodeStore = LocalStore & Partial<Pick<Store, "operations" | "compactions">>
 
 export interface NodePorts {
@@ -23,18 +24,25 @@ export interface NodePorts {
   readonly random: Random
   readonly disk: Disk
   readonly jobs: Jobs & Partial<NodeActivity["jobs"]>
-  /** For passwords alone: who logs in waits for nobody's flush, and the other way round. */
+  /** A separate worker for password hashing, so that logins and flushes do not wait for each other. */
   readonly passwordJobs: Jobs
-  /** Absent: nobody keeps a record of what clients do. */
+  /** If absent, client requests are not audited. */
   readonly audit?: AuditLog
   /** Client sockets. */
   readonly listener: ByteListener
-  /** Others reach this node from now on. `member`: number 0 and no cluster for a node that has not joined. */
+  /**
+   * Opens the internode port. For a node that has not joined yet, `member` has node number 0 and an empty cluster id.
+   */
   openNetwork(identity: Identity, member: Member): Promise<NodeNetwork & Partial<NodeActivity["network"]>>
   openStore(parts: StoreParts): Promise<NodeStore>
-  /** On nodes that are started for testing: what stands between clients and the statements, and may answer in their place. */
+  /**
+   * On nodes started with --testing, wraps the request handler so that it can inject errors and delays into replies.
+   */
   faultyHandler?(parts: Omit<ReplyFaultsParts, "claim">): RequestHandler
-  /** Stops the node and starts it again on the same data directory. Absent: it stays fenced until it is restarted. */
+  /**
+   * Stops the node and starts it again on the same data directory. If absent, a node that must replace itself stays
+   * fenced until it is restarted from outside.
+   */
   restart?(): void
   /** Ends the process at once. */
   exit(code: number): void

@@ -1,10 +1,14 @@
-// Change data capture: what this replica is asked to write to tables WITH cdc = true, appended to segments (change-segment.ts).
+// The change data capture (CDC) log. It appends every mutation that this replica receives for a table WITH cdc = true
+// to segment files (change-segment.ts).
 //
-// 1. A mutation is with the operating system before the store sees it. So after kill -9 the log has everything that the table has.
-// 2. Syncs follow in the background. Where acknowledgements wait for the commit log's sync they wait for this one too.
-// 3. Consumers remove what they have read. When the space is used up writes are refused, or the oldest segment is removed.
+// 1. A mutation is handed to the operating system before the store applies it, so after kill -9 the log contains
+//    everything that the table contains.
+// 2. Segments are synced in the background. If acknowledgements wait for the commit log's sync, they also wait for this
+//    one.
+// 3. Consumers delete the segments that they have read. When cdc_total_space is used up, the log either rejects writes
+//    or deletes its oldest segment, depending on cdc_block_writes.
 //
-// What it does not do: take a record back when the store then refuses the write.
+// Limitation: a record stays in the log even if the store then rejects the write.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { ChangeSink } from "../../coordinator/requests/coordinator-deps.ts"
 import { keepUpdates, tablesOf } from "../../data/mutation-updates.ts"
@@ -19,7 +23,7 @@ import { CHANGES_FOLDER, RECORD, encodeRecord, segmentPath, segmentsAmong } from
 
 const MAX_SEGMENT_BYTES = 16 * 1024 * 1024
 const PERIODIC_SYNC_MS = 100
-/** How often a full log looks whether a consumer has made room. */
+/** How often a full log checks whether a consumer has freed space. */
 const SPACE_CHECK_MS = 250
 
 export interface ChangeLogDeps {
@@ -35,7 +39,7 @@ interface OpenSegment {
   readonly file: AppendFile
   readonly described: Set<TableDescriptor>
   isNameDurable: boolean
-  /** The last sync that was asked for. Until it begins, later records share it. */
+  /** The most recently requested sync. Records appended before it begins are covered by it. */
   sync: Promise<void>
   isSyncDue: boolean
 }
@@ -72,7 +76,7 @@ export class ChangeLog implements ChangeSink {
     }
   }
 
-  /** Ends the open segment; resolves when it is synced, or has failed to be. */
+  /** Closes the open segment. Resolves when its last sync has succeeded or failed. */
   async close(): Promise<void> {
     const segment = this.#open
     this.#open = null
@@ -112,7 +116,7 @@ export class ChangeLog implements ChangeSink {
     const numbers = segmentsAmong(disk.list(this.#folder))
     const sizes = numbers.map((number) => sizeOf(disk, segmentPath(this.#folder, number)))
     let bytes = sizes.reduce((sum, size) => sum + size, 0)
-    // The newest segment never stands in the way: no consumer may remove it.
+    // The newest segment is never deleted and never blocks writes, because consumers are not allowed to remove it.
     for (const [index, number] of numbers.slice(0, -1).entries()) {
       if (bytes + this.#segmentBytes <= settings.cdcTotalSpaceBytes) break
       if (settings.cdcBlockWrites) {
@@ -122,7 +126,8 @@ export class ChangeLog implements ChangeSink {
       disk.remove(segmentPath(this.#folder, number))
       bytes -= sizes[index] as number
     }
-    // A disk that refuses every write must not get an empty file for each. The clock keeps numbers rising when the folder was emptied.
+    // Reuse the newest segment if it is still empty; otherwise a disk that rejects every write would get one empty file
+    // per attempt. New numbers come from the clock, so that they keep rising after the folder has been emptied.
     const newest = numbers.at(-1) ?? 0
     this.#lastNumber =
       sizes.at(-1) === 0 && newest === this.#lastNumber
@@ -151,14 +156,14 @@ export class ChangeLog implements ChangeSink {
 
   #failed(error: unknown): void {
     if (!(error instanceof DiskError)) throw error
-    // A part of a record may be in the file: nothing is written behind it.
+    // The file may end in a partial record, so nothing more can be appended to it.
     void this.close()
     if (!this.#isFailing) this.#deps.log.warn(`Rejecting mutations to tables with cdc: ${error.message}`)
     this.#isFailing = true
   }
 }
 
-/** 0 when a consumer has just removed it. */
+/** Returns the file's size, or 0 if a consumer has just deleted the file. */
 function sizeOf(disk: Disk, path: string): number {
   try {
     const file = disk.readFile(path)

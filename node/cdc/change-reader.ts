@@ -1,4 +1,5 @@
-// `import { readChanges } from "belvedere/cdc"`: the changes that one node has captured, read from its files while it runs or not.
+// The public CDC reader: `import { readChanges } from "belvedere/cdc"`. It reads the changes that one node has captured
+// directly from the node's files, whether or not the node is running.
 import { setTimeout } from "node:timers/promises"
 import { decodeMutations } from "../../data/decode-mutation.ts"
 import type { TableDescriptor, TableId } from "../../data/schema.ts"
@@ -18,27 +19,33 @@ import {
 
 const POLL_MS = 100
 
-/** `position`: "segment:offset:index", for `after`. */
+/** A captured change. `position` has the form "segment:offset:index"; pass it as `after` to resume reading. */
 export type Change = { readonly position: string } & TableChange
 
 export interface ReadOptions {
-  /** The position of the last change that was dealt with. Absent: from the oldest that is kept. */
+  /**
+   * The position of the last change already processed. By default, reading starts at the oldest change that is kept.
+   */
   readonly after?: string
-  /** Waits for more at the end, until `signal` aborts. */
+  /** At the end of the log, wait for more changes until `signal` aborts. */
   readonly follow?: boolean
   readonly signal?: AbortSignal
-  /** Removes each segment but the newest when the change behind its last one is asked for. */
+  /**
+   * Delete each segment, except the newest, once the caller asks for the change that follows the segment's last one.
+   */
   readonly consume?: boolean
-  /** Default: the machine's. */
+  /** Defaults to the real file system. */
   readonly disk?: Disk
 }
 
-/** The log is damaged or of a newer format, a segment went before it was read, or an argument is wrong. */
+/** The log is damaged or has a newer format, a segment was deleted before it was read, or an argument is invalid. */
 export class ChangeLogError extends Error {
   override readonly name = "ChangeLogError"
 }
 
-/** In the order in which the node took them. Throws ChangeLogError, DiskError. */
+/**
+ * Yields a node's captured changes in the order in which the node received them. Throws ChangeLogError or DiskError.
+ */
 export async function* readChanges(dataDirectory: string, options: ReadOptions = {}): AsyncGenerator<Change> {
   const { disk = new RealDisk(), after = "0:0:0", signal } = options
   if (!/^\d+:\d+:\d+$/.test(after)) throw new ChangeLogError(`"${after}" is no position`)
@@ -48,7 +55,8 @@ export async function* readChanges(dataDirectory: string, options: ReadOptions =
   const start = after.split(":").map(Number) as [number, number, number]
   let reader: SegmentReader | null = null
   while (signal?.aborted !== true) {
-    // Listed before it is read: a segment is complete if a later one was there by then.
+    // List the segments before reading: the current one is known to be complete only if a later one existed before the
+    // read.
     const numbers = disk.exists(folder) ? segmentsAmong(disk.list(folder)) : []
     const current: number = reader?.segment ?? -1
     const next = numbers.find((number) => number > current)
@@ -75,7 +83,7 @@ class SegmentReader {
     this.path = segmentPath(folder, segment)
   }
 
-  /** What was added since the last call, and lies behind the change with this offset and index. */
+  /** Yields the changes appended since the last call that come after the given record offset and index. */
   *read([afterOffset, afterIndex]: readonly [number, number]): Generator<Change> {
     const base = this.#offset
     const bytes = this.#rest()

@@ -1,4 +1,4 @@
-// A segment of the change log, `cdc_raw/Changes-NUMBER.log`: records, one behind the other. Big-endian.
+// A segment of the change log, `cdc_raw/Changes-NUMBER.log`: a sequence of records. Big-endian.
 //
 //   offset  field
 //   0       u8   version       1
@@ -8,11 +8,12 @@
 //   10      u32  headerCrc     CRC-32 of the ten bytes before it
 //   14      payload
 //
-// A table is described before its first mutation in each segment, and again when it was altered: a segment is read by itself.
-// Numbers rise, with gaps. Nothing is added to a segment once a later one exists, or behind a write that failed; so bytes that are no
-// record are a torn tail when no record follows them, and damage otherwise.
+// A table is described before its first mutation in each segment, and again when it was altered: each segment can be
+// read on its own.
+// Segment numbers increase, with gaps. Nothing is appended to a segment once a later one exists, or after a failed
+// write. Invalid bytes are therefore a torn tail if no valid record follows them, and corruption otherwise.
 //
-// What is bad about it: it is not compressed, and damage to a segment's last record looks like a torn tail.
+// Drawbacks: it is not compressed, and damage to a segment's last record looks like a torn tail.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 
 export const CHANGES_FOLDER = "cdc_raw"
@@ -23,7 +24,7 @@ const HEADER_BYTES = 14
 export interface ChangeRecord {
   readonly version: number
   readonly kind: number
-  /** A view. */
+  /** A view into the buffer that was parsed, not a copy. */
   readonly payload: Buffer
   readonly end: number
 }
@@ -32,7 +33,7 @@ export function segmentPath(folder: string, segment: number): string {
   return `${folder}/Changes-${segment}.log`
 }
 
-/** The numbers of the segments among a folder's names, oldest first. */
+/** Returns the numbers of the segments among the given file names, oldest first. */
 export function segmentsAmong(names: readonly string[]): number[] {
   return names
     .flatMap((name) => /^Changes-(\d+)\.log$/.exec(name)?.[1] ?? [])
@@ -51,7 +52,10 @@ export function encodeRecord(kind: number, payload: Buffer): Buffer {
   return record
 }
 
-/** "short": the bytes end before the record does. "invalid": a checksum is wrong. */
+/**
+ * Parses the record at offset `at`. Returns "short" if the bytes end before the record does, and "invalid" if a
+ * checksum is wrong.
+ */
 export function recordAt(bytes: Buffer, at: number): ChangeRecord | "short" | "invalid" {
   if (at + HEADER_BYTES > bytes.length) return "short"
   if (crc32(bytes.subarray(at, at + 10)) !== bytes.readUInt32BE(at + 10)) return "invalid"
@@ -63,7 +67,7 @@ export function recordAt(bytes: Buffer, at: number): ChangeRecord | "short" | "i
     : "invalid"
 }
 
-/** Where the first whole record behind `at` begins; null: there is none. */
+/** Returns the offset of the first valid record after `at`, or null if there is none. */
 export function nextRecordAt(bytes: Buffer, at: number): number | null {
   for (
     let next = bytes.indexOf(CHANGES_VERSION, at + 1);

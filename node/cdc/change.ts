@@ -1,5 +1,6 @@
-// A captured change as consumers get it: plain JSON. Values are as SELECT JSON shows them, but bigint, varint, decimal and counter
-// are text, since a double cannot hold them.
+// Converts a captured mutation to the plain JSON that CDC consumers receive; property names are part of the public
+// format. Values look as in SELECT JSON, except that bigint, varint, decimal and counter are strings, because a double
+// cannot hold them.
 import { jsonText } from "../../cql/values/value-text.ts"
 import { countOf, isCounterColumn } from "../../data/counters.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
@@ -14,24 +15,33 @@ import { nativeType } from "../../data/types/type-name.ts"
 type Values = Readonly<Record<string, unknown>>
 
 export interface Stamp {
-  /** Microseconds since 1970, in decimal. Of two changes to the same cell the later timestamp wins, in whatever order they are read. */
+  /**
+   * Microseconds since 1970, in decimal. Of two changes to the same cell the later timestamp wins, in whatever order
+   * they are read.
+   */
   readonly timestamp: string
-  /** Seconds; absent: it does not expire. */
+  /** The time to live in seconds. Absent if the data does not expire. */
   readonly ttl?: number
-  /** Seconds since 1970. */
+  /** The expiry time in seconds since 1970. */
   readonly expiresAt?: number
 }
 
 export interface CellChange extends Stamp {
   readonly column: string
-  /** A set's element, a map's key, a list's timeuuid, a user type's field, a counter's shard. Absent: the whole column. */
+  /**
+   * A set's element, a map's key, a list's timeuuid, a user type's field or a counter's shard. Absent if the change
+   * affects the whole column.
+   */
   readonly element?: unknown
-  /** Null: deleted. True for an element of a set; for a shard, all that it has added so far. */
+  /**
+   * The new value, or null for a deletion. For a set element it is true; for a counter shard it is the shard's running
+   * total.
+   */
   readonly value: unknown
 }
 
 export interface RangeBound {
-  /** The first clustering columns; none: the partition's edge. */
+  /** A prefix of the clustering columns. An empty prefix means the start or end of the partition. */
   readonly clustering: Values
   readonly inclusive: boolean
 }
@@ -42,9 +52,15 @@ export type Operation =
   | ({ readonly operation: "delete_row" | "delete_partition" } & Stamp)
   | ({ readonly operation: "delete_range"; readonly start: RangeBound; readonly end: RangeBound } & Stamp)
 
-/** `key`: the partition key, and the clustering columns where a row is meant that is not the static one. */
+/**
+ * One change to a table. `key` holds the partition key, plus the clustering columns if the change affects a non-static
+ * row.
+ */
 export type TableChange = { readonly keyspace: string; readonly table: string; readonly key: Values } & Operation
 
+/**
+ * Splits a partition update into changes: the partition deletion, then the range deletions, then each row's operations.
+ */
 export function changesOf(
   table: TableDescriptor,
   { key, deletion, rangeTombstones, rows }: PartitionUpdate,
@@ -77,7 +93,7 @@ export function changesOf(
 }
 
 function operationsOf(table: TableDescriptor, row: Row): Operation[] {
-  // Cells of columns that were dropped meanwhile are left out.
+  // Cells of columns that have since been dropped are left out.
   const cells = table.columns
     .filter(({ hidden }) => hidden === null)
     .flatMap((column): CellChange[] => [

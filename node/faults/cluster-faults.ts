@@ -1,28 +1,32 @@
-// The faults of a local cluster: what there is now, and what each node has to do about it.
+// Fault injection for a local cluster: keeps the list of active faults and derives each node's part of them.
 //
-// The list here is the truth. After each change every node gets all of its own faults anew (node-faults.ts). A node that starts gets
-// them on its command line, one that is paused when it goes on: so a partition outlives the nodes on both of its sides.
+// This list is the source of truth. After each change, every node is sent its complete set of faults (node-faults.ts).
+// A starting node gets them on its command line, and a paused node gets them when it resumes. A network partition
+// therefore survives restarts of the nodes on both sides.
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { type Fault, parseFault } from "./fault-words.ts"
 import { NO_FAULTS, type NodeFaults } from "./node-faults.ts"
 
-/** What faults need to know of a node. */
+/** A node that faults can be injected into. */
 export interface FaultyNode {
   readonly name: string
   readonly address: string
   readonly listenPort: number
   readonly adminPort: number
-  /** It has an admin port that answers, or will have one soon. */
+  /** True if the node's admin port is listening or soon will be. */
   readonly takesFaults: boolean
   readonly isPaused: boolean
   resume(): void
-  /** Of a node in this process: it is told so, and not through its admin port. */
+  /**
+   * Defined for a node that runs in this process. Faults are then passed by this call instead of through the admin
+   * port.
+   */
   take?(faults: NodeFaults): void
 }
 
 export interface ListedFault {
   readonly number: number
-  /** As somebody typed it. */
+  /** The fault command as the user typed it. The name is part of the response of the control route GET /faults. */
   readonly words: string
   readonly fault: Fault
 }
@@ -33,12 +37,15 @@ export class ClusterFaults {
   readonly #nodes: readonly FaultyNode[]
   #list: readonly ListedFault[] = []
   #lastNumber = 0
-  /** All that was ever added to the nodes' time, also what has been taken back since from the time of day. */
+  /**
+   * The total time by which the nodes' clocks were ever advanced. It includes healed advances, because healing resets
+   * only the wall clock; the monotonic clock cannot go back.
+   */
   #advancedMs = 0
-  /** Nodes are told one state after the other. */
+  /** Serializes updates, so that an older set of faults cannot overtake a newer one. */
   #telling: Promise<unknown> = Promise.resolve()
 
-  /** `nodes` may grow. */
+  /** The caller may add nodes to `nodes` later. */
   constructor(nodes: readonly FaultyNode[]) {
     this.#nodes = nodes
   }
@@ -47,7 +54,10 @@ export class ClusterFaults {
     return this.#list
   }
 
-  /** Resolves when it has begun. Throws FaultWordsError; when a node refuses, the fault does not begin anywhere. */
+  /**
+   * Parses a fault command and resolves when the fault is in effect. Throws FaultWordsError for an invalid command. If
+   * any node rejects the fault, it is rolled back on all nodes.
+   */
   async add(words: readonly string[]): Promise<ListedFault> {
     const fault = parseFault(
       words,
@@ -66,7 +76,10 @@ export class ClusterFaults {
     return listed
   }
 
-  /** Ends these faults, or all; then paused nodes go on as well. Resolves with how many there were. */
+  /**
+   * Ends the faults with the given numbers. Without numbers, it ends all faults and also resumes paused nodes. Resolves
+   * with the number of faults ended plus nodes resumed.
+   */
   async heal(numbers: readonly number[] = []): Promise<number> {
     const ending = this.#list.filter(({ number }) => numbers.length === 0 || numbers.includes(number))
     this.#list = this.#list.filter((each) => !ending.includes(each))
@@ -76,13 +89,13 @@ export class ClusterFaults {
     return ending.length + paused.length
   }
 
-  /** No node runs: what starts next starts without faults, and at the right time. */
+  /** Clears all faults and clock advances without notifying the nodes. Call it only while no node is running. */
   forget(): void {
     this.#list = []
     this.#advancedMs = 0
   }
 
-  /** A node is about to answer by a rule that holds once: true for the first that asks. */
+  /** Claims a one-time reply rule for a node that is about to apply it. Returns true for the first caller only. */
   claim(number: number): boolean {
     const isThere = this.#list.some((each) => each.number === number)
     this.#list = this.#list.filter((each) => each.number !== number)
@@ -93,13 +106,18 @@ export class ClusterFaults {
   tellAll(): Promise<void> {
     return this.#inTurn(async () => void (await Promise.all(this.#nodes.map((node) => this.#tell(node)))))
   }
-  /** For a node that has started or goes on. While there never was a fault it has missed none, and loading `fetch` would delay the start. */
+  /**
+   * Sends the current faults to a node that has started or resumed. Does nothing if no fault was ever added, because
+   * loading `fetch` would delay startup.
+   */
   tell(node: FaultyNode): Promise<void> {
     if (this.#lastNumber === 0) return Promise.resolve()
     return this.#inTurn(() => this.#tell(node))
   }
 
-  /** Null: none at all. */
+  /**
+   * Returns the faults that apply to the node, or null if the cluster has no faults and its time was never advanced.
+   */
   of(node: FaultyNode): NodeFaults | null {
     if (this.#list.length === 0 && this.#advancedMs === 0) return null
     const faults = this.#list.map(({ fault }) => fault)
@@ -141,7 +159,8 @@ export class ClusterFaults {
     if (response instanceof Response) {
       const { error } = (await response.json().catch(() => ({}))) as { error?: string }
       if (!response.ok) throw new Error(`${node.name}: ${error ?? `the answer is ${response.status}`}`)
-      // One that does not listen yet is told when it does; one that has ended, when it starts.
+      // Other errors are ignored: a node that is not listening yet, or has exited, gets its faults when it next starts
+      // listening.
     } else if (response.name === "TimeoutError" && node.takesFaults && !node.isPaused)
       throw new Error(`${node.name} does not answer`)
   }

@@ -1,14 +1,15 @@
-// What users type behind `belvedere fault`, tests write and the page's buttons send: one language for all of them.
+// Parses fault commands: the arguments of `belvedere fault`. Tests and the buttons of the admin page use the same
+// syntax.
 //
-//   partition node1 node2,node3     a group a word; one alone is cut off from everybody else
-//   delay 50ms±20ms node1-node2     what is sent on a link, or on every link; "+-" is "±"
+//     partition node1 node2,node3     one argument per group; a single group is cut off from all other nodes
+//     delay 50ms±20ms node1-node2     delays messages on one link, or on every link; "+-" means "±"
 //
-// All of it is in FAULT_USAGE. Nodes have the names of the local cluster: node1 is the first address.
+// FAULT_USAGE lists all commands. Nodes are named as in the local cluster, where node1 has the first address.
 import type { DiskFault, DiskFaultKind } from "../../runtime/real/faulty-disk.ts"
 import { MAX_MS } from "./node-faults.ts"
 import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
 
-/** Two nodes; null: any two. */
+/** The link between two nodes, or null for all links. */
 type Link = readonly [string, string] | null
 
 export type Fault =
@@ -20,7 +21,7 @@ export type Fault =
   | { readonly kind: "disk"; readonly node: string; readonly faults: readonly DiskFault[] }
   | { readonly kind: "reply"; readonly node: string | null; readonly rule: Omit<ReplyRule, "id"> }
 
-/** What each fault is called with, and what it does. */
+/** Help text: an example of each fault command, and what it does. */
 export const FAULT_USAGE: readonly (readonly [string, string])[] = [
   ["partition node1 node2,node3", "cut every link between the groups; one group alone is cut off from all others"],
   ["partition node1 node2 --one-way", "lose only what the first group sends to the others"],
@@ -42,7 +43,7 @@ export class FaultWordsError extends Error {}
 const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 }
 const DISK_SLOW_MS = 100
 
-/** Throws FaultWordsError when the words mean nothing, or name a node that there is not. */
+/** Parses one fault command. Throws FaultWordsError if the arguments are invalid or name an unknown node. */
 export function parseFault(words: readonly string[], nodes: readonly string[]): Fault {
   const given = new GivenWords(words, nodes)
   const verb = given.next("a fault")
@@ -136,12 +137,12 @@ function disk(given: GivenWords, kinds: readonly DiskFaultKind[], code: string |
   return { kind: "disk", node, faults: meant.map((kind) => ({ kind, code, delayMs, path })) }
 }
 
-/** A line as words; double quotes keep blanks inside one. */
+/** Splits a line into arguments at whitespace. Double quotes keep spaces inside an argument. */
 export function splitWords(text: string): string[] {
   return (text.match(/"[^"]*"|\S+/g) ?? []).map((word) => word.replace(/^"(.*)"$/, "$1"))
 }
 
-/** "1.5s" in milliseconds. */
+/** Converts a duration such as "1.5s" to milliseconds. */
 export function duration(word: string): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(word)
   const ms = match === null ? NaN : Number(match[1]) * (UNITS_MS[match[2] as string] as number)
@@ -149,7 +150,10 @@ export function duration(word: string): number {
   return ms
 }
 
-/** Options are taken out first, whatever stands between them; the rest is read in order. */
+/**
+ * A cursor over a command's arguments. Callers extract the `--options` first, wherever they appear, and then read the
+ * positional arguments in order.
+ */
 class GivenWords {
   readonly nodes: readonly string[]
   readonly #words: string[]

@@ -1,24 +1,27 @@
-// All faults of one node, as it is told them: a plain object that replaces the one before. So a command that comes twice, or a node
-// that was not there when something began or ended, needs no thought.
+// The complete set of faults injected into one node. Each update replaces the previous set, so updates are idempotent,
+// and a node that missed one is correct again after the next.
 //
-//   PUT /faults    on the node's admin port, with a NodeFaults as JSON
-//   --faults JSON  on its command line: what it starts with
+//     PUT /faults    on the node's admin port, with a NodeFaults as JSON
+//     --faults JSON  on the node's command line: the faults that it starts with
 import { DISK_FAULT_KINDS, type DiskFault } from "../../runtime/real/faulty-disk.ts"
 import { type LinkFault, NO_LINK_FAULT } from "../../runtime/real/link-faults.ts"
 import { REPLY_ERRORS, type ReplyRule, consistencyOf } from "./reply-faults.ts"
 
+/** Serialized as JSON; property names are part of the format. */
 export interface NodeFaults {
-  /** By the "address:port" where the peer listens to other nodes. */
+  /** Keyed by the peer's internode "address:port". */
   readonly links: Readonly<Record<string, LinkFault>>
   readonly disk: readonly DiskFault[]
-  /** See movable-clock.ts. */
+  /** The offset of the wall clock, and the total time by which both clocks were advanced (see movable-clock.ts). */
   readonly clock: { readonly wallMs: number; readonly advancedMs: number }
   readonly replies: readonly ReplyRule[]
 }
 
 export const NO_FAULTS: NodeFaults = { links: {}, disk: [], clock: { wallMs: 0, advancedMs: 0 }, replies: [] }
 
-/** Anybody may send it: throws an Error that names what is wrong. What is left out is as it should be. */
+/**
+ * Parses and validates untrusted JSON. Throws an Error that names the invalid field. An omitted field means no fault.
+ */
 export function readNodeFaults(text: string): NodeFaults {
   const given = recordOf(JSON.parse(text), "faults")
   for (const name of Object.keys(given)) if (!(name in NO_FAULTS)) throw new Error(`unknown fault: ${name}`)
@@ -36,7 +39,7 @@ export function readNodeFaults(text: string): NodeFaults {
   }
 }
 
-/** A hundred years: times stay exact, and within what CQL can say. */
+/** The longest duration of a fault: a hundred years. Within it, times stay exact and in the range of CQL's types. */
 export const MAX_MS = 100 * 365.25 * 86_400_000
 
 function readLink(place: string, value: unknown): LinkFault {

@@ -1,10 +1,12 @@
-// Rules by which a node that was started for testing answers in place of what would have run: an exact protocol error, or the right
-// answer late. It stands between clients and the statements. Without rules a request costs one look at a field that is null.
+// Injects faults into replies to clients, on a node started with --testing. ReplyFaults wraps the request handler. When
+// a rule matches a request, it returns a specific protocol error or delays the normal response. Without rules, the cost
+// per request is one null check.
 //
-// 1. With rules, each request is compiled once more, to know its tables, and copied, since it may have to wait.
-// 2. The first rule that fits counts. A rule for one time only is asked for outside (`claim`): of several nodes that a client tries
-//    one after the other, only one may use it.
-// 3. An error comes instead of the statement: nothing of it is done. A delay comes before it.
+// 1. While there are rules, each request is compiled an extra time to find its tables, and is copied because it may
+//    have to wait.
+// 2. The first matching rule applies. A one-time rule must first be claimed from the cluster (`claim`), so that only
+//    one node applies it when a client retries on several nodes.
+// 3. With an error, the statement is not executed at all. A delay happens before the statement is executed.
 import {
   CONSISTENCY,
   CasWriteUnknownError,
@@ -28,7 +30,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { ownOptions } from "../../coordinator/statements/prior-reads.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
-/** The names that drivers give them. */
+/** The errors that a rule can return, under the names that drivers use. */
 export const REPLY_ERRORS = [
   "WriteTimeout",
   "ReadTimeout",
@@ -42,15 +44,16 @@ export const REPLY_ERRORS = [
   "CasWriteUnknown",
 ] as const
 
+/** Serialized as JSON within NodeFaults; property names are part of the format. */
 export interface ReplyRule {
   readonly id: number
-  /** "keyspace.table"; null: any. */
+  /** Matches "keyspace.table". Null matches any table outside the system keyspaces. */
   readonly table: string | null
-  /** Part of the statement's text, in whatever case; null: any. */
+  /** Matches a substring of the statement, ignoring case. Null matches any statement. */
   readonly statement: string | null
-  /** As cqlsh names it; null: any. */
+  /** Matches a consistency level, named as in cqlsh. Null matches any level. */
   readonly consistency: string | null
-  /** Null: the right answer. */
+  /** The error to return, or null to execute the statement normally. */
   readonly error: (typeof REPLY_ERRORS)[number] | null
   readonly delayMs: number
   readonly isOnce: boolean
@@ -59,12 +62,12 @@ export interface ReplyRule {
 export interface ReplyFaultsParts {
   readonly handler: RequestHandler
   readonly clock: Clock
-  /** Throws RequestErrors. */
+  /** Compiles a statement. Throws a RequestError if it is invalid. */
   readonly compile: (text: string, keyspace: string | null) => Prepared
   readonly prepared: () => Iterable<Prepared>
-  /** Acknowledgements that the level needs in the keyspace. */
+  /** Returns how many acknowledgements the consistency level requires in the keyspace. */
   readonly blockFor: (consistency: Consistency, keyspace: string) => number
-  /** True for whoever asks first. */
+  /** Claims a one-time rule. Resolves with true only for the first node that claims it. */
   readonly claim: (id: number) => Promise<boolean>
 }
 
@@ -84,7 +87,7 @@ export class ReplyFaults implements RequestHandler {
     this.#handler = parts.handler
   }
 
-  /** These and no others from now on. */
+  /** Replaces all rules. */
   set(rules: readonly ReplyRule[]): void {
     this.#rules = rules.length === 0 ? null : rules
   }
@@ -133,7 +136,7 @@ export class ReplyFaults implements RequestHandler {
     )
   }
 
-  /** Null: it will be refused, by whoever runs it. */
+  /** Returns null for an invalid statement, which the wrapped handler will reject. */
   #compiled(text: string, options: QueryOptions, reply: Reply): Prepared | null {
     try {
       return this.#parts.compile(text, options.keyspace ?? reply.client.keyspace)
@@ -170,7 +173,7 @@ export class ReplyFaults implements RequestHandler {
     reply.error(this.#errorOf(rule.error, asked, options))
   }
 
-  /** As if one acknowledgement had been missing. */
+  /** Builds the error as if exactly one acknowledgement had been missing. */
   #errorOf(
     name: (typeof REPLY_ERRORS)[number],
     { tables, writeType }: Asked,
@@ -209,16 +212,16 @@ function fits(
   { tables, texts }: Asked,
   consistency: Consistency,
 ): boolean {
-  // What drivers ask when they connect is meant only when it is named.
+  // System tables match only if the rule names them, so that drivers can still connect.
   const isMeant = ({ keyspace, name }: TableSchema): boolean =>
     table === null ? !/^system(_|$)/.test(keyspace) : [table, table.toLowerCase()].includes(`${keyspace}.${name}`)
-  // A statement that touches no rows, such as CREATE, is met by its text alone.
+  // A statement that touches no rows, such as CREATE, matches only a rule that has a statement text and no table.
   if (tables.length === 0 ? table !== null || statement === null : !tables.some(isMeant)) return false
   if (statement !== null && !texts.some((text) => text.includes(statement.toLowerCase()))) return false
   return level === null || consistencyOf(level) === consistency
 }
 
-/** By the name that cqlsh takes; null: there is none. */
+/** Returns the consistency level with this cqlsh name, or null if there is none. */
 export function consistencyOf(name: string): Consistency | null {
   const known = Object.entries(CONSISTENCY).find(
     ([each]) => each.toLowerCase() === name.replaceAll("_", "").toLowerCase(),

@@ -30,7 +30,8 @@ function restoreNodeCommand() {
 }
 
 /**
- * For `npm install --global git+…`, npm first runs `npm install` in a temporary clone and passes --global on by mistake.
+ * For `npm install --global git+…`, npm first runs `npm install` in a temporary clone and passes --global on by
+ * mistake.
  * That replaces the package's global directory, dependencies included, with a link to the clone. npm would then unpack
  * the package through the link, delete the clone and report success.
  */

@@ -1,20 +1,22 @@
-// Where the process that runs a local cluster is reached (local-control.ts): DATA/cluster.json.
+// DATA/cluster.json records how to reach the control server (local-control.ts) of the process that runs a local
+// cluster.
 import { readFileSync } from "node:fs"
 
 export const CONTROL_FILE = "cluster.json"
 
+/** Serialized as JSON; property names are part of the format. */
 export interface ControlPlace {
   readonly url: string
   readonly token: string
   readonly pid: number
 }
 
-/** The place written by a cluster that runs, or ran and was killed; null when there is none. */
+/** Returns the endpoint written by a cluster that is running or was killed, or null if there is none. */
 export function readControlPlace(directory: string): ControlPlace | null {
   try {
     return JSON.parse(readFileSync(`${directory}/${CONTROL_FILE}`, "utf8")) as ControlPlace
   } catch (error) {
-    // Half a file is one that is being written: the cluster is about to be there.
+    // Invalid JSON means that a starting cluster is still writing the file.
     if (error instanceof SyntaxError || (error as NodeJS.ErrnoException).code === "ENOENT") return null
     throw error
   }

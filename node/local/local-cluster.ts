@@ -1,5 +1,6 @@
-// A cluster on this machine: each node an operating-system process of its own, as `npm start` and the process tests run it.
-// Nodes get addresses of their own (127.0.0.1, .2, .3 …); where only 127.0.0.1 exists, one address and a port each.
+// A cluster on this machine with one operating-system process per node, as used by `npm start` and the process tests.
+// Each node gets its own loopback address (127.0.0.1, .2, .3 …). If only 127.0.0.1 exists, the nodes use different
+// ports instead.
 import { existsSync, readdirSync, rmSync } from "node:fs"
 import { createServer } from "node:net"
 import { maxOf } from "../../data/arrays.ts"
@@ -9,29 +10,32 @@ import { LocalNode, type NodeEnd } from "./local-node.ts"
 import { type Layout, placeWords } from "../members/local-layout.ts"
 
 export interface LocalClusterOptions {
-  /** Those that have data in the directory come first; new ones take the lowest numbers that are free. */
+  /**
+   * The number of nodes. Nodes that already have data in the directory come first; new ones get the lowest free
+   * numbers.
+   */
   readonly nodes: number
-  /** Each node's data goes to `node1`, `node2` … below it. */
+  /** The nodes store their data in the subdirectories `node1`, `node2` and so on. */
   readonly directory: string
-  /** Nodes take faults. Default: they do. */
+  /** Whether the nodes accept injected faults. Defaults to true. */
   readonly testing?: boolean
   readonly nativePort?: number
   readonly listenPort?: number
   readonly adminPort?: number
-  /** Of node1, IPv4; the others follow it. Default: 127.0.0.1. */
+  /** The IPv4 address of node1; the other nodes get the following addresses. Defaults to 127.0.0.1. */
   readonly firstAddress?: string
   /** Default: one data centre with one rack. */
   readonly layout?: Layout
   readonly clusterName?: string
-  /** Further words for every node's command line. */
+  /** Additional arguments for every node's command line. */
   readonly nodeArguments?: readonly string[]
-  /** Log lines of the nodes; null: dropped. */
+  /** Receives the nodes' log lines. If null, they are discarded. */
   readonly output?: ((node: number, line: string) => void) | null
-  /** Called when a node ends that was not told to. */
+  /** Called when a node exits unexpectedly. */
   readonly onEnd?: (node: LocalNode, end: NodeEnd) => void
 }
 
-/** The IPv4 address that is `count` behind `first`, in its last part. */
+/** Returns the IPv4 address `first` with `count` added to its last octet. */
 export function addressAfter(first: string, count: number): string {
   const dot = first.lastIndexOf(".")
   return `${first.slice(0, dot)}.${Number(first.slice(dot + 1)) + count}`
@@ -51,7 +55,7 @@ export class LocalCluster {
   readonly faults = new ClusterFaults(this.#nodes)
   readonly #options: LocalClusterOptions
   readonly #hasOwnAddresses: boolean
-  /** Those whose next start takes the place of the node that was there before. */
+  /** Nodes whose next start replaces the former member at the same address (--replace). */
   readonly #replacing = new Set<LocalNode>()
 
   private constructor(options: LocalClusterOptions, hasOwnAddresses: boolean) {
@@ -65,7 +69,7 @@ export class LocalCluster {
     return this.#nodes
   }
 
-  /** Lays the cluster out; starts nothing. */
+  /** Assigns addresses and ports to the nodes without starting them. */
   static async create(options: LocalClusterOptions): Promise<LocalCluster> {
     const first = options.firstAddress ?? "127.0.0.1"
     const last = maxOf(membersIn(options.directory).slice(0, options.nodes), options.nodes)
@@ -73,7 +77,7 @@ export class LocalCluster {
     return new LocalCluster(options, ownAddresses)
   }
 
-  /** Lays one more node out, and starts nothing. */
+  /** Adds a node without starting it. */
   add(): LocalNode {
     return this.#addAt(this.#freeIndex())
   }
@@ -117,7 +121,7 @@ export class LocalCluster {
       ],
       onLine: (line) => options.output?.(index + 1, line),
       onEnd: (end) => options.onEnd?.(node, end),
-      // A fault may have come since its command line was written.
+      // A fault may have been added since the node's command line was built.
       onReady: () => void this.faults.tell(node).catch(() => undefined),
       onClaim: (id) => this.faults.claim(id),
     })
@@ -131,21 +135,24 @@ export class LocalCluster {
     return faults === null ? ["--testing"] : ["--testing", "--faults", JSON.stringify(faults)]
   }
 
-  /** The place of one that was removed, or the next one. */
+  /** Returns the lowest unused index, which may be that of a removed node. */
   #freeIndex(): number {
     let index = 0
     while (this.#nodes.some(({ node }) => node === index + 1)) index++
     return index
   }
 
-  /** A node that has left the cluster ends, with its data. */
+  /** Stops a node that has left the cluster, and deletes its data. */
   async remove(node: LocalNode): Promise<void> {
     await node.stop()
     rmSync(node.dataDirectory, { recursive: true, force: true })
     this.#nodes.splice(this.#nodes.indexOf(node), 1)
   }
 
-  /** The node loses its data, and one with an empty disk takes its place. Resolves when it serves clients, with what it was to own. */
+  /**
+   * Kills the node, deletes its data and starts a replacement with an empty disk. Resolves when the replacement has
+   * streamed its ranges and serves clients.
+   */
   async replace(node: LocalNode): Promise<void> {
     this.#replacing.add(node)
     try {
@@ -157,12 +164,15 @@ export class LocalCluster {
     }
   }
 
-  /** It has data, and is not about to lose them. */
+  /** True if the node has data and is not being replaced. */
   isIntact(node: LocalNode): boolean {
     return !this.#replacing.has(node) && !isNew([node])
   }
 
-  /** Nothing is left of data and faults. Resolves when as many nodes as there were serve clients, as a new cluster. */
+  /**
+   * Deletes all data and faults and starts a new cluster with the same number of nodes. Resolves when they serve
+   * clients.
+   */
   async reset(): Promise<void> {
     await Promise.all(this.nodes.map((node) => node.kill()))
     for (const { dataDirectory } of this.nodes) rmSync(dataDirectory, { recursive: true, force: true })
@@ -185,12 +195,12 @@ export class LocalCluster {
     return this.node(number).kill()
   }
 
-  /** From now on no node is started, and one that ends is not reported: the cluster ends. */
+  /** Marks the cluster as shutting down: no node can be started any more, and exits are not reported. */
   retire(): void {
     for (const node of this.nodes) node.retire()
   }
 
-  /** Drains and stops every node, for good. */
+  /** Drains and stops every node permanently. */
   async stop(): Promise<void> {
     this.retire()
     await Promise.all(this.nodes.map((node) => node.stop()))
@@ -203,7 +213,10 @@ export class LocalCluster {
   }
 }
 
-/** The numbers of the nodes that have a directory there, in order. Those that were removed leave gaps. */
+/**
+ * Returns the numbers of the nodes that have a data directory in `directory`, in ascending order. Removed nodes leave
+ * gaps.
+ */
 export function nodesIn(directory: string): number[] {
   const names = existsSync(directory) ? readdirSync(directory) : []
   return names
@@ -212,12 +225,12 @@ export function nodesIn(directory: string): number[] {
     .toSorted((a, b) => a - b)
 }
 
-/** Those of them that have joined a cluster. */
+/** Like `nodesIn`, but returns only the nodes that have joined a cluster. */
 export function membersIn(directory: string): number[] {
   return nodesIn(directory).filter((number) => !isNew([{ dataDirectory: `${directory}/node${number}` }]))
 }
 
-/** No node has joined a cluster: there is none yet. */
+/** True if none of the nodes has joined a cluster yet. */
 export function isNew(nodes: readonly Pick<LocalNode, "dataDirectory">[]): boolean {
   return !nodes.some(({ dataDirectory }) => existsSync(`${dataDirectory}/metadata`))
 }

@@ -1,16 +1,16 @@
-// One node of a local cluster: its process, and what became of it.
+// One node of a local cluster: its child process and that process's lifecycle.
 //
-//   state      what it means                        what comes next
-//   stopped    there is no process                  start(): starting
-//   starting   it runs and serves nobody yet        its word that it is ready: running
-//   running    it serves clients                    stop(), kill(): stopping (from starting as well)
-//   stopping   it was told to end
+//     state      meaning                              next state
+//     stopped    there is no process                  start(): starting
+//     starting   the process serves no clients yet    its "ready" message: running
+//     running    the process serves clients           stop(), kill(): stopping (also from starting)
+//     stopping   the process was signalled to exit
 //
-// A node that runs may be paused (SIGSTOP): it does nothing, and its sockets stay open.
+// A running node can be paused with SIGSTOP. It then does nothing, but its sockets stay open.
 //
-// When the process ends the node is stopped, whatever it was before. If nobody had told it to end, `onEnd` is called.
-// Commands may come at the same time from several sides: who starts a node that is starting waits for the same process, and
-// who starts one that is stopping waits until it is gone.
+// When the process exits, the node becomes stopped from any state. If the exit was not requested, `onEnd` is called.
+// Commands may arrive concurrently: start() on a starting node waits for the same process, and start() on a stopping
+// node first waits for the old process to exit.
 import { type ChildProcess, spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
 
@@ -21,9 +21,9 @@ export interface NodeEnd {
   readonly code: number | null
   readonly signal: string | null
   readonly atMs: number
-  /** False when it ended by itself, or somebody else killed it. */
+  /** False if the process exited by itself or was killed from outside. */
   readonly wasAsked: boolean
-  /** What it printed last. */
+  /** The last lines of the process's output. */
   readonly lastLines: readonly string[]
 }
 
@@ -34,19 +34,19 @@ export interface LocalNodeSettings {
   readonly listenPort: number
   readonly adminPort: number
   readonly dataDirectory: string
-  /** Words behind `belvedere node`, asked for at each start. */
+  /** Returns the arguments that follow `belvedere node`. Called at each start. */
   readonly words: () => readonly string[]
   readonly onLine: (line: string) => void
   readonly onEnd: (end: NodeEnd) => void
-  /** It serves clients from now on. */
+  /** Called when the node starts serving clients. */
   readonly onReady: () => void
-  /** It wants to use a reply that holds once (faults/reply-faults.ts): whether it may. */
+  /** Called when the node wants to apply a one-time reply rule (faults/reply-faults.ts). Returns whether it may. */
   readonly onClaim: (id: number) => boolean
 }
 
-/** What the process says on its channel. */
+/** A message from the node process on its IPC channel. Serialized as JSON. */
 export type NodeWord = { readonly ready: true } | { readonly claim: number }
-/** What it is answered. */
+/** The parent's response to a `claim` message. Serialized as JSON. */
 export interface ClaimAnswer {
   readonly claim: number
   readonly isGranted: boolean
@@ -57,16 +57,16 @@ const START_TIMEOUT_MS = 60_000
 const STOP_TIMEOUT_MS = 30_000
 const LAST_LINES = 12
 
-/** The process that is there now, and the promises of its two moments. */
+/** The current child process, with promises for its readiness and its exit. */
 interface Run {
   readonly process: ChildProcess
-  /** Rejects when it ends before. */
+  /** Rejects if the process exits before it is ready. */
   readonly ready: Promise<void>
   readonly gone: Promise<void>
 }
 
 export class LocalNode {
-  /** node1 is the first address. */
+  /** "node1" for the node with the first address, and so on. */
   readonly name: string
   readonly node: number
   readonly address: string
@@ -74,7 +74,7 @@ export class LocalNode {
   readonly listenPort: number
   readonly adminPort: number
   readonly dataDirectory: string
-  /** Of the process before this one; null when there was none. */
+  /** How the previous process ended, or null if there was none. */
   lastEnd: NodeEnd | null = null
   readonly #settings: LocalNodeSettings
   #state: LocalNodeState = "stopped"
@@ -102,14 +102,15 @@ export class LocalNode {
   get takesFaults(): boolean {
     return this.#state === "starting" || this.#state === "running"
   }
-  /** Null while it is stopped. */
+  /** The child process, or null while the node is stopped. */
   get process(): ChildProcess | null {
     return this.#run?.process ?? null
   }
 
   /**
-   * Resolves when the node serves clients; rejects with its last lines when it ends instead, and when it is running
-   * already. `extraWords` are added to the command line of this start only.
+   * Resolves when the node serves clients. Rejects if the node is already running, if startup times out, or if the
+   * process exits first; in the last case the error includes its last output lines. `extraArgs` are added to the
+   * command line of this start only.
    */
   async start(extraWords: readonly string[] = []): Promise<void> {
     if (this.#state === "stopping") await this.#run?.gone
@@ -128,20 +129,20 @@ export class LocalNode {
     await Promise.race([ready, late]).finally(() => clearTimeout(timer))
   }
 
-  /** SIGTERM: the node drains. Killed when it takes too long. Resolves when the process is gone. */
+  /** Sends SIGTERM, which drains the node, and SIGKILL if that takes too long. Resolves when the process has exited. */
   async stop(): Promise<void> {
     const run = this.#run
     if (run === null) return
     this.#state = "stopping"
     run.process.kill("SIGTERM")
-    // One that is paused hears of it only when it goes on.
+    // A paused process handles the signal only after it is resumed.
     this.resume()
     const timer = setTimeout(() => run.process.kill("SIGKILL"), STOP_TIMEOUT_MS)
     await run.gone
     clearTimeout(timer)
   }
 
-  /** SIGKILL; resolves when the process is gone. */
+  /** Sends SIGKILL and resolves when the process has exited. */
   async kill(): Promise<void> {
     const run = this.#run
     if (run === null) return
@@ -150,7 +151,7 @@ export class LocalNode {
     await run.gone
   }
 
-  /** SIGSTOP, until `resume`. Throws when there is no process. */
+  /** Suspends the process with SIGSTOP until `resume` is called. Throws if there is no process. */
   pause(): void {
     if (this.#run === null) throw new Error(`${this.name} is not running`)
     this.#run.process.kill("SIGSTOP")
@@ -161,7 +162,7 @@ export class LocalNode {
     this.#isPaused = false
   }
 
-  /** From now on nobody starts it, and its end is expected. */
+  /** Prevents further starts, and makes the process's exit count as requested. */
   retire(): void {
     this.#isRetired = true
   }
@@ -179,13 +180,14 @@ export class LocalNode {
     eachLine(child.stdout, onLine)
     eachLine(child.stderr, onLine)
     const gone = new Promise<void>((resolve) => {
-      // "close" and not "exit": only then the last lines have been read.
+      // Wait for "close" rather than "exit", because only then has all output been read.
       child.once("close", (code, signal) => {
         this.#ended(code, signal, lastLines)
         resolve()
       })
       child.on("error", (error) => {
-        // With a process id this is a signal that was not sent; without one there never was a process.
+        // If there is a process id, the error is about a signal that could not be sent. Otherwise the spawn itself
+        // failed.
         if (child.pid !== undefined) return
         this.#ended(null, null, [error.message])
         resolve()
@@ -210,7 +212,7 @@ export class LocalNode {
         ),
       )
     })
-    // Nobody may be waiting any more when it ends.
+    // Avoid an unhandled rejection if the process exits after start() has timed out.
     ready.catch(() => undefined)
     return { process: child, ready, gone }
   }
@@ -232,7 +234,7 @@ export class LocalNode {
   }
 }
 
-/** " (code 1). Its last lines:" and those, indented. */
+/** Formats the end of an error message: " (code 1). Its last lines:" followed by those lines, indented. */
 export function endText({ code, signal, lastLines }: NodeEnd): string {
   const how = signal === null ? (code === null ? "" : ` (code ${code})`) : ` (${signal})`
   return lastLines.length === 0

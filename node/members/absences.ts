@@ -1,5 +1,7 @@
-// For how long each other node has been absent since it was last repaired: down, or unable to store writes.
-// attendance.ts decides which time counts. The counts are saved now and then, so that they outlive restarts.
+// Tracks how long each peer has been absent (down, or unable to store writes) since it was last repaired. A peer that
+// is absent for too long may hold rows whose tombstones the others have purged, so peer-judge.ts rejects it.
+//
+// attendance.ts decides which time counts. The totals are saved in steps of ten minutes, so that they survive restarts.
 import { kindOfError } from "../../runtime/bugs.ts"
 
 const SAVE_EVERY_SECONDS = 600
@@ -28,7 +30,7 @@ export class Absences {
     this.#savedText = JSON.stringify(saved)
   }
 
-  /** Those with a count. */
+  /** The nodes that have a recorded absence. */
   get nodes(): number[] {
     return [...this.#absences.keys()]
   }
@@ -37,7 +39,7 @@ export class Absences {
     return this.#absences.get(node)?.seconds ?? 0
   }
 
-  /** These nodes were absent for so many more seconds. */
+  /** Adds `seconds` to each absent node's total, and saves the totals if their rounded values have changed. */
   tick(seconds: number, absent: readonly number[]): void {
     for (const node of absent) {
       const known = this.#absences.get(node) ?? { seconds: 0, latestSeconds: 0 }
@@ -50,7 +52,10 @@ export class Absences {
     if (!this.#isSaving && JSON.stringify(saved) !== this.#savedText) void this.#save(saved)
   }
 
-  /** The node is back, and was in service for the last `servedSeconds`: only the link to this node was down then. */
+  /**
+   * Called when a node returns and reports that it was in service for the last `servedSeconds`. That time is deducted
+   * from its latest absence, because only its link to this node was down.
+   */
   excuse(node: number, servedSeconds: number): void {
     const absence = this.#absences.get(node)
     if (absence === undefined) return

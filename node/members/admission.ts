@@ -1,5 +1,5 @@
-// What this node makes of its peers' verdicts on it (peer-judge.ts): whether it may serve, and if not, whether it
-// replaces itself or waits for an operator. start-node.ts acts on the result.
+// Evaluates the verdicts that peers give on this node's data directory (peer-judge.ts). It decides whether this node
+// may serve and, if not, whether it replaces itself or waits for an operator. wiring/stale-data.ts acts on the result.
 import type { Clock } from "../../runtime/clock.ts"
 import { type History, endOf } from "../metadata/history.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
@@ -7,36 +7,41 @@ import type { NodeConfig } from "../settings/config.ts"
 import type { Hello, Staleness, Verdict } from "./hello.ts"
 import { whyIrreplaceable } from "./self-replacement.ts"
 
-/** The gravest first. */
+/** The kinds of staleness, most severe first. */
 const ORDER: readonly Staleness[] = ["diverged", "left", "old", "away"]
-/** Peers repeat their verdicts. An older one no longer says whether the other nodes are up. */
+/** Peers repeat their verdicts. The `areOthersUp` flag of a verdict older than this is no longer trusted. */
 const FRESH_MS = 4000
 const REPLACE = "Start it with --on-stale-data replace to move its files aside and stream its data from the others"
 const KEEP = "or with --on-stale-data keep to serve from this disk as it is"
 
 export const LEFT = `This node has left the cluster, or was given up as lost, and does not come back with what it had. ${REPLACE}`
 
-/** A verdict, and the peer that gave it. */
+/** A peer's report that this node's data is stale: the verdict, and the peer that gave it. */
 export interface Accusation extends Verdict {
-  /** Its address and port. */
+  /** The reporting peer's address and port. */
   readonly by: string
 }
 
+/** Why this node must not serve, and what can be done about it. */
 export interface Refusal {
   readonly why: Staleness
   readonly reason: string
-  /** replace: the node replaces itself. wait: it can when other nodes are up. operator: an operator must decide. */
+  /**
+   * - "replace": the node replaces itself now (self-replacement.ts).
+   * - "wait": the node can replace itself once the other nodes are up.
+   * - "operator": an operator must decide.
+   */
   readonly remedy: "replace" | "wait" | "operator"
 }
 
 export interface AdmissionOptions {
   readonly self: number
   readonly hostId: string
-  /** The id of this process's run. */
+  /** The random id of this process's run (disk-age.ts). */
   readonly run: number
   readonly metadata: MetadataService
   readonly clock: Clock
-  /** The operator's choice, while it applies. */
+  /** Returns the value of --on-stale-data, or undefined once it has expired. */
   onStaleData(): NodeConfig["onStaleData"]
   isAlive(node: number): boolean
 }
@@ -51,7 +56,7 @@ export class Admission {
     this.#options = options
   }
 
-  /** Null: the node may serve. */
+  /** The rejection for the most severe report, or null if the node may serve. */
   get refusal(): Refusal | null {
     const [gravest] = [...this.#accusations.values()].sort(
       (a, b) => ORDER.indexOf(a.why) - ORDER.indexOf(b.why) || b.atMs - a.atMs,
@@ -59,7 +64,7 @@ export class Admission {
     return gravest === undefined ? null : this.#refusalFor(gravest)
   }
 
-  /** `own`: this node's verdict on the sender. */
+  /** Processes the verdict in a peer's hello. `own` is this node's verdict on that peer. */
   heard(hello: Hello, own: Verdict | null): void {
     const { verdict, endpoint: by } = hello
     const { run } = this.#options
@@ -75,13 +80,16 @@ export class Admission {
   #isCredible(hello: Hello, { why }: Verdict, own: Verdict | null): boolean {
     if (why === "diverged") return own?.why !== "old" && this.#yieldsTo(hello)
     if (why === "old" && own?.why === "diverged") return true
-    // Only the link between the two was down. One of them gives way, or they would refuse each other for ever.
+    // If each node reports the other as away, only the link between them was down. Break the tie by host id, or they
+    // would reject each other forever.
     if (why === "away" && own?.why === "away") return this.#options.hostId > hello.hostId
-    // A stale disk has a stale memory of its peers, too.
+    // Otherwise ignore a peer that is itself stale, because its records of other nodes are stale too.
     return why === "left" || own === null
   }
 
-  /** Only an old copy can be forgiven, when the peer concludes that the whole cluster was restored. */
+  /**
+   * Only an "old" report can be withdrawn. That happens when the peer concludes that the whole cluster was restored.
+   */
   #withdraw(by: string): void {
     if (this.#accusations.get(by)?.why !== "old") return
     this.#accusations.delete(by)
@@ -89,8 +97,9 @@ export class Admission {
   }
 
   /**
-   * Of two diverged logs, the one that was recovered by force goes on; otherwise the one that has a majority.
-   * If both have one, the log with more voters goes on, and the random ids of their timelines break a tie.
+   * Decides whether this node gives way to a peer whose metadata log has diverged. The log with more forced recoveries
+   * wins; otherwise the one that has a majority. If both have one, the log with more voters wins, and the random ids of
+   * their timelines break a tie.
    */
   #yieldsTo({ history, hasLeader, voters }: Hello): boolean {
     const { metadata, isAlive } = this.#options
@@ -99,7 +108,7 @@ export class Admission {
     if (lead !== 0) return lead > 0
     const own = metadata.voters
     if (!hasLeader || own.filter(isAlive).length * 2 <= own.length) return hasLeader
-    // A majority that is still electing its leader is about to have one.
+    // This node's side has a majority that is still electing a leader, so it does not give way yet.
     if (metadata.leader === 0) return false
     return (voters - own.length || endOf(history).timeline - endOf(metadata.history()).timeline) > 0
   }

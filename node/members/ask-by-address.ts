@@ -1,11 +1,11 @@
-// A question to a node that is known only by its address, outside the links between members.
+// Sends a one-off request to a node that is known only by its address, without using the links between members.
 import type { JoinNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, decodeControl } from "../metadata/control-message.ts"
 import { parseEndpoint } from "../settings/config.ts"
 
 const QUESTION_TIMEOUT_MS = 5000
 
-/** The answer, or the reason why there is none. Never rejects. */
+/** Resolves with the response, or with a string that explains the failure. Never rejects. */
 export async function askByAddress(
   network: JoinNetwork,
   target: string,

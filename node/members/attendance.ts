@@ -1,15 +1,16 @@
-// Counts the time in which peers miss writes (absences.ts), and the time in which this node misses none.
+// Counts how long peers have been missing writes (absences.ts), and how long this node has been in service.
 //
-// A node is in service while it knows a leader of the metadata log and stores writes. It counts its peers' absence only
-// then: a node that is cut off must not blame the majority, and nothing is deleted while the whole cluster is off.
-// A count ends when the peer has been repaired, not when it returns, so that a short return does not hide a long absence.
+// A node is in service while it knows a leader of the metadata log and can store writes. It counts its peers' absence
+// only then: a node that is cut off must not blame the majority, and no tombstones are purged while the whole cluster
+// is down. A peer's count is cleared when the peer has been repaired, not when it returns, so that a brief return does
+// not hide a long absence.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Absences } from "./absences.ts"
 
 /** Shorter absences are forgotten on return: the next scheduled repair covers them in time. */
 const SHORT_SECONDS = 3600
-/** A peer that has been present for so long has had its turn of scheduled repair. */
+/** After a peer has been back for this long, scheduled repair is assumed to have covered it. */
 const CATCH_UP_SECONDS = 86_400
 /** A longer time between two ticks means that this process was suspended. */
 const SUSPENDED_SECONDS = 60
@@ -19,14 +20,14 @@ export interface AttendanceOptions {
   readonly absences: Absences
   snapshot(): Snapshot
   isInService(): boolean
-  /** The node is up and stores writes. */
+  /** Whether the node is up and can store writes. */
   isPresent(node: number): boolean
-  /** Every table of this node was repaired, with all replicas, after that second. */
+  /** Whether every table of this node has been repaired with all replicas since the given Unix time. */
   isRepairedSince(seconds: number): boolean
 }
 
 export class Attendance {
-  /** For how long this node has been in service without interruption. */
+  /** How long this node has been in service without interruption. */
   servedSeconds = 0
   readonly #options: AttendanceOptions
   readonly #returns = new Map<number, { readonly atSeconds: number; presentSeconds: number }>()
@@ -35,7 +36,7 @@ export class Attendance {
     this.#options = options
   }
 
-  /** So many seconds have passed. */
+  /** Updates the counts. `seconds` is the time since the previous tick. */
   tick(seconds: number): void {
     const { absences, snapshot, isInService, isPresent } = this.#options
     const { nodes } = snapshot()

@@ -1,9 +1,10 @@
-// Measures how far each peer's wall clock is from this node's, as NTP does: by a round trip, whose middle is taken for
-// the moment of the answer. A peer is asked only when the time in its heartbeat does not fit the last measurement.
-// Measurements advance with the monotonic clock, so that a step of this node's own wall clock shows at once.
+// Measures the offset between each peer's wall clock and this node's, as NTP does: the response is assumed to be
+// created halfway through the round trip. A peer is measured again only when the time in its heartbeat disagrees with
+// the last measurement. Offsets are stored relative to the monotonic clock, so that a jump of this node's own wall
+// clock shows immediately.
 //
-// VERB.clock:  question  i64 the asker's monotonic microseconds
-//              answer    the same, then i64 the wall time in microseconds. It has the flag ANSWER.
+// VERB.clock:  request   i64 the requester's monotonic time in microseconds
+//              response  the same value, then i64 the responder's wall time in microseconds; has the flag RESPONSE
 import { type Message, type MessageRouter, VERB } from "../../coordinator/requests/messages.ts"
 import { highOf, lowOf } from "../../data/timestamp.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -11,7 +12,7 @@ import { LANE } from "../../runtime/network.ts"
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import type { Log } from "../support/log.ts"
 
-/** A skew from this size on is logged, and shown by nodetool status. */
+/** A skew of at least this size is logged, and shown by nodetool status. */
 export const SKEW_WARNING_MS = 2000
 const ANSWER = 1
 const TOLERANCE_MS = 250
@@ -20,7 +21,7 @@ const ASK_AGAIN_MS = 2000
 interface Measurement {
   /** The peer's wall clock minus this node's monotonic clock. */
   readonly offsetMs: number
-  /** Half the round trip. */
+  /** The measurement's uncertainty: half the round-trip time. */
   readonly errorMs: number
 }
 
@@ -28,7 +29,7 @@ export interface ClockSkewOptions {
   readonly router: MessageRouter
   readonly clock: Clock
   readonly log: Log
-  /** Null: the node is not a member. */
+  /** Returns the node's "address:port", or null if it is not a member. */
   endpointOf(node: number): string | null
 }
 
@@ -43,7 +44,7 @@ export class ClockSkew {
     options.router.handle(VERB.clock, (message) => this.#receive(message))
   }
 
-  /** The peer's clock minus this node's. Null: not measured. */
+  /** Returns the peer's clock minus this node's, or null if it has not been measured. */
   skewMs(node: number): number | null {
     const { clock, router } = this.#options
     if (node === router.self) return 0
@@ -53,12 +54,14 @@ export class ClockSkew {
       : Math.round(measurement.offsetMs + clock.monotonicMs() - clock.nowMicros() / 1000)
   }
 
-  /** The skew reaches SKEW_WARNING_MS even if the round trip was as uneven as it can be. */
+  /** Whether the skew is at least SKEW_WARNING_MS even after subtracting the measurement's uncertainty. */
   isSkewed(node: number): boolean {
     return Math.abs(this.skewMs(node) ?? 0) - (this.#measurements.get(node)?.errorMs ?? 0) >= SKEW_WARNING_MS
   }
 
-  /** The peer's heartbeat was sent at this time of its wall clock. */
+  /**
+   * Called with the wall time in a peer's heartbeat. Starts a new measurement if that time disagrees with the last one.
+   */
   heard(node: number, wallMicros: number): void {
     const { clock, router } = this.#options
     const nowMs = clock.monotonicMs()

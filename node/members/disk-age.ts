@@ -1,18 +1,23 @@
-// Tells a node's disk from an older copy of it. A copy would serve old data and forget its votes and Paxos promises.
+// Detects that a node's data directory is an older copy of itself, such as a restored backup. Such a copy would serve
+// old data and forget its Raft votes and Paxos promises.
 //
-// 1. The disk has an age: a number in a file, which rises with each start that serves, and every MARK_MS in which the
-//    commit log was written.
-// 2. Each start is a run with a random id. The disk lists its latest runs and the age at which each began.
-// 3. Heartbeats carry run and age once both are durable, and peers remember them (peer-ages.ts).
-// 4. The disk is an old copy if the run after the remembered one began at a lower age than the remembered age. The
-//    comparison stays true however long the copy runs out of reach of that peer.
+// 1. The disk has an age: a counter in a file. It is incremented at each start that gets as far as serving, and after
+//    every MARK_MS in which the commit log was written.
+// 2. Each start of the process is a run with a random id. The disk lists its latest runs and the age at which each
+//    began.
+// 3. Heartbeats carry the run and the age once both are durable, and peers remember them (peer-ages.ts).
+// 4. A peer concludes that the disk is an old copy if the run after the remembered one began at a lower age than the
+//    remembered age. This stays true however long the copy runs without contact to that peer.
 //
-// Drawback: a copy taken less than MARK_MS before the node stopped passes for the disk itself, as after a power loss.
+// Drawback: a copy taken less than MARK_MS before the node stopped is not detected. It looks like the original disk
+// after a power loss.
 import type { LogPosition } from "../../data/local-store.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 
-/** As much as a loss of power may take back (commitlog_sync_period). */
+/**
+ * The interval between increments of the age. It equals the writes that a power loss may undo (commitlog_sync_period).
+ */
 export const MARK_MS = 10_000
 const MAX_RUNS = 32
 
@@ -21,23 +26,26 @@ export interface AgeFile {
   write(value: unknown): Promise<void>
 }
 
-/** The property names are part of the file `runs`. */
+/**
+ * One start of the node on this disk. Serialized as JSON in the file `runs` and in hellos; property names are part of
+ * the format.
+ */
 export interface DiskRun {
   /** Never 0, which stands for a release without runs. */
   readonly id: number
   readonly startAge: number
 }
 
-/** A moment of a disk's life. The property names are part of the file `peer-ages`. */
+/** A point in a disk's history. Serialized as JSON in the file `peer-ages`; property names are part of the format. */
 export interface DiskMoment {
   readonly run: number
   readonly age: number
 }
 
 export class DiskAge {
-  /** Durable. */
+  /** The age of this node's disk. It is incremented only after the new value is durable. */
   own: number
-  /** The running process is the last. */
+  /** The latest runs on this disk, oldest first. The last one is the current process. */
   readonly runs: readonly DiskRun[]
   readonly run: DiskRun
   readonly #files: { readonly age: AgeFile; readonly runs: AgeFile }
@@ -54,7 +62,7 @@ export class DiskAge {
     this.runs = [...((files.runs.read() ?? []) as DiskRun[]), this.run].slice(-MAX_RUNS)
   }
 
-  /** The node is about to serve. `position`: of the last record in its commit log. */
+  /** Starts incrementing the age; call it just before the node serves. `position` returns the end of the commit log. */
   start(position: () => LogPosition): void {
     void this.#mark(position()).then(() => {
       if (!this.#isStopped) this.#timer = this.#clock.after(MARK_MS, () => this.start(position))
@@ -67,14 +75,14 @@ export class DiskAge {
 
   async #mark(position: LogPosition): Promise<void> {
     const marked = this.#marked
-    // Nothing was written: a copy of then is as good.
+    // Nothing was written since the last increment, so a copy taken then is still up to date.
     if (marked !== null && marked.segment === position.segment && marked.offset === position.offset) return
     try {
       if (marked === null) await this.#files.runs.write(this.runs)
       await this.#files.age.write(this.own + 1)
     } catch (error) {
       if (kindOfError(error) !== "expected") throw error
-      // The disk refuses: the node's log says so already, and it is tried again.
+      // The disk rejected the write. The node's log already reports that, and the next interval retries.
       return
     }
     this.own++
@@ -82,9 +90,10 @@ export class DiskAge {
   }
 }
 
-/** Whether a disk with these runs has lived through the moment. */
+/** Whether a disk with these runs has passed through the given moment. If not, it is an old copy. */
 export function hasSeen(runs: readonly DiskRun[], { run, age }: DiskMoment): boolean {
-  // A run that is not listed either precedes the list or was forgotten by a copy. Older releases list none of theirs.
+  // An unlisted run is either older than the list or unknown to a copy; both are compared with the first listed run.
+  // Older releases (run 0) record no runs, so they are compared with the current one.
   const next = run === 0 ? runs.at(-1) : runs[runs.findIndex(({ id }) => id === run) + 1]
   return next === undefined || next.startAge >= age
 }

@@ -1,4 +1,4 @@
-// What changed between two snapshots, as the events that clients register for.
+// Derives the schema and topology events that clients register for from the difference between two metadata snapshots.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { SchemaEvent, TopologyEvent } from "../../cql/request.ts"
 import { pushAll } from "../../data/arrays.ts"
@@ -12,7 +12,7 @@ export function schemaEvents(before: Snapshot, after: Snapshot): SchemaEvent[] {
   const events: SchemaEvent[] = []
   for (const [name, keyspace] of after.schema.keyspaces) {
     const old = before.schema.keyspaces.get(name)
-    // The system's, always: comparing their tables as text takes milliseconds.
+    // Skip unchanged keyspaces, which always include the system's: comparing their tables as text takes milliseconds.
     if (old === keyspace) continue
     if (old === undefined) events.push({ change: "CREATED", target: "KEYSPACE", keyspace: name, name: "" })
     else if (
@@ -56,7 +56,7 @@ function differences(old: KeyspaceSchema | undefined, keyspace: KeyspaceSchema):
 
 type UserFunction = FunctionDescriptor | AggregateDescriptor
 
-/** A user type that changes is no change of the functions that take it. */
+/** Types are compared by name, so altering a user type does not count as a change to the functions that use it. */
 function functionDifferences(
   target: "FUNCTION" | "AGGREGATE",
   keyspace: string,
@@ -85,12 +85,12 @@ function functionDifferences(
   return events
 }
 
-/** Without what changes by itself: epochs. */
+/** Serializes a definition for comparison, leaving out the epochs, which change without the definition changing. */
 function definitionText(descriptor: object): string {
   return JSON.stringify({ ...descriptor, epoch: 0, truncationEpoch: 0 })
 }
 
-/** Of the tables that clients see, but for those that `other` has as the same objects. */
+/** Returns the descriptors of the tables that clients can see, except those that are the same object in `other`. */
 function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema | undefined): Map<string, object> {
   const shown = [...(keyspace?.tables.values() ?? [])].filter(
     (table) => other?.tables.get(table.name) !== table && !isHiddenView(table),
@@ -98,7 +98,10 @@ function definitions(keyspace: KeyspaceSchema | undefined, other: KeyspaceSchema
   return new Map(shown.map(({ name, descriptor }) => [name, descriptor]))
 }
 
-/** Drivers know nodes by address, and look a new one up in system.peers at once: it is new when it stands there. */
+/**
+ * Drivers identify nodes by address and immediately look up a new node in system.peers. NEW_NODE is therefore sent only
+ * once the node appears there.
+ */
 export function topologyEvents(before: Snapshot, after: Snapshot): TopologyEvent[] {
   const [old, now] = [ownersByAddress(before), ownersByAddress(after)]
   const events: TopologyEvent[] = []

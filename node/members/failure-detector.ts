@@ -15,13 +15,19 @@ export class FailureDetector {
   readonly #expectedIntervalMs: number
   readonly #arrivals = new Map<number, Arrivals>()
 
-  /** `threshold`: phi above which a node is taken for dead; `expectedIntervalMs`: between heartbeats, before any was seen. */
+  /**
+   * A node counts as down once its phi reaches `threshold`. `expectedIntervalMs` is the nominal heartbeat interval,
+   * which is used until intervals have been measured.
+   */
   constructor(threshold: number, expectedIntervalMs: number) {
     this.#threshold = threshold
     this.#expectedIntervalMs = expectedIntervalMs
   }
 
-  /** `mayHaveRested`: the time since the one before says nothing about the node's rhythm. */
+  /**
+   * Records a heartbeat. If `mayHaveQuiesced`, the sender may have slowed its heartbeats on purpose, so the interval is
+   * not sampled.
+   */
   heartbeat(node: number, nowMs: number, mayHaveRested = false): void {
     const known = this.#arrivals.get(node)
     if (known === undefined) {
@@ -30,14 +36,17 @@ export class FailureDetector {
     }
     const intervalMs = Math.max(0, nowMs - known.lastMs)
     known.lastMs = nowMs
-    // A pause longer than the verdict says nothing about the rhythm of a node that runs.
+    // A very long gap is an outage, not a sample of the normal heartbeat interval.
     if (mayHaveRested || intervalMs > this.#expectedIntervalMs * 10) return
     known.intervalsMs.push(intervalMs)
     known.sumMs += intervalMs
     if (known.intervalsMs.length > WINDOW) known.sumMs -= known.intervalsMs.shift() as number
   }
 
-  /** This node was paused: what others sent meanwhile waits to be read, so that their silence of that time does not count. */
+  /**
+   * Called after this process was paused. The peers' heartbeats are still waiting to be read, so the pause must not
+   * count as their silence.
+   */
   forgive(pauseMs: number): void {
     for (const arrivals of this.#arrivals.values()) arrivals.lastMs += pauseMs
   }
@@ -46,17 +55,20 @@ export class FailureDetector {
     this.#arrivals.delete(node)
   }
 
-  /** Since its last heartbeat, without this node's pauses; Infinity when it was never heard of. */
+  /**
+   * Returns the time since the node's last heartbeat, excluding this process's pauses, or Infinity if none has arrived.
+   */
   silenceMs(node: number, nowMs: number): number {
     return nowMs - (this.#arrivals.get(node)?.lastMs ?? -Infinity)
   }
 
-  /** Infinity when the node was never heard of. */
+  /** Returns the suspicion level, or Infinity if no heartbeat of the node has arrived. */
   phi(node: number, nowMs: number): number {
     const known = this.#arrivals.get(node)
     if (known === undefined) return Infinity
     const count = known.intervalsMs.length
-    // Bursts of heartbeats must not make the detector nervous: the mean is never below the interval that is meant.
+    // The mean is never below the nominal interval; otherwise a burst of heartbeats would make the detector
+    // oversensitive.
     const meanMs = Math.max(this.#expectedIntervalMs, count === 0 ? 0 : known.sumMs / count)
     return ((nowMs - known.lastMs) / meanMs) * LOG10_E
   }

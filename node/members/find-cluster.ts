@@ -1,17 +1,20 @@
-// How a node with an empty data directory comes to a cluster, so that nobody begins a second one of the same name beside the first.
+// Cluster discovery for a node with an empty data directory. The node either joins an existing cluster or creates a new
+// one, and must avoid creating a second cluster beside an existing one of the same name.
 //
-//   what is known                                  what the node does
-//   it was told to begin (--begin)                 begins at once, and asks nobody
-//   a member answers                               joins, or ends with the reason why it may not
-//   all are empty, and this one is listed first    begins, after PATIENCE_MS
-//   all are empty, and another one is first        asks again: that one will begin
-//   somebody is silent                             asks again, without end, and says so: a silent one may be a member
+//   situation                                      what the node does
+//   it was started with --begin                    creates a cluster immediately, without contacting other nodes
+//   a member responds                              joins, or fails with the reason for its rejection
+//   all are empty, and this is the first seed      creates a cluster after DISCOVERY_WAIT_MS
+//   all are empty, and another node is first       keeps polling, because that node will create the cluster
+//   a node does not respond                        keeps polling and logs that, because that node may be a member
 //
-// Who is asked: all seeds; every member that dials this address, because it took whoever was there before for its peer; and every
-// empty node that is listed first by itself. Of several of those the one with the least host id begins. A node that could not look up its
-// own name when it started learns that it is listed first when the first seed answers with its own host id.
+// The node polls all seeds; every member that dials this address, expecting the peer that had it before; and every
+// empty node that lists itself as the first seed. If several nodes list themselves first, the one with the lowest host
+// id creates the cluster. A node that could not resolve its own name at startup learns that it is the first seed when
+// that seed responds with the node's own host id.
 //
-// What it does not see: members that are all down or cut off while the list of seeds names this node alone.
+// Limitation: an existing cluster goes unnoticed if all its members are down or cut off and the seeds list only this
+// node.
 import type { NodeNetwork } from "../../runtime/network.ts"
 import { decodeControl, encodeControl } from "../metadata/control-message.ts"
 import { type NodeConfig, parseEndpoint } from "../settings/config.ts"
@@ -28,15 +31,18 @@ import {
 } from "./membership.ts"
 import type { NodePorts } from "../ports.ts"
 
-/** A member dials a peer that is gone every two seconds at least, and gives an attempt up after as long. */
+/**
+ * How long to wait for members to dial this address. A member redials a missing peer at least every two seconds, and an
+ * attempt times out after as long.
+ */
 const PATIENCE_MS = 3000
 const RETRY_MS = 50
 const FIRST_WORD_MS = 2000
 const NEXT_WORD_MS = 30_000
-/** Anybody may knock. */
+/** Limits the addresses that are polled, because any unauthenticated connection can add one. */
 const MAX_ASKED = 100
 
-/** Begins a cluster or joins one, and makes that durable. Throws JoinRefusedError. */
+/** Creates or joins a cluster, and makes the membership durable. Throws JoinRefusedError. */
 export async function findMembership(
   config: NodeConfig,
   { hostId }: Identity,
@@ -60,7 +66,8 @@ export async function findMembership(
 }
 
 /**
- * The former host id of a node that replaces itself may be gone: removed, replaced before, or unknown to a diverged log.
+ * The former host id of a node that replaces itself may be gone: removed, replaced before, or unknown to a diverged
+ * log.
  * The node then takes the place of the dead member at its own address, or joins as a new node.
  */
 async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<Membership>): Promise<Membership> {
@@ -77,7 +84,7 @@ async function search(config: NodeConfig, run: (config: NodeConfig) => Promise<M
   throw refusal
 }
 
-/** What somebody said last, and when it was asked for that. */
+/** The latest response from an address, and when its request was sent. */
 interface Word {
   readonly answer: JoinAnswer
   readonly askedMs: number
@@ -90,9 +97,9 @@ class ClusterSearch {
   readonly #ports: NodePorts
   readonly #log: Log
   #isFirst: boolean
-  /** When every member that dials this address had been heard; before, this node does not begin. */
+  /** When the wait for members to dial in ended; Infinity until then. The node creates no cluster before that. */
   #patientAtMs = Infinity
-  /** By address; null: has not answered yet. */
+  /** The addresses being polled, each with its latest response, or null if there is none yet. */
   readonly #asked = new Map<string, Word | null>()
   #isDone = false
   #settle: { readonly resolve: (membership: Membership) => void; readonly reject: (error: Error) => void } | null = null
@@ -124,7 +131,10 @@ class ClusterSearch {
     })
   }
 
-  /** `target` is a name of this node. It is still asked: it may lead to others as well. */
+  /**
+   * Called when `target` turns out to be this node. Polling continues, because the name may also resolve to other
+   * nodes.
+   */
   #metSelf(target: string): void {
     const {
       seeds: [first = "", ...others],
@@ -142,25 +152,25 @@ class ClusterSearch {
     return `${address}:${port}`
   }
 
-  /** To a node that looks for a cluster as well. */
+  /** Responds to a request from another node while this node is not yet a member. */
   #answer(bytes: Buffer, reply: (bytes: Uint8Array) => void): void {
     const question = readQuestion(bytes)
     if (question === null) {
-      // A member that starts waits for what it asked.
+      // A starting member waits for the response to its membership check, so reply instead of letting it time out.
       if (decodeControl(bytes)?.[0] === "member?") reply(encodeControl(["later", "no member yet"]))
       return
     }
-    // Before the answer: from now on this node does not begin without asking that one.
+    // Register the requester before responding, so that this node cannot create a cluster without consulting it.
     if (question.isFirst) this.#askStranger(question.node.listenAddress, question.node.listenPort)
     reply(encodeControl(this.#isDone ? ["later", "it is about to join"] : ["empty", this.#isFirst, this.#hostId]))
   }
 
-  /** Whoever dials may say anything. */
+  /** Polls an address supplied by an unauthenticated connection, if the address is valid. */
   #askStranger(address: string, port: number): void {
     if (address !== "" && port > 0 && port < 65_536) this.#ask(`${address}:${port}`)
   }
 
-  /** Asks there again and again, from now on. Throws what parseEndpoint throws. */
+  /** Starts polling an address, unless it is this node's or already polled. Throws if parseEndpoint rejects it. */
   #ask(text: string): void {
     const target = this.#targetOf(text)
     if (this.#isDone || this.#asked.has(target) || this.#asked.size >= MAX_ASKED || isOwnAddress(this.#config, target))
@@ -186,7 +196,7 @@ class ClusterSearch {
 
   #beginIfAlone(): void {
     if (this.#isDone || !this.#isFirst || this.#patientAtMs === Infinity) return
-    // What was said before may not hold any more: everybody is asked once again.
+    // Earlier responses may be out of date, so only requests sent after the wait ended count.
     const isEmpty = (word: Word | null): boolean =>
       word !== null &&
       word.answer.kind === "empty" &&

@@ -1,12 +1,13 @@
-// Who is up: every node sends every other a heartbeat. A peer is up while its link is up and the failure detector has not given it up.
+// Tracks which peers are up. Every node sends heartbeats to every other node. A peer is up while its link is up, it has
+// been admitted (peer-checks.ts), and the failure detector has not convicted it.
 //
-// The envelope carries the metadata epoch, the payload what Raft wants to be known of a node all the time (raft/raft.ts): so
-// nobody sends messages when nothing happens. The flag CALM is for rest.ts, and CANNOT_STORE for store-health.ts.
+// The envelope carries the metadata epoch. The payload doubles as Raft's heartbeat (raft/raft.ts), so Raft needs no
+// periodic messages of its own. The flag IDLE is for quiescence.ts, and CANNOT_STORE for store-health.ts.
 //
 //   u32  term
-//   u32  leader    0: none is known
-//   u32  index     of the leader: what is committed; of others: how far their log is the leader's
-//   u32  load      KiB of tables' files on the node's disk; left out by earlier builds
+//   u32  leader    the Raft leader, or 0 if none is known
+//   u32  index     from the leader, its commit index; from a follower, its match index
+//   u32  load      KiB of SSTables on the sender's disk; missing in earlier releases
 //   u32  age       of the sender's disk (disk-age.ts); missing in earlier releases
 //   u8   disk      a DISK_STATE; earlier releases leave it out while the disk is spacious
 //   u8   level     the sender's FEATURE_LEVEL; missing in earlier releases, with all that follows
@@ -30,10 +31,10 @@ export const HEARTBEAT_INTERVAL_MS = BEAT_MS
 const PHI_CONVICT_THRESHOLD = 8
 const CALM = 1
 const CANNOT_STORE = 2
-/** A peer that is silent for longer does more than rest. */
+/** A peer that is silent for longer than this is not merely quiesced, so this node becomes active again. */
 const OVERDUE_MS = 1.5 * RESTING_BEAT_MS
 
-/** Which process sent a heartbeat, from which disk, and with which metadata history. */
+/** Identifies the process that sent a heartbeat, the state of its disk and its metadata history. */
 export interface PeerStamp {
   readonly level: number
   readonly run: number
@@ -42,20 +43,21 @@ export interface PeerStamp {
   readonly timeline: number
 }
 
+/** The callbacks through which Heartbeats reports on peers and reads this node's own state. */
 export interface HeartbeatEvents {
   up(node: number): void
   down(node: number): void
   heard(node: number, epoch: number, pulse: RaftPulse): void
   timeHeard(node: number, wallMicros: number): void
   storesAgain(node: number): void
-  /** See peer-checks.ts. A heartbeat that is not admitted has no effect. */
+  /** Checks a heartbeat's sender (peer-checks.ts). A heartbeat that is not admitted has no effect. */
   admits(message: Message, stamp: PeerStamp): boolean
   isAdmitted(node: number): boolean
-  /** What this node's heartbeats say. */
+  /** Returns this node's own stamp for outgoing heartbeats. */
   stamp(): Omit<PeerStamp, "level">
   canStore(): boolean
   pulse(): RaftPulse
-  /** Something goes on here that should not wait for the slow beats of a rest. */
+  /** Whether this node has background work that the slower ticks of quiescence would delay. */
   hasWork(): boolean
 }
 
@@ -70,18 +72,18 @@ export class Heartbeats implements Liveness {
   readonly #alive = new Set<number>()
   readonly #notStoring = new Set<number>()
   readonly #levels = new Map<number, number>()
-  /** In KiB. */
+  /** Each peer's last reported load, in KiB. */
   readonly #loads = new Map<number, number>()
-  /** Bytes of tables' files on this node's disk, for others to know. */
+  /** The bytes of SSTables on this node's disk, which heartbeats report to peers. */
   ownLoad = 0
-  /** The DISK_STATE of those nodes, this one among them, that last said that theirs is not spacious. */
+  /** The last reported DISK_STATE of each node, including this one, whose disk is short of space. */
   readonly tightDisks = new Map<number, number>()
-  /** An operator wants the others to take this node for down. */
+  /** Set by `nodetool disablegossip`: no heartbeats are sent, so peers mark this node as down. */
   isSilent = false
   #timer: Timer | null = null
   #lastPulse: RaftPulse | null = null
 
-  /** `peers`: every member but this node, at each moment. */
+  /** `peers` returns all current members except this node. */
   constructor(router: MessageRouter, clock: Clock, peers: () => readonly number[], events: HeartbeatEvents) {
     this.#router = router
     this.#clock = clock
@@ -138,7 +140,7 @@ export class Heartbeats implements Liveness {
   }
 
   #tick(lateMs: number): void {
-    // Timers run before sockets are read: a node that slept would otherwise find everybody dead.
+    // Timers run before sockets are read, so a process that was paused would otherwise mark every peer as down.
     if (lateMs > HEARTBEAT_INTERVAL_MS) this.#detector.forgive(lateMs)
     const peers = this.#peers()
     const nowMs = this.#clock.monotonicMs()
@@ -160,7 +162,10 @@ export class Heartbeats implements Liveness {
     return this.#timer !== null && !this.isSilent
   }
 
-  /** A heartbeat to everybody now: also how others learn at once that an epoch has been applied. */
+  /**
+   * Sends a heartbeat to all peers now. It is also called after an epoch is applied, so that peers learn of it
+   * immediately.
+   */
   beat(): void {
     if (this.isSilent) return
     const last = this.#lastPulse
@@ -192,14 +197,14 @@ export class Heartbeats implements Liveness {
     return node === this.#router.self || this.#alive.has(node)
   }
 
-  /** Bytes of tables' files on the node's disk; null: it never told. */
+  /** Returns the bytes of SSTables on the node's disk, or null if the node has not reported them. */
   loadOf(node: number): number | null {
     if (node === this.#router.self) return this.ownLoad
     const kibibytes = this.#loads.get(node)
     return kibibytes === undefined ? null : kibibytes * 1024
   }
 
-  /** By its last heartbeat. */
+  /** Whether the peer can store writes, according to its last heartbeat. */
   canStore(peer: number): boolean {
     return !this.#notStoring.has(peer)
   }
@@ -208,7 +213,7 @@ export class Heartbeats implements Liveness {
     return this.#levels.get(node) ?? null
   }
 
-  /** Suspicion that the node is down; see FailureDetector. */
+  /** Returns the suspicion level that the node is down; see FailureDetector. */
   phi(node: number): number {
     return this.#detector.phi(node, this.#clock.monotonicMs())
   }

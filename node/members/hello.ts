@@ -1,6 +1,8 @@
-// What two members tell each other before they exchange anything else. Each side judges the other's hello
-// (peer-checks.ts) and reports its verdict in its own hello. It travels as JSON: over the link as VERB.hello, or inside
-// the question and answer of member-question.ts where there is no link.
+// The hello: the handshake message that two members exchange before anything else. Each side checks the other's hello
+// for stale data (peer-checks.ts) and reports its verdict in its own hello.
+//
+// A hello is sent over the link as VERB.hello or, where there is no link, inside the request and response of
+// member-request.ts. Hello and Verdict are serialized as JSON; property names are part of the format.
 import type { History } from "../metadata/history.ts"
 import type { DiskRun } from "./disk-age.ts"
 
@@ -13,20 +15,27 @@ export interface Hello {
   readonly history: History
   /** The sender knows a leader of the metadata log. */
   readonly hasLeader: boolean
-  /** How many nodes vote on that log. */
+  /** The number of voters of the sender's metadata log. */
   readonly voters: number
-  /** For how long the sender has been in service without interruption (attendance.ts). */
+  /** How long the sender has been in service without interruption (attendance.ts). */
   readonly servedSeconds: number
-  /** The operator chose to serve from this disk even if it is stale. */
+  /** The sender was started with --on-stale-data keep, so it serves from its disk even if that is stale. */
   readonly isKept: boolean
-  /** Once the sender has judged the receiver: its refusal, or the id of the run that it admits. */
+  /**
+   * Once the sender has checked the receiver, it sets either `verdict` (a rejection) or `admittedRun` (the id of the
+   * receiver's run that it admits).
+   */
   readonly verdict?: Verdict
   readonly admittedRun?: number
 }
 
 /**
- * left: the node was removed. diverged: its metadata log is a different one. old: its disk is an earlier copy.
- * away: deletions that it missed may have been purged.
+ * Why a node's data directory is rejected.
+ *
+ * - "left": the node was removed from the cluster.
+ * - "diverged": its metadata log has diverged from the peer's.
+ * - "old": its disk is an earlier copy.
+ * - "away": it was absent for so long that tombstones which it missed may have been purged.
  */
 export type Staleness = "left" | "diverged" | "old" | "away"
 
@@ -34,11 +43,14 @@ export interface Verdict {
   readonly why: Staleness
   /** The id of the receiver's run that was judged. */
   readonly run: number
-  /** All other owners are up and store writes, and have a leader, so that a replacement can join and copy every range. */
+  /**
+   * True if the cluster has a leader and all other token owners are up and can store writes, so that a replacement can
+   * join and stream every range.
+   */
   readonly areOthersUp: boolean
 }
 
-/** Null: the text is not a hello. */
+/** Returns null if the text is not a valid hello. */
 export function parseHello(text: unknown): Hello | null {
   try {
     const hello = JSON.parse(String(text)) as Hello
@@ -67,7 +79,7 @@ export function runOf({ runs }: Hello): DiskRun {
   return runs.at(-1) as DiskRun
 }
 
-/** This node's hello to a peer that it has judged. */
+/** Returns this node's hello with its verdict on the peer attached. A null verdict admits the peer. */
 export function answerTo(peer: Hello, own: Hello, verdict: Verdict | null): Hello {
   return verdict === null ? { ...own, admittedRun: runOf(peer).id } : { ...own, verdict }
 }

@@ -1,15 +1,17 @@
-// The one question that a node asks others by address alone: may I be, with this name and address, a member? A node with an empty data
-// directory asks it, and a member whose addresses have changed. Only the leader of the metadata takes nodes in; the others name it.
+// The join protocol. A node sends a join request by address to ask for membership under its host id and addresses. New
+// nodes send it, and so do members whose addresses have changed. Only the metadata leader admits nodes; other members
+// redirect to it.
 //
-//   question  [ "join", the asker's descriptor as JSON, tokens, whether it is listed first, whose place it takes: an address or a host id, or "",
-//               whether it has joined before ]
-//   answers   [ "welcome", number, metadata state as JSON ]
-//             [ "refused", reason ]                   asking again does not help
-//             [ "redirect", address:port ]            of the leader
-//             [ "later", reason ]
-//             [ "empty", whether it is listed first, host id ]   no member either
+//   request    [ "join", the requester's descriptor as JSON, number of tokens, whether it is the first seed,
+//                the node to replace (an address, a host id or ""), whether it has joined before ]
+//   responses  [ "welcome", node number, metadata state as JSON ]
+//              [ "refused", reason ]                                 final; retrying does not help
+//              [ "redirect", address:port ]                          the leader's endpoint
+//              [ "later", reason ]                                   retry
+//              [ "empty", whether it is the first seed, host id ]    the responder is not a member either
 //
-// A node that joins a cluster with keyspaces gets its data first (coordinator/moves/); one node does so at a time.
+// A node that joins a cluster with keyspaces first bootstraps in a move, that is, a range movement
+// (coordinator/moves/). Only one node does so at a time.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { MoveChange } from "../../coordinator/cluster/move.ts"
@@ -49,7 +51,7 @@ export type JoinAnswer =
   | { readonly kind: "welcome"; readonly membership: Membership }
   | { readonly kind: "refused"; readonly reason: string }
   | { readonly kind: "empty"; readonly isFirst: boolean; readonly hostId: string }
-  /** A member that cannot say yet. */
+  /** "later": a node responded but cannot decide yet. "silent": the target did not respond. */
   | { readonly kind: "later"; readonly reason: string }
   | { readonly kind: "silent"; readonly reason: string }
 
@@ -57,11 +59,11 @@ export interface Asker {
   readonly config: NodeConfig
   readonly hostId: string
   readonly network: JoinNetwork
-  /** It only tells its addresses, and must not be taken for a new node. */
+  /** Set by a member that only announces new addresses and must not be admitted as a new node. */
   readonly hasJoined?: boolean
 }
 
-/** Asks a node, and the one that it names. Never rejects. */
+/** Sends a join request to `target`, following redirects to the leader. Never rejects. */
 export async function askToJoin(
   { config, hostId, network, hasJoined = false }: Asker,
   target: string,
@@ -100,7 +102,7 @@ function welcome(self: number, text: string): JoinAnswer {
   }
 }
 
-/** Null: the bytes are no such question. Whoever reaches the port may send anything. */
+/** Parses and validates untrusted bytes. Returns null if they are not a valid join request. */
 export function readQuestion(bytes: Uint8Array): JoinQuestion | null {
   const control = decodeControl(bytes)
   if (control === null || control[0] !== "join") return null
@@ -132,7 +134,7 @@ function isDescriptor(node: NodeDescriptor): boolean {
   return hasEndpoints && hasNumber && node.listenPort > 0 && texts.every((text) => typeof text === "string")
 }
 
-/** What of a member answers others. */
+/** The parts of a member that serve join requests. */
 export interface Host extends Witness {
   readonly admission: Pick<Admission, "refusal">
   readonly self: number
@@ -144,9 +146,9 @@ export interface Host extends Witness {
   readonly log: Log
 }
 
-/** Answers the questions of nodes that want to join. */
+/** Starts serving join requests and membership checks (member-request.ts) on the internode port. */
 export function answerJoins(host: Host): void {
-  // One after the other, so that no two get the same number or tokens.
+  // Join requests are handled one at a time, so that no two nodes get the same number or tokens.
   let queue: Promise<void> = Promise.resolve()
   host.network.onAnonymous((bytes, reply) => {
     const [kind, hostId, hello] = decodeControl(bytes) ?? []
@@ -160,7 +162,7 @@ export function answerJoins(host: Host): void {
       try {
         reply(encodeControl(await admit(host, question)))
       } catch (error) {
-        // It asks again. While a cluster comes back this is the usual course.
+        // The requester will retry. An unavailable leader is normal while a cluster restarts, so it is not a warning.
         if (error instanceof MetadataUnavailableError) host.log.info(`A node waits to join: ${error.message}`)
         else host.log.warn(`A node could not join: ${(error as Error).message}`)
       }
@@ -181,7 +183,7 @@ interface JoinMatches {
 }
 
 function matchMembers({ self, config, network, metadata }: Host, { node: asked, replaced }: JoinQuestion): JoinMatches {
-  // Members are where they were heard last, which the metadata may not know yet.
+  // Use the address at which each member was last seen, which the metadata may not have recorded yet.
   const nodes = [...metadata.current().nodes.values()].map((node): NodeDescriptor => {
     const heard =
       node.node === self
@@ -212,7 +214,8 @@ function matchMembers({ self, config, network, metadata }: Host, { node: asked, 
 
 /** The response of a node that is not the metadata leader. */
 function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, rival }: JoinMatches): ControlMessage {
-  // Without the node whose disk was lost there may never be a leader to refuse the one that has taken its place.
+  // A node with a lost disk may have restarted at its old address. If there is no majority without it, no leader will
+  // ever be elected to reject it, so reject it here.
   const votersUp = metadata.voters.filter((node) => node === self || heartbeats.isAlive(node)).length
   if (
     rival !== undefined &&
@@ -227,6 +230,7 @@ function answerAsFollower({ self, metadata, heartbeats }: Host, { nodes, known, 
     : ["redirect", `${leader.listenAddress}:${leader.listenPort}`]
 }
 
+/** Decides on a join request. On the leader, it proposes the metadata change that adds or updates the member. */
 async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage> {
   const { metadata, heartbeats, ports, log } = host
   const { node: asked, tokens, replaced } = question
@@ -239,7 +243,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   if (known === undefined && question.hasJoined)
     return ["refused", "This node has left the cluster, and does not come back with what it had"]
   if (known?.lost !== undefined) return ["refused", "This node was given up, and does not come back with what it had"]
-  // An earlier attempt to take the same place, whose disk is lost as well.
+  // The rival is an earlier attempt to replace the same node, and its disk is lost as well.
   if (dead !== undefined && rival?.state === "joining" && !heartbeats.isAlive(rival.node)) {
     return isAltering(metadata.state()) ? moveIn(host, question, nodes, dead) : giveUp(host, rival)
   }
@@ -256,7 +260,8 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   if (dead?.tokens.length === 0 && tokens === 0 && !heartbeats.isAlive(dead.node))
     await metadata.propose({ kind: "remove", node: dead.node })
   else if (replaced !== "" || (hasData && tokens > 0)) return moveIn(host, question, nodes, dead)
-  // Nodes of a new cluster come in any order. Later no number is used again.
+  // The nodes of a new cluster join in any order and may ask for any free number. Once there are keyspaces, numbers are
+  // never reused.
   const isWishFree =
     asked.node > (hasData ? metadata.state().lastNode : 0) && !nodes.some(({ node }) => node === asked.node)
   const number = isWishFree ? asked.node : metadata.state().lastNode + 1
@@ -271,7 +276,7 @@ async function admit(host: Host, question: JoinQuestion): Promise<ControlMessage
   return ["welcome", number, JSON.stringify(metadata.state())]
 }
 
-/** A node that has to be sent data first. */
+/** Admits a node that must stream data before it serves, by starting a bootstrap or replacement move. */
 async function moveIn(
   host: Host,
   { node: asked, tokens, replaced }: JoinQuestion,
@@ -284,11 +289,12 @@ async function moveIn(
     return ["refused", `Cannot replace ${replaced}: join_ring differs`]
   if (dead !== undefined && dead.dataCenter !== asked.dataCenter)
     return ["refused", `Cannot replace ${replaced}: it is in data centre ${dead.dataCenter}`]
-  // It may just have died.
+  // Ask the requester to retry, because the node may have just died without being marked as down yet.
   if (dead !== undefined && heartbeats.isAlive(dead.node))
     return ["later", `${replaced} is up: only a dead node can be replaced`]
   const state = metadata.state()
-  // A replication move would remove a dead node that is given up, so the replacement becomes a part of that move.
+  // During ALTER KEYSPACE, giving up the dead node would remove it, so the replacement becomes a part of that move
+  // instead.
   const altering = dead !== undefined && dead.state !== "joining" && isAltering(state) ? state.move : null
   const obstacle = dead !== undefined && altering !== null ? whyNotInMove(host, dead) : null
   if (obstacle !== null) return ["later", obstacle]
@@ -317,13 +323,13 @@ async function moveIn(
   return ["welcome", node.node, JSON.stringify(metadata.state())]
 }
 
-/** Why a new node's move cannot take over the cleanup in progress; null: it can, or there is none. */
+/** Returns why a new node's move cannot take over the cleanup in progress, or null if it can or there is no cleanup. */
 function whyNotDuringCleanup({ metadata }: Host, dead: NodeDescriptor | undefined): string | null {
   const { move, nodes } = metadata.current()
   if (move === null) return null
   const outdated = dead === undefined ? metadata.outdatedMember(FEATURE_LEVEL.operations) : null
   if (outdated !== null) return outdatedMessage(outdated, "Joining during a cleanup")
-  // The next move's cleanup leaves out nodes without tokens, so what this one has streamed would stay.
+  // The next move's cleanup skips nodes without tokens, so the data streamed by an aborted join would never be deleted.
   const subject = nodes.get(move.node)
   if (subject?.tokens.length !== 0 || subject.lost !== undefined || move.done.includes(subject.node)) return null
   return `${subject.listenAddress} has yet to clean up after its aborted join. If it is down, start it or remove it`
@@ -333,7 +339,7 @@ function isAltering({ move }: MetadataState): boolean {
   return move?.kind === "replication" && move.step === "copy"
 }
 
-/** Why the dead node cannot be replaced as a part of the replication move; null: it can. */
+/** Returns why the dead node cannot be replaced as a part of the ALTER KEYSPACE move, or null if it can. */
 function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): string | null {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.operations)
   if (outdated !== null) return outdatedMessage(outdated, "Replacing a node during ALTER KEYSPACE")
@@ -344,8 +350,9 @@ function whyNotInMove({ metadata, heartbeats }: Host, dead: NodeDescriptor): str
 }
 
 /**
- * The move that stands in the way may be waiting for this very node, or be its removal: the replacement takes
- * precedence.
+ * Clears the way for replacing a dead node while another move is in progress, and asks the requester to retry. If that
+ * move is the dead node's removal, it is aborted. Otherwise the node is marked as lost, so that the move stops waiting
+ * for it.
  */
 async function giveUp({ metadata }: Host, { node, state, lost }: NodeDescriptor): Promise<ControlMessage> {
   const { move } = metadata.state()

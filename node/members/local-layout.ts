@@ -1,14 +1,19 @@
-// Data centres and racks of a local cluster. Nodes take turns: first among the data centres, then among the racks of theirs.
-// The layout is kept with the cluster's data, so that nodes that are added or replaced after a later start stand where they belong.
+// Assigns the nodes of a local cluster to data centres and racks, round-robin: first over the data centres, then over
+// the racks of each. The layout is stored with the cluster's data (layout.json), so that nodes added or replaced after
+// a restart are placed consistently.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 
+/** Serialized as JSON; property names are part of the format. */
 export interface Layout {
   readonly dataCenters: number
-  /** In each data centre. */
+  /** The number of racks in each data centre. */
   readonly racks: number
 }
 
-/** What is given, else what was given before, else one of each. Throws an Error when a cluster that exists has another layout. */
+/**
+ * Returns the layout to use, and saves it if it has changed. Each value defaults to the saved one, and then to 1.
+ * Throws an Error if an existing cluster has a different layout.
+ */
 export function settleLayout(directory: string, given: Partial<Layout>, isNew: boolean): Layout {
   const path = `${directory}/layout.json`
   const saved = existsSync(path) ? (JSON.parse(readFileSync(path, "utf8")) as Layout) : { dataCenters: 1, racks: 1 }
@@ -22,7 +27,7 @@ export function settleLayout(directory: string, given: Partial<Layout>, isNew: b
   return { dataCenters, racks }
 }
 
-/** Of the command line of the node at `index`, from 0. */
+/** Returns the --data-center and --rack arguments for the node at the zero-based `index`. */
 export function placeWords({ dataCenters, racks }: Layout, index: number): string[] {
   return [
     ...(dataCenters === 1 ? [] : ["--data-center", `datacenter${(index % dataCenters) + 1}`]),

@@ -1,11 +1,12 @@
-// The exchange of hellos (hello.ts) by address, for nodes that have no link. Members do not dial a node that was removed,
-// and refuse links from a process that counts fewer starts than an earlier one, as an old copy does.
+// The membership check: an exchange of hellos (hello.ts) by address, for nodes that have no link. A stale node may
+// never get a link, because members do not dial a removed node, and they refuse links from a process with a lower start
+// count than an earlier one, as an old copy has.
 //
-//   question  [ "member?", host id, hello ]
-//   answer    [ "member", metadata epoch, whether the asker is a member, the highest age heard of its disk,
-//               whether it was absent for too long, whether all other owners are up, hello ]
+//   request   [ "member?", host id, hello ]
+//   response  [ "member", metadata epoch, whether the requester is a member, the highest known age of its disk,
+//               whether it was absent for too long, whether all other token owners are up, hello ]
 //
-// Older releases send no hello, and go by the other fields.
+// Older releases send no hello and rely on the other fields.
 import type { JoinNetwork } from "../../runtime/network.ts"
 import { type ControlMessage, encodeControl } from "../metadata/control-message.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
@@ -17,7 +18,7 @@ import { type Hello, type Staleness, answerTo, parseHello } from "./hello.ts"
 import type { PeerAges } from "./peer-ages.ts"
 import type { PeerJudge } from "./peer-judge.ts"
 
-/** What a member needs to ask and to answer. */
+/** The parts that a member needs for both sending and answering a membership check. */
 export interface Witness {
   readonly metadata: MetadataService
   readonly heartbeats: Pick<Heartbeats, "isAlive">
@@ -33,7 +34,7 @@ export interface MemberAsker extends Witness {
   readonly config: { readonly listenPort: number }
 }
 
-/** Asks one node, and hands its verdict to the admission. Never rejects. */
+/** Sends a membership check to one node, and passes its verdict to Admission. Never rejects. */
 export async function askWhetherMember(asker: MemberAsker, target: string): Promise<void> {
   const { network, admission, peerJudge, diskAge, config } = asker
   const own = asker.ownHello()
@@ -48,7 +49,7 @@ export async function askWhetherMember(asker: MemberAsker, target: string): Prom
   admission.accuse({ why, by: target, run: diskAge.run.id, areOthersUp: answer[5] === true })
 }
 
-/** By the answer of an older release. */
+/** Derives a verdict from the response of an older release, which contains no hello. */
 function olderVerdict(
   [, epoch, isMember, age = 0, isLate]: ControlMessage,
   own: Hello,
@@ -57,10 +58,12 @@ function olderVerdict(
   if (isMember === false) return Number(epoch) > own.history.epoch ? "left" : null
   if (own.isKept) return null
   if (Number(age) > diskAge.own) return "old"
-  // Such a release also counts the time in which it was cut off itself. A node that was in service was not absent.
+  // An older release also counts the time in which it was itself cut off, so ignore it if this node has been in
+  // service.
   return isLate === true && own.servedSeconds === 0 ? "away" : null
 }
 
+/** Builds the response to a membership check from the node with the given host id. */
 export function memberAnswer(witness: Witness, hostId: unknown, helloText?: unknown): ControlMessage {
   const { metadata, heartbeats, peerAges, peerJudge } = witness
   const asked = parseHello(helloText)

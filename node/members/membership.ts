@@ -1,4 +1,5 @@
-// What a node keeps of its membership, and what it says of itself. How it becomes a member: find-cluster.ts; who takes it in: join.ts.
+// A node's durable membership record (the state file `metadata`) and the descriptor with which the node presents
+// itself. find-cluster.ts makes a node a member; join.ts admits it.
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import { type MetadataState, applyChange, emptyState } from "../../coordinator/cluster/snapshot.ts"
@@ -12,22 +13,25 @@ import { LogFile } from "../raft/log-file.ts"
 import { DEFAULTS, type NodeConfig, parseEndpoint } from "../settings/config.ts"
 import { readStateFile, writeStateFile } from "../support/state-file.ts"
 
-/** What a node keeps of its membership, besides the metadata itself. */
+/** This node's number and the last saved metadata state. Serialized as JSON; property names are part of the format. */
 export interface Membership {
   readonly self: number
   readonly state: MetadataState
-  /** Of an earlier release: a state that was being applied and voids data. Part of the data may be gone already: it is finished first. */
+  /**
+   * Written only by earlier releases: a state that truncates or drops data and was still being applied. Some of the
+   * data may already be deleted, so startup finishes applying it first.
+   */
   readonly unfinished?: MetadataState
 }
 
-/** As releases wrote it in which one fixed node ordered the metadata. */
+/** The format of releases before Raft, in which one fixed node (`leader`) ordered the metadata changes. */
 interface OldMembership extends Membership {
   readonly leader?: number
 }
 
 const STATE_FILE = "metadata"
 
-/** Null for a node that has not joined. */
+/** Returns null if the node has not joined a cluster. */
 export function readMembership(disk: Disk, directory: string): Membership | null {
   const saved = readStateFile(disk, `${directory}/${STATE_FILE}`) as OldMembership | null
   if (saved === null) return null
@@ -37,9 +41,9 @@ export function readMembership(disk: Disk, directory: string): Membership | null
 }
 
 /**
- * As `readMembership`, for a node that starts. Releases without a metadata log stored sets inside vectors as they were
- * bound. If no later release has run here, the node that ordered the metadata records that as one more change, before
- * the log begins, and the other nodes get it with that node's state.
+ * Like `readMembership`, but also performs an upgrade step at startup. Releases without a metadata log stored sets
+ * inside vectors exactly as the client bound them. If no later release has run here, the former fixed leader records
+ * that in one more schema change before the log begins. The other nodes receive it with that node's state.
  */
 export async function openMembership(disk: Disk, directory: string): Promise<Membership | null> {
   const membership = readMembership(disk, directory)
@@ -55,8 +59,9 @@ export async function openMembership(disk: Disk, directory: string): Promise<Mem
 }
 
 /**
- * The node that ordered the metadata had saved each change before anybody else heard of it. So it votes alone at first, and gives votes to others.
- * Early clusters have no id in their files: theirs is the host id of that node, which all members know.
+ * Converts a state from before Raft. The fixed leader saved each change before publishing it, so it has them all and
+ * becomes the only voter; it adds other voters later. Early clusters have no cluster id in their files and use the
+ * leader's host id, which all members know.
  */
 function withVoter(state: MetadataState, leader: number): MetadataState {
   const clusterId = state.clusterId ?? state.nodes.find(({ node }) => node === leader)?.hostId
@@ -70,17 +75,20 @@ function withVoter(state: MetadataState, leader: number): MetadataState {
   }
 }
 
-/** Resolves once it is durable. */
+/** Resolves once the membership is durable. */
 export function writeMembership(disk: Disk, directory: string, membership: Membership): Promise<void> {
   return writeStateFile(disk, directory, STATE_FILE, membership)
 }
 
-/** The cluster does not want this node. */
+/** The cluster has rejected this node. */
 export class JoinRefusedError extends Error {
   override readonly name = "JoinRefusedError"
 }
 
-/** What the node says of itself when it joins; tokens and epoch are the leader's to give, and the number, unless the one wished for is free. */
+/**
+ * Returns the descriptor that this node sends when it joins. The leader assigns the tokens and the epoch, and also the
+ * node number unless the requested one is free.
+ */
 export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor {
   return {
     node: config.wishedNumber ?? 0,
@@ -99,7 +107,7 @@ export function describeSelf(config: NodeConfig, hostId: string): NodeDescriptor
   }
 }
 
-/** Where others and the drivers find the client port. */
+/** Returns the address at which peers and drivers reach this node's client port. */
 function advertisedNativeAddress(config: NodeConfig): string {
   const own = config.nativeAddress ?? config.address
   return own === "0.0.0.0" || own === config.address ? config.broadcastAddress : own
@@ -113,11 +121,11 @@ export function isOwnAddress(config: NodeConfig, text: string): boolean {
 
 export function isFirstSeed(config: NodeConfig): boolean {
   const [first] = config.seeds
-  // A node that owns nothing begins no cluster.
+  // A node that does not join the ring never creates a cluster.
   return config.joinRing !== false && (first === undefined || isOwnAddress(config, first))
 }
 
-/** A new cluster of this one node. */
+/** Creates a new cluster with this node as its only member and voter. */
 export function beginCluster(config: NodeConfig, hostId: string, random: Random): Membership {
   const self = config.wishedNumber ?? 1
   const node = { ...describeSelf(config, hostId), node: self, tokens: allocateTokens([], config.tokensPerNode, random) }

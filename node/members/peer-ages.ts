@@ -1,17 +1,17 @@
-// The newest moment that this node has heard of for each peer's disk (disk-age.ts). It is saved, so that an old copy is
-// noticed even after all its peers have restarted.
+// Remembers the latest run and age reported for each peer's disk (disk-age.ts). The values are saved, so that an old
+// copy is detected even after all its peers have restarted.
 //
-// A saved moment is weaker evidence than one heard by this process: when a whole cluster is restored from copies that
-// were taken one after the other, the later copies remember more than the earlier ones hold.
+// A saved value is weaker evidence than one received by this process: when a whole cluster is restored from copies
+// taken one after another, the later copies remember higher ages than the earlier copies have.
 //
-// Each peer's feature level is saved with its moment, so that a peer that is down does not count as an older release.
+// Each peer's feature level is saved too, so that a peer that is down is not mistaken for an older release.
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { AgeFile, DiskMoment } from "./disk-age.ts"
 
-/** Serialized. */
+/** Serialized as JSON in the file `peer-ages`; property names are part of the format. */
 interface PeerRecord extends DiskMoment {
-  /** Absent in files of FEATURE_LEVEL.operations. */
+  /** Absent in files written by a release at FEATURE_LEVEL.operations. */
   readonly level?: number
 }
 
@@ -28,11 +28,11 @@ export class PeerAges {
     this.#saved = new Map(saved.map(([node, moment]) => [Number(node), moment]))
   }
 
-  /** What this process has heard. */
+  /** Returns the latest moment that this process has received from the peer, if any. */
   heardOf(node: number): DiskMoment | null {
     return this.#heard.get(node) ?? null
   }
-  /** What an earlier process saved, unless this one has heard more. */
+  /** Returns the moment that an earlier process saved, or null if this process has since received one. */
   savedOf(node: number): DiskMoment | null {
     return this.#saved.get(node) ?? null
   }
@@ -43,7 +43,7 @@ export class PeerAges {
     return record === undefined || record.run === 0 ? null : (record.level ?? FEATURE_LEVEL.operations)
   }
 
-  /** REQUIRES: the peer was admitted, and the moment is durable on its disk. */
+  /** Records a heartbeat's values. REQUIRES: the peer was admitted, and the moment is durable on its disk. */
   heard(node: number, run: number, age: number, level: number): void {
     if (age <= (this.#heard.get(node)?.age ?? 0)) return
     this.#heard.set(node, { run, age, level })
@@ -51,11 +51,11 @@ export class PeerAges {
     this.#isChanged = true
   }
 
-  /** The peer goes on from an older disk. */
+  /** Called when an operator lets the peer continue from an older disk. */
   forget(node: number): void {
     if ([this.#heard.delete(node), this.#saved.delete(node)].includes(true)) this.#isChanged = true
   }
-  /** The whole cluster was restored. */
+  /** Called when the whole cluster appears to have been restored from copies. */
   forgetSaved(): void {
     this.#saved.clear()
     this.#isChanged = true

@@ -1,11 +1,12 @@
-// The gate in front of every peer: none of its messages is handled until its hello has been judged (peer-judge.ts).
+// Gates all messages from peers: none is handled until the sender's hello has been checked (peer-judge.ts).
 //
-//   state       its messages        what comes next
-//   unchecked   held, up to a bound its hello arrives: admitted or refused. An older release sends none: admitted
-//   admitted    handled             the link drops, or it restarts: unchecked. It is absent for too long: refused
-//   refused     dropped             the verdict is sent once a second, and may be withdrawn. The link drops: unchecked
+//   state       its messages           next state
+//   unchecked   buffered, up to a cap  its hello arrives: admitted or refused. An older release sends none: admitted
+//   admitted    handled                the link drops or the peer restarts: unchecked. Absent for too long: refused
+//   refused     dropped                the link drops: unchecked. The verdict is withdrawn: admitted
 //
-// A peer whose release is too old for the schema stays unchecked. It would not understand a verdict.
+// A refused peer is sent the verdict once a second. A peer whose release is too old for the schema stays unchecked,
+// because it would not understand a verdict.
 //
 // The payload of VERB.hello is the JSON of hello.ts. The flag WANTS_REPLY asks for the receiver's hello.
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
@@ -31,11 +32,11 @@ export interface PeerChecksOptions {
   readonly ages: PeerAges
   readonly absences: Absences
   ownHello(): Hello
-  /** A peer's hello has arrived, with or without a verdict on this node. `own`: this node's verdict on the peer. */
+  /** Called for each peer's hello, with or without a verdict on this node. `own` is this node's verdict on the peer. */
   heard(hello: Hello, own: Verdict | null): void
   /** A peer of an older release was admitted without a check. */
   admittedUnchecked(node: number): void
-  /** A peer that was admitted is refused. */
+  /** A previously admitted peer is no longer admitted. */
   refused(node: number): void
   /** A peer's release is too old for the schema. Called once, until the peer has been upgraded. */
   tooOld(node: number, reason: string): void
@@ -73,7 +74,10 @@ export class PeerChecks {
     return this.#admitted.has(node)
   }
 
-  /** Whether the heartbeat counts. Each one confirms that the peer is still the process and the history that passed. */
+  /**
+   * Returns whether the heartbeat may be processed. Each heartbeat must show the same run as the hello that was
+   * admitted, and a compatible metadata history; otherwise the check restarts.
+   */
   admitsHeartbeat({ from, bytes, epoch }: Message, { level, run, age, term, timeline }: PeerStamp): boolean {
     const { metadata, ages, admittedUnchecked } = this.#options
     if (this.#shutsOut(from, level)) return false
@@ -101,7 +105,10 @@ export class PeerChecks {
     return false
   }
 
-  /** About once a second. */
+  /**
+   * Called about once a second. Expires buffered messages, rechecks refused and long-absent peers, and resends their
+   * verdicts.
+   */
   tick(): void {
     const { judge } = this.#options
     for (const [node, held] of this.#held) if (++held.ticks > MAX_HELD_TICKS) this.#held.delete(node)
@@ -133,7 +140,7 @@ export class PeerChecks {
     if (isPastRun(before, runOf(hello).id)) return
     const isNewRun = before === undefined || runOf(before.hello).id !== runOf(hello).id
     if (isNewRun) absences.excuse(from, hello.servedSeconds)
-    // The operator's choice covers what happened before the start, and no later absence.
+    // --on-stale-data keep excuses only what happened before the peer's start, so it is applied once per run.
     if (hello.isKept && this.#keptRuns.get(from) !== runOf(hello).id) {
       this.#keptRuns.set(from, runOf(hello).id)
       ages.forget(from)
@@ -156,7 +163,7 @@ export class PeerChecks {
     const { messages = [], heartbeat = null } = this.#held.get(node) ?? {}
     this.#held.delete(node)
     this.#admitted.add(node)
-    // The heartbeat of another run would start the check again.
+    // Replay the buffered heartbeat only if it is from the admitted run; another would restart the check.
     if (heartbeat?.run === run) messages.unshift(heartbeat.bytes)
     for (const bytes of messages) this.#options.router.deliver(node, bytes)
   }
@@ -171,7 +178,7 @@ export class PeerChecks {
     if (this.#admitted.delete(node)) this.#options.refused(node)
   }
 
-  /** A message may overtake the sender's hello. */
+  /** Buffers a message from an unchecked peer, because it may have overtaken the peer's hello. */
   #hold(from: number, bytes: Buffer): false {
     if (this.#checked.has(from)) return false
     const held = this.#heldOf(from)
@@ -196,7 +203,7 @@ export class PeerChecks {
   }
 }
 
-/** A message of the peer's previous process may arrive after those of the present one. */
+/** Whether `run` is an earlier process of the peer. Its messages can arrive after those of the current process. */
 function isPastRun(checked: Checked | undefined, run: number): boolean {
   return checked !== undefined && runOf(checked.hello).id !== run && checked.hello.runs.some(({ id }) => id === run)
 }

@@ -1,4 +1,4 @@
-// Decides from a peer's hello whether its data directory may be used.
+// Decides from a peer's hello whether the peer's data directory is stale. hello.ts lists the kinds of staleness.
 import { longestAbsenceSeconds } from "../../coordinator/repair/purge-guard.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import type { Log } from "../support/log.ts"
@@ -16,7 +16,7 @@ const REFUSALS: Readonly<Record<Staleness, string>> = {
   old: "its data directory is an old copy",
   away: "it was absent for so long that deletions which it missed may have been purged",
 }
-/** Refusals that are remembered so that each is logged once. */
+/** How many rejections are remembered so that each is logged only once. */
 const MAX_LOGGED = 1000
 
 export interface PeerJudgeOptions {
@@ -24,13 +24,13 @@ export interface PeerJudgeOptions {
   readonly ages: PeerAges
   readonly absences: Absences
   readonly log: Log
-  /** The node is up and stores writes. */
+  /** Whether the node is up and can store writes. */
   isPresent(node: number): boolean
 }
 
 export class PeerJudge {
   readonly #options: PeerJudgeOptions
-  /** Members whose disks are older than an earlier process of this node remembered. */
+  /** Members whose disks are older than an earlier process of this node recorded. */
   readonly #olderThanSaved = new Set<number>()
   readonly #logged = new Set<string>()
 
@@ -38,7 +38,7 @@ export class PeerJudge {
     this.#options = options
   }
 
-  /** Null: the peer is admitted. */
+  /** Returns the reason for rejecting the peer, or null if it is admitted. */
   judge(hello: Hello): Verdict | null {
     const { metadata, isPresent, log } = this.#options
     const { nodes } = metadata.state()
@@ -50,7 +50,8 @@ export class PeerJudge {
     if (!this.#logged.has(refusal)) {
       if (this.#logged.size >= MAX_LOGGED) this.#logged.clear()
       this.#logged.add(refusal)
-      // A decommissioned node may still run, and a late hello of a process that has ended looks like an old copy's.
+      // These two can be harmless, so they are not warnings: a decommissioned node may still be running, and a delayed
+      // hello from a process that has exited looks like one from an old copy.
       log[why === "left" || why === "old" ? "info" : "warn"](
         `${hello.endpoint.replaceAll(/\p{Cc}/gu, " ")} is refused: ${REFUSALS[why]}`,
       )
@@ -61,6 +62,9 @@ export class PeerJudge {
     return { why, run, areOthersUp }
   }
 
+  /**
+   * Whether the node owns tokens and has been absent for so long that tombstones which it missed may have been purged.
+   */
   isAway(node: number): boolean {
     const snapshot = this.#options.metadata.current()
     const seconds = this.#options.absences.secondsOf(node)
@@ -71,7 +75,7 @@ export class PeerJudge {
   #staleness(hello: Hello, member: NodeDescriptor | undefined): Staleness | null {
     const { metadata } = this.#options
     if (haveDiverged(metadata.history(), hello.history)) return this.#isDivergedCopy(hello, member) ? "old" : "diverged"
-    // A peer with a newer epoch may have joined since this node's.
+    // An unknown peer with a newer epoch may have joined in an epoch that this node has not applied yet.
     if (member === undefined) return hello.history.epoch <= metadata.current().epoch ? "left" : null
     if (member.lost !== undefined) return "left"
     if (hello.isKept) return null
@@ -79,13 +83,20 @@ export class PeerJudge {
     return this.isAway(member.node) ? "away" : null
   }
 
-  /** A copy from when the peer voted alone commits entries by itself. This process has seen the disk it was taken from. */
+  /**
+   * Whether a diverged peer is really an old copy. A copy taken while the peer was the only voter commits entries on
+   * its own and so diverges. It is recognized if this process has seen a later state of the original disk.
+   */
   #isDivergedCopy({ runs, history, isKept }: Hello, member: NodeDescriptor | undefined): boolean {
     const { metadata, ages } = this.#options
     const heard = member === undefined || isKept ? null : ages.heardOf(member.node)
     return heard !== null && !hasSeen(runs, heard) && (history.recoveries ?? 0) <= (metadata.history().recoveries ?? 0)
   }
 
+  /**
+   * Whether the peer's disk is an old copy. If the only evidence was saved by an earlier process, the peer is rejected
+   * only if it is the only such member and can be replaced. Otherwise the whole cluster is assumed to be restored.
+   */
   #isOld({ runs }: Hello, member: NodeDescriptor): boolean {
     const { metadata, ages, log } = this.#options
     const heard = ages.heardOf(member.node)

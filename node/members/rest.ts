@@ -1,16 +1,18 @@
-// A cluster in which nothing happens beats once a second instead of five times (docs/decisions/0073-rest.md).
+// Quiescence: an idle cluster sends heartbeats once a second instead of every 200 ms, to save CPU
+// (docs/decisions/0073-rest.md).
 //
-//   a node is   when                                                        its heartbeats
-//   busy        something has happened here within CALM_BEATS               come with every beat
-//   calm        nothing has                                                 say so
-//   resting     it and all its peers have been calm for AGREED_BEATS        come once a second, as do Raft's ticks and all else
+//   state      condition                                                     heartbeats
+//   active     the node had activity within the last IDLE_TICKS              sent at every tick
+//   idle       it had none                                                   sent at every tick, with the IDLE flag
+//   quiesced   it and all its peers have been idle for QUIESCE_TICKS         sent once a second
 //
-// A node that is stirred, or hears of a peer that is not calm, stops resting and sends a heartbeat at once. Nothing that is safe depends
-// on this: leases run by the clock, and Raft is safe at any speed of its ticks.
+// While a node is quiesced, Raft's ticks and all other periodic timers slow down too. On local activity, or a heartbeat
+// from a peer that is not idle, the node leaves quiescence and sends a heartbeat immediately. Safety does not depend on
+// this: leases are measured by the clock, and Raft is safe at any tick rate.
 import type { Clock } from "../../runtime/clock.ts"
 
 const CALM_BEATS = 10
-/** Enough for all to have heard that the last one is calm, also where a heartbeat is lost. */
+/** Long enough for every node to learn that the last node has become idle, even if a heartbeat is lost. */
 const AGREED_BEATS = 5
 
 export class Rest {
@@ -20,7 +22,7 @@ export class Rest {
   #calmBeats = 0
   #agreedBeats = 0
 
-  /** `woken`: the node has stopped resting, which its peers should hear of now. */
+  /** `onWake` is called when the node leaves quiescence, so that it can notify its peers immediately. */
   constructor(clock: Pick<Clock, "rest">, woken: () => void) {
     this.#clock = clock
     this.#woken = woken
@@ -30,12 +32,12 @@ export class Rest {
     return this.#calmBeats >= CALM_BEATS
   }
 
-  /** By its last heartbeat. */
+  /** Whether the peer's last heartbeat had the IDLE flag. */
   isPeerCalm(node: number): boolean {
     return this.#calmPeers.has(node)
   }
 
-  /** Something happens here. Cheap enough for every request. */
+  /** Records activity on this node. It is cheap enough to call for every request. */
   readonly stir = (): void => {
     this.#calmBeats = 0
     if (this.#agreedBeats > 0) this.#wake()
@@ -46,7 +48,7 @@ export class Rest {
     else if (this.#calmPeers.delete(node)) this.#wake()
   }
 
-  /** Once for each beat of the clock. */
+  /** Called at every heartbeat tick. */
   tick(peers: readonly number[]): void {
     if (!this.isCalm) this.#calmBeats++
     else if (!peers.every((node) => this.#calmPeers.has(node))) this.#wake()

@@ -1,10 +1,11 @@
-// A node whose data must not be used takes its own place under a new host id, as a node with an empty disk would. Its old copy has
-// forgotten votes, promises and writes, or has rows whose deletion is purged: repair would mend neither.
+// Self-replacement: a node with stale data replaces itself under a new host id, as a node with an empty disk would.
+// Repair is not enough, because a stale disk has forgotten votes, Paxos promises and writes, or holds rows whose
+// tombstones have been purged.
 //
-// 1. `supersede` writes a note that names the old host id, and the start ends.
-// 2. The next start moves the node's files to `superseded-HOST-ID`, its identity last, and joins with `replace`.
+// 1. `supersede` writes a note that names the old host id, and the current start is aborted.
+// 2. The next start moves the node's files to `superseded-HOST-ID`, the identity file last, and joins with `replace`.
 //
-// A crash at any point leaves a directory from which step 2 goes on. Nothing is deleted.
+// After a crash at any point, the next start resumes step 2. Nothing is deleted.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { NodeConfig } from "../settings/config.ts"
@@ -18,21 +19,25 @@ import {
 } from "../support/state-file.ts"
 
 const NOTE = "superseded"
-/** What belongs to the host id, with all state files. The rest stays: logs, captured changes, an operator's files. */
+/**
+ * The files that belong to the host id, in addition to all state files. Other files stay in place: logs, captured
+ * changes and an operator's files.
+ */
 const OWN_FILES = ["metadata", "metadata.log", "data", "hints"]
 
+/** Serialized as JSON in the file `superseded`; property names are part of the format. */
 interface Note {
   readonly hostId: string
-  /** Where the other members were. */
+  /** The last known addresses of the other members. */
   readonly seeds: readonly string[]
 }
 
-/** The node is to be started once more. */
+/** Signals that the node must be restarted in order to replace itself. */
 export class SupersededError extends Error {
   override readonly name = "SupersededError"
 }
 
-/** Why the others cannot give the node all that it has; null: they can. */
+/** Returns why the other nodes cannot rebuild this node, or null if they can. */
 export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], self: number): string | null {
   if (voters.includes(self) && voters.length < 3) return "the others have no majority without it"
   const isAlone = (name: string): boolean =>
@@ -41,7 +46,7 @@ export function whyIrreplaceable(snapshot: Snapshot, voters: readonly number[], 
   return lone === undefined ? null : `it is the only replica of a part of keyspace ${lone.name}`
 }
 
-/** Rejects with SupersededError once the note is durable. */
+/** Step 1: writes the note, and rejects with SupersededError once it is durable. */
 export async function supersede(disk: Disk, directory: string, note: Note, reason: string): Promise<never> {
   await writeStateFile(disk, directory, NOTE, note)
   const aside = asideOf(directory, note)
@@ -50,7 +55,10 @@ export async function supersede(disk: Disk, directory: string, note: Note, reaso
   )
 }
 
-/** The settings to start with. REQUIRES: the directory is locked, and nothing in it is open. */
+/**
+ * Step 2: moves a superseded node's files aside if there is a note, and returns the configuration to start with.
+ * REQUIRES: the directory is locked, and no file in it is open.
+ */
 export async function putSupersededAside(disk: Disk, config: NodeConfig): Promise<NodeConfig> {
   const { dataDirectory: directory } = config
   const note = readStateFile(disk, `${directory}/${NOTE}`) as Note | null

@@ -1,18 +1,18 @@
-// Whether this node can store writes. A replica that cannot, because its disk is full or its commit log has failed,
-// still answers reads and heartbeats, but its peers count it as absent.
+// Tracks whether this node can store writes. A replica that cannot, because its disk is full or its commit log has
+// failed, still serves reads and sends heartbeats, but its peers count it as absent.
 //
-// The store reports the first of a series of refusals. The series is over when the commit log has grown again. An idle
-// node finds that out with a write that changes nothing.
+// The store reports only the first of a series of rejected writes. The series is over when the commit log has grown
+// again. An idle node detects that by attempting a write that changes nothing.
 import type { LocalStore, LogPosition } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 
-/** A time UUID that no compaction has. */
+/** A time UUID that is never the id of a compaction. */
 const PROBE_KEY = Buffer.from("00000000000010008000000000000000", "hex")
 
 export class StoreHealth {
-  /** Where the commit log stood at the refusal; null: writes are stored. */
+  /** The commit log's position when the write was rejected, or null while writes succeed. */
   #refusedAt: LogPosition | null = null
   #isProbing = false
 
@@ -41,7 +41,7 @@ export class StoreHealth {
   }
 }
 
-/** The deletion of a row that does not exist, from a table that is local to the node. */
+/** Builds a harmless write: the deletion of a nonexistent partition from a node-local table. */
 function probe(): Buffer {
   const table = systemKeyspaces()
     .find(({ name }) => name === "system")

@@ -5,12 +5,15 @@ import msgpack from "msgpack-lite"
 export type ControlValue = string | number | boolean | null
 export type ControlMessage = readonly ControlValue[]
 
-/** The package's declarations lack it. */
+/** The part of msgpack-lite that its type declarations omit. */
 interface Encoders {
   Encoder(): { write(value: unknown): void; read(): Buffer }
 }
 
-/** One for all messages, which it writes one behind the other: `msgpack.encode` allocates 2 KiB for each. */
+/**
+ * One encoder is shared by all messages and writes them consecutively, because `msgpack.encode` allocates 2 KiB per
+ * call.
+ */
 const encoder = (msgpack as typeof msgpack & Encoders).Encoder()
 
 export function encodeControl(message: ControlMessage): Buffer {
@@ -18,7 +21,7 @@ export function encodeControl(message: ControlMessage): Buffer {
   return encoder.read()
 }
 
-/** Null when the bytes are not a flat array that begins with a text. */
+/** Returns null unless the bytes are a flat array whose first element is a string. */
 export function decodeControl(bytes: Uint8Array): ControlMessage | null {
   let value: unknown
   try {

@@ -1,4 +1,5 @@
-// Which metadata epoch each node has applied, and who waits for that.
+// Tracks which metadata epoch each node has applied, and lets callers wait until this node or all live nodes have
+// applied an epoch.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock, Timer } from "../../runtime/clock.ts"
@@ -12,12 +13,12 @@ interface Waiter {
 
 export class EpochWatch {
   readonly #clock: Clock
-  /** The nodes whose word is waited for: members that are up, without this one. */
+  /** Returns the nodes that `waitForAll` waits for: the other members that are up. */
   readonly #peersUp: () => Iterable<number>
   readonly #waiters = new Set<Waiter>()
   readonly #listeners = new Set<() => void>()
   readonly #peerEpochs = new Map<number, Epoch>()
-  /** Of this node. */
+  /** The epoch that this node has applied. */
   #epoch: Epoch
 
   constructor(clock: Clock, epoch: Epoch, peersUp: () => Iterable<number>) {
@@ -26,7 +27,7 @@ export class EpochWatch {
     this.#peersUp = peersUp
   }
 
-  /** This node has applied it. */
+  /** Records that this node has applied the epoch, and wakes the waiters. */
   applied(epoch: Epoch): void {
     this.#epoch = epoch
     for (const waiter of this.#waiters) {
@@ -37,17 +38,20 @@ export class EpochWatch {
     }
     this.#changed()
   }
-  /** A peer has. */
+  /** Records the epoch that a peer reports having applied. */
   heard(node: number, epoch: Epoch): void {
     this.#peerEpochs.set(node, epoch)
     this.#changed()
   }
-  /** 0: nothing is known. */
+  /** Returns the last epoch that the peer reported, or 0 if it has reported none. */
   of(node: number): Epoch {
     return this.#peerEpochs.get(node) ?? 0
   }
 
-  /** As ClusterMetadata.waitFor. */
+  /**
+   * Resolves when this node has applied the epoch, and returns no promise if it already has. Rejects with
+   * MetadataUnavailableError at the deadline.
+   */
   waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
     if (this.#epoch >= epoch) return undefined
     return new Promise((resolve, reject) => {
@@ -60,7 +64,7 @@ export class EpochWatch {
     })
   }
 
-  /** As ClusterMetadata.waitForAll. */
+  /** Resolves with true once every node that is up has applied the epoch, or with false at the deadline. */
   waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     return new Promise((resolve) => {
       let timer: Timer | null = null

@@ -1,4 +1,4 @@
-// Tells whether two nodes have applied the same metadata log.
+// Detects whether two nodes have applied the same metadata log.
 //
 // Raft assumes that a disk never goes back in time. When nodes are restored from copies of different moments, or after
 // a forced recovery, two nodes can hold different entries under the same epoch, and even under the same term. Each
@@ -12,17 +12,23 @@ import type { LogEntry } from "../raft/raft-log.ts"
 
 const MAX_TIMELINES = 128
 
-/** The entries of one leader. The property names are part of the metadata state's format. */
+/**
+ * The log entries appended by one leader. Serialized as JSON in the metadata state; property names are part of the
+ * format.
+ */
 export interface Timeline {
   readonly id: number
   readonly term: number
-  /** Of its first entry. */
+  /** The epoch of the timeline's first entry. */
   readonly epoch: Epoch
-  /** Of the entry before that. */
+  /** The term of the entry just before the timeline. */
   readonly previousTerm: number
 }
 
-/** A log up to `epoch`, whose last entry has `term`. */
+/**
+ * A summary of a log up to `epoch`, whose last entry has `term`. Serialized as JSON; property names are part of the
+ * format.
+ */
 export interface History {
   readonly epoch: Epoch
   readonly term: number
@@ -30,7 +36,7 @@ export interface History {
   readonly timelines?: readonly Timeline[]
   /** The number of forced recoveries. Of two diverged logs, the one with more of them wins. */
   readonly recoveries?: number
-  /** The nodes that the last forced recovery gave up. */
+  /** The nodes that the last forced recovery declared lost. */
   readonly forcedWithout?: readonly number[]
 }
 
@@ -38,11 +44,11 @@ export interface History {
 export interface HistoryEnd {
   readonly epoch: Epoch
   readonly term: number
-  /** 0: unknown. */
+  /** The id of the entry's timeline, or 0 if it is unknown. */
   readonly timeline: number
 }
 
-/** The history after one more entry. */
+/** Returns the history extended by one entry. */
 export function historyAfter(history: History, entry: LogEntry<unknown>): History {
   const { index: epoch, term, timeline: id, forcedWithout } = entry
   const next = { ...historyOf(history), epoch, term }
@@ -54,7 +60,7 @@ export function historyAfter(history: History, entry: LogEntry<unknown>): Histor
   return { ...next, timelines, forcedWithout, recoveries: (history.recoveries ?? 0) + 1 }
 }
 
-/** Without the rest of a metadata state. */
+/** Copies only the history fields, for example out of a whole metadata state. */
 export function historyOf({ epoch, term, timelines = [], recoveries = 0, forcedWithout = [] }: History): History {
   return { epoch, term, timelines, recoveries, forcedWithout }
 }

@@ -1,7 +1,8 @@
-// An entry of the metadata log as Raft's `data`, and what applying it makes of the state. Every entry takes an epoch, also one that is empty, refused
-// or void.
+// The payload of a metadata log entry (Raft's `data`), and the function that applies an entry to the metadata state.
+// Every entry consumes an epoch, even if it is empty, rejected or cancelled.
 //
-// A proposal may come to the log more than once: its answer was lost, or the leader changed. The first one counts.
+// A proposal can reach the log more than once, because the proposer resends it until it sees the outcome, also across
+// changes of leader. Only the first occurrence takes effect.
 import type { Change } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { type MetadataState, type Proposer, applyChange } from "../../coordinator/cluster/snapshot.ts"
@@ -10,19 +11,27 @@ import type { LogEntry, LogStart } from "../raft/raft-log.ts"
 import type { SavedLog } from "../raft/saved-log.ts"
 import { historyAfter } from "./history.ts"
 
+/**
+ * A proposed metadata change. It is identified by the proposing node (`by`), that node's start count (`run`) and a
+ * sequence `number`. Serialized as JSON; property names are part of the format.
+ */
 export interface Proposal {
   readonly by: number
   readonly run: number
   readonly number: number
-  /** The proposer waits for none below. */
+  /** The lowest proposal number that the proposer still waits for. Outcomes of lower numbers can be forgotten. */
   readonly open: number
-  /** Null: if `number` has not been made by now, it never will be. */
+  /** The change, or null to cancel proposal `number` unless it has already been applied. */
   readonly change: Change | null
 }
 
+/**
+ * The outcomes of a proposal that was not applied: rejected as stale, or cancelled. The outcome of an applied one is
+ * its epoch.
+ */
 export const OUTCOME = { refused: 0, void: -1 } as const
 
-/** REQUIRES: it is the next one. */
+/** Returns the state after the entry. REQUIRES: the entry directly follows the state's epoch. */
 export function applyEntry(state: MetadataState, entry: LogEntry<Proposal>): MetadataState {
   const { index, voters, data } = entry
   assert(index === state.epoch + 1, "entries are applied one after the other")
@@ -36,7 +45,9 @@ export function applyEntry(state: MetadataState, entry: LogEntry<Proposal>): Met
   return { ...(next ?? unchanged), proposers: { ...state.proposers, [data.by]: withOutcome(proposer, data, outcome) } }
 }
 
-/** The state after the committed entries behind it, up to the first that `isWanted` refuses. */
+/**
+ * Applies the committed entries that follow the saved state, and stops before the first one that `isWanted` rejects.
+ */
 export function applyCommitted(
   saved: MetadataState,
   { start, entries, commit }: SavedLog<Proposal>,
@@ -73,7 +84,7 @@ function withOutcome(known: Proposer | undefined, { run, number, open }: Proposa
   return { run, open: from, outcomes: Object.fromEntries(kept) }
 }
 
-/** Where the log goes on behind a state. */
+/** Returns the start of a log that continues from the given state. */
 export function logStart({ epoch, term, voters }: MetadataState): LogStart {
   return { index: epoch, term, voters }
 }

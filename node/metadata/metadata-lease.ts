@@ -1,67 +1,75 @@
-// Whether a node's metadata are as new as what clients have been told of.
+// Metadata leases keep a node from serving clients with a schema older than one that clients have seen acknowledged.
 //
-// A schema statement is answered when every node has applied the change. For those that are down nobody can wait for ever, but they may be
-// down for others only: paused, or cut off, with clients of their own. So each node answers clients under a lease:
+// A schema statement is acknowledged when every node has applied the change. It cannot wait forever for nodes that are
+// marked as down, yet such a node may only be paused or cut off, and still have clients. So each node serves clients
+// under a lease:
 //
-// 1. A node asks the leader, again and again, for what is committed. The answer is a lease from the moment of the question on.
-// 2. No change is answered before each node has applied it, or is down and its lease has ended (`mayBeLeased`). A new leader does not know
-//    the leases of the one before, and takes everybody for leased at first.
-// 3. A node without a lease is in doubt: requests of clients wait until it has asked, and has what it was told of.
+// 1. The node regularly asks the leader for the commit index. The response grants a lease, counted from when the
+//    request was sent.
+// 2. A change is acknowledged only when each node has applied it, or is down and its lease has expired (`mayBeLeased`).
+//    A new leader does not know its predecessor's leases, so it first assumes that every node has one.
+// 3. A node without a lease is "in doubt": client requests wait until it has asked the leader and applied the reported
+//    epoch.
 //
-// | a node is  | while                                                        | requests of clients                       |
-// |------------|--------------------------------------------------------------|-------------------------------------------|
-// | leased     | the last question that was answered is LEASE_MS old at most  | run                                       |
-// | in doubt   | else                                                         | wait                                      |
-// | leaderless | nobody has answered, and nothing newer was heard of          | run: data can be had without a leader     |
+// | state      | condition                                                  | client requests                       |
+// |------------|------------------------------------------------------------|---------------------------------------|
+// | leased     | the last answered request was sent at most LEASE_MS ago    | run                                   |
+// | in doubt   | the lease has expired                                      | wait                                  |
+// | leaderless | catching up failed, and no peer has reported a newer epoch | run, since data needs no leader       |
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Maybe } from "../../runtime/pure.ts"
 
 const LEASE_MS = 3000
-/** Longer: clocks may run at different rates. */
+/** How long the leader assumes that a lease lasts. It exceeds LEASE_MS because clocks may run at different rates. */
 const GRANTED_MS = 3500
 const RENEWAL_MS = 1000
-/** Not at every heartbeat of every peer: each question costs the leader a round with all voters. */
+/**
+ * The minimum time between renewal requests. Each one costs the leader a round trip to all voters, so a node must not
+ * send one at every peer's heartbeat.
+ */
 const RENEWAL_RETRY_MS = 300
 const PATIENCE_MS = 4000
-/** Three heartbeats of each peer, and then some: who hears none of them while it runs is cut off. */
+/**
+ * A running node that receives no heartbeat for this long, a little over three intervals, is cut off and stops waiting.
+ */
 const SILENCE_MS = 700
 const RETRY_MS = 100
 const OVERDUE_MS = 500
 
 export interface MetadataLeaseDeps {
   readonly clock: Clock
-  /** Of this node. */
+  /** Returns the epoch that this node has applied. */
   readonly epoch: () => Epoch
-  /** 0: none is known. */
+  /** Returns the current leader, or 0 if none is known. */
   readonly leader: () => number
-  /** The cluster has no other members. */
+  /** Whether this node is the cluster's only member. */
   readonly isOnly: () => boolean
   readonly isAnybodyUp: () => boolean
-  /** Asks the leader, maybe this node, what is committed; `answered` is told. */
+  /** Asks the leader, which may be this node, for its commit index. The response is passed to `onResponse`. */
   readonly ask: (leader: number, question: number) => void
-  /** Resolves when this node has the epoch, rejects at the deadline. */
+  /** Resolves when this node has applied the epoch, and rejects at the deadline. */
   readonly waitFor: (epoch: Epoch, deadlineMs: number) => Maybe<void>
 }
 
 export class MetadataLease {
   readonly #deps: MetadataLeaseDeps
-  // What this node has granted as the leader of a term.
+  // The leader's side: the leases that this node has granted in `#term`.
   #term = 0
   #ledSinceMs = 0
   readonly #grantedMs = new Map<number, number>()
-  // Its own lease.
+  // The holder's side: this node's own lease.
   #endMs = -Infinity
-  /** Any peer. */
+  /** When the last heartbeat from any peer arrived. */
   #heardMs = -Infinity
   #isLeaderless = false
   #question = 0
   #lastAskedMs = -Infinity
-  /** When the first question behind the last answered one was asked. */
+  /** When the first request after the last answered one was sent, or Infinity if there is none. */
   #waitsSinceMs = Infinity
-  /** When each question was asked, of those that may still be answered. */
+  /** The send time of each request that may still be answered, by request id. */
   readonly #askedMs = new Map<number, number>()
-  /** The answer to a question from `#from` on. */
+  /** Only a response to this request or a later one counts for the current catch-up. It sets `#newest`. */
   #from = 0
   #newest: Epoch | null = null
   #wake: () => void = () => undefined
@@ -72,12 +80,15 @@ export class MetadataLease {
     this.#deps = deps
   }
 
-  /** REQUIRES: a majority has said just now that this node leads in the term. */
+  /** Records a lease for the node. REQUIRES: a majority has just confirmed that this node is the leader of the term. */
   grant(node: number, term: number): void {
     this.#lead(term)
     this.#grantedMs.set(node, this.#deps.clock.monotonicMs())
   }
-  /** The node may answer clients by what it has. */
+  /**
+   * Whether the node may still hold a lease, and so may be serving clients with its current metadata. Called on the
+   * leader.
+   */
   mayBeLeased(node: number, term: number): boolean {
     this.#lead(term)
     return this.#deps.clock.monotonicMs() - (this.#grantedMs.get(node) ?? this.#ledSinceMs) <= GRANTED_MS
@@ -93,12 +104,15 @@ export class MetadataLease {
     return nowMs > this.#endMs && !this.#isLeaderless && !this.#deps.isOnly()
   }
 
-  /** Links are slow or lose messages: the lease needs all the questions that heartbeats can bring. */
+  /**
+   * Whether a renewal is overdue, because links are slow or lose messages. The node must not quiesce then, since
+   * heartbeats trigger the retries.
+   */
   get isAnswerOverdue(): boolean {
     return this.#deps.clock.monotonicMs() - this.#waitsSinceMs > OVERDUE_MS
   }
 
-  /** A peer's heartbeat. Called before the peer counts as up. */
+  /** Called for each heartbeat from a peer, before the peer is marked as up. Renews the lease if that is due. */
   heard(epoch: Epoch): void {
     this.#heardMs = this.#deps.clock.monotonicMs()
     if (epoch > this.#deps.epoch()) this.#isLeaderless = false
@@ -110,19 +124,23 @@ export class MetadataLease {
     const askedMs = this.#askedMs.get(question)
     if (askedMs === undefined) return
     this.#waitsSinceMs = this.#askedMs.get(question + 1) ?? Infinity
-    // Under a lease others wait for this node to have it. Without one they may have gone on.
+    // While the lease is valid, schema changes wait for this node, so it can be extended right away. After it has
+    // expired, changes may have been acknowledged without this node, which must apply them first.
     if (this.#deps.clock.monotonicMs() <= this.#endMs || this.#deps.epoch() >= epoch) this.#extend(askedMs)
     if (question < this.#from) return
     this.#newest = epoch
     this.#wake()
   }
 
-  /** As ClusterMetadata.reachedNewest. */
+  /**
+   * Catches up with the leader. Resolves with true once this node has applied everything committed before the call, and
+   * with false if no leader responds or the epoch cannot be applied in time.
+   */
   reachedNewest(): Maybe<boolean> {
     if (this.#deps.isOnly()) return true
     if (this.#isLeaderless && !this.#deps.isAnybodyUp()) return false
     if (this.#running === null) return this.#begin()
-    // The questions of now may be answered before the change that the caller must know.
+    // The request in flight may have been answered before the change that the caller must see, so queue another round.
     this.#next ??= this.#running.then(() => {
       this.#next = null
       return this.#begin()
@@ -151,7 +169,7 @@ export class MetadataLease {
         return true
       }
     } catch {
-      // Its disk does not take it, say. The data can be read all the same.
+      // The epoch was not applied in time, for example because the disk rejects it. Serve data anyway.
     }
     this.#isLeaderless = true
     return false

@@ -1,11 +1,12 @@
-// The cluster metadata as this node knows them: what the metadata log (raft/) has committed, applied entry by entry.
+// This node's copy of the cluster metadata: the entries committed by the Raft log (raft/), applied in order.
 //
-//   proposed    proposals.ts hands a change to the leader, which appends it
-//   committed   a majority has saved it. This node saves that it is committed; the next start applies it whatever happens now
-//   applied     data that it voids is gone, the snapshot is adopted, whoever waits is woken. Only now is its epoch in this node's messages
+//   proposed    proposals.ts sends the change to the leader, which appends it to the log
+//   committed   a majority has saved it. This node saves the commit index, so a restart applies the entry too
+//   applied     dropped or truncated data is deleted, the new snapshot is published, and waiters are woken
 //
-// The whole state is a file of its own, written when data have been voided, so that no start does that twice, and when the log has
-// grown. A node that lacks entries which others have no more gets their state. Reads and writes of data never wait for any of this.
+// Only an applied epoch appears in this node's messages. The whole state is saved to a separate file after data was
+// deleted, so that no restart deletes it again, and when the log has grown long. A node that needs entries which others
+// have compacted away receives their whole state. Reads and writes of data never wait for any of this.
 import {
   type Change,
   type ClusterMetadata,
@@ -35,40 +36,43 @@ import type { LogFile } from "../raft/log-file.ts"
 import { LogReplica } from "../raft/log-replica.ts"
 import type { RaftMessage, RaftPulse } from "../raft/raft-messages.ts"
 
-/** After an entry that this node's disk has refused. */
+/** The pause before retrying an entry that this node's disk has rejected. */
 const REFUSED_PAUSE_MS = 1000
-/** An epoch that others have comes by the log, unless the way from the leader is cut. */
+/**
+ * How long to wait for a newer epoch to arrive through the log. After that the link to the leader may be cut, so the
+ * whole state is fetched from the peer that reported the epoch.
+ */
 const FETCH_AFTER_MS = 200
-/** For how long a heartbeat with a newer epoch, or a member that is missing at the start, keeps this node from standing for election. */
+/** How long a node does not campaign after it has seen a newer epoch, or has started while a member is down. */
 const BEHIND_MS = 1500
 const ASK_AGAIN_MS = 300
 const ANSWER_MS = 5000
 const SETTLE_AGAIN_MS = 20
-/** How long a change waits for members that are about to vote. */
+/** How long a user's change waits for pending changes of the voters. */
 const VOTERS_MS = 1000
-/** For nodes that are a little behind. */
+/** The applied entries that log compaction keeps, so that slightly lagging nodes do not need the whole state. */
 const KEPT_ENTRIES = 100
 
 export interface MetadataServiceOptions {
-  /** What is on this node's disk. */
+  /** The state saved on this node's disk. */
   readonly state: MetadataState
-  /** One that was being applied by an earlier release and voids data: the log begins behind it. */
+  /** A state that deletes data and that an earlier release had not finished applying. The log starts after it. */
   readonly unfinished?: MetadataState
   readonly log: LogFile<Proposal>
-  /** Grows with every start of the node. */
+  /** The node's start count. */
   readonly run: number
   readonly router: MessageRouter
   readonly clock: Clock
   readonly random: Random
   readonly system: readonly KeyspaceSchema[]
-  /** Voids the data that `next` is without, and makes `next` durable then. It counts only after that. */
+  /** Deletes the data that `next` drops or truncates, then saves `next`, which takes effect only afterwards. */
   readonly voidData: (next: MetadataState, snapshot: Snapshot, previous: Snapshot) => Promise<void>
   /** Makes the state durable. */
   readonly save: (state: MetadataState) => Promise<void>
-  /** Told when the disk refuses. Throws what is a bug. */
+  /** Called when a disk operation fails. Rethrows errors that are bugs. */
   readonly failed: (error: unknown) => void
   readonly isAlive: (node: number) => boolean
-  /** The FEATURE_LEVEL that the node sent last; null: it was never heard. */
+  /** Returns the last FEATURE_LEVEL that the node sent, or null if it is unknown. */
   readonly featureLevelOf: (node: number) => number | null
 }
 
@@ -78,7 +82,7 @@ export class MetadataService implements ClusterMetadata {
   readonly #proposals: Proposals
   #state: MetadataState
   #snapshot: Snapshot
-  /** States are applied one after the other. */
+  /** Serializes the application of states. */
   #queue: Promise<unknown> = Promise.resolve()
   #isApplying = false
   #isFetching = false
@@ -91,14 +95,14 @@ export class MetadataService implements ClusterMetadata {
   readonly #lease: MetadataLease
   readonly #subscribers = new Set<(snapshot: Snapshot, previous: Snapshot) => void>()
   readonly #heardAtMs = new Map<number, number>()
-  /** Proposals that are in the log since this node leads, by their numbers. */
+  /** Identifies the proposals that this node has appended as leader in `#appendedTerm`, so that resends are skipped. */
   readonly #appended = new Set<string>()
   #appendedTerm = 0
 
   constructor(options: MetadataServiceOptions) {
     const { router, clock, random, log, run } = options
     this.#options = options
-    // The store is opened with what is as it was; what voids data needs it.
+    // Stop before the first entry that deletes data: that needs the store, so `catchUp` applies it later.
     this.#state = applyCommitted(options.state, log.saved, (state, next) => !voidsData(state, next))
     this.#snapshot = buildSnapshot(this.#state, options.system, null)
     this.#epochs = new EpochWatch(clock, this.#state.epoch, () =>
@@ -145,19 +149,19 @@ export class MetadataService implements ClusterMetadata {
     this.#replica.stop()
   }
 
-  /** 0: none is known. */
+  /** The current Raft leader, or 0 if none is known. */
   get leader(): number {
     return this.#replica.raft.leader
   }
   get voters(): readonly number[] {
     return this.#replica.raft.voters
   }
-  /** It leads, and has applied whatever was committed before. */
+  /** Whether this node is the leader and has applied all committed entries. */
   get isLeader(): boolean {
     return this.#replica.raft.isReadyLeader && this.#state.epoch === this.#replica.raft.commit
   }
 
-  /** Without a node that is leaving nothing could be committed any more. */
+  /** Whether a leaving node is still needed for a majority, so that nothing could be committed without it. */
   get needsLeaver(): boolean {
     return [this.#state.voters, this.voters].some((voters) => neededLeaver(voters, this.#state.nodes) !== undefined)
   }
@@ -169,7 +173,7 @@ export class MetadataService implements ClusterMetadata {
     return this.#state
   }
 
-  /** Up to the last entry that this node knows to be committed, whether it is applied yet or not. */
+  /** Returns the history up to the last entry that this node knows to be committed, whether or not it is applied. */
   history(): History {
     const { log, commit } = this.#replica.raft
     let history = historyOf(this.#state)
@@ -183,7 +187,7 @@ export class MetadataService implements ClusterMetadata {
     return history
   }
 
-  /** See admin/force-recovery.ts. */
+  /** Makes this node the leader and only voter without an election, for admin/force-recovery.ts. */
   forceLeadership(lost: readonly number[]): void {
     this.#replica.forceLeadership(lost)
   }
@@ -209,7 +213,7 @@ export class MetadataService implements ClusterMetadata {
   waitFor(epoch: Epoch, deadlineMs: number): Maybe<void> {
     return this.#epochs.waitFor(epoch, deadlineMs)
   }
-  /** Those that this node takes for dead may answer clients all the same: the leader knows how long. */
+  /** Also waits for the leases of down nodes to expire, because those nodes may still be serving clients. */
   async waitForAll(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { clock } = this.#options
     while (await this.#epochs.waitForAll(epoch, deadlineMs)) {
@@ -243,12 +247,12 @@ export class MetadataService implements ClusterMetadata {
     return this.#replica.raft.pulse
   }
 
-  /** Data is moved, or this node's lease is not renewed as quickly as it should be. */
+  /** Whether a move is in progress or this node's lease renewal is overdue. Either keeps the node from quiescing. */
   get isUnsettled(): boolean {
     return this.#snapshot.move !== null || this.#lease.isAnswerOverdue
   }
 
-  /** What the heartbeats say of a peer. */
+  /** Processes the epoch and the Raft fields of a peer's heartbeat. */
   heartbeat(node: number, epoch: Epoch, pulse: RaftPulse): void {
     this.#heardAtMs.set(node, this.#options.clock.monotonicMs())
     this.#lease.heard(epoch)
@@ -263,7 +267,7 @@ export class MetadataService implements ClusterMetadata {
     this.#replica.peerChanged(node, isUp)
   }
 
-  /** Applies what is committed, before the node serves anybody. REQUIRES: the store is open. */
+  /** Applies all committed entries before the node starts serving. REQUIRES: the store is open. */
   catchUp(): Promise<void> {
     return this.#enqueue(async () => {
       const { unfinished, clock } = this.#options
@@ -272,7 +276,10 @@ export class MetadataService implements ClusterMetadata {
     })
   }
 
-  /** Adopts a state that came by another way than the log; resolves when this node's is at least as new, or its disk has refused it. */
+  /**
+   * Installs a whole state received from another node, like Raft's InstallSnapshot. It is ignored if it is not newer or
+   * has diverged. Resolves when it has been applied, ignored or rejected by the disk.
+   */
   install(state: MetadataState): Promise<void> {
     return this.#enqueue(async () => {
       if (state.epoch <= this.#state.epoch || haveDiverged(this.history(), state) || this.#hasOverwritten(state)) return
@@ -280,13 +287,13 @@ export class MetadataService implements ClusterMetadata {
     })
   }
 
-  /** This leader was elected by restored disks that lack the state's last entry. The two logs are about to diverge. */
+  /** Whether this leader was elected by restored disks that lack the state's last entry, so the logs will diverge. */
   #hasOverwritten({ epoch, term }: MetadataState): boolean {
     const { raft } = this.#replica
     return raft.role === "leader" && term <= raft.term && raft.log.termAt(epoch) !== term
   }
 
-  // -- who leads, who votes
+  // -- leadership and voters
 
   async #isLed(isForUsers: boolean): Promise<boolean> {
     const { raft } = this.#replica
@@ -295,7 +302,7 @@ export class MetadataService implements ClusterMetadata {
     return this.#askLeader("leading?", isForUsers, this.#options.clock.monotonicMs() + ANSWER_MS)
   }
 
-  /** Again and again, and the answer to any of them counts. False also when none comes in time, or the leader changes. */
+  /** Resends a yes/no request until the leader answers any copy. False at the deadline or if the leader changes. */
   #askLeader(question: string, about: boolean | number, deadlineMs: number): Promise<boolean> {
     const { clock } = this.#options
     const { leader } = this
@@ -318,7 +325,7 @@ export class MetadataService implements ClusterMetadata {
     })
   }
 
-  /** Whether every node has applied the epoch, or answers no client by what it has. */
+  /** Whether every node has applied the epoch, or is down and has no lease. */
   async #isSettled(epoch: Epoch, deadlineMs: number): Promise<boolean> {
     const { leader } = this
     if (leader === 0) return false
@@ -326,7 +333,7 @@ export class MetadataService implements ClusterMetadata {
       ? this.#isSettledHere(epoch)
       : this.#askLeader("settled?", epoch, deadlineMs)
   }
-  /** As leader. */
+  /** The leader's side of `#isSettled`. */
   #isSettledHere(epoch: Epoch): boolean {
     const { router, isAlive } = this.#options
     const { role, term } = this.#replica.raft
@@ -351,7 +358,7 @@ export class MetadataService implements ClusterMetadata {
     else this.#say(from, question, ["newest", commit])
   }
 
-  /** As leader. Members that are about to vote do so before the first change that users count on. */
+  /** Confirms leadership with a majority. A user's change first waits briefly for pending changes of the voters. */
   async #takesChanges(isForUsers: boolean): Promise<boolean> {
     const { clock } = this.#options
     const { raft } = this.#replica
@@ -433,7 +440,7 @@ export class MetadataService implements ClusterMetadata {
     })
   }
 
-  /** After a restore, the node with the newest copy may be the last to start. */
+  /** Whether a peer may have a newer log. After a restore, the node with the newest copy may start last. */
   #mayBeBehind(): boolean {
     const { router, clock, isAlive } = this.#options
     const nowMs = clock.monotonicMs()
@@ -448,7 +455,7 @@ export class MetadataService implements ClusterMetadata {
     const { raft } = this.#replica
     const { log, clock, failed } = this.#options
     while (raft.savedCommit > this.#state.epoch) {
-      // Null: the log begins behind this state, and a newer one is on its way.
+      // If the entry is missing, the log starts after the current state, and a newer state is about to be installed.
       const entry = raft.log.get(this.#state.epoch + 1)
       if (entry === null) return
       try {
@@ -462,24 +469,26 @@ export class MetadataService implements ClusterMetadata {
     }
   }
 
-  /** False: the disk has refused it, and the state is as it was. */
+  /**
+   * Adopts `next` (`isInstalled`: it is not from the local log). If the disk fails, returns false and adopts nothing.
+   */
   async #apply(next: MetadataState, isOther: boolean): Promise<boolean> {
     const { system, voidData, save, failed } = this.#options
     const previous = this.#snapshot
     const snapshot = buildSnapshot(next, system, previous)
     try {
       if (voidsData(this.#state, next)) await voidData(next, snapshot, previous)
-      // The log on this disk does not lead to it.
+      // An installed state must be saved, because it cannot be rebuilt from the local log.
       else if (isOther) await save(next)
     } catch (error) {
-      // Data may be gone. What was committed counts all the same: it is tried again.
+      // Some data may already be deleted. The entry is committed regardless, so it is retried later.
       failed(ofSharedState(error))
       return false
     }
     this.#state = next
     this.#snapshot = snapshot
     this.#adopted(previous)
-    // A state that came by another way may be far ahead of the log, which then begins anew behind it.
+    // An installed state may be far ahead of the log, which is then reset instead of compacted.
     if (!isOther) await this.#shortenLog()
     return true
   }
@@ -507,7 +516,7 @@ export class MetadataService implements ClusterMetadata {
         entries: saved.entries.filter(({ index }) => index > start.index),
       }))
     } catch (error) {
-      // It stays long, and is tried again with the next entry.
+      // The log stays long, and compaction is retried after the next entry.
       failed(error)
     }
   }
@@ -515,7 +524,7 @@ export class MetadataService implements ClusterMetadata {
   async #enqueue(work: () => Promise<void>): Promise<void> {
     const result = this.#queue.then(work)
     this.#queue = result.catch(() => undefined)
-    // In a promise of its own: a bug that nobody waits for must end the process.
+    // Await a separate promise, so that a bug ends the process even if the caller ignores the result.
     await result
   }
 

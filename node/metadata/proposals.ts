@@ -1,20 +1,22 @@
-// Changes of the metadata that this node proposes: from the question whether there is a majority to the answer that never becomes false.
+// Tracks the metadata changes that this node proposes, and gives each a definite outcome.
 //
-// 1. Asked. A leader says that a majority hears it. While nobody does, nothing has been proposed, and "refused" is certain.
-// 2. Handed over. From now on only the log decides. The proposal goes to whoever leads, again and again, until it is applied here; by its number
-//    the first one counts.
-// 3. After PATIENCE_MS something that makes it void is handed over instead. What comes first in the log is the answer.
+// 1. Wait until a leader confirms that it has a majority. Nothing has been proposed yet, so a failure at this step is
+//    certain.
+// 2. Submit the proposal. From then on only the log decides. The proposal is resent to the current leader until this
+//    node has applied it; duplicates are recognized by number and ignored.
+// 3. After CANCEL_AFTER_MS, submit a cancellation instead. Whichever of the two is first in the log is the outcome.
 //
-// So while no majority can be asked, a change that was handed over has no answer. A timer that said "it failed" would be wrong at times.
+// A submitted change therefore has no outcome while no majority is reachable. A plain timeout would sometimes report
+// failure for a change that is committed later.
 import { type Change, MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import type { Epoch } from "../../data/schema.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OUTCOME, type Proposal } from "./metadata-entry.ts"
 
-/** How long a majority may take to be heard. */
+/** A proposal fails early if no majority of the voters has been heard from for this long. */
 const MINORITY_MS = 1000
-/** How long an election may take. */
+/** How long a proposal waits for a leader to be elected. */
 const LEADER_MS = 10_000
 const PATIENCE_MS = 10_000
 const ASK_AGAIN_MS = 20
@@ -23,14 +25,14 @@ const HAND_OVER_AGAIN_MS = 500
 
 export interface ProposalsOptions {
   readonly self: number
-  /** Grows with every start of the node. */
+  /** The node's start count. */
   readonly run: number
   readonly clock: Clock
-  /** Whether somebody leads a majority now, and takes the change. */
+  /** Resolves with whether there is a leader that has a majority and is ready for the change. */
   isLed(change: Change): Promise<boolean>
-  /** Gives it to whoever leads; it may be lost. */
+  /** Sends the proposal to the current leader. Delivery is not guaranteed. */
   handOver(proposal: Proposal): void
-  /** The voters that were not heard of for `ms`, by their addresses, and how many there are in all. */
+  /** Returns the addresses of the voters that have been silent for `ms`, and the total number of voters. */
   silentVoters(ms: number): { readonly silent: readonly string[]; readonly all: number }
 }
 
@@ -53,7 +55,10 @@ export class Proposals {
     this.#run = options.run
   }
 
-  /** Resolves once the change is made and applied here. Rejects with StaleSchemaError or MetadataUnavailableError; then it never will be. */
+  /**
+   * Resolves with the change's epoch once this node has applied it. If it rejects, with StaleSchemaError or
+   * MetadataUnavailableError, the change will never be applied.
+   */
   async make(change: Change): Promise<Epoch> {
     await this.#untilLed(change)
     return new Promise((resolve, reject) => {
@@ -64,11 +69,12 @@ export class Proposals {
     })
   }
 
-  /** The node has applied a state. */
+  /** Called with each state that this node applies. Settles the proposals whose outcome the state records. */
   applied({ proposers }: MetadataState): void {
     const own = proposers[this.#options.self]
     if (own === undefined) return
-    // A disk that was restored has forgotten starts that the log knows. The log would ignore proposals under their numbers.
+    // A restored disk has forgotten starts that the log knows of. Skip past them, or the log would ignore new proposals
+    // as duplicates.
     if (own.run > this.#run || (own.run === this.#run && this.#next === 1)) this.#run = own.run + 1
     if (own.run !== this.#run) return
     for (const [number, { resolve, reject }] of this.#open) {
@@ -111,7 +117,10 @@ export class Proposals {
     }
   }
 
-  /** Null: not yet. Meanwhile it may become known that there is no majority. */
+  /**
+   * Resolves with the result of the leader check, or with null after POLL_MS, so that the caller can test for a missing
+   * majority in the meantime.
+   */
   #soon(question: Promise<boolean>): Promise<boolean | null> {
     const { clock } = this.#options
     return new Promise((resolve) => {

@@ -1,4 +1,5 @@
-// One cluster node of this process: wire-node.ts on the machine's own clock, disk, sockets and threads, and its admin port.
+// Runs a cluster node in this process: wire-node.ts with the real clock, disk, sockets and threads, plus the admin
+// port.
 import type { Server } from "node:http"
 import { type LinkSecurity, OPEN_LINKS } from "../../runtime/real/cluster-secret.ts"
 import { RealByteListener, type TlsOptions } from "../../runtime/real/real-byte-listener.ts"
@@ -29,7 +30,7 @@ import { type NodeParts, wireNode } from "../wiring/wire-node.ts"
 
 const MAX_PEER_QUEUE_BYTES = 64 * 1024 * 1024
 
-/** One life of the node, from its start to its stop. A node that replaces itself has two in one process. */
+/** The parts of the node from one start to the next stop. A node that replaces itself starts twice in one process. */
 interface Running {
   readonly parts: NodeParts
   readonly admin: Server
@@ -50,14 +51,17 @@ export class ClusterNode {
     if (config.faults !== undefined) this.#faults?.set(config.faults)
   }
 
-  /** Resolves once clients are served. Throws when the data directory, an address or the cluster does not fit. */
+  /**
+   * Resolves once clients are served. Throws if the data directory or an address is unusable, or the cluster rejects
+   * the node.
+   */
   static async start(config: NodeConfig, log: Log): Promise<ClusterNode> {
     const node = new ClusterNode(config, log)
     await node.#run()
     return node
   }
 
-  /** Drains: answers what is in flight, then closes. Safe to call twice. */
+  /** Finishes the requests in flight and then shuts down. Safe to call twice. */
   stop(): Promise<void> {
     return (this.#stopping ??= this.#end())
   }

@@ -1,5 +1,5 @@
-// Where a node that was started for testing is struck: its clock, disk, links and answers. What it is told is kept, so that parts
-// that come later (the network, then the statements) begin with it.
+// Applies injected faults to the clock, disk, links and client replies of a node started with --testing. The current
+// faults are kept, so that parts created later (the network, then the request handler) start with them.
 import type { RequestHandler } from "../../cql/request.ts"
 import { FaultyDisk } from "../../runtime/real/faulty-disk.ts"
 import type { FaultsByAddress, LinkFault } from "../../runtime/real/link-faults.ts"
@@ -23,7 +23,10 @@ export class FaultSwitch {
   #network: FaultyNetwork | null = null
   #replies: ReplyFaults | null = null
 
-  /** These and no others from now on: the JSON of a NodeFaults. Throws an Error that says what is wrong, and changes nothing then. */
+  /**
+   * Replaces all faults with those in `text`, a NodeFaults as JSON. If it is invalid, throws an Error and changes
+   * nothing.
+   */
   set(text: string): void {
     const faults = readNodeFaults(text)
     const { wallMs, advancedMs } = faults.clock
@@ -49,7 +52,7 @@ export class FaultSwitch {
     this.#strikeNetwork()
   }
 
-  /** Puts the rules for answers between clients and `parts.handler`. */
+  /** Wraps `parts.handler` in the handler that applies the reply rules. */
   readonly handler = (parts: Omit<ReplyFaultsParts, "claim">): RequestHandler => {
     this.#replies = new ReplyFaults({ ...parts, claim })
     this.#replies.set(this.#faults.replies)
@@ -76,7 +79,10 @@ export class FaultSwitch {
 
 const claimedHere = new Set<number>()
 
-/** The process that runs the cluster knows whether another node was first; a node without one is alone. */
+/**
+ * Claims a one-time reply rule from the parent process, which knows whether another node was first. A node without a
+ * parent decides by itself.
+ */
 function claim(id: number): Promise<boolean> {
   if (process.send === undefined || !process.connected) {
     const isFirst = !claimedHere.has(id)

@@ -1,4 +1,5 @@
-// One node as an operating-system process: starts it, tells a parent that waits, and drains it on SIGTERM, SIGINT or SIGHUP.
+// Runs one node as an operating-system process: starts it, notifies a waiting parent, and drains it on SIGTERM, SIGINT
+// or SIGHUP.
 import { lookup } from "node:dns/promises"
 import { inspect } from "node:util"
 import type { NodeConfig } from "../settings/config.ts"
@@ -7,10 +8,13 @@ import type { NodeWord } from "../local/local-node.ts"
 import { createLog } from "../support/log.ts"
 import { onStopSignal } from "./stop-signals.ts"
 
-/** Resolves once the node serves clients; the process then lives until a signal. Exits with code 1 when it cannot start. */
+/**
+ * Resolves once the node serves clients; the process then lives until a signal. Exits with code 1 when it cannot start.
+ */
 export async function runNodeProcess(given: NodeConfig): Promise<void> {
   const log = createLog(given.logLevel, (line) => process.stdout.write(line))
-  // What comes here struck where state is shared (runtime/bugs.ts): the process ends, and what was acknowledged is in the log.
+  // An uncaught error may have corrupted shared state (runtime/bugs.ts), so exit. Acknowledged writes are in the commit
+  // log.
   process.on("uncaughtException", (error) => {
     log.error(`Exception in thread main: ${inspect(error)}`)
     process.exit(1)
@@ -19,13 +23,13 @@ export async function runNodeProcess(given: NodeConfig): Promise<void> {
     log.error(`Unhandled rejection: ${inspect(reason)}`)
     process.exit(1)
   })
-  // The parent that started this node may be gone before it: writing to its pipe must not end the node.
+  // The parent may exit before this node does. A failed write to its pipe must not end the node.
   process.stdout.on("error", () => undefined)
   if (given.ignoredSettings !== undefined)
     log.warn(
       `These settings of the configuration file are not known here, or cannot have the value given, and change nothing: ${given.ignoredSettings}`,
     )
-  // The first process of a container ignores what it has no handler for, and a start may wait for seeds without end.
+  // PID 1 in a container ignores signals that it has no handler for, and startup may wait for seeds indefinitely.
   const endAtOnce = (): never => process.exit(143)
   if (process.pid === 1) process.on("SIGTERM", endAtOnce).on("SIGINT", endAtOnce)
   try {
@@ -57,13 +61,14 @@ function stopOnSignals(node: ClusterNode): void {
     )
   }
   onStopSignal(stop)
-  // Only a node of a local cluster has this channel: it ends with its parent, however that ended.
+  // Only a node of a local cluster has an IPC channel. It stops when its parent exits for any reason.
   process.on("disconnect", stop)
 }
 
 /**
- * Seeds may be host names. One that means this node becomes its address, which tells the first seed that it is that.
- * Every other stays a name, looked up at each question: it may not be known yet, or still lead to an old address.
+ * Seeds may be host names. A name that resolves to this node is replaced by its address, so that the first seed
+ * recognizes itself. Other names are kept and resolved at each request, because they may not exist yet or may still
+ * point to an old address.
  */
 async function resolveSeed(seed: string, config: NodeConfig): Promise<string> {
   const match = /^(.*?)(:\d+)?$/.exec(seed)

@@ -1,10 +1,13 @@
 // Turns the stop requests of launcher/stop-requests.mjs into a first request and a repeated one.
 import { STOP_SIGNALS, onNpmGone } from "../launcher/stop-requests.mjs"
 
-/** At Ctrl-C the terminal tells every process of the group, and npm passes it on once more. */
+/**
+ * Signals within this time count as one, because on Ctrl-C the terminal signals the whole process group and npm
+ * forwards the signal again.
+ */
 const SAME_WISH_MS = 1000
 
-/** Calls `stop` once, and `again` when somebody asks again a second or more later. */
+/** Calls `stop` at the first stop request, and `again` at each request that comes more than a second after it. */
 export function onStopSignal(stop: () => void, again: () => void = () => undefined): void {
   let firstMs: number | null = null
   const ask = (): void => {

@@ -2,16 +2,17 @@
 //
 // The leader calls `chooseVoters` whenever the last change of voters is committed. It computes the best set of voters
 // and takes one step towards it: Raft is safe only if voters are added or removed one at a time. An even number of
-// voters tolerates no more failures than one voter fewer, so it is only passed through.
+// voters tolerates no more failures than one voter fewer, so it occurs only between two steps.
 //
-// Among equally good sets the best is the one closest to the current voters. Every step therefore shortens the way,
+// Among equally good sets the best is the one closest to the current voters. Every step therefore gets closer to it,
 // and the voters stop changing when the members do. The leader keeps its own vote, so rebalancing causes no election.
 import type { NodeDescriptor } from "../../data/topology.ts"
 
 const MAX_VOTERS = 5
-/** A voter that is down for longer gives its vote to another member. */
+/** A voter that is down for longer than this loses its vote to another member. */
 export const GONE_MS = 300_000
 
+/** The leader's view of the cluster, from which it chooses the voters. */
 export interface Electorate {
   /** The leader. */
   readonly self: number
@@ -19,9 +20,9 @@ export interface Electorate {
   readonly members: readonly NodeDescriptor[]
   /** Some member may run a release that, as leader, always grows to five voters, and would undo a choice of three. */
   readonly hasOutdatedMember?: boolean
-  /** How long the node has been silent; 0: it is up. */
+  /** Returns how long the node has been silent, or 0 if it is up. */
   goneMs(node: number): number
-  /** The node has nearly the whole log. */
+  /** Whether the node has nearly the whole log. */
   isCaughtUp(node: number): boolean
 }
 
@@ -32,13 +33,16 @@ const sameDataCenter: Domain = (a, b) => a.dataCenter === b.dataCenter
 const sameRack: Domain = (a, b) => a.dataCenter === b.dataCenter && a.rack === b.rack
 const sameNode: Domain = (a, b) => a.node === b.node
 
-/** A leaving voter without which the others are no majority. It hands its vote over while it is still a member. */
+/**
+ * Returns a leaving voter without which the other voters have no majority, if there is one. It must hand its vote over
+ * while it is still a member.
+ */
 export function neededLeaver(voters: readonly number[], members: readonly NodeDescriptor[]): number | undefined {
   if (voters.length > 2) return undefined
   return members.find(({ node, state }) => state === "leaving" && voters.includes(node))?.node
 }
 
-/** The voters after the next change, which adds or removes one; null: nothing is to be changed now. */
+/** Returns the voters after the next change, which adds or removes one, or null if nothing should change now. */
 export function chooseVoters(electorate: Electorate): readonly number[] | null {
   const { voters, members } = electorate
   const removed = voters.find((voter) => !members.some(({ node }) => node === voter))
@@ -54,7 +58,7 @@ function handOver(leaving: number, electorate: Electorate): readonly number[] | 
     const isTaken = others.some((member) => voters.includes(member.node) && isHealthy(member, electorate))
     return isTaken ? without(voters, leaving) : null
   }
-  // The successor will be the only voter, and a join may be aborted.
+  // The successor will be the only voter, so prefer a normal member to a joining one, whose join may be aborted.
   const hasNormal = others.some(({ state, lost }) => state === "normal" && lost === undefined)
   const successor = others.find((member) => isCandidate(member, electorate) && !(hasNormal && isJoining(member)))
   return successor === undefined ? null : [leaving, successor.node]
@@ -70,7 +74,7 @@ function stepTowards(best: readonly NodeDescriptor[], electorate: Electorate): r
   // Taking the vote from a live voter can wait until all voters that stay are healthy.
   const isOdd = voters.length % 2 === 1
   if (isOdd && surplus.length > 0 && !best.every((member) => isHealthy(member, electorate))) return null
-  // A vote moves by adding first: the cluster tolerates as many failures in between as before.
+  // Move a vote by adding the new voter first, so that the cluster tolerates as many failures in between as before.
   const missing = best.find((member) => !current.includes(member))
   if (missing !== undefined && voters.length <= best.length) return [...voters, missing.node]
   if (surplus.length === 0) return null
@@ -88,7 +92,7 @@ function bestVoters(electorate: Electorate): readonly NodeDescriptor[] {
   // A join may fail. So at most one joining node is given a vote, and only one that no other member can take.
   const joining = current.some(isJoining) ? [] : candidates.filter(isJoining).slice(0, 1)
   const eligible = [...current, ...candidates.filter((member) => !isJoining(member)), ...joining]
-  // Voters that are gone keep the votes that no other member can take, but the set does not grow on their account.
+  // Voters that are gone keep their votes if no other member can take them, but they never cause the set to grow.
   const live = eligible.filter((member) => !isGone(member)).length
   const size = oddAtMost(Math.min(MAX_VOTERS, eligible.length, Math.max(live, voters.length + 1)))
   const chosen: NodeDescriptor[] = []
@@ -109,7 +113,8 @@ function bestVoters(electorate: Electorate): readonly NodeDescriptor[] {
       ),
     )
   if (size < MAX_VOTERS || electorate.hasOutdatedMember === true) return chosen
-  // With data centres or racks of 3, 1 and 1 nodes, only three voters survive the loss of the first.
+  // With data centres or racks of 3, 1 and 1 nodes, a set of three voters survives the loss of the largest, but a set
+  // of five does not.
   const three = chosen.slice(0, 3)
   const risks = (set: readonly NodeDescriptor[]): number[] =>
     [sameDataCenter, sameRack, sameNode].map((domain) => Number(!survivesLossOfAny(domain, set, isGone)))
@@ -159,7 +164,9 @@ function oddAtMost(count: number): number {
   return count - 1 + (count % 2)
 }
 
-/** The first item of the lowest cost; costs are compared element by element. REQUIRES: there is an item. */
+/**
+ * Returns the first item with the lowest cost; costs are compared lexicographically. REQUIRES: `items` is not empty.
+ */
 function lowest<T>(items: readonly T[], costOf: (item: T) => readonly number[]): T {
   const isLower = (a: readonly number[], b: readonly number[]): boolean => {
     const at = a.findIndex((value, index) => value !== b[index])

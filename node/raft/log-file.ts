@@ -1,4 +1,5 @@
-// The file in which a node keeps its part of the metadata log (saved-log.ts), beside the metadata state (../state-file.ts). Big-endian.
+// The file `metadata.log`, which holds a node's Raft log and hard state (saved-log.ts). The metadata state is in a
+// separate file (../support/state-file.ts). Big-endian.
 //
 //   offset  field
 //   0       4 bytes  magic      "BVML"
@@ -9,10 +10,12 @@
 //             u32    crc        CRC-32 of the content
 //             content           JSON, UTF-8: { start?, hardState?, entries?, commit? }
 //
-// A record is durable before the next one is written. So only the last one can be torn, in whichever blocks: it is cut off, nobody was told of
-// it. Damage that a whole record follows is corruption. When the log has grown it is written anew under another name and renamed: it is never longer than what it holds by much.
-// Versions: 1 this one.
-// What is bad about it: damage to the last record looks like a torn end.
+// Each record is synced before the next is written, so only the last one can be torn, in any of its blocks. A torn
+// record is cut off, which is safe because it was never acknowledged. Damage followed by a valid record is corruption.
+// When the file has grown, it is rewritten under a temporary name and renamed, so it is never much larger than its live
+// content.
+//
+// Version 1 is the only version. Drawback: damage to the last record looks like a torn write.
 import { CorruptionError } from "../../data/bytes.ts"
 import type { AppendFile, Disk, DiskDone } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
@@ -30,9 +33,9 @@ export class LogFile<Data> {
   readonly #disk: Disk
   readonly #directory: string
   #saved: SavedLog<Data>
-  /** Null: the next record is written into a new file, along with everything before it. */
+  /** The open file, or null if the next write must rewrite the whole log into a new file. */
   #file: AppendFile | null
-  /** When it was written anew. */
+  /** The file's size after its last rewrite. */
   #firstSize = 0
   #queue: Promise<unknown> = Promise.resolve()
 
@@ -47,7 +50,10 @@ export class LogFile<Data> {
     return disk.exists(`${directory}/${NAME}`)
   }
 
-  /** `state`: that of the metadata on this disk. Throws an Error that names the file when it is damaged. */
+  /**
+   * Opens the log that belongs to the metadata state on this disk, which ends at `state`. Throws an Error that names
+   * the file if it is damaged.
+   */
   static open<Data>(disk: Disk, directory: string, state: LogStart): LogFile<Data> {
     const { saved, end } = readLog<Data>(disk, directory, state)
     return new LogFile(
@@ -61,12 +67,15 @@ export class LogFile<Data> {
   get saved(): SavedLog<Data> {
     return this.#saved
   }
-  /** It is worth writing anew, without what the metadata state has. */
+  /** Whether the file is large enough to be worth compacting. */
   get isLong(): boolean {
     return this.#file !== null && this.#file.size > Math.max(MIN_LONG_SIZE, 2 * this.#firstSize)
   }
 
-  /** Resolves once the record is durable. When it rejects it may be so all the same; the next one is written either way. */
+  /**
+   * Resolves once the record is durable. After a rejection the record may or may not be on disk; later records can be
+   * added either way.
+   */
   add(record: LogRecord<Data>): Promise<void> {
     return this.#enqueue(async () => {
       const saved = addRecord(this.#saved, record)
@@ -76,7 +85,7 @@ export class LogFile<Data> {
     })
   }
 
-  /** Writes the file anew, without what `log` has no more. */
+  /** Rewrites the file with the result of applying `log` to the current content. Used for log compaction. */
   replace(log: (saved: SavedLog<Data>) => SavedLog<Data>): Promise<void> {
     return this.#enqueue(async () => {
       const saved = log(this.#saved)
@@ -90,7 +99,7 @@ export class LogFile<Data> {
       file.write(encodeRecord(record))
       await done((callback) => file.sync(callback))
     } catch (error) {
-      // Part of the record may be there, and nothing can follow it.
+      // The file may end in a partial record, so nothing more can be appended to it.
       this.#close()
       throw error
     }
@@ -127,8 +136,9 @@ export class LogFile<Data> {
 }
 
 /**
- * What the file says beside the metadata state on this disk, and where its last whole record ends; null: nothing can follow there.
- * Throws an Error that names the file when it is damaged.
+ * Reads the log and reconciles it with the metadata state on this disk. `end` is the offset after the last valid
+ * record, or null if the file must be rewritten instead of appended to. Throws an Error that names the file if it is
+ * damaged.
  */
 export function readLog<Data>(
   disk: Disk,
@@ -169,7 +179,7 @@ function encodeRecord(record: unknown): Buffer {
   return bytes
 }
 
-/** What the file says, and where its last whole record ends. Throws CorruptionError. */
+/** Returns the log's content and the offset after its last valid record. Throws CorruptionError. */
 export function decodeLog<Data>(
   bytes: Buffer,
   empty: SavedLog<Data>,
@@ -184,7 +194,7 @@ export function decodeLog<Data>(
     saved = addRecord(saved, JSON.parse(content.toString("utf8")) as LogRecord<Data>)
     at += RECORD_HEADER_SIZE + content.length
   }
-  // Its length may be what is damaged: nothing says where the next one begins.
+  // The damage may be in the length field, so search every offset for a later valid record.
   for (let next = at + 1; next < bytes.length; next++) {
     if (recordAt(bytes, next) !== null)
       throw new CorruptionError("a record of the metadata log does not match its CRC", at)
@@ -192,7 +202,7 @@ export function decodeLog<Data>(
   return { saved, end: at }
 }
 
-/** The content of the record that begins there; null: none does that is whole. */
+/** Returns the content of the record at offset `at`, or null if no complete, valid record begins there. */
 function recordAt(bytes: Buffer, at: number): Buffer | null {
   const from = at + RECORD_HEADER_SIZE
   if (from > bytes.length) return null

@@ -1,7 +1,7 @@
-// One node's part in the metadata log: raft.ts on a clock, a file and the messages between nodes.
+// Drives the pure Raft state machine (raft.ts) with a clock, the log file and the messages between nodes.
 //
-// After each step its output is worked off: saved, then sent. While the disk refuses, nothing is sent that counts on it, and this
-// node does not lead; it tries again until the disk takes it.
+// After each step, Raft's output is processed: first saved, then sent. While the disk rejects writes, the node gives up
+// leadership, sends nothing that depends on the unsaved state, and keeps retrying.
 import { kindOfError } from "../../runtime/bugs.ts"
 import { BEAT_MS, type Clock, type Timer } from "../../runtime/clock.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -12,7 +12,10 @@ import type { LogRecord } from "./saved-log.ts"
 
 const TICK_MS = BEAT_MS / 2
 const REFUSED_PAUSE_MS = 1000
-/** Long, for slow links: a leader that hears no majority gives up before. */
+/**
+ * The timeout of a leadership confirmation. It is long to allow for slow links; a leader without a majority steps down
+ * sooner.
+ */
 const CONFIRM_TICKS = 30
 
 export interface LogReplicaOptions<Data> {
@@ -21,11 +24,11 @@ export interface LogReplicaOptions<Data> {
   readonly clock: Clock
   readonly file: LogFile<Data>
   say(to: number, message: RaftMessage<Data>): void
-  /** The node lacks entries that this one has no more: it needs the metadata as they are. */
+  /** Sends the whole metadata state to a node that needs entries which this one has compacted away. */
   sendState(to: number): void
-  /** More may be committed, or somebody else lead. */
+  /** Called after each Raft step, because the commit index or the leader may have changed. */
   stepped(): void
-  /** Told when the disk refuses. Throws what is a bug. */
+  /** Called when a disk operation fails. Rethrows errors that are bugs. */
   failed(error: unknown): void
 }
 
@@ -79,7 +82,7 @@ export class LogReplica<Data> {
     this.raft.setMembers(nodes)
     this.#step()
   }
-  /** REQUIRES: as Raft.propose. */
+  /** REQUIRES: this node is the leader and, if `voters` is given, `raft.canChangeVoters` is true. */
   propose(data: Data | null, voters: readonly number[] | null = null): void {
     this.raft.propose(data, voters)
     this.#step()
@@ -90,7 +93,7 @@ export class LogReplica<Data> {
     this.#step()
   }
 
-  /** Whether a majority says so, now. */
+  /** Resolves with whether a majority of the voters confirms, after this call, that this node is the leader. */
   isLeading(): Promise<boolean> {
     if (!this.raft.isReadyLeader || this.#isRefused) return Promise.resolve(false)
     return new Promise((resolve) => {
@@ -99,7 +102,10 @@ export class LogReplica<Data> {
     })
   }
 
-  /** Nodes beat together. Before an election each ticks at times of its own, or they would stand at once and split the votes. */
+  /**
+   * Switches to a separate, randomly offset timer while an election is near. The periodic timers of all nodes fire at
+   * the same moments, so the nodes would otherwise campaign simultaneously and split the vote.
+   */
   #tickAlone(delayMs: number): void {
     this.#ticksAlone = true
     this.#options.clock.after(delayMs, () => {
@@ -131,7 +137,7 @@ export class LogReplica<Data> {
     this.#options.stepped()
   }
 
-  /** Works off what Raft wants done, one output after the other. */
+  /** Saves and sends Raft's outputs, one at a time. */
   async #work(): Promise<void> {
     this.#isWorking = true
     for (let output = this.raft.take(); output !== null && !this.#isStopped; output = this.raft.take()) {
@@ -146,10 +152,10 @@ export class LogReplica<Data> {
     this.#isWorking = false
   }
 
-  /** Null: nothing is to be saved. */
+  /** Returns the record to save for an output, or null if there is nothing to save. */
   #recordOf({ start, hardState, entries, lastIndex }: RaftOutput<Data>): LogRecord<Data> | null {
     if (start === null && hardState === null && entries.length === 0) return null
-    // Whoever votes alone commits by saving.
+    // A leader that is the only voter commits entries by saving them, so the same record can hold the commit index.
     const isAlone =
       this.raft.role === "leader" && this.raft.voters.length === 1 && this.raft.voters[0] === this.raft.self
     return {

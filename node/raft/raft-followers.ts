@@ -1,29 +1,31 @@
-// What a leader knows of each other node's log, and what it sends them: the leader's half of raft.ts.
+// The leader's half of log replication (raft.ts): tracks each follower's progress and sends it entries.
 //
-//   state        what is sent                                           what comes next
-//   probed       one message at a time, to find where the logs part     "appended": replicated. "mismatch": probed further back
-//   replicated   every entry at once, without waiting for answers       "mismatch", or no answer: probed
+//   state       what is sent                                     next state
+//   probed      one message at a time, to find the last match    "appended": replicated. "mismatch": probe further back
+//   replicated  new entries at once, without awaiting responses  "mismatch" or no response: probed
 //
-// A node that lacks entries which the log here has no more is `behind`: it needs a whole metadata state.
+// A follower that needs entries which the leader has compacted away is put into `behind`, and is sent a whole metadata
+// state.
 import { assert } from "../../runtime/pure.ts"
 import type { RaftLog } from "./raft-log.ts"
 import type { RaftMessage } from "./raft-messages.ts"
 
-/** After these a message is taken for lost. */
+/** A message that is unanswered after this many ticks is considered lost. */
 const LOST_TICKS = 3
 const MAX_ENTRIES_PER_MESSAGE = 64
 /**
- * An entry may hold the whole schema, and so many of those do not fit in a message. Measured as JSON, as they are sent.
+ * An entry may hold the whole schema, so MAX_ENTRIES_PER_MESSAGE alone does not bound a message's size. The size is
+ * measured as JSON, the form in which entries are sent.
  */
 const MAX_CHARACTERS_PER_MESSAGE = 1 << 20
 
 interface Follower {
-  /** The log there is this one's, and durable, up to here. */
+  /** The match index: the follower's log is durable and equal to the leader's up to here. */
   match: number
-  /** The next entry to send. */
+  /** The index of the next entry to send. */
   next: number
   isProbed: boolean
-  /** The tick in which something went out that is still unanswered; null: nothing is. */
+  /** The tick at which the oldest unanswered message was sent, or null if there is none. */
   sentAt: number | null
   heardAt: number
   confirmedRound: number
@@ -32,7 +34,7 @@ interface Follower {
 export interface FollowersOptions<Data> {
   readonly log: RaftLog<Data>
   say(to: number, message: RaftMessage<Data>): void
-  /** The term and what is committed, as they are now. */
+  /** Returns the leader's current tick, term and commit index. */
   now(): { readonly tick: number; readonly term: number; readonly commit: number }
 }
 
@@ -50,7 +52,7 @@ export class Followers<Data> {
     this.behind.clear()
   }
 
-  /** From now on these get the log, and nobody else. */
+  /** Replaces the set of followers, and probes the new ones. */
   set(nodes: ReadonlySet<number>): void {
     for (const node of this.#followers.keys()) if (!nodes.has(node)) this.#followers.delete(node)
     const { log, now } = this.#options
@@ -78,12 +80,12 @@ export class Followers<Data> {
     return this.#followers.get(node)?.heardAt ?? -Infinity
   }
 
-  /** Sends each node what it lacks, or, when it lacks nothing, what is committed. */
+  /** Sends each follower the entries that it lacks, or only the commit index if it lacks none. */
   sendAll(): void {
     for (const node of this.#followers.keys()) this.#send(node)
   }
 
-  /** A heartbeat says how far the node's log is this one's; null: the node follows nobody, or somebody else. */
+  /** Processes the match index in a node's heartbeat. `match` is null if the node does not follow this leader. */
   heartbeat(from: number, match: number | null): void {
     const follower = this.#followers.get(from)
     if (follower === undefined) return
@@ -92,18 +94,20 @@ export class Followers<Data> {
     if (match === null) return
     follower.match = Math.max(follower.match, match)
     if (match >= log.lastIndex || (follower.sentAt !== null && now().tick - follower.sentAt < LOST_TICKS)) return
-    // What was sent is lost, or the node was started anew and does not know yet that its log is this one's.
+    // Either an append was lost, or the follower has restarted and does not know yet how far its log matches.
     this.#probe(from, follower)
   }
 
-  /** The way to the node is open: what was sent before is lost, and need not be waited for. */
+  /**
+   * Called when the node comes up. Messages sent before that are lost, so probe without waiting for their responses.
+   */
   reached(node: number): void {
     const follower = this.#followers.get(node)
     if (follower !== undefined && follower.match < this.#options.log.lastIndex) this.#probe(node, follower)
   }
 
   #probe(node: number, follower: Follower): void {
-    // Of a log that nothing is known of most is likely to be there.
+    // If nothing is known about the follower's log, start at the end, since it probably has most entries.
     follower.next = (follower.match === 0 ? this.#options.log.lastIndex : follower.match) + 1
     follower.isProbed = true
     follower.sentAt = null
@@ -126,7 +130,7 @@ export class Followers<Data> {
         if (follower.next <= this.#options.log.lastIndex) this.#send(from)
         return
       case "mismatch":
-        // The answer to an earlier question, which came late.
+        // Ignore a late response to an earlier append.
         if (
           message.previousIndex <= follower.match ||
           (follower.isProbed && message.previousIndex !== follower.next - 1)
@@ -159,7 +163,7 @@ export class Followers<Data> {
   }
 }
 
-/** The first entry is sent however large it is. */
+/** Returns as many leading entries as fit into one message. The first entry is sent however large it is. */
 function firstThatFit<Entry>(entries: Entry[]): Entry[] {
   if (entries.length <= 1) return entries
   let characters = 0

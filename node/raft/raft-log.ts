@@ -1,32 +1,41 @@
-// The entries that one node has of the metadata log, in memory. What lies before them is in the metadata state that they begin at.
+// One node's Raft log in memory. Entries before its start have been compacted into the metadata state.
 import { assert } from "../../runtime/pure.ts"
 
-/** Where the entries begin: right after the one at `index`, of which only this is known. */
+/**
+ * The last compacted entry; the log's entries begin right after it. Serialized as JSON; property names are part of the
+ * format.
+ */
 export interface LogStart {
   readonly index: number
   readonly term: number
-  /** Who votes, as of `index`. */
+  /** The voters as of `index`. */
   readonly voters: readonly number[]
 }
 
+/** An entry of the Raft log. Serialized as JSON, on disk and between nodes; property names are part of the format. */
 export interface LogEntry<Data> {
-  /** From 1, without gaps. */
+  /** Indexes start at 1 and have no gaps. */
   readonly index: number
   readonly term: number
-  /** Who votes from this entry on, committed or not; null: as before. */
+  /**
+   * The new voters, effective as soon as the entry is appended, even before it is committed. Null if they do not
+   * change.
+   */
   readonly voters: readonly number[] | null
-  /** Null: the entry changes nothing else. */
+  /** The payload, or null for an entry without one, such as a leader's first entry or a change of voters. */
   readonly data: Data | null
   /** On a leader's first entry: a random id, never 0 (metadata/history.ts). Older releases leave it out. */
   readonly timeline?: number
-  /** The leader was not elected: an operator forced a recovery, and gave these nodes up. */
+  /**
+   * Set if the leader was not elected but forced by an operator's recovery. It lists the nodes that were declared lost.
+   */
   readonly forcedWithout?: readonly number[]
 }
 
 export class RaftLog<Data> {
   #start: LogStart
   #entries: LogEntry<Data>[]
-  /** Those of them that change who votes: every heartbeat asks. */
+  /** The entries that change the voters. They are kept separately because every heartbeat looks up the voters. */
   #voterChanges: LogEntry<Data>[] = []
 
   /** REQUIRES: `entries` follow `start` without gaps. */
@@ -48,24 +57,26 @@ export class RaftLog<Data> {
   get voters(): readonly number[] {
     return this.#voterChanges.at(-1)?.voters ?? this.#start.voters
   }
-  /** Of the last entry that changed who votes; where the log starts when it has none. */
+  /** The index of the last entry that changed the voters, or the log's start if there is none. */
   get votersIndex(): number {
     return this.#voterChanges.at(-1)?.index ?? this.#start.index
   }
 
-  /** Who voted when the entry at `index` had been appended. REQUIRES: it is not before the start. */
+  /**
+   * Returns the voters in effect after the entry at `index` was appended. REQUIRES: `index` is not before the start.
+   */
   votersAt(index: number): readonly number[] {
     return this.#voterChanges.findLast((entry) => entry.index <= index)?.voters ?? this.#start.voters
   }
 
-  /** Null before the start and behind the end. */
+  /** Returns the term of the entry at `index`, or null if that is before the start or after the end. */
   termAt(index: number): number | null {
     return index === this.#start.index ? this.#start.term : (this.get(index)?.term ?? null)
   }
   get(index: number): LogEntry<Data> | null {
     return this.#entries[index - this.#start.index - 1] ?? null
   }
-  /** Up to `count` entries from `index` on. REQUIRES: it is behind the start. */
+  /** Returns up to `count` entries, beginning at `index`. REQUIRES: `index` is after the start. */
   from(index: number, count = Infinity): LogEntry<Data>[] {
     const first = index - this.#start.index - 1
     assert(first >= 0, "entries before the start are not known")
@@ -80,13 +91,13 @@ export class RaftLog<Data> {
     this.#entries.push(entry)
     if (entry.voters !== null) this.#voterChanges.push(entry)
   }
-  /** Forgets the entry at `index` and all after it. */
+  /** Removes the entry at `index` and all later ones. */
   cutFrom(index: number): void {
     assert(index > this.#start.index, "only entries can be cut off")
     this.#entries.length = Math.min(this.#entries.length, index - this.#start.index - 1)
     this.#voterChanges = this.#voterChanges.filter((entry) => entry.index < index)
   }
-  /** Forgets the entries up to `index`: the metadata state has them. */
+  /** Compacts the log: removes the entries up to and including `index`, which the saved metadata state covers. */
   startAt(index: number): void {
     const term = this.termAt(index)
     assert(term !== null, "a log starts at an entry that it has")
@@ -95,7 +106,7 @@ export class RaftLog<Data> {
     this.#voterChanges = this.#voterChanges.filter((entry) => entry.index > index)
     this.#start = { index, term, voters }
   }
-  /** Forgets everything: a metadata state has come that is not among the entries. */
+  /** Removes all entries. Used when an installed metadata state does not end at an entry of this log. */
   reset(start: LogStart): void {
     this.#start = start
     this.#entries = []

@@ -1,8 +1,10 @@
-// What nodes say to each other to agree on the metadata log, and what a node has to do after a step.
+// The messages that Raft nodes exchange, and the output that a node must process after each step.
+//
+// Messages and the hard state are serialized as JSON; property names and `kind` strings are part of the format.
 import type { LogEntry, LogStart } from "./raft-log.ts"
 
 export type RaftMessage<Data> =
-  /** Would you vote for me (isTrial), do you? With the end of the asker's log. */
+  /** RequestVote, with the end of the candidate's log. `isTrial` marks a pre-vote. The response is "voted". */
   | {
       readonly kind: "vote"
       readonly term: number
@@ -11,7 +13,7 @@ export type RaftMessage<Data> =
       readonly lastTerm: number
     }
   | { readonly kind: "voted"; readonly term: number; readonly isTrial: boolean; readonly isGranted: boolean }
-  /** From the leader: entries that follow the one at `previousIndex`. */
+  /** AppendEntries, from the leader: the entries that follow the one at `previousIndex`. */
   | {
       readonly kind: "append"
       readonly term: number
@@ -20,26 +22,26 @@ export type RaftMessage<Data> =
       readonly entries: readonly LogEntry<Data>[]
       readonly commit: number
     }
-  /** The log is the leader's up to `match`. */
+  /** A successful append: the follower's log matches the leader's up to `match`. */
   | { readonly kind: "appended"; readonly term: number; readonly match: number }
-  /** The entry at `previousIndex` is another one or missing; whatever is the leader's ends at `hint` or before. */
+  /** A rejected append: the entry at `previousIndex` is different or missing. The logs match up to `hint` at most. */
   | { readonly kind: "mismatch"; readonly term: number; readonly previousIndex: number; readonly hint: number }
-  /** From the leader: am I still? */
+  /** The leader asks the voters to confirm that it still leads, as in ReadIndex. The response is "confirmed". */
   | { readonly kind: "confirm"; readonly term: number; readonly round: number }
   | { readonly kind: "confirmed"; readonly term: number; readonly round: number }
 
-/** What the heartbeats between nodes carry for Raft. */
+/** The Raft fields of the heartbeats between nodes (members/heartbeats.ts). */
 export interface RaftPulse {
   readonly term: number
-  /** 0: none is known. */
+  /** The sender's leader, or 0 if it knows none. */
   readonly leader: number
-  /** Of the leader: what is committed. Of others: how far their log is the leader's, and durable. */
+  /** From the leader, its commit index. From other nodes, how far their log is durable and matches the leader's. */
   readonly index: number
 }
 
 export interface HardState {
   readonly term: number
-  /** Who has this node's vote in the term; 0: nobody. */
+  /** The node that this one voted for in `term`, or 0 if it has not voted. */
   readonly vote: number
 }
 
@@ -48,19 +50,22 @@ export interface Addressed<Data> {
   readonly message: RaftMessage<Data>
 }
 
-/** What is to be done after a step, in this order. */
+/**
+ * The work that the caller must do after a step: send `early`, save the start, hard state and entries, call
+ * `Raft.saved`, and then send the rest.
+ */
 export interface RaftOutput<Data> {
-  /** Null: as before. Else the log begins anew behind this entry, and what was saved of it counts no more. */
+  /** If not null, the log restarts after this entry, and all previously saved entries are discarded. */
   readonly start: LogStart | null
-  /** May be sent before anything is durable. */
+  /** Messages that may be sent before anything is durable. */
   readonly early: readonly Addressed<Data>[]
-  /** Null: as before. */
+  /** The hard state to save, or null if it is unchanged. */
   readonly hardState: HardState | null
-  /** To be made durable; the first takes the place of whatever had its index, and of all after that. */
+  /** Entries to save. They replace any saved entries from the first one's index onwards. */
   readonly entries: readonly LogEntry<Data>[]
-  /** To be sent only once hard state and entries are durable, and `Raft.saved` was called. */
+  /** Messages to send only after the hard state and the entries are durable and `Raft.saved` has been called. */
   readonly messages: readonly Addressed<Data>[]
-  /** Nodes that lack entries which this one has no more: they need a whole metadata state. */
+  /** Nodes that need entries which this one has compacted away. They must be sent a whole metadata state. */
   readonly behind: readonly number[]
   readonly term: number
   readonly lastIndex: number

@@ -1,16 +1,18 @@
-// One order for the changes of the cluster's metadata, kept by a majority of the voters: Raft (Ongaro and Ousterhout, "In Search of an
-// Understandable Consensus Algorithm", 2014), with trial votes and leaders that give up without a majority (Ongaro's thesis, 9.6 and 6.2).
+// Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014), which orders the changes of
+// the cluster's metadata. It includes pre-vote, and a leader steps down when it loses its majority (Ongaro's thesis,
+// 9.6 and 6.2).
 //
-//   role        what it does                                       what comes next
-//   follower    takes entries from the leader of its term          the leader is silent, and this node votes: canvasser
-//   canvasser   asks whether others would vote for it              a majority would: candidate. Silence: canvasser again
-//   candidate   has begun a term, and asks for votes               a majority gives them: leader. Silence: canvasser
-//   leader      appends, and commits what a majority has saved     no majority is heard any more: follower
+//   role           what it does                          next role
+//   follower       accepts entries from the leader       election timeout, if it is a voter: pre-candidate
+//   pre-candidate  requests pre-votes; keeps its term    a majority grants them: candidate. Timeout: tries again
+//   candidate      starts a term and requests votes      a majority grants them: leader. Timeout: pre-candidate
+//   leader         appends and commits entries           no majority is reachable: follower
 //
-// Each becomes a follower when it hears of a newer term. Members that do not vote follow for ever.
+// A node becomes a follower whenever it sees a higher term. Members that are not voters (learners) are always
+// followers.
 //
-// Pure: messages, heartbeats and ticks go in; `take` says what to save and to send. Time is counted in ticks, so that a process that
-// was stopped for a while does not take the others for dead.
+// The class is a pure state machine: messages, heartbeats and ticks go in, and `takeOutput` returns what to save and
+// send. Time is counted in ticks, so that a process that was paused does not conclude that its peers are down.
 //
 // INVARIANT: entries up to `commit` are the same on all nodes, and never change. Restored disks and forced recoveries
 // can break it; metadata/history.ts detects that.
@@ -20,16 +22,16 @@ import { type LogEntry, type LogStart, RaftLog } from "./raft-log.ts"
 import { Followers } from "./raft-followers.ts"
 import type { Addressed, HardState, RaftMessage, RaftOutput, RaftPulse } from "./raft-messages.ts"
 
-/** A leader that was silent for so long may be replaced; no follower waits for more than twice as long. */
+/** The minimum election timeout. Each follower draws its own between this and twice as much. */
 export const ELECTION_TICKS = 10
-/** Where silence need not be waited for. */
+/** The maximum random delay of an election when it is already known that there is no leader. */
 const SOON_TICKS = 4
-/** In units of ELECTION_TICKS. */
+/** The upper limit of the factor by which failed elections multiply the election timeout. */
 const MOST_PATIENCE = 10
 
 export type Role = "follower" | "canvasser" | "candidate" | "leader"
 
-/** What was saved. */
+/** The node's id, its source of randomness, and the state restored from its disk. */
 export interface RaftOptions<Data> {
   readonly self: number
   readonly random: Random
@@ -42,7 +44,7 @@ export interface RaftOptions<Data> {
 export class Raft<Data> {
   readonly self: number
   readonly log: RaftLog<Data>
-  /** A peer may have applied entries that this node lacks. A leader elected now could overwrite them. */
+  /** Blocks campaigning. Set while a peer may have applied entries that this node would overwrite as leader. */
   isBehind = false
   readonly #random: Random
   readonly #timelineIds: Random
@@ -50,21 +52,21 @@ export class Raft<Data> {
   #term: number
   #vote: number
   #role: Role = "follower"
-  /** 0: none is known. */
+  /** The current leader, or 0 if none is known. */
   #leader = 0
   #commit: number
-  /** How far the log is known to be that of this term's leader. */
+  /** How far the log is known to match that of this term's leader. */
   #verified = 0
   #members: readonly number[] = []
   readonly #votes = new Set<number>()
   #round = 0
   #tick = 0
   #leaderHeardAt = 0
-  /** The tick in which this node stands for election, unless it hears of a leader before. */
+  /** The tick at which this node campaigns, unless it hears from a leader first. */
   #electionAt = Infinity
-  /** Terms that this node has begun since it last knew a leader. */
+  /** The number of elections that this node has started since it last knew a leader. */
   #candidacies = 0
-  /** How far the log is durable here, and the newest term that is. */
+  /** The last durable log index, and the last durable term. */
   #saved: number
   #savedTerm: number
   #isHardStateNew = false
@@ -90,7 +92,7 @@ export class Raft<Data> {
       now: () => ({ tick: this.#tick, term: this.#term, commit: this.#commit }),
     })
     this.#standSoon()
-    // Whoever votes alone need not wait for anybody.
+    // The only voter can elect itself immediately.
     if (this.#isVoter && this.voters.length === 1) this.#stand()
   }
 
@@ -106,18 +108,18 @@ export class Raft<Data> {
   get commit(): number {
     return this.#commit
   }
-  /** The last entry that is committed and durable here. */
+  /** The index of the last entry that is both committed and durable on this node. */
   get savedCommit(): number {
     return Math.min(this.#commit, this.#saved)
   }
   get voters(): readonly number[] {
     return this.log.voters
   }
-  /** It leads, and knows everything that was ever committed. */
+  /** Whether this node leads and has committed an entry of its own term, so that its commit index is up to date. */
   get isReadyLeader(): boolean {
     return this.#role === "leader" && this.log.termAt(this.#commit) === this.#term
   }
-  /** Entries about who votes go one at a time. */
+  /** Voters change one at a time: the previous change must be committed first. */
   get canChangeVoters(): boolean {
     return this.isReadyLeader && this.log.votersIndex <= this.#commit
   }
@@ -129,18 +131,18 @@ export class Raft<Data> {
   }
 
   get pulse(): RaftPulse {
-    // What is committed here every leader has.
+    // Committed entries count as matching, because every leader has them.
     const matched = this.#savedTerm === this.#term ? Math.min(Math.max(this.#verified, this.#commit), this.#saved) : 0
     return { term: this.#term, leader: this.#leader, index: this.#role === "leader" ? this.#commit : matched }
   }
 
-  /** All members of the cluster: they get the log, whether they vote or not. */
+  /** Sets all members of the cluster. The leader replicates the log to them whether or not they are voters. */
   setMembers(members: readonly number[]): void {
     this.#members = members
     if (this.#role === "leader") this.#followEveryone()
   }
 
-  /** How far the node's log is this leader's. */
+  /** Returns the node's match index: how far its durable log is known to equal this leader's. */
   matchOf(node: number): number {
     return node === this.self ? this.#saved : this.#followers.matchOf(node)
   }
@@ -148,7 +150,7 @@ export class Raft<Data> {
   tick(): void {
     this.#tick++
     if (this.#role === "leader") {
-      // Others may have elected somebody else: this one must not speak for the cluster any more.
+      // Step down if no majority has been heard from for an election timeout, since another leader may be elected.
       if (
         !this.#isMajority((node) => node === this.self || this.#tick - this.#followers.heardAt(node) <= ELECTION_TICKS)
       )
@@ -156,7 +158,7 @@ export class Raft<Data> {
     } else if (this.#tick >= this.#electionAt && this.#mayStand && !this.isBehind) this.#canvass()
   }
 
-  /** Another node is known to be gone, or to be there: nobody need wait for silence to tell. */
+  /** Called when a peer is marked as up or down, so that Raft can react without waiting for a timeout. */
   peerChanged(node: number, isUp: boolean): void {
     if (this.#role === "leader") {
       if (isUp) this.#followers.reached(node)
@@ -166,7 +168,7 @@ export class Raft<Data> {
     if (this.#leader === 0) this.#standSoon()
   }
 
-  /** Somebody else should lead. */
+  /** Steps down if this node is the leader. */
   resign(): void {
     if (this.#role === "leader") this.#follow(this.#term, 0)
   }
@@ -178,7 +180,7 @@ export class Raft<Data> {
     this.#lead({ voters: [this.self], forcedWithout: lost })
   }
 
-  /** The index of the new entry. REQUIRES: this node leads; `canChangeVoters` when it is about them. */
+  /** Appends an entry and returns its index. REQUIRES: this node leads, and `canChangeVoters` if `voters` is given. */
   propose(data: Data | null, voters: readonly number[] | null = null): number {
     assert(
       this.#role === "leader" && (voters === null || this.canChangeVoters),
@@ -191,7 +193,10 @@ export class Raft<Data> {
     return index
   }
 
-  /** Asks a majority whether this node leads: it does once `confirmedRound` has reached the number returned. REQUIRES: it thinks so. */
+  /**
+   * Starts a round in which the voters confirm this node's leadership, and returns the round's number. Leadership is
+   * confirmed once `confirmedRound` reaches it. REQUIRES: this node's role is leader.
+   */
   confirm(): number {
     assert(this.#role === "leader", "only a leader asks")
     this.#round++
@@ -205,14 +210,14 @@ export class Raft<Data> {
     )
   }
 
-  /** A heartbeat tells who leads and what is committed, and shows the leader what was lost on the way. */
+  /** Processes a peer's heartbeat. Followers learn the leader and the commit index; the leader detects lost appends. */
   heartbeat(from: number, { term, leader, index }: RaftPulse): void {
     if (term > this.#term) this.#follow(term, 0)
     if (term === this.#term && leader === from) {
       this.#hearLeader(from)
       this.#commitTo(Math.min(index, this.#verified))
     } else if (term === this.#term && from === this.#leader && !this.#mayStand) {
-      // The leader has resigned. A node without a vote has no election timeout to tell it so.
+      // The leader has stepped down. A non-voter has no election timeout that would make it forget the leader.
       this.#leader = 0
     }
     if (this.#role !== "leader") return
@@ -223,9 +228,9 @@ export class Raft<Data> {
   }
 
   receive(from: number, message: RaftMessage<Data>): void {
-    // While a leader is heard nobody needs another: a node that was cut off would only disturb it.
+    // Ignore vote requests while the leader is alive, so that a node that was cut off cannot disrupt it.
     if (message.kind === "vote" && this.#isLedWithin(ELECTION_TICKS)) return
-    // A trial vote is about a term that nobody has begun.
+    // A pre-vote request or grant carries a term that has not started yet, so it must not advance this node's term.
     const isTrial =
       (message.kind === "vote" && message.isTrial) || (message.kind === "voted" && message.isTrial && message.isGranted)
     if (message.term > this.#term && !isTrial) this.#follow(message.term, 0)
@@ -249,12 +254,15 @@ export class Raft<Data> {
     }
   }
 
-  /** A metadata state has come from another node, and is durable here: everything up to `start` is committed, whatever the log says. */
+  /**
+   * Called when a metadata state from another node is durable here (Raft's InstallSnapshot). Everything up to `start`
+   * is then committed, regardless of the local log.
+   */
   adopted(start: LogStart): void {
     if (start.index <= this.#commit && !this.#conflicts(start)) return
     if (start.term > this.#term) this.#follow(start.term, 0)
     if (this.log.termAt(start.index) !== start.term) {
-      // Only after disks were restored can a leader lack a committed entry.
+      // A leader can lack a committed entry only after disks were restored.
       this.resign()
       this.log.reset(start)
       this.#verified = 0
@@ -275,13 +283,13 @@ export class Raft<Data> {
     )
   }
 
-  /** What is to be done since the last call; null: nothing. REQUIRES: the last output was worked off. */
+  /** Returns the work accumulated since the last call, or null. REQUIRES: the previous output has been processed. */
   take(): RaftOutput<Data> | null {
     if (!this.hasOutput) return null
     const entries = this.#unsavedFrom > this.log.lastIndex ? [] : this.log.from(this.#unsavedFrom)
     const behind = [...this.#followers.behind]
     const hardState = this.#isHardStateNew ? { term: this.#term, vote: this.#vote } : null
-    // A term is spoken of only once it is durable. Then others may save entries while this node still does.
+    // Appends may be sent while the leader is still saving the same entries, but only if its term is already durable.
     const isEarly = ({ message }: Addressed<Data>): boolean => hardState === null && message.kind === "append"
     const output = {
       early: this.#out.filter(isEarly),
@@ -301,15 +309,15 @@ export class Raft<Data> {
     return output
   }
 
-  /** What the output said is durable. Its messages may go now. */
+  /** Reports that the output's hard state and entries are durable. The caller may send its messages afterwards. */
   saved({ term, lastIndex }: RaftOutput<Data>): void {
     this.#savedTerm = term
-    // What was cut off meanwhile is to be saved anew.
+    // Entries that were truncated during the write do not count as saved.
     this.#saved = Math.min(lastIndex, this.#unsavedFrom - 1)
     if (this.#role === "leader") this.#advance()
   }
 
-  /** Throws where the roles are not what they promise. For tests, after every step. */
+  /** Asserts the invariants. Tests call it after every step. */
   check(): void {
     assert(
       this.#commit >= this.log.start.index && this.#commit <= this.log.lastIndex,
@@ -336,7 +344,10 @@ export class Raft<Data> {
     return this.#role === "leader" || (this.#leader !== 0 && this.#tick - this.#leaderHeardAt < ticks)
   }
 
-  /** Also one that an entry takes the vote from, until that is committed: it may be the only one that has the entry. */
+  /**
+   * A voter that is being removed may campaign until the removal is committed, because no other node may have that
+   * entry.
+   */
   get #mayStand(): boolean {
     return this.#isVoter || this.log.votersAt(this.#commit).includes(this.self)
   }
@@ -344,7 +355,10 @@ export class Raft<Data> {
   #standSoon(): void {
     this.#electionAt = Math.min(this.#electionAt, this.#tick + 1 + this.#random.below(SOON_TICKS))
   }
-  /** Later after each election in vain: one takes two syncs, which on slow disks outlast any fixed time. */
+  /**
+   * Backs off after each failed election. An election takes two syncs, which on slow disks can exceed any fixed
+   * timeout.
+   */
   #standLater(): void {
     const ticks = ELECTION_TICKS * Math.min(Math.max(1, this.#candidacies), MOST_PATIENCE)
     this.#electionAt = this.#tick + ticks + this.#random.below(ticks)
@@ -391,7 +405,8 @@ export class Raft<Data> {
       this.#isHardStateNew = true
       this.#standLater()
     }
-    // Two that canvass at once would both stand and split the votes, over slow links again and again. The lower number goes first.
+    // Two pre-candidates that grant each other's pre-vote both become candidates and split the vote. On slow links this
+    // repeats, so break the tie by node id: the higher id steps down.
     if (isGranted && isTrial && this.#role === "canvasser" && from < this.self) this.#follow(this.#term, 0)
     this.#say(from, { kind: "voted", term: isGranted ? term : this.#term, isTrial, isGranted })
   }
@@ -402,7 +417,8 @@ export class Raft<Data> {
       : this.#role === "candidate" && term === this.#term
     if (!isMeant) return
     if (!isGranted) {
-      // Several stood at the same time, and maybe none has a majority. Whoever has one says so before this node stands again.
+      // The vote may be split, so retry soon. If another candidate has won, its first append normally arrives before
+      // that.
       if (!isTrial) this.#standSoon()
       return
     }
@@ -419,7 +435,8 @@ export class Raft<Data> {
     this.#candidacies = 0
     this.#followers.clear()
     this.#followEveryone()
-    // Entries of earlier terms are committed along with one of this term only (the paper's figure 8).
+    // Append an empty entry: entries of earlier terms commit only together with one of this term (the paper's figure
+    // 8).
     const timeline = 1 + this.#timelineIds.below(2 ** 31)
     this.log.append({ ...first, index: this.log.lastIndex + 1, term: this.#term, data: null, timeline })
     this.#followers.sendAll()
@@ -452,14 +469,14 @@ export class Raft<Data> {
     { term, previousIndex, previousTerm, entries, commit }: RaftMessage<Data> & { kind: "append" },
   ): void {
     if (term < this.#term) {
-      // So that whoever led hears of the new term.
+      // Respond with the current term, so that the stale leader steps down.
       this.#say(from, { kind: "mismatch", term: this.#term, previousIndex, hint: 0 })
       return
     }
     // The logs have diverged. Appending the leader's later entries would splice two histories together.
     if ([{ index: previousIndex, term: previousTerm }, ...entries].some((entry) => this.#conflicts(entry))) return
     this.#hearLeader(from)
-    // What is committed here the leader has too.
+    // Entries up to the commit index need no consistency check, because the leader has them too.
     if (previousIndex > this.#commit && this.log.termAt(previousIndex) !== previousTerm) {
       this.#say(from, { kind: "mismatch", term, previousIndex, hint: this.#lastCommon(previousIndex, previousTerm) })
       return
@@ -474,20 +491,25 @@ export class Raft<Data> {
     this.#say(from, { kind: "appended", term, match: this.#verified })
   }
 
-  /** Whether this node has committed a different entry at the index. That takes a restored disk or a forced recovery. */
+  /**
+   * Whether this node has committed a different entry at the index. That takes a restored disk or a forced recovery.
+   */
   #conflicts({ index, term }: Pick<LogStart, "index" | "term">): boolean {
     if (index > this.#commit) return false
     return index < this.log.start.index ? term > this.log.start.term : this.log.termAt(index) !== term
   }
 
-  /** Another leader's entries, which no majority has. */
+  /** Truncates uncommitted entries of an earlier leader. */
   #cutFrom(index: number): void {
     this.log.cutFrom(index)
     this.#unsavedFrom = Math.min(this.#unsavedFrom, index)
     this.#saved = Math.min(this.#saved, index - 1)
   }
 
-  /** The last entry before `index` that the leader may have, too: what is of a later term than its entry at `index` it has not. */
+  /**
+   * Returns the last index before `index` at which the logs may match. It skips entries with a term above `term`, that
+   * of the leader's entry at `index`, because the leader cannot have them.
+   */
   #lastCommon(index: number, term: number): number {
     let last = Math.min(index - 1, this.log.lastIndex)
     while (last > this.#commit && (this.log.termAt(last) ?? 0) > term) last--
@@ -504,14 +526,14 @@ export class Raft<Data> {
     this.#followers.set(others)
   }
 
-  /** As leader: commits what a majority has saved, if that is of this term. */
+  /** Advances the leader's commit index to the last entry that a majority has saved, if that entry is of this term. */
   #advance(): void {
     if (this.#commit === this.log.lastIndex) return
     const reached = this.#reachedByMajority((node) => this.matchOf(node))
     if (reached <= this.#commit || this.log.termAt(reached) !== this.#term) return
     this.#commit = reached
     this.#followers.sendAll()
-    // It has led until all knew that it votes no more.
+    // A leader that has removed itself from the voters steps down once that change is committed.
     if (!this.#isVoter && this.log.votersIndex <= this.#commit) this.resign()
   }
 
@@ -521,7 +543,7 @@ export class Raft<Data> {
   #isMajority(isAmong: (node: number) => boolean): boolean {
     return this.voters.filter(isAmong).length * 2 > this.voters.length
   }
-  /** The highest number that a majority of the voters has reached. */
+  /** Returns the highest value of `numberOf` that a majority of the voters has reached. */
   #reachedByMajority(numberOf: (node: number) => number): number {
     return this.voters.map(numberOf).sort((a, b) => b - a)[Math.floor(this.voters.length / 2)] ?? 0
   }

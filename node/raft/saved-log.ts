@@ -1,4 +1,5 @@
-// What one node has saved of the metadata log, as records that add up: each step of raft.ts makes one, and a start reads them all again.
+// The durable part of a node's Raft state, stored as incremental records. Each step of raft.ts that changes it produces
+// one record, and startup replays them all.
 import { CorruptionError } from "../../data/bytes.ts"
 import type { LogEntry, LogStart } from "./raft-log.ts"
 import type { HardState } from "./raft-messages.ts"
@@ -10,11 +11,12 @@ export interface SavedLog<Data> {
   readonly commit: number
 }
 
+/** One change to the saved log. Serialized as JSON (log-file.ts); property names are part of the format. */
 export interface LogRecord<Data> {
-  /** The log begins anew behind this entry. */
+  /** If present, all earlier entries are discarded and the log restarts after this entry. */
   readonly start?: LogStart
   readonly hardState?: HardState
-  /** The first takes the place of the one that had its index, and of all after that. */
+  /** These replace any saved entries from the first one's index onwards. */
   readonly entries?: readonly LogEntry<Data>[]
   readonly commit?: number
 }
@@ -41,12 +43,13 @@ export function addRecord<Data>(
 }
 
 /**
- * The log beside a metadata state that is durable up to `state`. The two are files of their own: a state that came from another node may be
- * there without the log having begun anew behind it.
+ * Reconciles the saved log with the saved metadata state, which ends at `state`. They are separate files, so a crash
+ * can leave a state installed from another node beside a log that has not been reset yet. That log's entries are
+ * discarded.
  */
 export function besideState<Data>(saved: SavedLog<Data>, state: LogStart): SavedLog<Data> {
   const { start, entries, commit } = saved
-  // The log is cut short only behind a state that is durable.
+  // The log is compacted only after the state is durable, so a gap between them is corruption.
   if (state.index < start.index)
     throw new CorruptionError(
       `the metadata log begins behind epoch ${start.index}, and the metadata state is of epoch ${state.index}`,

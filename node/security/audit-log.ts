@@ -1,21 +1,23 @@
-// The audit log: a file of its own in the data directory, a line for each request of the categories that were asked for, as Cassandra's
-// FileAuditLogger writes them:
+// The audit log: a file in the data directory with one line for each request in the enabled categories, in the format
+// of Cassandra's FileAuditLogger:
 //
 //   user:app|source:/127.0.0.1|port:50000|timestamp:1797552000000|category:DDL|ks:shop|operation:DROP TABLE t
 //
-// 1. Passwords and comments are left out. Line feeds, and bars in names, become spaces, so that nobody forges lines or fields.
-// 2. A line is with the operating system before its request runs: neither a flood of requests nor kill -9 loses it.
-// 3. When the disk refuses lines the requests still run. The next line that is taken says how many are missing.
+// 1. Passwords and comments are left out. Line feeds, and bars in names, become spaces, so that a client cannot forge
+//    lines or fields.
+// 2. A line is handed to the operating system before its request runs, so neither a flood of requests nor kill -9 loses
+//    it.
+// 3. Requests still run if the disk rejects their lines. The next successful write records how many lines are missing.
 import { appendFileSync, closeSync, openSync } from "node:fs"
 import type { Audit, AuditCategory } from "../../coordinator/statements/audit.ts"
 import { abridged, withoutPasswords } from "../../cql/language/redaction.ts"
 import type { Log } from "../support/log.ts"
 
-/** Of names and literals. */
+/** The maximum length of a name or literal in a line. */
 const MAX_CHARACTERS = 1000
 
 export class AuditLog {
-  /** May be changed at any time. */
+  /** The enabled categories. They may be changed at any time. */
   categories: readonly AuditCategory[]
   readonly #path: string
   readonly #nowMs: () => number
@@ -23,7 +25,7 @@ export class AuditLog {
   #file: number | null = null
   #missing = 0
 
-  /** The file is made with the first line. */
+  /** The file is created when the first line is written. */
   constructor(path: string, categories: readonly AuditCategory[], nowMs: () => number, log: Pick<Log, "error">) {
     this.categories = categories
     this.#path = path

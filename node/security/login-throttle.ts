@@ -1,20 +1,23 @@
-// Slows down the guessing of passwords, address by address.
+// Slows down password guessing, separately for each client address.
 //
-// 1. Attempts of one address are checked one after the other. After a failure the next one waits, twice as long each time.
-// 2. A name for which the address has an unchecked or failed attempt is suspect there. Logins takes no shortcut for such a name:
-//    if the right password were answered at once, a guesser would not have to wait for the answers to wrong ones.
-// 3. The pause is reset only when no name is suspect, so that logging in to one role does not help to guess at another.
+// 1. Attempts from one address are checked one at a time. After a failure the next attempt is delayed, twice as long
+//    each time.
+// 2. A role name is "suspect" for an address while that address has a pending or failed attempt for it. The Logins
+//    class bypasses its password cache for such a name. Otherwise the right password would succeed at once, and an
+//    attacker would not need to wait for the responses to wrong ones.
+// 3. The delay is reset only when no name is suspect, so that logging in to one role does not help to guess another's
+//    password.
 import { OverloadedError } from "../../cql/errors.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
 const FIRST_PAUSE_MS = 100
 const LONGEST_PAUSE_MS = 10_000
-/** By then the attempt's connection has been closed. */
+/** Attempts that would wait longer are rejected, because their connection will have been closed by then. */
 const LONGEST_WAIT_MS = 30_000
 const FORGOTTEN_AFTER_MS = 600_000
-/** The one that was heard of least recently is forgotten. */
+/** Beyond this number, the least recently seen address is forgotten. */
 const MAX_ADDRESSES = 10_000
-/** Attempts of one address that wait; also addresses that have any. */
+/** Limits both the waiting attempts of one address and the number of addresses with waiting attempts. */
 const MAX_WAITING = 200
 
 interface Attempts {
@@ -38,10 +41,15 @@ export class LoginThrottle {
     return this.#byAddress.get(address)?.suspects.has(name) === true
   }
 
-  /** Resolves with what `check` says when it is the attempt's turn. Rejects with OverloadedError. REQUIRES: there are few names. */
+  /**
+   * Runs `check` after the address's earlier attempts and its delay, and resolves with the result. Rejects with
+   * OverloadedError if too many attempts wait or the delay is too long. REQUIRES: the caller bounds the number of
+   * distinct names.
+   */
   async attempt(address: string, name: string, check: () => Promise<boolean>): Promise<boolean> {
     const attempts = this.#attemptsOf(address)
-    // Before it may be refused: a refusal tells that the password was not the remembered one.
+    // Mark the name before any overload error, because that error already reveals that the password is not the cached
+    // one.
     attempts.suspects.add(name)
     if ((attempts.waiting === 0 ? this.#waitingAddresses : attempts.waiting) >= MAX_WAITING) throw tooMany()
     if (attempts.waiting++ === 0) this.#waitingAddresses++

@@ -1,10 +1,11 @@
-// Checks passwords, as Cassandra's PasswordAuthenticator does, and makes the first role.
+// Checks passwords, as Cassandra's PasswordAuthenticator does, and creates the initial superuser.
 //
-// 1. A password is hashed with the salt of the role's hash, in a thread of its own. That takes some 50 ms, on purpose.
-// 2. A role that is not there takes as long: nobody learns by the clock which names exist.
-// 3. What was right is remembered as a digest under a key of this process: applications come back with hundreds of connections at once.
-//    It counts as long as the role has the same hash.
-// 4. Everything else waits for its turn (login-throttle.ts).
+// 1. A password is hashed with bcrypt and the salt of the role's hash, on a separate thread. That deliberately takes
+//    about 50 ms.
+// 2. A login to an unknown role takes just as long, so that timing does not reveal which roles exist.
+// 3. A correct password is cached as a digest under a per-process key, because applications open hundreds of
+//    connections at once. The entry is valid while the role's hash is unchanged.
+// 4. All attempts that the cache does not satisfy are throttled (login-throttle.ts).
 import { type Authenticator, refused } from "../../cql/protocol/authenticator.ts"
 import type { ClientState } from "../../cql/request.ts"
 import { passwordRefusal } from "../../cql/roles/password-rules.ts"
@@ -38,7 +39,7 @@ export interface LoginsDeps {
 
 const MAX_REMEMBERED = 1000
 const SALT_BYTES = 16
-/** Of a name that a stranger gave, in the log. */
+/** The role name comes from an unauthenticated client, so the log shows only this many characters of it. */
 const MAX_LOGGED_NAME = 100
 const KEY_BYTES = 32
 const RETRY_MS = 100
@@ -49,7 +50,7 @@ export class Logins implements Authenticator {
   readonly className = "org.apache.cassandra.auth.PasswordAuthenticator"
   readonly #deps: LoginsDeps
   readonly #key: Buffer
-  /** Digests by the hash that they fit. */
+  /** The cache: digests of verified passwords, keyed by the bcrypt hash that they match. */
   readonly #remembered = new Map<string, Buffer>()
   readonly #throttle: LoginThrottle
 
@@ -68,7 +69,7 @@ export class Logins implements Authenticator {
     const { metadata, log, audit } = this.#deps
     const saltedHash = findRole(metadata.current().roles, name)?.saltedHash ?? null
     const isRight = await this.#isRight(name, password, saltedHash, addressOf(remote))
-    // It may have been changed or dropped meanwhile.
+    // Look the role up again, because it may have been changed or dropped during the check.
     const role = findRole(metadata.current().roles, name)
     if (role === null || !isRight || role.saltedHash !== saltedHash) {
       audit?.("AUTH", { role: name, remote, keyspace: null }, "LOGIN FAILURE")
@@ -95,11 +96,11 @@ export class Logins implements Authenticator {
     if (!this.#throttle.isSuspect(address, name) && this.#isRemembered(password, saltedHash)) return true
     const check = async (): Promise<boolean> =>
       this.#isRemembered(password, saltedHash) || this.#fits(password, saltedHash)
-    // Names that are made up count as one.
+    // All unknown names count as one, which bounds the throttle's memory.
     return this.#throttle.attempt(address, saltedHash === null ? "" : name, check)
   }
 
-  /** As jBCrypt writes hashes, so that Cassandra takes them. */
+  /** Hashes a new password in jBCrypt's format, so that Cassandra accepts the hash. */
   readonly hashPassword = (password: string): Promise<string> => this.#hash(password, this.#newSalt())
 
   async #fits(password: string, saltedHash: string | null): Promise<boolean> {
@@ -137,7 +138,10 @@ export class Logins implements Authenticator {
     return `$2a$${String(settings.hashRounds).padStart(2, "0")}$${letters.join("")}`
   }
 
-  /** Resolves once there are roles. Every node of a new cluster tries; the first one counts. */
+  /**
+   * Creates the default superuser, and resolves once any role exists. Every node of a new cluster tries; the first
+   * proposal wins.
+   */
   async makeFirstRole(isStopped: () => boolean): Promise<void> {
     const { metadata, clock, random, log, settings } = this.#deps
     const given = settings.superuserPassword

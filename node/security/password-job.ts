@@ -1,9 +1,10 @@
-// bcrypt, which is made to take long: in a thread of its own (cluster-node.ts), away from requests, disks and flushes.
+// The bcrypt job. bcrypt is slow by design, so it runs on its own worker thread (cluster-node.ts), where it delays
+// neither requests nor flushes.
 import { hashSync } from "bcryptjs"
 
 export interface PasswordSpec {
   readonly password: string
-  /** With the number of rounds: `$2a$10$` and 22 letters; or a whole hash, to compare with. */
+  /** A bcrypt salt with its cost prefix (`$2a$10$` and 22 characters), or a whole hash, whose salt is then used. */
   readonly salt: string
 }
 

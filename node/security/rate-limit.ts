@@ -1,9 +1,10 @@
-// native_transport_max_requests_per_second: a token bucket that all clients of a node share, and that holds one second's requests.
+// native_transport_max_requests_per_second: a token bucket that all clients of a node share, and that holds one
+// second's requests.
 import { OverloadedError } from "../../cql/errors.ts"
 import type { RequestHandler } from "../../cql/request.ts"
 import type { Clock } from "../../runtime/clock.ts"
 
-/** Requests beyond the rate are refused as overload, so that drivers ask another node. */
+/** Requests beyond the rate fail with OverloadedError, so that drivers try another node. */
 export function rateLimited(handler: RequestHandler, perSecond: number, clock: Clock): RequestHandler {
   if (perSecond === Infinity) return handler
   let tokens = perSecond

@@ -1,15 +1,16 @@
-// What nobody expected, told and counted: the log gets the stack and what was being done, /health the number.
+// Logs and counts unexpected exceptions. The log gets the stack trace and the operation in progress; /health shows the
+// count.
 import { REDACTED, withoutPasswords } from "../../cql/language/redaction.ts"
 import { truncated } from "../../runtime/bounded-text.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import type { Log } from "./log.ts"
 
-/** A client that repeats its request must not fill the disk. */
+/** Logging is rate-limited, so that a client that repeats its request cannot fill the disk. */
 const MOST_PER_SECOND = 10
 const MAX_TEXT_BYTES = 2_000
 
 export class BugLog {
-  /** Since the start. */
+  /** The number of unexpected exceptions since the node started. */
   count = 0
   readonly #log: Log
   readonly #clock: Clock
@@ -21,7 +22,7 @@ export class BugLog {
     this.#clock = clock
   }
 
-  /** A ReportBug. */
+  /** Implements ReportBug. `doing` describes the operation that failed. */
   readonly report = (error: unknown, doing: string): void => {
     this.count++
     const second = Math.floor(this.#clock.monotonicMs() / 1000)
@@ -42,7 +43,7 @@ function reportOf(error: unknown): string {
   return error instanceof Error ? (error.stack ?? String(error)) : String(error)
 }
 
-/** The message may quote a statement that holds a password. */
+/** Formats the stack trace without the error's message, which may quote a statement that contains a password. */
 function withoutMessage(error: unknown): string {
   const frames = reportOf(error)
     .split("\n")

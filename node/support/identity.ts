@@ -1,24 +1,31 @@
-// Who this node is: its host id, given once, and how often it has been started.
+// The node's identity file: its host id, which is assigned once, and the number of times it has been started.
 import type { Disk } from "../../runtime/disk.ts"
 import type { Random } from "../../runtime/random.ts"
 import { readStateFile, writeStateFile } from "./state-file.ts"
 
 const FILE = "identity"
 /**
- * Of all that is in the data directory. It rises when an earlier release would take what it finds for less than there is.
- * 2: the metadata state may be behind, and the rest of the changes in the metadata log.
- * 3: the schema has had a view with newer rules. Until then a directory stays at 2, so that an upgrade can be undone.
+ * The format version of the whole data directory. It is raised when an earlier release would silently miss some of the
+ * content.
+ *
+ * - 2: the metadata state may lag, with the remaining changes in the metadata log.
+ * - 3: the schema has had a view with newer rules. Until then a directory stays at 2, so that an upgrade can be rolled
+ *   back.
  */
 const FORMAT_VERSION = 3
 const FIRST_FORMAT_VERSION = 2
-/** Peers refuse a process that counts fewer starts than an earlier one. An old copy that is kept skips so many. */
+/**
+ * Peers refuse a process with a lower start count than an earlier one. A possibly old copy (--on-stale-data keep)
+ * therefore advances its count by this much.
+ */
 const FORGOTTEN_STARTS = 1000
 
+/** Serialized as JSON; property names are part of the format. */
 export interface Identity {
   readonly formatVersion: number
   readonly clusterName: string
   readonly hostId: string
-  /** Starts of this node, this one included. */
+  /** The number of starts of this node, including the current one. */
   readonly incarnation: number
 }
 
@@ -27,7 +34,7 @@ export class DataDirectoryError extends Error {
   override readonly name = "DataDirectoryError"
 }
 
-/** Reads or makes the identity, counts this start, and makes that durable. REQUIRES: the directory is locked. */
+/** Reads or creates the identity, and durably counts this start. REQUIRES: the directory is locked. */
 export async function openIdentity(
   disk: Disk,
   directory: string,

@@ -1,11 +1,11 @@
-// The node's log: lines of text in Cassandra's pattern, because tools wait for certain lines ("Startup complete",
-// "is now DOWN"). Level, thread, time, message.
+// The node's log. Lines follow Cassandra's pattern (level, thread, time, message), because tools wait for certain lines
+// such as "Startup complete" and "is now DOWN".
 
 export type LogLevel = "DEBUG" | "INFO" | "WARN" | "ERROR"
 const RANK: Readonly<Record<LogLevel, number>> = { DEBUG: 0, INFO: 1, WARN: 2, ERROR: 3 }
 
 export interface Log {
-  /** The least that is written; may be changed. Absent: everything is. */
+  /** The minimum level that is written; it may be changed at any time. If absent, everything is written. */
   level?: LogLevel
   debug(message: string): void
   info(message: string): void

@@ -1,4 +1,4 @@
-// The version of Belvedere itself, as package.json has it; clients are told Cassandra's (NodeConfig.releaseVersion).
+// Belvedere's own version, from package.json. Clients see a Cassandra version instead (NodeConfig.releaseVersion).
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 

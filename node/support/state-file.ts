@@ -1,4 +1,5 @@
-// A small file that is replaced as a whole: the metadata state and the node's identity. Big-endian.
+// A state file: a small file that is replaced atomically, such as the metadata state or the node's identity.
+// Big-endian.
 //
 //   offset  field
 //   0       4 bytes  magic      "BVST"
@@ -8,9 +9,9 @@
 //   12      u32      crc        CRC-32 of the content
 //   16      content             JSON, UTF-8
 //
-// It is written under another name, synced, renamed over the old one, and the directory synced: a crash leaves the old
-// or the new content, never a mixture. Versions: 1 this one.
-// What is bad about it: the whole content is written for every change; fine for what a schema weighs.
+// It is written under a temporary name, synced and renamed over the old file, and then the directory is synced. A crash
+// leaves the old or the new content, never a mixture. Version 1 is the only version.
+// Drawback: every change rewrites the whole content, which is acceptable at the size of a schema.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 import { type Disk, type DiskDone, DiskError } from "../../runtime/disk.ts"
@@ -44,7 +45,7 @@ export function decodeStateFile(file: Buffer): unknown {
   return JSON.parse(content.toString("utf8"))
 }
 
-/** Null when the file does not exist. */
+/** Returns the parsed content, or null if the file does not exist. */
 export function readStateFile(disk: Disk, path: string): unknown {
   if (!disk.exists(path)) return null
   const file = disk.readFile(path)
@@ -60,7 +61,7 @@ export function readStateFile(disk: Disk, path: string): unknown {
   }
 }
 
-/** By its first bytes. False for a directory, and for whatever else cannot be read. */
+/** Checks the file's magic number. Returns false for a directory or an unreadable file. */
 export function isStateFile(disk: Disk, path: string): boolean {
   const head = Buffer.alloc(4)
   try {
@@ -95,7 +96,7 @@ export function syncDirectory(disk: Disk, directory: string): Promise<void> {
   return synced((done) => disk.syncDirectory(directory, done))
 }
 
-/** One such file, for whoever knows no disk. */
+/** Returns a reader and writer for one state file, for components that have no access to the Disk. */
 export function stateFile(
   disk: Disk,
   directory: string,
@@ -107,7 +108,7 @@ export function stateFile(
   }
 }
 
-/** Makes the directory and its name, and those of the directories above it, durable. */
+/** Creates the directory and syncs all its ancestors, so that the whole path survives a power loss. */
 export async function makeDurableDirectory(disk: Disk, path: string): Promise<void> {
   disk.makeDirectory(path)
   for (let end = path.lastIndexOf("/"); end > 0; end = path.lastIndexOf("/", end - 1)) {

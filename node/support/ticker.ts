@@ -1,4 +1,5 @@
-// Calls a function again and again with the seconds that have passed, as the clock says: what averages over time needs.
+// Calls a function periodically with the seconds that have actually elapsed since its last call, as moving averages
+// need.
 import type { Clock, Timer } from "../../runtime/clock.ts"
 
 export class Ticker {
@@ -10,7 +11,7 @@ export class Ticker {
     this.#clock = clock
     this.#timer = clock.every(everyMs, (lateMs) => {
       const nowMs = clock.monotonicMs()
-      // The first beat may come at once, and rates would begin with what a moment has brought.
+      // The first tick may come almost immediately. Skip it, or rates would start from a very short sample.
       if (nowMs - lastMs < everyMs / 2) return
       tick((nowMs - lastMs) / 1000, lateMs)
       lastMs = nowMs

@@ -1,6 +1,8 @@
-// The snapshot that a node takes of a table before it truncates or drops it, so that a slip of the hand can be undone. Of
-// base tables only: views follow what comes back. Cleanup after a lowered replication factor takes one too.
-// A table says no with allow_auto_snapshot, a node with --no-auto-snapshot.
+// Automatic snapshots: a node snapshots a table before truncating or dropping it, so that a mistake can be undone. It
+// also does so before the cleanup that follows a lowered replication factor. Only base tables are included, because
+// views are derived from the restored rows.
+//
+// A table opts out with allow_auto_snapshot = false, and a node with --no-auto-snapshot.
 import type { MetadataState } from "../../coordinator/cluster/snapshot.ts"
 import type { Schema, SchemaDescriptor, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
@@ -9,7 +11,10 @@ import type { Log } from "../support/log.ts"
 import { tableElement } from "../../cql/describe/describe-elements.ts"
 import { isHiddenView } from "../../data/shown-table.ts"
 
-/** Before `next` is applied. A snapshot that fails is logged and does not hold up the cluster. */
+/**
+ * Snapshots the tables that `next` truncates or drops; call it before `next` is applied. A failed snapshot is only
+ * logged, so that it does not block the cluster.
+ */
 export async function takeAutoSnapshots(
   storage: StoreOperations,
   before: MetadataState,
@@ -36,7 +41,10 @@ export async function takeAutoSnapshots(
   }
 }
 
-/** Before cleanup after a lowered replication factor. Rejects if the snapshot fails: the rows must stay then. */
+/**
+ * Snapshots a table before the cleanup that follows a lowered replication factor. Rejects if the snapshot fails, in
+ * which case the rows must not be deleted.
+ */
 export async function snapshotBeforeCleanup(
   storage: StoreOperations,
   schema: Schema,
@@ -52,7 +60,7 @@ function tablesOf(schema: SchemaDescriptor): TableDescriptor[] {
   return schema.keyspaces.flatMap(({ tables }) => tables)
 }
 
-/** A table as a snapshot is told of it. */
+/** Describes a table for a snapshot: its id and its CREATE statement. */
 export function snapshotTable(schema: Schema, table: TableSchema): SnapshotTable {
   const keyspace = schema.keyspaces.get(table.keyspace)
   return {

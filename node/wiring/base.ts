@@ -8,7 +8,7 @@ import type { Log } from "../support/log.ts"
 import type { NodePorts } from "../ports.ts"
 import type { NodeActivity } from "../system-tables/system-source.ts"
 
-/** What is there before the node knows the cluster. */
+/** The parts that exist before the node has any cluster metadata. */
 export interface Base {
   readonly ports: NodePorts
   readonly config: NodeConfig

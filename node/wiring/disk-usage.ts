@@ -5,7 +5,7 @@ import type { LocalStore } from "../../data/local-store.ts"
 import type { MetadataService } from "../metadata/metadata-service.ts"
 import type { Base } from "./base.ts"
 
-/** Of all tables' files. Reads nothing from the disk. */
+/** Returns the node's load: the total size of all tables' files. It does no disk I/O. */
 export function loadBytes(metadata: MetadataService, store: LocalStore): number {
   let bytes = 0
   for (const table of storedTables(metadata.current())) bytes += store.stats(table.id).diskBytes

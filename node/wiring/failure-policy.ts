@@ -1,20 +1,26 @@
-// What a node does when its disk fails: commit_failure_policy for the commit log, disk_failure_policy for data files.
+// Applies Cassandra's commit_failure_policy to failures of the commit log, and disk_failure_policy to those of other
+// files.
 //
-//   log fails        die: the process ends. stop: clients and other nodes are not served any more, the process stays to be looked at.
-//                    stop_commit: writes are refused, reads go on (the log sees to that). ignore: told, and tried again.
-//   other file fails die: the process ends. stop_paranoid: service ends. stop: service ends when the disk refused an operation, not for
-//                    a file that is damaged. best_effort: the store goes on without the file. ignore: the request fails, and that is all.
+//   commit log   die            the process exits
+//                stop           the node stops serving clients and peers; the process stays up for inspection
+//                stop_commit    the commit log rejects writes; reads continue
+//                ignore         the failure is logged, and the operation is retried
+//   other files  die            the process exits
+//                stop_paranoid  the node stops serving
+//                stop           the node stops serving after a disk error, but not after a corrupt file
+//                best_effort    the store continues without the file
+//                ignore         only the request fails
 //
-// A disk that is full has not failed, nor has one on which no more files can be opened: writes are refused, reads go on, under every policy.
-// What happens before the node serves clients, such as a damaged log, ends the start of the process whatever the policy,
-// except where `ignore` goes on.
+// A full disk and a lack of file descriptors are not failures: under every policy, writes are rejected and reads
+// continue. A failure before the node serves clients, such as a damaged commit log, aborts startup under every policy,
+// except where `ignore` continues.
 import { kindOfError } from "../../runtime/bugs.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { WriteRefusedError, isUsedUp } from "../../storage/directory/errors.ts"
 import type { CommitFailurePolicy, DiskFailurePolicy } from "../../storage/tables/store-options.ts"
 import type { Log } from "../support/log.ts"
 
-/** As Cassandra's, so that a supervisor can tell. */
+/** The same exit code as Cassandra's, so that a supervisor can recognize a disk failure. */
 export const EXIT_CODE = 100
 
 export interface FailurePolicyOptions {
@@ -30,14 +36,14 @@ export interface FailurePolicyOptions {
 export class FailurePolicy {
   readonly #options: FailurePolicyOptions
   #isStopped = false
-  /** The first failure that ended service; null: it goes on. */
+  /** The message of the failure that stopped service, or null while the node is in service. */
   stoppedBy: string | null = null
 
   constructor(options: FailurePolicyOptions) {
     this.#options = options
   }
 
-  /** StoreEvents.logFailed. */
+  /** Handles a commit log failure (StoreEvents.logFailed). */
   readonly logFailed = (error: Error): void => {
     const { commit, log } = this.#options
     if (error instanceof WriteRefusedError) {
@@ -49,7 +55,7 @@ export class FailurePolicy {
     if (commit === "stop") this.#stop(error)
   }
 
-  /** StoreEvents.diskFailed, and what the disk refuses to others. */
+  /** Handles a disk failure reported by the store (StoreEvents.diskFailed) or by another component, such as hints. */
   readonly diskFailed = (error: Error): void => {
     const { disk, log } = this.#options
     if (isUsedUp(error)) {
@@ -58,17 +64,17 @@ export class FailurePolicy {
     }
     log.error(`${error.message}. Disk failure policy is ${disk}`)
     if (disk === "die") this.#die()
-    // One damaged file does not say that the disk has failed.
+    // Under "stop", one corrupt file does not mean that the disk has failed.
     if (disk === "stop_paranoid" || (disk === "stop" && error instanceof DiskError)) this.#stop(error)
   }
 
-  /** StoreEvents.failed: of a flush or a compaction. */
+  /** Handles a failed flush or compaction (StoreEvents.failed). */
   readonly backgroundFailed = (error: Error): void => {
     this.#options.log.error(`Background work of the storage failed: ${error.message}`)
     this.#judge(error)
   }
 
-  /** A change of schema or topology could not be made durable here. Throws a bug. */
+  /** Handles a schema or topology change that this node could not make durable. Rethrows errors that are bugs. */
   readonly metadataFailed = (error: unknown): void => {
     if (kindOfError(error) !== "expected") throw error
     this.#options.log.error(`A change of the cluster's metadata could not be applied: ${(error as Error).message}`)

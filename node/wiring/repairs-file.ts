@@ -1,4 +1,5 @@
-// The file `repairs` of the data directory: when ranges of tables were last repaired. Without it everything is repaired once more.
+// The state file `repairs`, which records when each table's token ranges were last repaired. If it is lost, everything
+// is repaired again.
 import type { SavedRecords } from "../../coordinator/repair/repair-records.ts"
 import type { Disk } from "../../runtime/disk.ts"
 import type { Log } from "../support/log.ts"
@@ -13,7 +14,7 @@ export function repairsFile(
 ): { readonly saved: SavedRecords | null; save(records: SavedRecords): Promise<void> } {
   return {
     saved: read(disk, directory, log),
-    // A disk that refuses is reported by whoever needs it more.
+    // A failed write is harmless here. Components that depend on the disk report the failure.
     save: (records) =>
       writeStateFile(disk, directory, FILE, records).catch((error: unknown) =>
         log.info(`Repairs are not written down: ${String(error)}`),

@@ -9,25 +9,28 @@ import { SupersededError, supersede } from "../members/self-replacement.ts"
 import type { NodeParts } from "./wire-node.ts"
 
 const TICK_MS = 1000
-/** Between two questions to peers that are down. They may have dropped their links to this node on purpose. */
+/**
+ * The interval between membership checks sent to peers that are down. They may have dropped their links to this node on
+ * purpose.
+ */
 const ASK_EVERY_MS = 3000
 /** How long a start waits for the other nodes that a replacement needs. */
 const OTHERS_WAIT_MS = 30_000
 const LOOK_EVERY_MS = 100
 const BOOTSTRAP_ABORTED = "The bootstrap of this node was aborted. Remove its data directory to let it join anew"
 
-/** The clients' port. */
+/** Opens and closes the client port. */
 export interface Clients {
   open(): Promise<void>
   close(): Promise<void>
 }
 
 export class StaleDataWatch {
-  /** What ends the start if this node turns out to be a member no more. */
+  /** The error message with which startup fails if this node turns out to be no longer a member. */
   readonly leftReason: string
   readonly #parts: NodeParts
   readonly #clients: Clients
-  /** By its own metadata at its start. */
+  /** Whether the node's own metadata listed it as a member at startup. */
   readonly #wasMember: boolean
   #timer: Timer | null = null
   #askedMs = -Infinity
@@ -35,9 +38,9 @@ export class StaleDataWatch {
   #isServing = false
   #isActing = false
   #hasFailed = false
-  /** This class closed the clients' port. A port that the operator closed stays closed. */
+  /** Set if this class closed the client port. A port that the operator closed stays closed. */
   #mustReopen = false
-  /** The refusal that clients were sent away for, as it was logged. */
+  /** The logged reason for which service to clients was stopped, or null if it was not. */
   #reason: string | null = null
 
   constructor(parts: NodeParts, clients: Clients) {
@@ -48,7 +51,7 @@ export class StaleDataWatch {
     parts.admission.onChange = () => this.#changed()
   }
 
-  /** Asks seeds and peers by address. Resolves when each has answered or timed out. */
+  /** Sends a membership check to all seeds and peers by address. Resolves when each has responded or timed out. */
   async askAll(): Promise<void> {
     this.#askedMs = this.#parts.ports.clock.monotonicMs()
     await Promise.all(Array.from(othersOf(this.#parts), (target) => askWhetherMember(this.#parts, target)))
@@ -67,7 +70,7 @@ export class StaleDataWatch {
     if (this.#timer !== null) this.#parts.ports.clock.cancel(this.#timer)
   }
 
-  /** During the start. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
+  /** Called during startup. Rejects with SupersededError or JoinRefusedError if the node must not serve. */
   async untilAdmitted(): Promise<void> {
     const {
       admission,
@@ -81,26 +84,26 @@ export class StaleDataWatch {
     while (admission.refusal?.remedy === "wait" && clock.monotonicMs() < deadlineMs) await clock.sleep(LOOK_EVERY_MS)
     const { refusal } = admission
     if (refusal === null) return
-    // An aborted bootstrap must not begin again by itself, whatever --on-stale-data says.
+    // An aborted bootstrap must not restart by itself, regardless of --on-stale-data.
     const isAborted = refusal.why === "left" && this.leftReason === BOOTSTRAP_ABORTED
     if (refusal.remedy === "replace" && !isAborted) await this.#supersede(refusal)
     throw new JoinRefusedError(refusal.why === "left" ? this.leftReason : refusal.reason)
   }
 
-  /** The start is over: from now on this class acts by itself. */
+  /** Called when startup is complete. From then on this class reacts to verdicts by itself. */
   serving(): void {
     this.#isServing = true
     this.#changed()
   }
 
-  /** A node that is given up while it runs may read that in the metadata log, before its peers drop their links. */
+  /** A running node that is declared lost may learn that from the metadata log before its peers drop their links. */
   #checkOwnMetadata(): void {
     const { admission, metadata, self, diskAge } = this.#parts
     if (metadata.current().nodes.get(self)?.lost === undefined) return
     admission.accuse({ why: "left", by: "this node", run: diskAge.run.id, areOthersUp: false })
   }
 
-  /** In this run. Such a node has closed its ports already, and does not join again. */
+  /** Whether the node was decommissioned during this run. It has then closed its ports already, and does not rejoin. */
   get #isDecommissioned(): boolean {
     return this.#wasMember && !this.#parts.metadata.current().nodes.has(this.#parts.self)
   }
@@ -186,7 +189,7 @@ export class StaleDataWatch {
   }
 }
 
-/** Where other members may be, as far as this node knows. */
+/** Returns the addresses of all seeds and known peers, except this node's own. */
 export function othersOf({ config, metadata, network }: NodeParts): Set<string> {
   const peers = [...metadata.current().nodes.keys()].flatMap((node) => network.peerAddress(node) ?? [])
   const targets = [...config.seeds, ...peers.map(({ address, port }) => `${address}:${port}`)]

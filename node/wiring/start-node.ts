@@ -1,7 +1,8 @@
-// Starts and stops a node that is wired.
+// Starts and stops a node that wire-node.ts has assembled.
 //
-// Start: links to the peers are opened and heartbeats sent; addresses that have changed are announced; the client port is opened last.
-// Stop: clients are answered and sent away, the links closed, the log synced. Nothing is lost without it either.
+// Startup opens the links to the peers, starts heartbeats, announces changed addresses, and opens the client port last.
+// Shutdown finishes the clients' requests and disconnects them, closes the links, and syncs the commit log. A node that
+// is killed instead loses no acknowledged writes either.
 import { MetadataUnavailableError, type Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
 import { createPagingKeyAfterUpgrade } from "../../coordinator/statements/paging-key.ts"
@@ -14,7 +15,10 @@ import type { NodeEvents, NodeParts } from "./wire-node.ts"
 import { stateOf } from "../members/member-state.ts"
 
 const PEERS_WAIT_MS = 2000
-/** Nobody can log in before it is made. It takes a majority, whose other nodes may be started only when this one is ready. */
+/**
+ * How long startup waits for the default superuser, without which no client can log in. The wait is bounded because
+ * creating the role needs a majority, whose other nodes may be started only after this one is ready.
+ */
 const FIRST_ROLE_WAIT_MS = 45_000
 const ANNOUNCE_RETRY_MS = 50
 const REFUSAL_WAIT_MS = 100
@@ -29,7 +33,8 @@ export async function startNode(parts: NodeParts): Promise<void> {
   const watch = new StaleDataWatch(parts, { open: () => openBinary(parts), close: () => closeBinary(parts) })
   parts.staleDataWatch = watch
   const asking = watch.askAll()
-  // Peers of older releases do not check this node, and read here as soon as they hear of it. Peers that are up answer at once.
+  // Wait briefly for verdicts before sending heartbeats: peers of older releases do not check this node, and read from
+  // it as soon as they see it. Peers that are up respond immediately.
   await Promise.race([asking, ports.clock.sleep(REFUSAL_WAIT_MS)])
   if (parts.admission.refusal?.remedy !== "wait") await watch.untilAdmitted()
   router.start()
@@ -69,7 +74,7 @@ export async function startNode(parts: NodeParts): Promise<void> {
   log.info("Startup complete")
 }
 
-/** Opens the clients' port. */
+/** Opens the client (native protocol) port, and warns about insecure settings. */
 export async function openBinary(parts: NodeParts): Promise<void> {
   const { ports, config, log, protocol } = parts
   if (parts.isBinaryOpen) return
@@ -78,7 +83,7 @@ export async function openBinary(parts: NodeParts): Promise<void> {
     log.warn(
       `Whoever reaches /${nativeAddress}:${config.nativePort} may do everything: --authenticator PasswordAuthenticator asks for passwords`,
     )
-  // Before the wait: whoever asks meanwhile must not open it as well.
+  // Set the flag before the await, so that a concurrent call does not open the port as well.
   parts.isBinaryOpen = true
   const { clientEncryption, serverEncryption, clusterSecret, adminToken } = config.security ?? OPEN
   if (parts.logins !== null && clientEncryption === null && !isLoopback(nativeAddress)) {
@@ -88,12 +93,13 @@ export async function openBinary(parts: NodeParts): Promise<void> {
     ["--cluster-secret-file", clusterSecret],
     ["--admin-token-file", adminToken],
   ]) {
-    // Refusing it, or decoding it otherwise, would cut this node off from those that use the same file.
+    // Only warn: rejecting the secret, or decoding it differently, would cut this node off from nodes with the same
+    // file.
     if (secret?.includes("\uFFFD") !== true) continue
     log.warn(`${option}: bytes that are not UTF-8 all count as one character, which weakens the secret. Use hex digits`)
   }
   const isInternodeOpen = serverEncryption?.clientCertificates !== "required" && clusterSecret === null
-  // With logins, loopback is no excuse: any local user could join as a node and so bypass them.
+  // With authentication on, warn even on loopback, because any local user could join as a node and bypass it.
   if (isInternodeOpen && (parts.logins !== null || !isLoopback(config.address))) {
     const gain = parts.logins === null ? "" : " and read all data and password hashes without logging in"
     const port = `/${config.address}:${config.listenPort}`
@@ -110,7 +116,7 @@ export async function openBinary(parts: NodeParts): Promise<void> {
   )
 }
 
-/** Closes the clients' port and their connections; the node goes on as a replica. */
+/** Closes the client port and all client connections. The node continues to serve as a replica. */
 export async function closeBinary(parts: NodeParts): Promise<void> {
   if (!parts.isBinaryOpen) return
   parts.isBinaryOpen = false
@@ -122,7 +128,7 @@ export function isLoopback(address: string): boolean {
   return address.startsWith("127.") || address === "::1" || address === "localhost"
 }
 
-/** Whoever joins a cluster that holds data serves clients once it has its part of them. */
+/** Waits for bootstrap: a node that joins a cluster with data serves clients only after it has streamed its ranges. */
 async function untilOwner({ ports: { clock }, log, metadata, self }: NodeParts, watch: StaleDataWatch): Promise<void> {
   const isJoining = (): boolean =>
     metadata.current().move !== null && metadata.current().nodes.get(self)?.state === "joining"
@@ -140,12 +146,12 @@ function snapshotChanged(parts: NodeParts, snapshot: Snapshot, before: Snapshot)
   setPeers(parts, snapshot)
   for (const event of schemaEvents(before, snapshot)) parts.protocol.broadcast(event)
   for (const event of topologyEvents(before, snapshot)) parts.protocol.broadcast(event)
-  // Whoever waits for everybody to have applied this epoch learns it now, not at the next beat.
+  // Send a heartbeat now, so that nodes waiting for all to apply this epoch need not wait for the next periodic one.
   parts.heartbeats.beat()
 }
 
 function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
-  // Who is lost is not dialled any more: the node in its place may have its address, and would take both links for the same one.
+  // Stop dialling lost nodes. A replacement may have the same address, and would mistake the two links for one.
   const members = [...snapshot.nodes.values()].filter(({ node }) => !isLost(snapshot, node))
   network.setPeers(
     members.map(({ node, hostId, listenAddress, listenPort }) => ({
@@ -158,8 +164,9 @@ function setPeers({ network }: NodeParts, snapshot: Snapshot): void {
 }
 
 /**
- * A node that comes back under other addresses tells the leader, and learns from the answer what has changed about others. Whoever it asks
- * knows its address from then on, leader or not: so members that have all moved find each other, and elect one.
+ * If the node has restarted with different addresses, reports them to the leader and learns from the response which
+ * other addresses have changed. Every node that it contacts, leader or not, remembers its new address. Members
+ * therefore find each other and elect a leader even if all their addresses have changed.
  */
 async function announceAddresses(parts: NodeParts): Promise<void> {
   const { ports, config, identity, network, metadata, self } = parts
@@ -176,14 +183,14 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   }
   while (!parts.isStopped && !isKnown()) {
     const known = metadata.current().nodes.get(self)
-    // It has left.
+    // The node is no longer a member.
     if (known === undefined) return
     if (metadata.isLeader) {
       try {
         await metadata.propose({ kind: "addresses", node: now })
         return
       } catch (error) {
-        // It has lost its majority meanwhile.
+        // This node has lost its majority in the meantime. Try the other nodes.
         if (!(error instanceof MetadataUnavailableError)) throw error
       }
     }
@@ -196,7 +203,10 @@ async function announceAddresses(parts: NodeParts): Promise<void> {
   }
 }
 
-/** A node that was down is up at once for those that stayed up, but it must hear from them before it coordinates for clients. */
+/**
+ * Waits briefly for a heartbeat from every peer. Peers mark a restarted node as up immediately, but until it has heard
+ * from them it would treat them as down when it coordinates requests.
+ */
 async function untilPeersSeen({ ports: { clock }, metadata, heartbeats, self }: NodeParts): Promise<void> {
   const deadlineMs = clock.monotonicMs() + PEERS_WAIT_MS
   const isComplete = (): boolean =>
@@ -222,7 +232,10 @@ function peerChanged(
   }
 }
 
-/** The disk has failed: nobody is served any more, other nodes take this one for down; /health tells why. */
+/**
+ * Stops serving clients and sending heartbeats, so that peers mark this node as down. Used when the disk has failed,
+ * which /health then reports, or when the node has left the cluster.
+ */
 function stopTransports(parts: NodeParts): void {
   const { ports, protocol, heartbeats, log } = parts
   parts.isReady = false
@@ -233,8 +246,9 @@ function stopTransports(parts: NodeParts): void {
 }
 
 /**
- * For an operator who is about to stop the node: clients are answered and sent away, others take it for dead and keep hints for it, and all that it has is in
- * SSTables, so that the next start has no log to replay. False: that was done before.
+ * Implements `nodetool drain`. It finishes the clients' requests and disconnects them, stops heartbeats so that peers
+ * store hints for this node, and flushes all memtables so that the next start has no commit log to replay. Resolves
+ * with false if the node was already drained.
  */
 export async function drainNode(parts: NodeParts): Promise<boolean> {
   if (parts.isDrained) return false
@@ -250,7 +264,7 @@ export async function drainNode(parts: NodeParts): Promise<boolean> {
   return true
 }
 
-/** Cassandra's word for what the node is doing. */
+/** Returns the node's operation mode as Cassandra names it, such as NORMAL or JOINING. */
 export function modeOf({ self, metadata, isDrained, isReady }: NodeParts): string {
   const node = metadata.current().nodes.get(self)
   if (node === undefined) return "DECOMMISSIONED"

@@ -20,7 +20,7 @@ import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import { type MemberDeps, type MemberParts, wireMembers } from "./wire-members.ts"
 import type { Base } from "./base.ts"
 
-/** The cluster as this node knows it. */
+/** The parts that hold this node's view of the cluster and communicate with its peers. */
 export interface ClusterParts extends MemberParts {
   readonly self: number
   readonly router: MessageRouter

@@ -1,4 +1,5 @@
-// Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is off.
+// Wires what a node knows about its peers: who is up, whose disk and metadata log may be trusted, and whose clock is
+// off.
 import { minOf } from "../../data/arrays.ts"
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
@@ -26,9 +27,11 @@ import type { NodePorts } from "../ports.ts"
 import type { NodeConfig } from "../settings/config.ts"
 import { stateFile } from "../support/state-file.ts"
 
-/** A node that has not compared its clock with any peer's purges nothing for so long after its start. */
+/**
+ * After startup, a node purges no tombstones until it has compared its clock with a peer's, or this time has passed.
+ */
 const UNCHECKED_CLOCK_MS = 3_600_000
-/** --on-stale-data is about the disk as it was at the start, and lapses after this time. */
+/** --on-stale-data applies to the disk as it was at startup, so it expires after this time. */
 const CHOICE_MS = 600_000
 
 export interface MemberDeps {
@@ -41,7 +44,7 @@ export interface MemberDeps {
   readonly router: MessageRouter
   readonly metadata: MetadataService
   peerChanged(node: number, change: "UP" | "DOWN"): void
-  /** A peer that refused writes stores them again. */
+  /** Called when a peer that was rejecting writes can store them again. */
   storesAgain(node: number): void
   hasWork(): boolean
   isRepairedSince(seconds: number): boolean
@@ -59,11 +62,13 @@ export interface MemberParts {
   readonly admission: Admission
   readonly clockSkew: ClockSkew
   ownHello(): Hello
-  /** The node is up and stores writes. */
+  /** Whether the node is up and can store writes. */
   isPresent(node: number): boolean
-  /** Null: unknown. */
+  /** Returns the node's last known FEATURE_LEVEL, or null if it is unknown. */
   featureLevelOf(node: number): number | null
-  /** By how many seconds purging must lag this node's clock, in case that is ahead. */
+  /**
+   * Returns by how many seconds tombstone purging must lag this node's clock, because that clock is ahead of a peer's.
+   */
   purgeLagSeconds(): number
 }
 
@@ -169,7 +174,7 @@ function wireAdmission(
     onStaleData,
     isAlive: (node) => wired().heartbeats.isAlive(node),
   })
-  // Before the heartbeats, so that the hello is the first message on a new link.
+  // Create this before the heartbeats, so that the hello is the first message on a new link.
   const peerChecks = new PeerChecks({
     router,
     metadata,

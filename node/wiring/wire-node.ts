@@ -1,11 +1,12 @@
-// One cluster node, wired from its ports: the same for a process of its own and for a node of a simulated cluster.
+// Assembles one cluster node from its ports (../ports.ts). The same code serves a real process and a node of a
+// simulated cluster.
 //
-// 1. The data directory is locked, the node's identity read, the internode port opened.
-// 2. The metadata state is read, or the cluster begun, or joined: from here the tables are known.
-// 3. The store is opened: the log is replayed; obligations of views found in it go to the view manager.
-// 4. Coordinator, views and protocol are built on it.
+// 1. Lock the data directory, read the node's identity and open the internode port.
+// 2. Read the metadata state, or create or join a cluster. From here on the tables are known.
+// 3. Open the store and replay the commit log. Pending view updates (obligations) found in it go to the view manager.
+// 4. Build the coordinator, the views and the protocol server on top.
 //
-// Nothing runs yet when `wireNode` has resolved: start-node.ts starts it.
+// Nothing is running yet when `wireNode` resolves; start-node.ts starts the node.
 import { BacklogPace } from "../../coordinator/requests/backlog-pace.ts"
 import { OPERATION } from "../../coordinator/requests/request-latencies.ts"
 import { storedTables } from "../../coordinator/cluster/schema-follower.ts"
@@ -31,29 +32,29 @@ import { type ClusterParts, wireCluster } from "./wire-cluster.ts"
 import { type RequestParts, wireRequests } from "./wire-requests.ts"
 import { type StorageParts, wireStorage } from "./wire-storage.ts"
 
-/** How often averages of figures move on. */
+/** The interval of periodic housekeeping, such as updating the moving averages of metrics. */
 const TICK_MS = 5000
 
 export interface NodeParts extends Base, ClusterParts, StorageParts, RequestParts {
   readonly ticker: Ticker
   /** Set by startNode. */
   staleDataWatch?: { stop(): void }
-  /** Clients are served, unless an operator has closed their port. */
+  /** Whether the node is ready to serve clients. An operator may still have closed the client port (`isBinaryOpen`). */
   isReady: boolean
   isBinaryOpen: boolean
   isStopped: boolean
-  /** See drainNode. */
+  /** Set by drainNode. */
   isDrained: boolean
 }
 
-/** What happens to parts that are wired by then. */
+/** Event handlers that need the fully assembled node. */
 export interface NodeEvents {
   peerChanged(parts: NodeParts, node: number, change: "UP" | "DOWN"): void
-  /** The disk has failed: nobody is served any more. */
+  /** Called when the disk failure policy stops all service. */
   stopTransports(parts: NodeParts): void
 }
 
-/** Throws when the data directory, an address or the cluster does not fit. */
+/** Throws if the data directory or an address is unusable, or the cluster rejects the node. */
 export async function wireNode(ports: NodePorts, given: NodeConfig, log: Log, events: NodeEvents): Promise<NodeParts> {
   const { clock, disk, random } = ports
   const startedMicros = clock.nowMicros()
@@ -124,7 +125,10 @@ async function wireParts(base: Base, membership: Membership, events: NodeEvents)
   return parts
 }
 
-/** Clients' requests to this node and writes to its tables. Not local reads and view entries: a backlog makes those itself. */
+/**
+ * Measures foreground load for the rate limit of catch-up work: client requests to this node plus writes to its base
+ * tables. Local reads and view writes are excluded, because the catch-up work causes those itself.
+ */
 function requestCount({ metadata, executor, local }: NodeParts): number {
   let count = 0
   for (const { id, kind } of storedTables(metadata.current())) {

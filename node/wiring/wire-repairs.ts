@@ -1,4 +1,4 @@
-// What repairs are made of, wired: see coordinator/repair/.
+// Wires anti-entropy repair (coordinator/repair/): the digest exchange, repair commands and the automatic schedule.
 import type { Prepared } from "../../cql/plan.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { DigestExchange, type DigestExchangeOptions } from "../../coordinator/repair/digest-exchange.ts"
@@ -14,7 +14,7 @@ import type { InternalSizes } from "../../data/internal-sizes.ts"
 export interface RepairingParts {
   readonly repairs: Repairs
   readonly repairCommands: RepairCommands
-  /** Null: switched off. */
+  /** Null if automatic repair is off. */
   readonly repairSchedule: RepairSchedule | null
 }
 

@@ -25,13 +25,13 @@ export interface RequestParts extends RepairingParts, ViewWorkParts {
   readonly coordinator: NodeCoordinator
   readonly mover: Mover
   readonly executor: StatementExecutor
-  /** What clients talk to. */
+  /** The entry point for clients' requests, which the protocol server calls. */
   readonly handler: RequestHandler
   readonly protocol: ProtocolServer
   readonly system: SystemSource
-  /** They may change while the node runs. */
+  /** The coordinator's timeouts. They may be changed while the node runs. */
   readonly timeouts: Timeouts
-  /** Null: nobody logs in. */
+  /** Null if authentication is off. */
   readonly logins: Logins | null
 }
 

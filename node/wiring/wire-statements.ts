@@ -126,7 +126,10 @@ export function wireProtocol(
   return { handler, protocol }
 }
 
-/** What statements ask of the outside world. QuickJS is loaded when the first function of a user's is called. */
+/**
+ * Returns what CQL functions need from the node: time, randomness, settings and the sandbox for user-defined functions.
+ * QuickJS is loaded only when the first of those is called.
+ */
 export function functionContext({ ports: { clock, random }, config, sizes }: Base): FunctionContext {
   const { userDefinedFunctions = DEFAULT_SCRIPT_LIMITS, hasColumnMasks = false, hasViewExtensions = true } = config
   const nowMicros = (): number => clock.nowMicros()
@@ -138,7 +141,8 @@ export function functionContext({ ports: { clock, random }, config, sizes }: Bas
     randomBytes: (count: number) => random.bytes(count),
   }
   if (userDefinedFunctions === null) return context
-  // A microtask, so that a conditional update that resumes later in the same turn has its own budget for functions.
+  // A microtask, so that a conditional update that resumes later in the same event loop iteration has its own budget
+  // for functions.
   const atTurnEnd = (fn: () => void): void => void Promise.resolve().then(fn)
   const sandbox = { load: loadQuickJs, loadJavaParser, nowMicros, atTurnEnd, limits: userDefinedFunctions }
   return { ...context, scripts: new ScriptSandbox(sandbox) }

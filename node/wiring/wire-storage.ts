@@ -26,7 +26,7 @@ import type { ClusterParts } from "./wire-cluster.ts"
 export interface StorageParts {
   readonly failures: FailurePolicy
   readonly store: NodeStore
-  /** The same store, with its work counted: for everything that requests do. */
+  /** The same store, wrapped to record latencies and counts. All work on behalf of requests uses this one. */
   readonly local: TimedStore
   readonly views: ViewManager
   readonly hints: Hints
@@ -34,11 +34,14 @@ export interface StorageParts {
   readonly pace: Pace
   readonly guardrails: StorageGuardrails
   readonly repairRecords: RepairRecords
-  /** Null without repairs that come by themselves: nothing would end its hold. */
+  /**
+   * Holds back tombstone purging until data is repaired. Null if automatic repair is off, since nothing would release
+   * the hold.
+   */
   readonly purgeGuard: PurgeGuard | null
 }
 
-/** The parts that the store reports to or consults, from the replay of its log onwards. */
+/** The parts that the store reports to or consults, starting with the replay of its commit log. */
 type StoreListeners = Pick<StorageParts, "failures" | "views" | "repairRecords" | "purgeGuard" | "guardrails">
 
 export async function wireStorage(
@@ -74,13 +77,13 @@ export async function wireStorage(
   const store: NodeStore = await openNodeStore(base, cluster, listeners, {
     compacted: (record) => recordCompaction(store, record, clock.nowMicros()),
     logFailed: (error) => {
-      // Damage that a start ignores is reported before the store is open.
+      // Commit log damage that startup ignores is reported before `store` is assigned.
       if (isOpen) storeHealth.refused(store.lastPosition())
       failures.logFailed(error)
     },
   })
   isOpen = true
-  // Before anybody else follows the metadata: later subscribers find the tables changed.
+  // Subscribe the store to the metadata first, so that later subscribers find its tables already changed.
   followSchema(metadata, store, voided)
   const local: TimedStore = new TimedStore(store, clock, router.tracing, (id) =>
     metadata.current().schema.tableById(id),
@@ -184,7 +187,10 @@ function wireHints(base: Base, { metadata, heartbeats }: ClusterParts, failures:
   })
 }
 
-/** A clock that is ahead must not shorten gc_grace_seconds: the grace is counted by the slowest clock of the cluster. */
+/**
+ * Returns the time before which the table's tombstones may be purged, counted by the slowest clock in the cluster, so
+ * that a fast clock does not shorten gc_grace_seconds.
+ */
 function purgeableByClocks(
   { ports: { clock } }: Base,
   { metadata, purgeLagSeconds }: ClusterParts,
@@ -205,7 +211,7 @@ function recordCompaction(store: LocalStore, record: CompactionRecord, nowMicros
   void Promise.resolve()
     .then(() => store.apply(mutation, "client", null))
     .catch((error: unknown) => {
-      // A log that has failed, a full disk: the compaction was worth more than the note of it.
+      // The history row is best effort: a failed commit log or a full disk must not fail the compaction.
       if (kindOfError(error) === "sharedState") throw error
     })
 }

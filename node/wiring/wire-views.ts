@@ -1,4 +1,4 @@
-// Wires the background work on views: scrubs, dirty ranges, view jobs and back-pressure.
+// Wires the background work on views: view scrubs, dirty ranges, view jobs and back-pressure.
 import { DirtyWork } from "../../coordinator/views/jobs/dirty-work.ts"
 import type { NodeCoordinator } from "../../coordinator/node-coordinator.ts"
 import { type ScrubRecord, type ScrubFile, Scrubber } from "../../coordinator/views/scrub/scrubber.ts"
@@ -10,10 +10,10 @@ import type { Base } from "./base.ts"
 import type { ClusterParts } from "./wire-cluster.ts"
 import type { StorageParts } from "./wire-storage.ts"
 
-/** In the data directory: how far scrubs of views have come. */
+/** The state file in the data directory that records the progress of view scrubs. */
 const SCRUB_FILE = "scrub"
 
-/** What looks after views in the background. */
+/** The parts that maintain views in the background. */
 export interface ViewWorkParts {
   readonly scrubber: Scrubber
   readonly dirtyWork: DirtyWork
