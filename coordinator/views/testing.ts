@@ -1,5 +1,5 @@
-// What the tests of views share: a base table with one view in a cluster of three nodes, and a store that does only
-// what it is told, when it is told.
+// Shared fixtures for the tests of views: the metadata of a three-node cluster with one base table and one view, and a
+// fake store whose reads, failures and syncs the test controls.
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import type { LocalStore, LogPosition, RowSink, RowView, SegmentHold } from "../../data/local-store.ts"
 import type { ClusteringSlice, ReadCommand } from "../../data/read-command.ts"
@@ -23,8 +23,8 @@ import { type MetadataState, applyChange, buildSnapshot, emptyState } from "../c
 export const VIEW_ID = 1001
 
 /**
- * The metadata of nodes 1 to 3 (tokens 0, 100, 200; replication factor 3) with the base table and a view of it, as
- * changes make it.
+ * The metadata of nodes 1 to 3 (tokens 0, 100 and 200; replication factor 3 by default) with the base table and one
+ * view. It is built by applying real metadata changes.
  */
 export class TestMetadata {
   state: MetadataState
@@ -40,7 +40,7 @@ export class TestMetadata {
     this.snapshot = buildSnapshot(this.state, [], null)
   }
 
-  /** Returns the snapshot before. */
+  /** Applies a metadata change and returns the previous snapshot. */
   change(change: Change): Snapshot {
     const previous = this.snapshot
     this.state = applyChange(this.state, change)
@@ -87,12 +87,12 @@ export function nodeChange(node: number): Change {
   }
 }
 
-/** The base table with this view alone. */
+/** Returns the base table with this view as its only one. */
 export function baseWith(view: TableSchema): TableSchema {
   return resolveTable(BASE_DESCRIPTOR, [view])
 }
 
-/** A base row of plain cells at one timestamp. */
+/** Returns a base row whose cells are live, have no TTL and share one timestamp. */
 export function baseRow(
   q: string,
   timestamp: number,
@@ -128,20 +128,23 @@ export function rowView(p: string, row: Row): RowView {
   return { row, key, token: tokenOf(key) }
 }
 
-/** What a partition of the base holds. */
+/** The content of one base partition. */
 export interface FakePartition {
   deletion?: Deletion
   tombstones?: readonly RangeTombstone[]
-  /** By clustering, as hexadecimal. */
+  /** The rows by clustering, in hexadecimal. */
   readonly rows: Map<string, Row>
 }
 
-/** Reads what `partitions` says; applies into a list; is durable up to where it is told. */
+/**
+ * A fake `LocalStore`. Reads come from `partitions`, writes are only appended to `applied`, and log records become
+ * durable only when the test calls `sync`.
+ */
 export class FakeStore implements LocalStore {
   readonly partitions = new Map<string, FakePartition>()
   readonly applied: Buffer[] = []
   reads = 0
-  /** Reads wait, or fail. */
+  /** If set, reads wait for this promise, and fail if it rejects. */
   reading: Promise<void> | null = null
   failure: Error | null = null
   isTaken = false
@@ -158,12 +161,12 @@ export class FakeStore implements LocalStore {
     if (partition === undefined) this.partitions.set(p, (partition = { rows: new Map() }))
     return partition
   }
-  /** A record that something appended. */
+  /** Simulates appending a record to the commit log, and returns its position. */
   append(segment = this.#last.segment): LogPosition {
     this.#last = { segment, offset: segment === this.#last.segment ? this.#last.offset + 1 : 1 }
     return this.#last
   }
-  /** Everything appended so far. */
+  /** Makes everything appended so far durable. */
   sync(): void {
     this.#durable = this.#last
     const waiting = this.#waiting
@@ -184,7 +187,7 @@ export class FakeStore implements LocalStore {
     if (this.reading === null) return this.#read(command, sink)
     return this.reading.then(() => this.#read(command, sink))
   }
-  /** The short way, for whole clusterings of partitions without deletions. */
+  /** The direct read path. It supports only single rows in partitions without deletions. */
   readDirect(read: DirectRead, sink: DirectSink): boolean {
     const partition = this.partitions.get(read.key.toString())
     if (
@@ -196,7 +199,7 @@ export class FakeStore implements LocalStore {
       return false
     this.reads++
     const row = partition.rows.get(Buffer.from((read.slices[0] as ClusteringSlice).start).toString("hex"))
-    // A row that is dead is not told.
+    // Like the real store, it does not return dead rows.
     if (row !== undefined && isLive(row, read.nowSeconds))
       sink.directRow(Buffer.concat([Buffer.alloc(5), rowBytes(row)]), 5)
     return true
@@ -221,7 +224,7 @@ export class FakeStore implements LocalStore {
   obligationsTaken(): void {
     this.isTaken = true
   }
-  /** By segment: what the test says its records owe. */
+  /** The obligations that the test has placed in each log segment. */
   readonly owed = new Map<number, Buffer[]>()
   async obligationsIn(segment: number, visit: (bytes: Uint8Array) => void): Promise<void> {
     if (this.reading !== null) await this.reading

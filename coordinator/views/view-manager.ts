@@ -1,5 +1,8 @@
-// The views of one node, wired together: what a write derives, what is owed to whom, what arrives, what is built.
-// Indexes are built beside them: they too are made of rows that are there already.
+// Wires up materialized view maintenance on one node: deriving view updates from base writes (entries/), delivering and
+// receiving them (outbox/), and backfilling new views (backfill/). A pending view update is called an obligation. See
+// docs/internals/views.md for the design.
+//
+// It also runs the builder and the sweeper of secondary indexes, which are likewise derived from existing rows.
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { Derive, LocalStore, LogPosition } from "../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../data/schema.ts"
@@ -33,7 +36,7 @@ import { SynchronousViews } from "./outbox/synchronous-views.ts"
 
 export interface ViewManagerOptions {
   readonly self: number
-  /** Differs from that of every earlier start of this node. */
+  /** Identifies this start of the node, and differs from that of every earlier start. */
   readonly incarnation: number
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
@@ -41,13 +44,18 @@ export interface ViewManagerOptions {
   readonly clock: Clock
   readonly voided: VoidedTables
   readonly waiting: WaitingRequests
-  /** The store is opened after the manager, since its replay reports obligations. */
+  /**
+   * Returns the store. It is opened after the manager is created, because commit log replay reports obligations to the
+   * manager.
+   */
   readonly store: () => LocalStore
   readonly log: (line: string) => void
   readonly reportBug: ReportBug
-  /** Obligations kept in memory; unset: outbox.ts's own bound. */
+  /** The limit on obligations in memory. The default is MAX_OPEN in outbox.ts. */
   readonly maxOpen?: number
-  /** Log segments that are kept for owners that are down, before dirty ranges take their place. */
+  /**
+   * The number of commit log segments kept for replicas that are down. Older segments are converted to dirty ranges.
+   */
   readonly maxSegments: number
   readonly dirtyFile: DirtyFile
   readonly buildFile: CheckpointFile
@@ -56,7 +64,7 @@ export interface ViewManagerOptions {
 }
 
 export class ViewManager {
-  /** To be handed to every LocalStore.apply. */
+  /** The callback that derives view updates from a write. It must be passed to every `LocalStore.apply`. */
   readonly derive: Derive
   readonly dirty: DirtyRanges
   readonly gaps: KnownGaps
@@ -70,7 +78,10 @@ export class ViewManager {
   readonly #options: ViewManagerOptions
   readonly #maxOpen: number
   #unsubscribe: (() => void) | null = null
-  /** Found in the log before the store was open; of segments with too many, only where they are. */
+  /**
+   * The obligations that commit log replay found before `start`. Beyond the memory limit, only their segment numbers
+   * are kept, in `#replayedSegments`.
+   */
   readonly #replayed: { readonly bytes: Uint8Array; readonly position: LogPosition }[] = []
   readonly #replayedSegments = new Set<number>()
   #replayedBytes = 0
@@ -136,7 +147,8 @@ export class ViewManager {
   }
 
   /**
-   * View entries this node still owes others; a deletion of very many rows counts as one until all of them are known.
+   * The number of view updates that this node has not delivered yet. A deferred deletion of many rows counts as one
+   * until all of its updates have been derived.
    */
   get pending(): number {
     const untold = this.#open ? (this.#options.store().untoldDeletions?.() ?? 0) : 0
@@ -144,15 +156,18 @@ export class ViewManager {
   }
 
   /**
-   * View entries this node still owes others, by view; of those that are in the log alone only how many of all views
-   * there are.
+   * Returns the number of undelivered view updates by view. Those that exist only in the commit log are a single total,
+   * `inLog`.
    */
   pendingByView(): { readonly byView: ReadonlyMap<TableId, number>; readonly inLog: number } {
     const byView = new Map([...backlogByView(this.#outbox.obligations)].map(([view, { rows }]) => [view, rows]))
     return { byView, inLog: this.pending - this.#outbox.kept }
   }
 
-  /** What is owed to each view at this moment; for people, since it looks at each obligation. */
+  /**
+   * Takes a snapshot of the backlog, and returns a function that gives each view's part of it. It visits every
+   * obligation, so it is meant for status reports and not for hot paths.
+   */
   backlogs(): (view: TableSchema) => ViewBacklog {
     const byView = backlogByView(this.#outbox.obligations)
     return (view) => {
@@ -165,10 +180,11 @@ export class ViewManager {
     }
   }
 
-  /** See Outbox. */
+  /** The latest version that the outbox has assigned to an obligation. */
   get lastVersion(): number {
     return this.#outbox.lastVersion
   }
+  /** The back-pressure signal: the backlog of view updates for replicas that are up. */
   get pressing(): number {
     return this.#outbox.pressing
   }
@@ -178,8 +194,9 @@ export class ViewManager {
   }
 
   /**
-   * StoreEvents.owed. While a view is being built everything is owed to it, and before `start` nobody knows what is (F2
-   * of docs/internals/views.md).
+   * Returns the tokens of the base partitions whose tombstones compaction must not purge, because view updates for them
+   * are pending (rule F2 in docs/internals/views.md). It returns "all" while a view is being built, and before `start`,
+   * when the obligations are not known yet.
    */
   owed(base: TableId): readonly Token[] | "all" {
     const { self, metadata } = this.#options
@@ -189,7 +206,7 @@ export class ViewManager {
     return this.#outbox.owedOf(base)
   }
 
-  /** StoreEvents.obligation. */
+  /** The store calls this for each obligation in a commit log record, both on a write and during replay. */
   obligation(bytes: Uint8Array, position: LogPosition): void {
     if (this.#open) {
       this.synchronous.added(bytes, this.#outbox.add(bytes, position, this.#options.router.tracing.trace))
@@ -201,7 +218,7 @@ export class ViewManager {
     else this.#replayedSegments.add(position.segment)
   }
 
-  /** REQUIRES: the store is open. */
+  /** Hands the replayed obligations to the outbox and starts the background work. REQUIRES: the store is open. */
   start(): void {
     const { metadata, store } = this.#options
     this.#open = true
@@ -222,17 +239,20 @@ export class ViewManager {
     this.#indexSweeper.start()
   }
 
-  /** See ViewBuilder.tellAgain. */
+  /**
+   * Sends the view updates for all local base rows in these token buckets again. Resolves with true once all are
+   * acknowledged.
+   */
   tellAgain(view: TableSchema, buckets: Buckets, goesOn: () => boolean): Promise<boolean> {
     return this.#builder.tellAgain(view, buckets, this.#options.pace, goesOn)
   }
 
-  /** See ViewMessenger. */
+  /** Sets a fence: rejects the batches that `node` built at or before `micros` on its own clock. */
   refuseBuiltUntil(node: number, micros: number): void {
     this.#messenger.refuseBuiltUntil(node, micros)
   }
 
-  /** For simulations: see Outbox.check. */
+  /** Asserts the outbox's invariants, for simulations. Returns the number of obligations checked. */
   check(): number {
     return this.#outbox.check()
   }
@@ -241,7 +261,7 @@ export class ViewManager {
     this.#outbox.nodeUp(node)
   }
 
-  /** Writes the entries of all rows again, while the index is in use. `id`: of its hidden table. */
+  /** Rewrites the index entries of all rows while the index stays in use. `id` is that of the index's hidden table. */
   async rebuildIndex(id: TableId): Promise<void> {
     await this.#indexBuilder.build(id)
   }

@@ -1,10 +1,10 @@
-// A row of a base table on which all of its replicas agree. Only such a row may tell a view anything
-// (docs/internals/views.md, section 0): a merge of several answers was perhaps never the row of any of them, and nobody
-// would hide it later.
+// Reads a base row on which all of its replicas agree, for the view scrub. Only such a row may be written to a view
+// (docs/internals/views.md, section 0). A merge of differing responses may never have been the row of any replica, so
+// no replica would retract its view entry later.
 //
-// A read at ALL repairs who is behind, and waits for that. Two of them with the same result, one behind the other, show
-// that each replica has held exactly this row: the second found nothing more anywhere, and everybody had all of the
-// first. Between them everybody syncs: no loss of power takes back what the view is told.
+// A read at ALL repairs stale replicas and waits for the repair. If two consecutive reads return the same row, every
+// replica has held exactly that row: all of them had the first result, and the second read found nothing newer. Between
+// the two reads all replicas sync their commit logs, so that a power loss cannot undo what the view receives.
 import { CONSISTENCY, type Consistency, type RequestError } from "../../../cql/errors.ts"
 import { ByteWriter } from "../../../data/bytes.ts"
 import type { RowSink, RowView } from "../../../data/local-store.ts"
@@ -22,7 +22,7 @@ import { QUESTION, type ScrubMessages } from "./scrub-messages.ts"
 const SYNC_TIMEOUT_MS = 10_000
 const NOTHING = Buffer.alloc(0)
 
-/** As Coordinator.read. */
+/** A distributed read, with the signature of `Coordinator.read`. */
 export type ReadAnywhere = (
   command: ReadCommand,
   consistency: Consistency,
@@ -37,7 +37,7 @@ export interface AgreedRowsOptions {
   readonly clock: Clock
 }
 
-/** The replicas cannot be brought to one row now: one is down, or the row changes all the time. */
+/** The replicas cannot be brought to agree at the moment, because one is down or the row keeps changing. */
 export class NotAgreedError extends Error {
   override name = "NotAgreedError"
 }
@@ -50,7 +50,8 @@ export class AgreedRows {
   }
 
   /**
-   * The merged row, or null when there is no trace of it. Rejects with a RequestError when a replica does not answer.
+   * Reads the row at ALL. Resolves with null if no replica has any trace of it. Rejects with a RequestError if a
+   * replica does not respond.
    */
   async merged(base: TableSchema, key: Buffer, clustering: Buffer): Promise<RowView | null> {
     const sink = new OneRowSink(base, key, tokenOf(key), clustering)
@@ -58,7 +59,10 @@ export class AgreedRows {
     return sink.result()
   }
 
-  /** The row when every replica holds exactly it, on its disk. Rejects with NotAgreedError, RequestError. */
+  /**
+   * Resolves with the row once every replica is known to have held exactly that row durably. Rejects with
+   * NotAgreedError or a RequestError.
+   */
   async agreed(base: TableSchema, key: Buffer, clustering: Buffer): Promise<RowView | null> {
     const first = await this.merged(base, key, clustering)
     await this.#synced(base, key)
@@ -67,7 +71,7 @@ export class AgreedRows {
     return second
   }
 
-  /** At ALL, with repair whatever the table's options say. */
+  /** Reads at ALL with blocking read repair, even if the table has disabled read repair. */
   read(command: ReadCommand, sink: RowSink): Promise<void> {
     const { table } = command
     const repairing: TableSchema =
@@ -93,7 +97,7 @@ export class AgreedRows {
         .placement(base.keyspace, high, low)
         .write.map((node) => messages.ask(node, QUESTION.sync, NOTHING, SYNC_TIMEOUT_MS)),
     )
-    // A replica that knows of a change which this node does not may have answered of other data.
+    // A replica at another metadata epoch may have responded about different data, for example after a truncation.
     if (answers.some((answer) => answer === null || answer.epoch !== epoch))
       throw new NotAgreedError("a replica has not answered, or knows other metadata")
   }

@@ -1,6 +1,7 @@
-// SELECT ... WITH CHECK: each row that a view gives is looked up in the base table, at the same consistency level, and
-// the client gets what the base row says. Ghosts are left out and stale cells replaced. Rows that the view lacks are
-// not found, and nothing is mended.
+// Implements SELECT ... WITH CHECK on a view. Each row that the view returns is looked up in the base table at the same
+// consistency level, and the client gets the base row's values. Ghost rows (view rows without a matching base row) are
+// left out, and stale cells are corrected in the result. It does not detect rows that the view lacks, and does not
+// repair the view.
 import type { Consistency } from "../../../cql/errors.ts"
 import { clientErrorOf } from "../../../cql/unexpected.ts"
 import type { RowSink } from "../../../data/local-store.ts"
@@ -16,10 +17,10 @@ import { OneRowSink, readOneRow } from "../entries/read-row.ts"
 import { judgeEntry } from "./scrub-verdict.ts"
 import { EntryPage, type FoundEntry } from "./scrub-walk.ts"
 
-/** Base rows that are read at once. */
+/** The number of base rows read concurrently. */
 const ROWS_PER_STEP = 100
 
-/** For the commands of one request. */
+/** Wraps the coordinator for the reads of one statement, and counts the differences for the client's warning. */
 export class CheckedRead implements Pick<Coordinator, "read"> {
   readonly #coordinator: Pick<Coordinator, "read">
   readonly #base: TableSchema
@@ -47,7 +48,10 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
       )
   }
 
-  /** Reads on until the limit is reached: to the caller, fewer rows mean that there are no more. */
+  /**
+   * Keeps reading until the limit is reached, because the caller takes a short result to mean that there are no more
+   * rows.
+   */
   async #checked(command: ReadCommand, consistency: Consistency): Promise<FoundEntry[]> {
     const rows: FoundEntry[] = []
     const isFull = ({ key }: FoundEntry): boolean => rows.at(-command.perPartitionLimit)?.key.equals(key) === true
@@ -71,7 +75,7 @@ export class CheckedRead implements Pick<Coordinator, "read"> {
     return rows
   }
 
-  /** Null: the base has no such row. */
+  /** Returns the entry that the base row produces at this view key, or null if the view row is a ghost. */
   async #fromBase(found: FoundEntry, nowSeconds: number, consistency: Consistency): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(this.#base, found)
     const sink = new OneRowSink(this.#base, key, tokenOf(key), clustering)

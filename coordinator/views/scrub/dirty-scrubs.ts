@@ -1,13 +1,14 @@
-// Scrubs of dirty ranges. Ghosts of a base range can lie on any node, so whoever has a mark asks all nodes for their
-// shares, again and again under one ticket, until each is done. A node serves all tickets that wait for a view by one
-// pass over their union:
-// the replicas of a range have the same marks at about the same time.
+// The cluster-wide view scrub of dirty ranges (outbox/dirty-ranges.ts). Ghost rows that stem from a base range can be
+// on any node. The node that has the dirty mark therefore asks every node to scrub its part, and polls under one ticket
+// until all are done. A node serves all waiting tickets for a view with one pass over the union of their buckets,
+// because the replicas of a range tend to have the same marks at the same time.
 //
-// Entries that must be replaced do not wait until older messages have aged (F3). The node raises a fence instead:
-// it asks every node for the time on its clock, and refuses that node's batches that were built until then.
+// An entry that must be replaced normally waits until all older view messages have expired (rule F3 in
+// docs/internals/views.md). Here the node sets a fence instead: it asks every node for its current time, and rejects
+// that node's batches that were built up to that time.
 //
-// INVARIANT: a ticket is done only by a pass that began after it came, left nothing undecided, and whose mends are
-// durable.
+// INVARIANT: a ticket is completed only by a pass that began after the ticket arrived, left no entry unresolved, and
+// made its repairs durable.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { Epoch, TableId } from "../../../data/schema.ts"
 import type { Clock } from "../../../runtime/clock.ts"
@@ -25,14 +26,18 @@ import { type ScrubWalk, noCounts } from "./scrub-walk.ts"
 const ASK_EVERY_MS = 500
 const ASK_TIMEOUT_MS = 5000
 const FORGET_MS = 60_000
-/** An entry that is compared is read from all replicas: it counts as so many rows that are sent. */
+/** The rate limiter charges this many rows for each compared entry, because its base row is read from all replicas. */
 const ROWS_PER_CHECK = 3
 
+/** Asks a node to scrub its part of the dirty buckets. Serialized as JSON; property names are part of the format. */
 interface Question {
   readonly ticket: string
   readonly view: TableId
   readonly buckets: string
-  /** Of the asker's metadata: shares under older owners do not add up. */
+  /**
+   * The requester's metadata epoch. A node waits until it has reached that epoch, because parts scrubbed under
+   * different range ownership might not cover the whole ring.
+   */
   readonly epoch: Epoch
 }
 
@@ -76,14 +81,14 @@ export class DirtyScrubs {
     })
   }
 
-  /** Asks the node to work off its dirty ranges of the view now. An older release ignores that. */
+  /** Asks the node to repair its dirty ranges of the view immediately. An older release ignores the request. */
   hurry(node: number, view: TableId): void {
     const payload = Buffer.alloc(4)
     payload.writeUInt32BE(view)
     this.#options.messages.ask(node, QUESTION.hurry, payload, ASK_TIMEOUT_MS).catch(this.#options.failed)
   }
 
-  /** REQUIRES: the router has not started. */
+  /** Registers the handler for `hurry` requests. REQUIRES: the router has not started. */
   onHurry(work: (view: TableId) => void): void {
     this.#options.messages.answer(QUESTION.hurry, async (payload) => {
       work(payload.readUInt32BE(0))
@@ -91,7 +96,10 @@ export class DirtyScrubs {
     })
   }
 
-  /** True when all of `nodes` have scrubbed what comes from these buckets of the base. */
+  /**
+   * Asks all `nodes` to scrub the view entries that stem from these base token buckets. Resolves with true if all
+   * succeeded.
+   */
   async scrub(view: TableId, buckets: Buckets, nodes: readonly number[], goesOn: () => boolean): Promise<boolean> {
     const { self, incarnation, metadata, messages, clock } = this.#options
     const ticket = `${self} ${incarnation} ${++this.#lastTicket}`
@@ -131,7 +139,9 @@ export class DirtyScrubs {
     this.#running.delete(view)
   }
 
-  /** False: a node has not answered. */
+  /**
+   * Sets a fence against every node. Resolves with false if a node did not respond or runs a release without fences.
+   */
   async #raiseFence(): Promise<boolean> {
     const { metadata, messages, views } = this.#options
     if (metadata.outdatedMember(FEATURE_LEVEL.viewRules) !== null) return false
@@ -173,7 +183,7 @@ export class DirtyScrubs {
       if (entries.heldOf(id) > 0) await clock.sleep(ASK_EVERY_MS)
     }
     if (counts.mended > 0) await this.#options.messages.ask(self, QUESTION.sync, Buffer.alloc(0), ASK_TIMEOUT_MS)
-    // An entry that was held (F3) may have been let go instead of replaced: only the next pass can tell.
+    // A held entry may have been released instead of replaced, so the range is clean only after a pass that holds none.
     return counts.unsure + counts.held === 0
   }
 }

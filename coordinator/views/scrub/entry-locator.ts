@@ -1,10 +1,12 @@
-// Finds the view keys at which base rows have entries. A view has no index by base key, so every owner scans its own
-// part and returns the keys of the entries whose base rows the requester is the first replica of.
+// Finds the view keys at which base rows have entries, for a refresh (row-refresh.ts). A view has no index by base key,
+// so every view replica scans its own entries. It returns the keys of those entries whose base row has the requester as
+// its primary replica.
 //
-// QUESTION.locate: JSON (Request). The requester repeats it under one ticket until the scan has ended.
-// The answer, big-endian:
-//   0   u8   state                              see STATE
-//   1   { u32 size, key, u32 size, clustering } of each entry, to the end
+// The request, SCRUB_REQUEST.locate, is a `LocateRequest` as JSON. The requester repeats it under one ticket until the
+// scan has ended. The response is big-endian:
+//
+//   0   u8   state                                 see STATE
+//   1   { u32 size, key, u32 size, clustering }    for each entry, to the end
 import { ByteReader, ByteWriter, copyOf } from "../../../data/bytes.ts"
 import type { LocalStore, RowCursor, RowSink } from "../../../data/local-store.ts"
 import { clusteringEnd, clusteringStart, decodeRow } from "../../../data/row-format.ts"
@@ -25,26 +27,30 @@ import { baseTableOf } from "../state/view-state.ts"
 
 const ANSWER_BYTES = 1 << 20
 const ASK_TIMEOUT_MS = 30_000
-/** A scan that is not continued for so long is dropped. */
+/** A scan that is not continued within this time is dropped. */
 const FORGET_MS = 600_000
-/** `unknown`: the owner has dropped the scan, or has other metadata. */
+/** The state of a scan. `unknown` means that the replica has dropped the scan or has different metadata. */
 const STATE = { more: 0, ended: 1, unknown: 2 } as const
 
+/**
+ * One step of a scan. Serialized as JSON; property names are part of the format. `skipsMasks` leaves out retractions,
+ * which are entries that only record that the row is not at their key.
+ */
 interface Request {
   readonly ticket: string
-  /** Counts the requests of a ticket from 0. */
+  /** The sequence number of the request within its ticket, starting at 0. */
   readonly step: number
   readonly requester: number
   readonly view: TableId
   readonly ringEpoch: Epoch
-  /** Both restrict the tokens of the base rows. */
+  /** `buckets` and `range` both restrict the tokens of the base rows. */
   readonly buckets: string
   readonly range: TokenRange
   readonly skipsMasks: boolean
 }
 
 interface Scan {
-  /** Those of the view that are left, the current one first. */
+  /** The cursors over the view ranges that remain, the current one first. */
   readonly cursors: RowCursor[]
   nextStep: number
   askedMs: number
@@ -57,17 +63,17 @@ export interface LocatorOptions {
   readonly clock: Clock
   readonly store: () => LocalStore
   readonly messages: ScrubMessages
-  /** Entries that are read for one answer. */
+  /** The number of entries scanned for one response. */
   readonly stepEntries: number
 }
 
 export interface LocateOrder {
   readonly within: Buckets
   readonly skipsMasks: boolean
-  /** The tokens of the base rows. It may shrink while entries are found. */
+  /** Returns the token range of the wanted base rows. It may shrink as entries are found. */
   readonly range: () => TokenRange
   readonly found: (place: EntryPlace) => void
-  /** Called after each step; false stops. */
+  /** Called after each step. Resolving with false stops the scan. */
   readonly pause: () => Promise<boolean>
 }
 
@@ -81,7 +87,10 @@ export class EntryLocator {
     options.messages.answer(QUESTION.locate, (payload) => this.#answer(JSON.parse(payload.toString()) as Request))
   }
 
-  /** False: told to stop. Rejects with NotAgreedError when an owner does not answer. */
+  /**
+   * Scans the view on all of its replicas. Resolves with false if `pause` stopped it. Rejects with NotAgreedError if a
+   * replica does not respond.
+   */
   async locate(view: TableSchema, order: LocateOrder): Promise<boolean> {
     const { self, incarnation, metadata, messages } = this.#options
     const snapshot = metadata.current()
@@ -123,7 +132,7 @@ export class EntryLocator {
       )
     })
     const { stepEntries } = this.#options
-    // A step goes on through small ranges, and ends in the first one that has more than the cursor reads at once.
+    // One step may cover several small ranges. It ends in the first range that has more entries than one cursor page.
     while (scan.cursors.length > 0 && sink.seen < stepEntries && !sink.isFull) {
       if (await (scan.cursors[0] as RowCursor).next(stepEntries, sink)) break
       scan.cursors.shift()?.close()
@@ -132,7 +141,7 @@ export class EntryLocator {
     return sink.answer(scan.cursors.length === 0 ? STATE.ended : STATE.more)
   }
 
-  /** Null: the request does not continue a scan that is known here. */
+  /** Starts or continues the ticket's scan. Returns null if the request is not the next step of a scan known here. */
   #scanOf({ ticket, step }: Request, snapshot: Snapshot, view: TableSchema): Scan | null {
     const { self, clock, store } = this.#options
     const askedMs = clock.monotonicMs()
@@ -160,7 +169,7 @@ function readPlaces(view: TableSchema, answer: Buffer, found: (place: EntryPlace
   while (reader.at < answer.length) found({ view, key: next(), clustering: next() })
 }
 
-/** Writes the keys of the wanted entries as an answer. */
+/** Encodes the keys of the wanted entries as a response. */
 class PlaceSink implements RowSink {
   seen = 0
   readonly #view: TableSchema

@@ -1,12 +1,15 @@
-// Looks at one entry of this node's part of a view, and mends it (docs/internals/views.md, section 6). In this order:
+// Checks one local view entry against its base row, and repairs it safely under concurrent writes
+// (docs/internals/views.md, section 6). The order of the steps matters:
 //
-// 1. The entry is watched, then read; then the base row, from all of its replicas (agreed-row.ts). The other way round
-//    the entry could know of a write that the base was not asked about, and lose it.
-// 2. Judged (scrub-verdict.ts). What the entry lacks is merged into it if nothing has reached it since 1: otherwise
-//    what is merged could be older than a deletion that came and was purged meanwhile.
-// 3. An entry that says too much is held for twice the age of a message (F3). If nothing has reached it by then, no
-//    message that was built before is under way, and the base row, read anew, takes its place. A fence
-//    (dirty-scrubs.ts) ends the wait.
+// 1. Put a watch on the entry, which detects any later write or purge, and read the entry. Then read the base row from
+//    all of its replicas (agreed-row.ts). In the opposite order, the entry could contain a write that the base read
+//    missed, and the repair would remove that write.
+// 2. Compare the two (scrub-verdict.ts). If the entry is behind, merge the missing data into it, but only if the watch
+//    has seen nothing. Otherwise the merged data could resurrect something whose deletion arrived and was purged in the
+//    meantime.
+// 3. If the entry has data that the base row lacks, merging cannot repair it. The entry is held for twice the maximum
+//    age of a view message (rule F3). If the watch has seen nothing by then, no older message can still be in flight,
+//    and the entry is replaced from a fresh read of the base row. A fence (dirty-scrubs.ts) ends the wait early.
 import type { LocalStore, RowReplacement, RowSink, RowWatch, ScrubStore } from "../../../data/local-store.ts"
 import { ByteReader } from "../../../data/bytes.ts"
 import { nameOfViewKey, writtenPartitionKey } from "../../../data/key-forms.ts"
@@ -27,14 +30,15 @@ import { type Verdict, judgeEntry } from "./scrub-verdict.ts"
 import { isUnchanged } from "../state/view-state.ts"
 import { mutationOf } from "../entries/entry-mutation.ts"
 
-/** More are left for the next pass. */
+/** The limit on held entries. Further wrong entries are left for the next pass. */
 const MAX_HELD = 10_000
 const MAX_HELD_KEY_BYTES = 8 << 20
-/** Of the entries that replace others in one change of the manifest. */
+/** The limit on the size of the replacement entries in one manifest change. */
 const MAX_REPLACED_BYTES = 16 << 20
-/** Clocks of replicas differ, and they purge by their own. */
+/** A margin for clock skew, because each replica purges tombstones by its own clock. */
 const PURGE_SLACK_SECONDS = 60
 
+/** Identifies one view entry by its view and primary key. */
 export interface EntryPlace {
   readonly view: TableSchema
   readonly key: Buffer
@@ -42,11 +46,17 @@ export interface EntryPlace {
 }
 
 /**
- * `wrong`: it differs, and was to be left as it is. `held`: it will be replaced. `unsure`: something came between, or a
- * replica does not answer.
+ * The result of checking an entry:
+ *
+ * - `right`: it matches the base row.
+ * - `mended`: it was behind, and has been repaired.
+ * - `held`: it must be replaced, and is waiting for that.
+ * - `wrong`: it differs, and the caller did not ask for a repair.
+ * - `unsure`: a concurrent change interfered, or a replica did not respond.
  */
 export type Outcome = "right" | "mended" | "held" | "wrong" | "unsure"
 
+/** The outcome of a check, with the stored entry and the entry that the base row produces (`wanted`). */
 export interface Checked {
   readonly outcome: Outcome
   readonly entry: Row | null
@@ -59,7 +69,7 @@ export interface EntryScrubOptions {
   readonly metadata: ClusterMetadata
   readonly voided: VoidedTables
   readonly clock: Clock
-  /** An entry of an immediate view was found that merging cannot repair. */
+  /** Called when an entry of an immediate view is found that merging cannot repair. */
   readonly foundAhead: (place: EntryPlace) => void
 }
 
@@ -67,7 +77,9 @@ interface Held {
   readonly place: EntryPlace
   readonly watch: RowWatch
   readonly sinceMs: number
-  /** No message that was built before it was found is accepted any more. */
+  /**
+   * Whether a fence rejects all messages built before the entry was found, so that it can be replaced without waiting.
+   */
   isFenced?: boolean
 }
 
@@ -83,18 +95,19 @@ export class EntryScrub {
     this.#options = options
   }
 
-  /** Entries of the view that wait to be replaced. */
+  /** Returns the number of the view's entries that are waiting to be replaced. */
   heldOf(view: TableId): number {
     let count = 0
     for (const { place } of this.#held.values()) if (place.view.id === view) count++
     return count
   }
 
-  /** What died before may be purged at any replica. */
+  /** Returns the time, in seconds, before which deleted or expired data may have been purged on some replica. */
   purgeableBefore(base: TableSchema): number {
     const { rows, metadata } = this.#options
     let before = rows.nowSeconds - base.options.gcGraceSeconds + PURGE_SLACK_SECONDS
-    // A view will be read as of the start of its refresh: what was alive then counts.
+    // A view that is being refreshed will be read as of the start of the refresh, so data that was live then still
+    // counts.
     for (const { view, refresh } of metadata.current().viewJobs.jobs) {
       if (refresh !== undefined && base.views.some(({ id }) => id === view))
         before = Math.min(before, refresh.atSeconds)
@@ -103,8 +116,8 @@ export class EntryScrub {
   }
 
   /**
-   * Rejects with RequestErrors of reads. `given`: the entry that a refresh wants here (row-refresh.ts), in the place of
-   * the one that the base row makes now.
+   * Checks one entry, and repairs it if `shouldRepair` is set. A refresh (row-refresh.ts) passes the expected entry as
+   * `given`; otherwise it is derived from the current base row. Rejects with a RequestError if a read fails.
    */
   async check(place: EntryPlace, mends: boolean, given: Row | null = null): Promise<Checked> {
     const { view, key, clustering } = place
@@ -132,13 +145,13 @@ export class EntryScrub {
     const judge = (other: Row | null): Verdict => judgeEntry(view, entry, other, this.purgeableBefore(base))
     const verdict = judge(wanted)
     if (verdict === "right") return { outcome: "right", entry, wanted }
-    // The given entry was read before this one, which may just be newer.
+    // The given entry was derived before the local one was read, so the local one may simply be newer.
     if (verdict === "ahead" && given !== null && judge(await this.#wanted(place, base)) !== "ahead") return UNSURE
     if (!this.#isStill(view.id, epoch) || !watch.isUntouched) return UNSURE
     if (!mends) return { outcome: "wrong", entry, wanted }
     if (verdict === "ahead") return { outcome: "held", entry, wanted }
     assert(wanted !== null, "an entry is behind something")
-    // Nothing may come between the looks above and this.
+    // There must be no `await` between the checks above and this call.
     const applied = this.#scrub.applyUntouched(watch, mutationOf(place, wanted))
     if (applied === null) return UNSURE
     await applied
@@ -146,9 +159,9 @@ export class EntryScrub {
   }
 
   /**
-   * For an entry of an immediate view whose row changes too often for `check`. The returned function reads both once
-   * more, and says whether the entry has all that the row had at its first call, and nothing that the row lacks now.
-   * It rejects with RequestErrors of reads.
+   * A weaker check for an entry of an immediate view whose base row changes too often for `check`. Each call of the
+   * returned function reads the entry and the base row again. It resolves with true if the entry has everything that
+   * the row had at the first call, and nothing that the row lacks now. It rejects with a RequestError if a read fails.
    */
   follow(place: EntryPlace): () => Promise<boolean> {
     const { rows, metadata } = this.#options
@@ -169,13 +182,16 @@ export class EntryScrub {
     }
   }
 
-  /** `raise` fences off all messages built so far, if it can. Then the view's entries that are held now are due. */
+  /**
+   * Calls `raise` to fence off all view messages built so far. If that succeeds, the entries of the view that are
+   * currently held may be replaced without further waiting.
+   */
   async fenceHeld(view: TableId, raise: () => Promise<boolean>): Promise<void> {
     const waiting = [...this.#held.values()].filter((held) => held.place.view.id === view && held.isFenced !== true)
     if (waiting.length > 0 && (await raise())) for (const held of waiting) held.isFenced = true
   }
 
-  /** Replaces the entries that were held for long enough. */
+  /** Replaces the entries that have been held long enough or are fenced. */
   async replaceHeld(): Promise<void> {
     if (this.#isReplacing) return
     this.#isReplacing = true
@@ -185,7 +201,7 @@ export class EntryScrub {
       for (const [name, held] of this.#held) {
         const { view } = held.place
         const isKnown = this.#options.metadata.current().schema.tableById(view.id) !== null
-        // Whatever has reached it may have mended it; if not, it is found again.
+        // A write that reached the entry may have repaired it. If it did not, a later pass finds the entry again.
         if (!held.watch.isUntouched || !isKnown) this.#letGo(name, held)
         else if (held.sinceMs <= dueMs || held.isFenced === true) {
           const due = byView.get(view.id) ?? []
@@ -203,7 +219,7 @@ export class EntryScrub {
     const { epoch } = this.#options.metadata.current()
     const rows: RowReplacement[] = []
     let [count, bytes] = [0, 0]
-    // The others stay held until the next call.
+    // Entries beyond the size limit stay held until the next call.
     while (count < all.length && bytes < MAX_REPLACED_BYTES) {
       const replacement = await this.#replacementOf(all[count++] as Held)
       if (replacement !== null) rows.push(replacement)
@@ -227,11 +243,11 @@ export class EntryScrub {
     }
   }
 
-  /** The entry that the base row makes at this place; null: nobody has a trace of the row. */
+  /** Returns the entry that the base row produces at this view key, or null if no replica has any trace of the row. */
   async #wanted(place: EntryPlace, base: TableSchema): Promise<Row | null> {
     const { key, clustering } = baseKeyOf(base, place)
-    // Where no replica tells the view anything, none need have held the row: the next refresh masks it, and busy rows
-    // get refreshed too.
+    // A non-immediate view does not need an agreed row, because the next refresh retracts its entries, not a base
+    // replica. Using the merged row also lets constantly changing rows be refreshed.
     const { rows } = this.#options
     const row = await (isImmediate(place.view)
       ? rows.agreed(base, key, clustering)
@@ -251,6 +267,10 @@ export class EntryScrub {
     return base
   }
 
+  /**
+   * Whether the view's definition and range ownership are unchanged since `epoch`, and no TRUNCATE was or is being
+   * applied.
+   */
   #isStill(id: TableId, epoch: number): boolean {
     const snapshot = this.#options.metadata.current()
     const view = snapshot.schema.tableById(id)
@@ -258,7 +278,7 @@ export class EntryScrub {
   }
 
   #hold({ view, key, clustering }: EntryPlace, watch: RowWatch): boolean {
-    // The caller's place may carry the whole entry.
+    // Keep only the key, because the caller's object may also reference the whole entry.
     const held: Held = { place: { view, key, clustering }, watch, sinceMs: this.#options.clock.monotonicMs() }
     const name = nameOf(held.place)
     const known = this.#held.get(name)
@@ -284,7 +304,7 @@ export class EntryScrub {
   }
 }
 
-/** The one row of a read, as it lies there. */
+/** Captures the single stored entry that a read returns, whether or not it is visible. */
 class EntrySink implements RowSink {
   entry: Row | null = null
   partition(): void {}
@@ -307,7 +327,7 @@ export function viewKeyOf({ view, key, clustering }: EntryPlace): readonly Buffe
   ])
 }
 
-/** Of the base row that the entry is of. */
+/** Extracts the primary key of the entry's base row from the entry's view key. */
 export function baseKeyOf(
   base: TableSchema,
   { view, key, clustering }: EntryPlace,
@@ -316,7 +336,7 @@ export function baseKeyOf(
     ...partitionKeyValues(view, writtenPartitionKey(view, key, clustering)),
     ...decodeClustering(clustering),
   ]
-  // A view with groups may hold a column twice; the last one has its exact bytes.
+  // The key of a GROUP BY view may contain a column twice. The last occurrence has the value's original bytes.
   const keyColumns = view.view?.keyColumns ?? []
   const valueOf = ({ id }: { readonly id: ColumnId }): Buffer => values[keyColumns.lastIndexOf(id)] as Buffer
   return {

@@ -1,9 +1,11 @@
-// Where this node's storage knows that a view may differ from its base table, although no obligation says so:
+// The places where this node's storage engine knows that a view may differ from its base table, although no obligation
+// (pending view update) covers the difference:
 //
-//   late writes   they came below a deletion that the table has purged and the view may still have (F6)
-//   lost files    an SSTable of the view was left aside because it cannot be read
+//   late writes   a write is older than a deletion that the table has purged but the view may still have
+//   lost files    an SSTable of the view was quarantined because it cannot be read
 //
-// Both count as dirty at once. They become dirty ranges (dirty-ranges.ts) when work on the view begins.
+// Both count as dirty immediately. They are recorded as dirty ranges (outbox/dirty-ranges.ts) when a repair of the view
+// begins. Late writes are the subject of rule F6 in docs/internals/views.md.
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
 import { isImmediate } from "../../../data/view-maintenance.ts"
@@ -13,7 +15,7 @@ import type { Claim, DirtyRanges } from "../outbox/dirty-ranges.ts"
 export class KnownGaps {
   readonly #store: () => LocalStore
   readonly #dirty: DirtyRanges
-  /** By view: how many of its lost files its dirty ranges account for. */
+  /** By view, how many of its quarantined files are already reflected in its dirty ranges. */
   readonly #markedFiles = new Map<TableId, number>()
 
   constructor(store: () => LocalStore, dirty: DirtyRanges) {
@@ -21,7 +23,7 @@ export class KnownGaps {
     this.#dirty = dirty
   }
 
-  /** Of an immediate view; others have none. */
+  /** Returns the base token buckets in which the view has known gaps. A non-immediate view has none. */
   of(view: TableSchema): Buckets {
     if (view.view === null || !isImmediate(view)) return 0n
     return this.hasLostFiles(view.id) ? ALL_BUCKETS : this.#lateIn(view.view.baseTable)
@@ -31,7 +33,9 @@ export class KnownGaps {
     return this.#filesAside(view) > (this.#markedFiles.get(view) ?? 0)
   }
 
-  /** Claims the view's dirty ranges with all gaps that are known when it resolves. Rejects with a DiskError. */
+  /**
+   * Records all known gaps as dirty ranges, and claims the view's dirty ranges for a repair. Rejects with a DiskError.
+   */
   async claim(base: TableSchema, view: TableId): Promise<Claim> {
     const { scrub } = this.#store()
     const markLate = (): Promise<unknown> => {
@@ -40,7 +44,8 @@ export class KnownGaps {
     }
     const late = scrub?.lateRanges(base.id) ?? []
     await markLate()
-    // The store may forget only what is durable in the dirty ranges. What has come meanwhile is claimed, too.
+    // The store may forget the ranges in `late` only now that their marks are durable. Mark again to include the late
+    // writes that arrived during the wait.
     const saves = [markLate()]
     for (const range of late) scrub?.forgetLate(base.id, range)
     if (this.hasLostFiles(view)) saves.push(this.#dirty.suspect(view, ALL_BUCKETS))

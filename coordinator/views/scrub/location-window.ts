@@ -1,12 +1,15 @@
-// The view keys at which the base rows of a token range have entries, as entry-locator.ts found them. The window is
-// bounded in bytes: when it overflows, its range ends earlier. It always keeps one whole base partition.
+// An in-memory map from the base rows of a token range to the view keys at which they have entries. entry-locator.ts
+// fills it, and a refresh (row-refresh.ts) uses it to retract a row's old entries.
+//
+// The window is bounded in bytes. When it overflows, it drops its highest tokens and its range ends earlier. It always
+// keeps at least one whole base partition.
 import { decodeClustering, encodeClustering } from "../../../data/row-format.ts"
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens, rangeContains, tokenOf } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
 import { Buffer } from "../../../runtime/pure.ts"
 
-/** The memory that a row or a key takes beside its bytes. */
+/** The memory that a row or a view key takes in addition to its bytes. */
 const ROW_OVERHEAD_BYTES = 200
 const KEY_OVERHEAD_BYTES = 40
 
@@ -16,10 +19,10 @@ export interface BaseKey {
 }
 
 interface LocatedRow {
-  /** The key's size, the key and the clustering, as Latin-1. */
+  /** The partition key's size, the partition key and the clustering, as a Latin-1 string. */
   readonly name: string
   readonly token: Token
-  /** Encoded like clusterings, as Latin-1. */
+  /** The row's view keys, each encoded like a clustering and stored as a Latin-1 string. */
   readonly viewKeys: Set<string>
   bytes: number
 }
@@ -30,9 +33,9 @@ export class LocationWindow {
   readonly #maxBytes: number
   readonly #rows = new Map<string, LocatedRow>()
   #bytes = 0
-  /** Above this the range shrinks. It exceeds `#maxBytes` while a single partition does. */
+  /** The size above which the range shrinks. It is larger than `#maxBytes` if a single partition is. */
   #shrinkAtBytes: number
-  /** In token order; those from `#next` on have not been passed. Null until `seal`. */
+  /** The rows in token order, or null until `seal`. `untaken` has not reached those from `#next` on. */
   #sorted: LocatedRow[] | null = null
   #next = 0
 
@@ -43,7 +46,7 @@ export class LocationWindow {
     this.#shrinkAtBytes = maxBytes
   }
 
-  /** Keys were added after `seal` until the window became too large: it must be located again. */
+  /** Whether other jobs have added so many keys after `seal` that the window is incomplete and must be filled again. */
   get isOverfull(): boolean {
     return this.#sorted !== null && this.#bytes > 2 * this.#shrinkAtBytes
   }
@@ -63,7 +66,7 @@ export class LocationWindow {
     if (this.#sorted === null && this.#bytes > this.#shrinkAtBytes) this.#shrink()
   }
 
-  /** All owners have been scanned: the range stays as it is. */
+  /** Fixes the window's range. Call it when all view replicas have been scanned. */
   seal(): void {
     this.#sorted = this.#inTokenOrder()
   }
@@ -76,7 +79,10 @@ export class LocationWindow {
     return [...located.viewKeys].map((text) => decodeClustering(Buffer.from(text, "latin1")))
   }
 
-  /** The next rows that were not taken, up to `count` of them and while their tokens are `isPassed`. */
+  /**
+   * Returns up to `count` of the next rows that `take` has not removed, stopping at the first token for which
+   * `isPassed` is false.
+   */
   untaken(isPassed: (token: Token) => boolean, count: number): (BaseKey & { readonly token: Token })[] {
     const rows: (BaseKey & { readonly token: Token })[] = []
     for (; rows.length < count; this.#next++) {
@@ -90,7 +96,7 @@ export class LocationWindow {
     return rows
   }
 
-  /** Keeps the lowest tokens, up to three quarters of the limit. */
+  /** Shortens the range so that it keeps the lowest tokens, up to three quarters of the limit. */
   #shrink(): void {
     let keptBytes = 0
     let end: Token | null = null
@@ -111,7 +117,7 @@ export class LocationWindow {
     return [...this.#rows.values()].sort((a, b) => compareTokens(a.token, b.token))
   }
 
-  /** Equal clusterings may have different bytes. */
+  /** Returns the row's map key. The clustering is normalized, because equal values can have different bytes. */
   #nameOf({ key, clustering }: BaseKey): string {
     const form = this.#base.keyForms.clustering?.(clustering) ?? clustering
     return Buffer.concat([encodeClustering([key]), form]).toString("latin1")

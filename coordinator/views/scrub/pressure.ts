@@ -1,14 +1,13 @@
-// Back pressure from views on their base tables (docs/operations/view-jobs.md). A node's level is what it owes to
-// owners that are up, as a part of the bound. While that is high it tells the others, and every coordinator goes by the
-// highest level that it has heard of lately:
+// Back pressure from views on writes to their base tables (docs/operations/view-jobs.md). A node's pressure level is
+// its backlog of view updates for live replicas, as a fraction of max_pending_view_updates. A node broadcasts its level
+// while that is high, and every coordinator acts on the highest level that it has heard recently:
 //
-//   below a tenth   nothing happens
-//   up to 1         answers to writes are delayed, with the square of the excess: clients with bounded concurrency slow
-//                   down
-//   from 1 on       writes are refused with Overloaded, before anything is written
+//   below 0.1   no effect
+//   up to 1     write responses are delayed quadratically, which slows down clients with bounded concurrency
+//   from 1 on   writes are rejected with Overloaded before anything is written
 //
-// Only clients' writes to tables with immediate views are touched. Replicas take all that they are sent, so nothing is
-// dropped. An owner that is down makes no pressure: slowing clients would not help it.
+// Only client writes to tables with immediate views are affected. Replicas accept everything that they are sent, so no
+// update is dropped. A view replica that is down causes no pressure, because slowing clients down would not help it.
 import { OverloadedError } from "../../../cql/errors.ts"
 import { maxOf } from "../../../data/arrays.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -27,15 +26,15 @@ export interface ViewPressureOptions {
   readonly metadata: ClusterMetadata
   readonly clock: Clock
   readonly messages: ScrubMessages
-  /** Updates that wait for owners that are up, and how many of them may. */
+  /** Returns the number of updates waiting for live view replicas. At `maxPending`, writes are rejected. */
   readonly pending: () => number
   readonly maxPending: number
 }
 
 export class ViewPressure {
-  /** False: no write needs to ask. */
+  /** Whether back pressure is active. While it is false, the write path can skip `admit`. */
   isOn = false
-  /** Writes since the start. */
+  /** `throttled` and `refused` count the writes that were delayed and rejected since the node started. */
   throttled = 0
   refused = 0
   readonly #options: ViewPressureOptions
@@ -75,7 +74,7 @@ export class ViewPressure {
     this.isOn = this.#level > THROTTLE_FROM
   }
 
-  /** How many milliseconds the answer to these writes is to be delayed. Throws OverloadedError. */
+  /** Returns the number of milliseconds by which to delay the response to these writes. Throws OverloadedError. */
   admit(writes: readonly { readonly table: TableSchema }[]): number {
     const table = writes.find((write) => write.table.immediateViews.length > 0)?.table
     if (table === undefined || !this.isOn) return 0

@@ -1,16 +1,19 @@
-// Brings a view that is not immediate up to date, one base row at a time (docs/reference/view-refresh.md).
+// Refreshes a non-immediate view (on demand or periodic), one base row at a time (docs/reference/view-refresh.md).
 //
-// No write tells such a view anything, so entries cannot be compared one by one: a row that moves between two
-// comparisons would end up at both of its keys or at neither. Instead the first replica of a row does all its work:
+// Writes send no updates to such a view, so its entries cannot be compared independently: a row whose view key changes
+// between two comparisons would end up at both keys or at neither. Instead, the row's primary replica updates all of
+// the row's entries together:
 //
-// 1. It collects the view keys at which its rows have entries (entry-locator.ts), for a window of tokens at a time.
-// 2. It reads each row once, from all replicas.
-// 3. From that one state it gives the owners the row's entry, and after that a mask for each of its other keys.
+// 1. It collects the view keys at which its rows have entries (entry-locator.ts), for one window of tokens at a time.
+// 2. It reads each base row once, from all replicas.
+// 3. From that one state it sends the view replicas the row's current entry, and then a retraction for each of the
+//    row's other view keys.
 //
-// A job with a scope, or one that only prunes, selects rows by their entries, and moves each of these rows as a whole.
+// A job that has a WHERE clause or only prunes selects rows by their entries, and then updates all entries of each
+// selected row.
 //
-// INVARIANT: a window knows every key at which its remaining rows have an entry. Jobs on the same view take turns
-// page by page, and each adds the keys that it writes to the windows of the others.
+// INVARIANT: a window contains every view key at which its remaining rows have an entry. Concurrent jobs on one view
+// alternate page by page, and each adds the keys that it writes to the other jobs' windows.
 import type { RowView } from "../../../data/local-store.ts"
 import type { Row } from "../../../data/row.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
@@ -28,7 +31,10 @@ import type { FailedRows } from "../entries/failed-rows.ts"
 import { type BaseKey, LocationWindow } from "./location-window.ts"
 import { type FoundEntry, type ScrubWalk, type WalkOrder, filterAtOnce, projectedAt } from "./scrub-walk.ts"
 
-/** Rows that have entries but were not in the scan of the base table are read so many at a time. Most are deleted. */
+/**
+ * The page size for rows that have view entries but did not appear in the scan of the base table. Most of them are
+ * deleted.
+ */
 const UNSCANNED_PER_PAGE = 32
 
 export interface RowRefreshOptions {
@@ -40,14 +46,14 @@ export interface RowRefreshOptions {
 }
 
 export interface RefreshOrder extends WalkOrder {
-  /** `wants` goes by the view's key, so it may accept only some of a row's entries. */
+  /** Whether `wants` filters by the view's key, in which case it may accept only some of a row's entries. */
   readonly isScopeOfView: boolean
 }
 
-/** What the jobs on one view share on this node. */
+/** The state that all jobs on one view share on this node. */
 interface Shared {
   readonly windows: Set<LocationWindow>
-  /** Resolves when the last job that asked for a turn has had it. */
+  /** The tail of the queue that serializes the jobs' pages. It resolves when the last queued page is done. */
   lastTurn: Promise<unknown>
   rounds: number
 }
@@ -60,7 +66,7 @@ export class RowRefresh {
     this.#options = options
   }
 
-  /** The caller closes it. */
+  /** Starts a round of a job on the view. The caller must close it. */
   round(base: TableSchema, view: TableSchema): RefreshRound {
     const shared = this.#byView.get(view.id) ?? { windows: new Set(), lastTurn: Promise.resolve(), rounds: 0 }
     this.#byView.set(view.id, shared)
@@ -94,8 +100,9 @@ export class RefreshRound {
   }
 
   /**
-   * False: told to stop. Rejects with NotAgreedError or a RequestError. The round cannot go on after either.
-   * REQUIRES: this node is the first replica of the range, which lies behind those of earlier calls.
+   * Refreshes the rows of one range. Resolves with false if `params.page` stopped it, and rejects with NotAgreedError
+   * or a RequestError. The round cannot continue in either case. REQUIRES: this node is the primary replica of the
+   * range, and the range comes after those of earlier calls.
    */
   async walk(range: TokenRange, order: RefreshOrder): Promise<boolean> {
     for (let left: TokenRange | null = range; left !== null;) {
@@ -115,7 +122,7 @@ export class RefreshRound {
     if (this.#window !== null) windows.delete(this.#window)
     const window = new LocationWindow(this.#base, { start, end: MAX_TOKEN }, windowBytes)
     this.#window = window
-    // Entries that another job is writing now must have arrived before the scan starts.
+    // Wait for another job's current page, so that the entries it is writing have arrived before the scan starts.
     await this.#inTurn(async () => void windows.add(window))
     const found = (place: EntryPlace): void => {
       if (!order.isScopeOfView && order.wants?.(place) === false) return
@@ -142,7 +149,7 @@ export class RefreshRound {
         return read
       })
       const { end } = page
-      // The partition in which a page ends may have more rows.
+      // The partition in which a page ends may have more rows, so its token does not count as passed yet.
       const isPassed = (token: Token): boolean =>
         end === null ? compareTokens(token, range.end) <= 0 : compareTokens(token, end.token) < 0
       if (!(await this.#moveUnscanned(window, range, isPassed, order))) return false
@@ -152,7 +159,10 @@ export class RefreshRound {
     }
   }
 
-  /** Rows that the scan passed without seeing them: a partition or range deletion covers them, or they were purged. */
+  /**
+   * Refreshes the located rows that the base scan passed without returning, because a partition or range deletion
+   * covers them or they were purged.
+   */
   async #moveUnscanned(
     window: LocationWindow,
     range: TokenRange,
@@ -178,6 +188,7 @@ export class RefreshRound {
     }
   }
 
+  /** Writes the current entries of these rows to the view replicas, and then retracts the rows' other view keys. */
   async #move(window: LocationWindow, rows: readonly ReadRow[], order: RefreshOrder): Promise<void> {
     const { counts } = order
     if (window.isOverfull) throw new NotAgreedError("another job has moved too many rows of the view")
@@ -194,7 +205,7 @@ export class RefreshRound {
     const { walk } = this.#options
     const unsureBefore = counts.unsure
     await walk.impose(shown, counts)
-    // A row keeps its old key until it has the new one. The next round comes back to this page.
+    // Do not retract a row's old keys until its new entry is in place. The next round returns to this page.
     if (counts.unsure > unsureBefore) return
     await walk.impose(
       wanted.filter(({ entry }) => !isWitnessed(this.#view, entry)),
@@ -202,7 +213,7 @@ export class RefreshRound {
     )
   }
 
-  /** What the row makes at its own view key, and at the keys where it has entries. */
+  /** Returns the entry that the row produces at its current view key, and its retractions at the other located keys. */
   #entriesOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
     const view = this.#view
     if (row === null) return located.map((viewKey) => nothingAt(view, viewKey))
@@ -211,7 +222,7 @@ export class RefreshRound {
     return [...byName.values()].map((viewKey) => projectedAt(this.#base, view, row, viewKey))
   }
 
-  /** The located keys at which the row is not. */
+  /** Returns the entries for the located keys at which the row should not be visible. */
   #ghostsOf({ row }: ReadRow, located: readonly (readonly Buffer[])[]): FoundEntry[] {
     const view = this.#view
     return located.flatMap((viewKey) => {
@@ -220,6 +231,7 @@ export class RefreshRound {
     })
   }
 
+  /** Runs `work` while no other job on this view is processing a page. */
   #inTurn<T>(work: () => Promise<T>): Promise<T> {
     const turn = this.#shared.lastTurn.then(work)
     this.#shared.lastTurn = turn.catch(() => undefined)
@@ -228,11 +240,14 @@ export class RefreshRound {
 }
 
 interface ReadRow extends BaseKey {
-  /** Null: no replica has a trace of it. */
+  /** Null if no replica has any trace of the row. */
   readonly row: RowView | null
 }
 
-/** An entry without evidence. An owner that shows a row there replaces it (entry-scrub.ts). */
+/**
+ * Returns an empty entry, for a base row that no longer exists. A view replica that shows a row at this key replaces it
+ * (entry-scrub.ts).
+ */
 function nothingAt(view: TableSchema, viewKey: readonly Buffer[]): FoundEntry {
   const clustering = encodeClustering(viewKey.slice(view.partitionKey.length))
   const entry: Row = { isStatic: false, clustering, marker: null, deletion: null, complexDeletions: [], cells: [] }

@@ -1,11 +1,12 @@
-// A row of a view that differs from its base table, as `belvedere view verify` prints it: one line of JSON.
+// Formats a finding, which is a view row that differs from its base table, as the line of JSON that `belvedere view
+// verify` prints:
 //
-//   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2}, "view": {"b": {"value": 5, "writetime": 17}},
-//   "base": {"b": …}}
+//   {"mismatch": "stale", "replica": "10.0.0.2", "key": {"a": 1, "k": 2},
+//    "view": {"b": {"value": 5, "writetime": 17}}, "base": {"b": …}, "writetimes": {"view": 17, "base": 20}}
 //
-// `view` is what the replica has, `base` what the base table says; null: there is no such row. `writetimes` has the
-// newest timestamp of either side, deletions and cells of the key included: of a ghost it says when the row left the
-// key.
+// `view` is what the replica has and `base` is what the base table implies. Either is null if there is no such row.
+// `writetimes` has the newest timestamp on each side, including deletions and key cells. For a ghost row it shows when
+// the base row left the key.
 import { jsonName, jsonText } from "../../../cql/values/value-text.ts"
 import { CELL_KIND, type Cell, type Row } from "../../../data/row.ts"
 import type { TableSchema } from "../../../data/schema.ts"
@@ -32,6 +33,7 @@ export function findingText(
   return `{"mismatch": "${mismatch}", "replica": ${JSON.stringify(replica)}, "key": {${key}}, ${rows}, ${writetimes}}`
 }
 
+/** Extracts the kind of mismatch from a finding. It relies on "mismatch" being the first property. */
 export function mismatchIn(finding: string): Mismatch {
   return finding.split('"', 4)[3] as Mismatch
 }
@@ -48,7 +50,7 @@ function rowText(view: TableSchema, entry: Row | null): string {
   const texts = columns.map(({ id, name, type }) => {
     const cells = entry.cells.filter((cell) => cell.column === id)
     const only = cells.find(({ path }) => path === null)
-    // Of a collection its elements' times say enough.
+    // A collection has no single value, so only its number of elements and its newest timestamp are shown.
     const value =
       only === undefined
         ? null

@@ -1,27 +1,31 @@
-// Questions between nodes that scrub, and their answers. Big-endian, in the envelope of
-// coordinator/requests/messages.ts.
+// A small request/response protocol between nodes, used by view scrubs, view jobs and back pressure. The messages are
+// big-endian and use the envelope of coordinator/requests/messages.ts.
 //
 // VERB.scrub
-//   0       u8   kind           see QUESTION
-//   1       payload             of the kind, to the end
+//   0       u8   kind           see SCRUB_REQUEST
+//   1       payload             depends on the kind, to the end
 //
-// VERB.scrubAnswer, to the same request id: the answer's payload.
+// VERB.scrubAnswer has the same request id and contains only the response's payload.
 //
-//   sync      nothing                                    nothing, once all that the node has applied so far is on its
-//                                                        disk
-//   compare   u8 flags (scrub-walk.ts), mutations        JSON: ScrubCounts. The entries that base rows make: is there
-//                                                        what they say?
-//   owes      nothing                                    u8: whether the node owes any view anything
-//   report, findings, written: JSON                      JSON: see jobs/view-jobs.ts
-//   pressure  f32 level of the sender (pressure.ts)      nothing
-//   dirty     JSON: see dirty-scrubs.ts                  "open", "done" or "failed"
-//   locate    JSON: see entry-locator.ts                 keys of entries
-//   fence     nothing                                    f64: the node's clock in microseconds (dirty-scrubs.ts)
-//   hurry     u32 view: WAIT FOR VIEW waits for it       nothing
+//   kind        request                                     response
+//   sync        empty                                       empty, once all that the node has applied is durable
+//   compare     u8 flags, expected entries as mutations     ScrubCounts as JSON (scrub-walk.ts)
+//   hasPending  empty                                       u8: 1 if the node has any pending view update
+//   report      JSON                                        JSON (jobs/view-jobs.ts)
+//   findings    JSON                                        JSON (jobs/view-jobs.ts)
+//   written     JSON                                        JSON (jobs/view-jobs.ts)
+//   pressure    f32: the sender's level (pressure.ts)       empty
+//   dirty       JSON (dirty-scrubs.ts)                      "open", "done" or "failed"
+//   locate      JSON (entry-locator.ts)                     keys of view entries
+//   fence       empty                                       f64: the node's clock in microseconds (dirty-scrubs.ts)
+//   hurry       u32: the view that WAIT FOR VIEW awaits     empty
 //
-// An answer says at which metadata epoch it was given: the envelope's. A question that fails at the receiver is not
-// answered.
-// Versions: the transport's handshake fixes them. 1: this one. What is bad about it: JSON, for what is asked seldom.
+// The envelope of a response carries the responder's metadata epoch. A request that fails on the receiver gets no
+// response.
+//
+// Versions: negotiated by the transport's handshake. This is version 1.
+//
+// Drawback: the infrequent requests use JSON.
 import type { Clock, Timer } from "../../../runtime/clock.ts"
 import type { NodeId } from "../../../runtime/network.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -52,7 +56,7 @@ interface Asked {
   readonly timer: Timer
 }
 
-/** Gives the answer to a question of another node, or of this one. `payload` is its own. */
+/** Computes the response to a request from another node or from this one. The handler may keep `payload`. */
 export type AnswerQuestion = (payload: Buffer) => Promise<Buffer>
 
 export class ScrubMessages {
@@ -64,7 +68,10 @@ export class ScrubMessages {
   readonly #asked = new Map<number, Asked>()
   #lastRequest: number
 
-  /** `first`: differs from start to start, so that nobody answers what an earlier process asked. */
+  /**
+   * `first` is the initial request id. It must differ on each start, so that a response to an earlier process is not
+   * matched to a new request.
+   */
   constructor(
     router: MessageRouter,
     clock: Clock,
@@ -81,11 +88,12 @@ export class ScrubMessages {
     router.handle(VERB.scrubAnswer, (message) => this.#answered(message))
   }
 
+  /** Registers the handler for one kind of request. */
   answer(kind: Question, how: AnswerQuestion): void {
     this.#answers.set(kind, how)
   }
 
-  /** Null when no answer comes in time. */
+  /** Sends a request to `node`, which may be this node. Resolves with null on a timeout. */
   ask(node: NodeId, kind: Question, payload: Buffer, timeoutMs: number): Promise<ScrubAnswer | null> {
     if (node === this.#router.self) return this.#own(kind, payload)
     const requestId = (this.#lastRequest = (this.#lastRequest + 1) >>> 0 || 1)
@@ -109,7 +117,7 @@ export class ScrubMessages {
 
   #question({ from, requestId, bytes, at }: Message): void {
     const answer = this.#answers.get(bytes[at] ?? 0)
-    // Of a newer release.
+    // Ignore an unknown kind of request, which comes from a newer release.
     if (answer === undefined) return
     answer(Buffer.from(bytes.subarray(at + 1))).then((payload) => {
       const out = this.#router.begin(VERB.scrubAnswer, 0, requestId)

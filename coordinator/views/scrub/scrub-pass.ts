@@ -1,8 +1,8 @@
-// One pass of this node over its share of a base table's views: from each view, then from the base (scrub-walk.ts).
+// One view scrub pass over this node's part of a base table's views. It walks each view and then the base table
+// (scrub-walk.ts).
 //
-// It goes range by range, in an order that the metadata gives, so that a place in it can be remembered and gone on
-// from. While ranges move to other nodes, or a view is being built, nobody can say what is right: then there is no
-// pass.
+// The pass visits token ranges in an order that the metadata determines, so that its position can be saved and resumed.
+// No pass runs while ranges are moving between nodes or a view is being built, because differences are expected then.
 import type { TableSchema } from "../../../data/schema.ts"
 import { compareTokens, restOf, unwrap } from "../../../data/token.ts"
 import type { Token, TokenRange } from "../../../data/topology.ts"
@@ -10,7 +10,10 @@ import type { Snapshot } from "../../cluster/cluster-metadata.ts"
 import { ALL_BUCKETS, type Buckets, partsWithin } from "../../cluster/ring-buckets.ts"
 import type { ScrubCounts, ScrubWalk, WalkOrder } from "./scrub-walk.ts"
 
-/** How far a pass has come: the walk by its number, and the token. */
+/**
+ * The position of a pass: the index of the walk (one per view, then the base table) and the token reached. Serialized
+ * as JSON; property names are part of the format.
+ */
 export interface PassPlace {
   readonly walk: number
   readonly token: Token
@@ -19,15 +22,15 @@ export interface PassPlace {
 export interface PassOrder extends Pick<WalkOrder, "giveWay"> {
   readonly mends: boolean
   readonly counts: ScrubCounts
-  /** Null: from the start. */
+  /** The position to resume from, or null to start at the beginning. */
   readonly from: PassPlace | null
-  /** Only what comes from these buckets of the base; left out: all. */
+  /** Restricts the pass to base rows in these token buckets. The default is all buckets. */
   readonly within?: Buckets
-  /** After each page: waits, and says whether to go on. */
+  /** Called after each page. It may wait, and resolves with whether to continue. */
   page(place: PassPlace, rows: number): Promise<boolean>
 }
 
-/** Why the views cannot be scrubbed now; null: they can. */
+/** Returns the reason why the views cannot be scrubbed at the moment, or null if they can. */
 export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[]): string | null {
   if (snapshot.move !== null) return "ranges are moving between nodes"
   for (const { id, keyspace, name } of views) {
@@ -39,7 +42,10 @@ export function scrubObstacle(snapshot: Snapshot, views: readonly TableSchema[])
   return null
 }
 
-/** False: told to stop. Rejects with a RequestError when a replica does not answer. REQUIRES: no obstacle. */
+/**
+ * Runs one pass. Resolves with false if `page` stopped it, and rejects with a RequestError if a replica does not
+ * respond. REQUIRES: `scrubObstacle` returns null.
+ */
 export async function scrubShare(
   self: number,
   snapshot: Snapshot,
@@ -79,7 +85,9 @@ export async function scrubShare(
   return true
 }
 
-/** Ascending; none wraps around. */
+/**
+ * Returns the token ranges whose read replicas satisfy `isOurs`, in ascending order. No range wraps around the ring.
+ */
 export function rangesOf(
   snapshot: Snapshot,
   keyspace: string,

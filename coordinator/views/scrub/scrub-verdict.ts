@@ -1,15 +1,16 @@
-// What a scrub makes of an entry, given the one that the base replicas agree on (docs/internals/views.md, section 6).
-// Pure.
+// Pure functions that compare a stored view entry with the wanted one, which is derived from the base row that all
+// replicas agree on (docs/internals/views.md, section 6). The verdicts:
 //
-//   right     readers see the same of both, now and later
-//   behind    merging the wanted entry into it mends it, as the message that it lacks would have
-//   ahead     it says what no base replica does: merged, that would stay. Only another entry in its place helps
+//   right     readers see the same result from both, now and later
+//   behind    merging the wanted entry into it repairs it, as the missed view update would have
+//   ahead     it has data that no base replica has; that would survive a merge, so the entry must be replaced
 //
-// What is dead for so long that it may be purged counts on neither side: one replica has it still, another not.
+// Data that has been dead long enough to be purged is ignored on both sides, because one replica may still have it
+// while another does not.
 //
-// Masks lie at every key that a row ever had, and are told nothing more when the row has left the key: one that knows
-// less than the base is right. One that knows more is so only if a purge explains it, since such a mask would hide what
-// is written later.
+// A retraction is an entry which records that the row is not at its key. Retractions remain at every key that a row has
+// ever had and get no further updates, so one that is older than the base row is right. One that is newer than the base
+// row would hide later writes, so it is right only if a purge in the base table explains the difference.
 import { ByteWriter } from "../../../data/bytes.ts"
 import { compareCells, removes } from "../../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Deletion, type Row } from "../../../data/row.ts"
@@ -23,8 +24,8 @@ import type { Mismatch } from "../../cluster/view-jobs.ts"
 export type Verdict = "right" | "behind" | "ahead"
 
 /**
- * Null: there is none. `purgeable`: what died before this second may be purged anywhere. REQUIRES: merged entries of
- * one key.
+ * Compares the stored entry with the wanted one. Either is null if it does not exist. Data that died before
+ * `purgeable`, in seconds, may have been purged anywhere. REQUIRES: both are merged entries for the same view key.
  */
 export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Verdict {
   const seen = seenPart(view, entry, purgeable)
@@ -35,18 +36,21 @@ export function judgeEntry(view: TableSchema, entry: Row | null, wanted: Row | n
   if (wanted === null) return "ahead"
   const merged = entry === null ? wanted : mergeEntries(view, [entry, wanted])
   const mergedPart = seenPart(view, merged, purgeable)
-  // A mask may be left of it that says too much itself.
+  // The merge may leave a retraction that is itself newer than the base row.
   if (mergedPart === null) return wantedPart === null && !hides(view, merged, wanted, purgeable) ? "behind" : "ahead"
   return wantedPart !== null && isSame(mergedPart, wantedPart) ? "behind" : "ahead"
 }
 
-/** What is wrong with an entry that is not right. */
+/** Classifies an entry whose verdict is not "right". */
 export function mismatchOf(view: TableSchema, entry: Row | null, wanted: Row | null, purgeable: number): Mismatch {
   const [has, wants] = [seenPart(view, entry, purgeable) !== null, seenPart(view, wanted, purgeable) !== null]
   return has ? (wants ? "stale" : "ghost") : wants ? "missing" : "hiding"
 }
 
-/** The entry without what is dead for good; null for a mask, and when nothing of it will be seen again. */
+/**
+ * Returns the entry without its purgeable data. Returns null for a retraction, or if the entry can never be visible
+ * again.
+ */
 function seenPart(view: TableSchema, entry: Row | null, purgeable: number): Row | null {
   if (entry === null || !isWitnessed(view, entry)) return null
   const { contextColumns, witness, newKeys } = viewShape(view)
@@ -56,7 +60,7 @@ function seenPart(view: TableSchema, entry: Row | null, purgeable: number): Row 
   const marker =
     entry.marker !== null && entry.marker.expiresAt !== 0 && entry.marker.expiresAt < purgeable ? null : entry.marker
   const deletion = isOld(entry.deletion, purgeable) ? null : entry.deletion
-  // The witness has the newest timestamp of what was there: of what is gone, too.
+  // Leave out the witness cell. Its timestamp is the newest of all cells that the entry had, including purged ones.
   const cells = entry.cells.filter((cell) => cell.column !== witness && !isGone(cell))
   const mayLive = newKeys.length > 0 || marker !== null || cells.some(({ kind }) => kind !== CELL_KIND.tombstone)
   return mayLive
@@ -74,7 +78,10 @@ function isOld(deletion: Deletion | null, purgeable: number): boolean {
   return deletion === null || deletion.localDeletionTime < purgeable
 }
 
-/** Equal keys may have other bytes: which of them is shown, depends on what came together where. */
+/**
+ * Compares two entries but ignores their clusterings. Equal keys can have different bytes, and which form a replica
+ * keeps depends on the order in which it merged them.
+ */
 function isSame(a: Row, b: Row): boolean {
   return bytesOf(a).equals(bytesOf({ ...b, clustering: a.clustering }))
 }
@@ -85,7 +92,10 @@ function bytesOf(row: Row): Buffer {
   return out.take()
 }
 
-/** The mask knows something that the base does not, and that no purge can have taken from it. */
+/**
+ * Whether the retraction has a deletion or context cell that is newer than the base row's, and that a purge in the base
+ * table cannot explain.
+ */
 function hides(view: TableSchema, mask: Row, wanted: Row | null, purgeable: number): boolean {
   const { contextColumns } = viewShape(view)
   const known = wanted?.deletion ?? null

@@ -1,12 +1,12 @@
-// One node's share of a scrub: two walks (docs/internals/views.md, section 6).
+// The two walks that make up one node's part of a view scrub, which compares a view with its base table
+// (docs/internals/views.md, section 6):
 //
-//   from the view   every entry that lies here is compared with its base row: ghosts, and rows that are stale
-//   from the base   every row of the ranges of which this node is the first replica; the owners of its view key are
-//                   asked whether they
-//                   have what it says: rows that are missing
+// - From the view: every local entry is compared with its base row. This finds ghost rows and stale rows.
+// - From the base: for every row in this node's primary ranges, the view replicas are asked whether they have the row's
+//   entry. This finds missing rows.
 //
-// Both look quickly first: an entry that was read before the base row and is right needs nothing. Only what differs is
-// looked at with care (entry-scrub.ts), by the node that has it.
+// Both begin with a cheap comparison, because an entry that was read before its base row and matches it needs nothing
+// more. Only an entry that differs gets the full check (entry-scrub.ts), on the node that stores it.
 import { ByteReader } from "../../../data/bytes.ts"
 import type { InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore, RowSink, RowView } from "../../../data/local-store.ts"
@@ -34,29 +34,35 @@ import { judgeEntry, mismatchOf } from "./scrub-verdict.ts"
 
 const AT_ONCE = 8
 /**
- * Pauses before entries that differ and are not mended are looked at again: what is under way gets these chances to
- * arrive.
+ * The pauses before an entry that differs and was not repaired is checked again. They give view updates that are in
+ * flight time to arrive.
  */
 const LOOKS_MS = [100, 500, 2000]
 const OWES_TIMEOUT_MS = 1000
-/** Flags of QUESTION.compare. `given`: the entries count as they are, and the owner does not read their base rows. */
+/**
+ * The flags of SCRUB_REQUEST.compare. With `given`, the view replica takes the sent entries as authoritative and does
+ * not read their base rows.
+ */
 const COMPARE = { mends: 1, onlyAbsent: 2, given: 4 } as const
 const COMPARE_TIMEOUT_MS = 30_000
 export const MAX_FINDINGS = 10_000
-/** Findings quote whole rows. Characters count as bytes. */
+/** Findings quote whole rows, so their total size is limited too. Characters are counted as bytes. */
 export const MAX_FINDINGS_BYTES = 16 << 20
 
-/** What was found. */
+/**
+ * The results of a scrub. `mended` counts the entries repaired by a merge, and `held` those that wait to be replaced.
+ * Serialized as JSON; property names are part of the format.
+ */
 export interface ScrubCounts {
   checked: number
   mended: number
   held: number
-  /** Entries that could not be compared: they change all the time, or a replica did not answer. */
+  /** The number of entries that could not be compared, because they kept changing or a replica did not respond. */
   unsure: number
   readonly mismatches: Record<Mismatch, number>
-  /** Lines of JSON (scrub-finding.ts), up to MAX_FINDINGS and MAX_FINDINGS_BYTES. */
+  /** The mismatches as lines of JSON (scrub-finding.ts), up to MAX_FINDINGS and MAX_FINDINGS_BYTES. */
   readonly findings: string[]
-  /** Absent: 0. */
+  /** The total size of `findings`. Absent means 0. */
   findingsBytes?: number
 }
 
@@ -99,23 +105,23 @@ export interface ScrubWalkOptions {
 }
 
 export interface WalkOrder {
-  /** Else what differs is only told. */
+  /** Whether to repair differences. If false, they are only reported. */
   readonly mends: boolean
   readonly counts: ScrubCounts
-  /** Entries of base rows outside of these buckets are passed over. */
+  /** Entries whose base rows are outside these token buckets are skipped. */
   readonly within: Buckets
-  /** False: the entry is passed over. */
+  /** A filter. Entries for which it returns false are skipped. */
   readonly wants?: (place: EntryPlace) => boolean
   /**
-   * `ghosts`: nothing else is looked for. `absent`: owners pass over the entries that they have, since they walk these
-   * themselves.
+   * With `ghosts`, the walk looks only for ghost rows. With `absent`, view replicas skip the entries that they have,
+   * because their own walk from the view covers those.
    */
   readonly only?: "ghosts" | "absent"
-  /** Base rows read at once. */
+  /** The number of base rows read concurrently. */
   readonly concurrency?: number | undefined
-  /** Is waited for before each entry of the view is compared. */
+  /** Awaited before each entry of the view is compared, so that the caller can yield to the event loop. */
   readonly giveWay?: (() => Promise<void>) | undefined
-  /** After each page, with the place reached: waits, and says whether to go on. */
+  /** Called after each page with the token reached. It may wait, and resolves with whether to continue. */
   page(reached: Token, rows: number): Promise<boolean>
 }
 
@@ -125,7 +131,7 @@ export interface FoundEntry extends EntryPlace {
 
 export interface BasePage {
   readonly rows: readonly RowView[]
-  /** Null: the range has no more rows. */
+  /** The position at which the next page starts, or null if the range has no more rows. */
   readonly end: ReadPosition | null
 }
 
@@ -140,12 +146,14 @@ export class ScrubWalk {
     )
   }
 
-  /** Wrong entries of an immediate view that were mended or held here since the start. */
+  /** Returns how many wrong entries of an immediate view this node has repaired or held since it started. */
   foundIn(view: TableId): Record<Mismatch, number> {
     return this.#found.get(view) ?? noCounts().mismatches
   }
 
-  /** Entries of the range that lie here. False: told to stop. */
+  /**
+   * Checks the local view entries in the range against their base rows. Resolves with false if `page` stopped the walk.
+   */
   async fromView(view: TableSchema, range: TokenRange, order: WalkOrder): Promise<boolean> {
     const found = new EntryPage(view)
     const cursor = this.#options.store().cursor(view.id, range, null)
@@ -180,7 +188,9 @@ export class ScrubWalk {
     return order.only !== "ghosts" || mismatchOf(view, entry, wanted, purgeable) === "ghost"
   }
 
-  /** The careful look, again and again for those entries that a message under way may explain. */
+  /**
+   * Runs the full check on the suspects, and repeats it after a pause for those that an update in flight could explain.
+   */
   async #settle(
     suspects: readonly FoundEntry[],
     order: Pick<WalkOrder, "mends" | "counts" | "concurrency">,
@@ -205,7 +215,8 @@ export class ScrubWalk {
         const finding = outcome === "unsure" ? "" : this.#findingOf(place, checked)
         const isAsBefore = earlier.get(place) === finding
         earlier.set(place, finding)
-        // The same difference before and after a moment at which nobody owed anything is none that a message will end.
+        // If a difference is the same before and after a moment when no node had pending view updates, no message in
+        // flight will resolve it.
         const isCertain =
           outcome === "wrong" ? isAsBefore && (isDelivered || pauseMs === undefined) : outcome !== "unsure"
         if (isCertain) this.#count(place, outcome, finding, order.counts)
@@ -248,7 +259,10 @@ export class ScrubWalk {
     return answers.every((answer) => answer?.payload[0] === 0)
   }
 
-  /** Rows of the base table, for these of its views. Rejects with a RequestError when a replica does not answer. */
+  /**
+   * Checks that the view replicas have the entries for the base rows in the range. Resolves with false if `page`
+   * stopped the walk. Rejects with a RequestError if a base replica does not respond.
+   */
   async fromBase(
     base: TableSchema,
     views: readonly TableSchema[],
@@ -264,7 +278,7 @@ export class ScrubWalk {
     }
   }
 
-  /** The next rows of the range, merged from all replicas. Rejects with a RequestError when one does not answer. */
+  /** Reads the next page of base rows at ALL. Rejects with a RequestError if a replica does not respond. */
   async readPage(base: TableSchema, range: TokenRange, from: ReadPosition | null): Promise<BasePage> {
     const {
       rows,
@@ -296,7 +310,10 @@ export class ScrubWalk {
     await this.#send(wanted, (mends ? COMPARE.mends : 0) | (only === "absent" ? COMPARE.onlyAbsent : 0), counts)
   }
 
-  /** Makes all owners hold these entries, durably. Those that they could not take are counted as unsure or held. */
+  /**
+   * Makes all view replicas store these entries durably. Entries that a replica could not apply are counted as unsure
+   * or held.
+   */
   impose(wanted: readonly FoundEntry[], counts: ScrubCounts): Promise<void> {
     return this.#send(wanted, COMPARE.mends | COMPARE.given, counts)
   }
@@ -326,7 +343,10 @@ export class ScrubWalk {
     )
   }
 
-  /** Unless they are given, the entries of the question are only a reason to look: none of them is applied. */
+  /**
+   * Serves a compare request. Unless the `given` flag is set, the sent entries only select what to check and are never
+   * applied.
+   */
   async #compare(payload: Buffer): Promise<ScrubCounts> {
     const counts = noCounts()
     const wanted: FoundEntry[] = []
@@ -346,13 +366,13 @@ export class ScrubWalk {
       return judgeEntry(found.view, entry, found.entry, entries.purgeableBefore(entries.baseOf(found.view))) !== "right"
     })
     await this.#settle(suspects, { mends: (flags & COMPARE.mends) !== 0, counts }, (flags & COMPARE.given) !== 0)
-    // Whoever asks will not come back to these rows.
+    // Make the repairs durable before responding, because the requester will not return to these rows.
     if (counts.mended > 0) await new Promise<void>((resolve) => store().onDurable(store().lastPosition(), resolve))
     return counts
   }
 }
 
-/** The entry or mask that the base row makes at the view key. */
+/** Returns the entry or retraction that the base row produces at the view key. */
 export function projectedAt(
   base: TableSchema,
   view: TableSchema,
@@ -363,7 +383,7 @@ export function projectedAt(
   return { view, key: viewPartitionKey(view, viewKey), clustering: Buffer.from(entry.clustering), entry }
 }
 
-/** Splits entries into lists of at most `maxBytes`. A larger entry goes alone. */
+/** Splits entries into lists of at most `maxBytes`. A larger entry gets a list of its own. */
 function* inMessages(entries: readonly Buffer[], maxBytes: number): Generator<Buffer[]> {
   let part: Buffer[] = []
   let bytes = 0
@@ -379,7 +399,7 @@ function* inMessages(entries: readonly Buffer[], maxBytes: number): Generator<Bu
   if (part.length > 0) yield part
 }
 
-/** Null for a view that is not known here. */
+/** Decodes the entry in a mutation. Returns null if this node does not know its view. */
 function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null): FoundEntry | null {
   let view: TableSchema | null = null
   let entry: Row | null = null
@@ -392,7 +412,10 @@ function entryOf(mutation: Buffer, tableOf: (id: TableId) => TableSchema | null)
   return { view, key: Buffer.from(mutationKey(mutation)), clustering: Buffer.from(row.clustering), entry: row }
 }
 
-/** The items that pass a test of which several run at once. When one fails, no more are begun. */
+/**
+ * Filters the items with an asynchronous predicate, running up to `concurrency` calls at a time. The result is in order
+ * of completion. After a call rejects, no more are started.
+ */
 export async function filterAtOnce<T>(
   items: readonly T[],
   atOnce: number | undefined,
@@ -410,6 +433,7 @@ export async function filterAtOnce<T>(
   return passed
 }
 
+/** Collects a page of view entries: either all of them, or only the visible ones. */
 export class EntryPage implements RowSink {
   entries: FoundEntry[] = []
   token: Token | null = null

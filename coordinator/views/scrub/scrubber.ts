@@ -1,14 +1,16 @@
-// Compares views with their base tables, always and at a low rate, and mends what differs (docs/internals/views.md,
-// section 6). Each node does its share: scrub-pass.ts.
+// The background view scrub. It continuously compares views with their base tables at a low rate, and repairs any
+// difference (docs/internals/views.md, section 6). It is unrelated to `nodetool scrub`. Each node checks its own part
+// (scrub-pass.ts).
 //
-// 1. A base table with views is gone through when something was written to it or to its views since the last whole pass
-//    began, or a node came back since: it may have lost something. Otherwise nothing is done.
-// 2. After each page there is a pause, so that all of this takes a hundredth of a core or so. It is the job `scrub-ID`,
-//    which can be paused or given another rate (job-pace.ts).
-// 3. Where a pass is, is kept in a file now and then: a restart goes on from there. What was written before the restart
-//    counts as new, so that another pass follows.
+// 1. A base table gets a new pass only if it or its views were written since the last full pass began, or if a node has
+//    come back since then, because that node may have lost data.
+// 2. The pass pauses after each page, so that it uses about 1% of a core. Operators can pause it or change its rate as
+//    the job `scrub-ID` (job-throttle.ts).
+// 3. The pass saves its position to a file periodically, and resumes from there after a restart. Writes from before the
+//    restart count as new, so another pass follows.
 //
-// On demand a view is gone through by all nodes at once and without pauses: ../jobs/.
+// Scrubs on demand run on all nodes at once and without these pauses; see ../jobs/. This class also creates the
+// components that they use.
 import { DEFAULT_SIZES, type InternalSizes } from "../../../data/internal-sizes.ts"
 import type { LocalStore } from "../../../data/local-store.ts"
 import type { TableId, TableSchema } from "../../../data/schema.ts"
@@ -35,24 +37,29 @@ import type { DirtyRanges } from "../outbox/dirty-ranges.ts"
 import type { FailedRows } from "../entries/failed-rows.ts"
 
 const LOOK_MS = 10_000
-/** Whoever has just started is busy, and so is who waited for it. */
+/**
+ * The delay before the first pass. A node that has just started is busy, and so are the nodes that were waiting for it.
+ */
 const FIRST_LOOK_MS = 60_000
 export const SCRUB_ROWS_PER_SECOND = 50
-/** A page with fewer rows still costs a read of a range. */
+/** The rate limit charges each page at least this many rows, because even an empty page costs a range read. */
 const LEAST_ROWS_PER_PAGE = 50
 const SAVE_MS = 60_000
 
-/** What is known of the scrubs of one base table's views on this node; JSON. */
+/**
+ * The state of the background scrub of one base table's views on this node. Serialized as JSON; property names are part
+ * of the format.
+ */
 export interface ScrubRecord {
-  /** Of the pass that was begun; null: it is over. */
+  /** The position of the current pass, or null if none is in progress. */
   readonly place: PassPlace | null
-  /** When the last whole pass ended; 0: there was none. */
+  /** When the last full pass ended, or 0 if there has been none. */
   readonly endedAtMicros: number
-  /** What it found. */
+  /** The mismatches that the last full pass found. */
   readonly mismatches: Readonly<Record<Mismatch, number>>
 }
 
-/** Where records outlive the process. */
+/** The file that keeps the scrub records across restarts, by base table id. */
 export interface ScrubFile {
   read(): Readonly<Record<string, ScrubRecord>>
   write(records: Readonly<Record<string, ScrubRecord>>): Promise<void>
@@ -60,7 +67,7 @@ export interface ScrubFile {
 
 export interface ScrubberOptions {
   readonly self: number
-  /** Of this start of the node. */
+  /** Identifies this start of the node. */
   readonly incarnation: number
   readonly router: MessageRouter
   readonly metadata: ClusterMetadata
@@ -75,9 +82,9 @@ export interface ScrubberOptions {
     readonly failedRows: FailedRows
     refuseBuiltUntil(node: number, micros: number): void
   }
-  /** Whether this node owes any view anything. */
+  /** Returns whether this node has any pending view updates. */
   readonly owes: () => boolean
-  /** Of scrubs of dirty ranges. */
+  /** The rate limiter for scrubs of dirty ranges. */
   readonly pace: Pace
   readonly sizes?: InternalSizes
   readonly log: (line: string) => void
@@ -94,16 +101,16 @@ export class Scrubber {
   readonly walk: ScrubWalk
   readonly refresh: RowRefresh
   readonly #records: Map<string, ScrubRecord>
-  /** Per base table, what had been written when its last whole pass began. */
+  /** By base table, the value of `#changes` when its last full pass began. */
   readonly #seen = new Map<TableId, number>()
-  /** Of the passes that were begun and have not ended, by base table. */
+  /** The throttles of the passes in progress, by base table. */
   readonly #paces = new Map<TableId, JobPace>()
   #returns = 0
   #savedMs = -Infinity
   #timer: Timer | null = null
   #isStopped = false
 
-  /** Registers its handlers with the router: before the router starts. */
+  /** Registers request handlers, so it must run before the router starts. */
   constructor(options: ScrubberOptions) {
     this.#options = options
     const { self, metadata, clock, router, store, voided, sizes = DEFAULT_SIZES } = options
@@ -147,9 +154,10 @@ export class Scrubber {
     this.#records = new Map(Object.entries(options.file.read()))
     messages.answer(QUESTION.owes, async () => Buffer.from([options.owes() ? 1 : 0]))
     messages.answer(QUESTION.sync, () => {
-      // A scrub suspects an entry. If its row keeps changing, only a write that sends the whole entry can repair it.
+      // A sync request means that a scrub suspects an entry. If its row keeps changing, only a write that sends the
+      // whole entry, not a partial one, can repair it.
       store().scrub?.deriveInFull()
-      // A log that has failed never says that anything is durable: nobody is answered then.
+      // If the commit log has failed, the callback never runs and the requester gets no response.
       return new Promise((resolve) => store().onDurable(store().lastPosition(), () => resolve(Buffer.alloc(0))))
     })
   }
@@ -162,17 +170,19 @@ export class Scrubber {
     if (this.#timer !== null) this.#options.clock.cancel(this.#timer)
   }
 
-  /** A node is back: with all that it had, or without. */
+  /** Notes that a node has come back. It may have lost data, so every table gets another pass. */
   nodeUp(): void {
     this.#returns++
   }
 
-  /** Of a view's base table; entries of the view that wait to be replaced. */
+  /**
+   * Returns the scrub record of the view's base table, and the number of the view's entries that wait to be replaced.
+   */
   status(view: TableSchema): ScrubRecord & { readonly held: number } {
     return { ...(this.#records.get(String(view.view?.baseTable)) ?? NEVER), held: this.entries.heldOf(view.id) }
   }
 
-  /** By job id. */
+  /** Returns the progress of the passes in progress, by job id. */
   progress(): Record<string, JobProgress> {
     const known = [...this.#paces].filter(([base]) => this.#options.metadata.current().schema.tableById(base) !== null)
     return Object.fromEntries(known.map(([base, pace]) => [jobId("scrub", base), pace.progress]))
@@ -202,7 +212,7 @@ export class Scrubber {
     if (!this.#isStopped) await this.entries.replaceHeld().catch((error: unknown) => this.#failed(error))
   }
 
-  /** Goes through the views of the table, if there is a reason to. */
+  /** Runs or resumes a pass over the table's views, unless nothing has changed since the last one. */
   async #scrub(id: TableId): Promise<void> {
     const { self, metadata } = this.#options
     const snapshot = metadata.current()
@@ -214,18 +224,18 @@ export class Scrubber {
     this.#paces.set(id, pace)
     const counts = noCounts()
     const { place: from } = this.#record(base)
-    // A pass that is paused ends for now: other tables wait for their turn.
+    // A paused pass returns instead of waiting, so that it does not block the scrubs of other tables.
     const goesOn = (): boolean =>
       !this.#isStopped && !pace.isPaused && isUnchanged(metadata.current(), base, snapshot.epoch)
     const page = async (place: PassPlace, rows: number): Promise<boolean> => {
       await this.#note(base, { ...this.#record(base), place }, false)
       pace.reached((place.walk + 0.5 + place.token.high / 2 ** 32) / (base.immediateViews.length + 1))
       await pace.rest(Math.max(rows, LEAST_ROWS_PER_PAGE), goesOn)
-      // While a pass takes hours, what it has found need not wait for its end.
+      // A pass can take hours, so replace held entries along the way instead of at its end.
       if (goesOn()) await this.entries.replaceHeld()
       return goesOn()
     }
-    // Rows that lie here are read without a wait: a whole page of them would hold clients up for 6 ms.
+    // Local rows are read synchronously. Without yielding, a whole page would block client requests for 6 ms.
     const giveWay = (): Promise<void> => turnEnd(this.#options.clock)
     if (
       !(await scrubShare(self, snapshot, base, base.immediateViews, this.walk, {
@@ -237,7 +247,7 @@ export class Scrubber {
       }))
     )
       return
-    // A pass that went on from somewhere, or could not compare everything, is followed by another one.
+    // A pass that was resumed, or could not compare every entry, is followed by another one.
     if (from === null && counts.unsure === 0) this.#seen.set(id, changes)
     this.#paces.delete(id)
     this.#tell(base, counts)
@@ -248,12 +258,16 @@ export class Scrubber {
     )
   }
 
-  /** Held entries are in memory alone, and are let go when a message reaches them. The mark outlasts both. */
+  /**
+   * Marks the entry's base token bucket as dirty. A held entry is forgotten on a restart or when a message reaches it,
+   * but the dirty mark survives both.
+   */
   #markDirty(place: EntryPlace): void {
     const bucket = bucketOf(tokenOf(baseKeyOf(this.entries.baseOf(place.view), place).key).high)
     this.#options.views.dirty.suspect(place.view.id, bucket).catch((error: unknown) => this.#failed(error))
   }
 
+  /** Returns a counter that increases when the table or its views are written, or when a node comes back. */
   #changes(base: TableSchema): number {
     const { scrub } = this.#options.store()
     return [base, ...base.immediateViews].reduce((sum, { id }) => sum + (scrub?.changes(id) ?? 0), this.#returns)
@@ -270,7 +284,7 @@ export class Scrubber {
     this.#savedMs = clock.monotonicMs()
     for (const id of this.#records.keys())
       if (metadata.current().schema.tableById(Number(id)) === null) this.#records.delete(id)
-    // Without it a restart begins from an earlier place.
+    // A failed write is harmless: after a restart the pass resumes from an earlier position.
     await file.write(Object.fromEntries(this.#records)).catch((error: unknown) => this.#failed(error))
   }
 
@@ -285,7 +299,10 @@ export class Scrubber {
     )
   }
 
-  /** What cannot be done now is done later: a replica is down, a disk refuses. */
+  /**
+   * Ignores expected failures, such as a replica that is down or a disk error, because a later pass retries. Reports
+   * bugs.
+   */
   #failed(error: unknown): void {
     const kind = kindOfError(error)
     if (kind === "sharedState") throw error

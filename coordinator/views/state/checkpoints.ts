@@ -1,11 +1,11 @@
-// How far this node's jobs have come, by job id, in one small file. A checkpoint only saves work: where the file cannot
-// be read or written, jobs go on from an earlier place.
+// Stores the progress of this node's view jobs in one small file, by job id. A checkpoint only saves work: if the file
+// cannot be read or written, jobs resume from an earlier position.
 import { kindOfError } from "../../../runtime/bugs.ts"
 
-/** Between two checkpoints of a job. */
+/** The interval between two checkpoints of a job. */
 export const CHECKPOINT_MS = 5000
 
-/** Replaced as a whole; `read` gives null when there is none. */
+/** A small file that is replaced as a whole. `read` returns null if it does not exist. */
 export interface CheckpointFile {
   read(): unknown
   write(value: unknown): Promise<void>
@@ -31,7 +31,7 @@ export class Checkpoints<T> {
     return this.#byJob[job]
   }
 
-  /** REQUIRES: `checkpoint` is JSON and is not changed any more. */
+  /** Saves a job's checkpoint. REQUIRES: `checkpoint` can be serialized as JSON and is not modified afterwards. */
   set(job: string, checkpoint: T): Promise<void> {
     this.#byJob[job] = checkpoint
     return this.#write()

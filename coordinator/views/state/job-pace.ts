@@ -1,16 +1,21 @@
-// Holds one node's share of a job to the pause and the rate that the metadata gives it, and estimates when it will end.
+// Applies the rate limit and the pause flag that the metadata holds for a view job to this node's task, and estimates
+// the task's remaining time.
 import { type Clock, turnEnd } from "../../../runtime/clock.ts"
 import type { ClusterMetadata } from "../../cluster/cluster-metadata.ts"
 
-/** How soon a new rate, or the end of a pause, is noticed. */
+/**
+ * How often a paused job checks whether it was resumed. A throttled job checks for a new rate at least every fourth
+ * interval.
+ */
 const LOOK_MS = 250
-/** The estimate goes by the last one or two such spans, so that it follows a change of speed. */
+/** The time estimate uses the last one or two windows of this length, so that it follows changes in speed. */
 const WINDOW_MS = 30_000
 
+/** The progress of one node's task. Serialized as JSON in node reports; property names are part of the format. */
 export interface JobProgress {
-  /** From 0 to 1, by tokens. */
+  /** The completed fraction from 0 to 1, measured in tokens. */
   readonly fraction: number
-  /** Null: too early to say. */
+  /** The estimated remaining time, or null if it is too early to estimate. */
   readonly remainingSeconds: number | null
 }
 
@@ -28,7 +33,7 @@ export class JobPace {
   #samples: Sample[] = []
   #restedMs: number
 
-  /** `defaultRate`: rows a second unless the metadata says otherwise; 0: no limit. */
+  /** `defaultRate` is in rows per second, and applies unless the metadata sets a rate. A rate of 0 means no limit. */
   constructor(
     id: string,
     { metadata, clock }: { readonly metadata: ClusterMetadata; readonly clock: Clock },
@@ -53,6 +58,7 @@ export class JobPace {
     return { fraction, remainingSeconds: Math.ceil((seconds * (1 - fraction)) / (fraction - first.fraction)) }
   }
 
+  /** Records that the task has completed this fraction of its work. */
   reached(fraction: number): void {
     const atMs = this.#clock.monotonicMs()
     if (fraction < this.#fraction) this.#samples = []
@@ -62,12 +68,13 @@ export class JobPace {
   }
 
   /**
-   * Waits until `rows` more are within the rate, and while the job is paused. Resolves with `goesOn`, at once when that
-   * is false.
+   * Waits long enough to keep `rows` more rows within the rate limit, and for as long as the job is paused. Resolves
+   * with the value of `shouldContinue`, and stops waiting when that becomes false.
    */
   async rest(rows: number, goesOn: () => boolean): Promise<boolean> {
     const clock = this.#clock
-    // Rows that are in memory are walked without a wait: clients must get their turn.
+    // Always yield to the event loop. Rows in memory are scanned synchronously, so a job could otherwise starve
+    // clients.
     await turnEnd(clock)
     while (goesOn()) {
       const rate = this.#metadata.current().viewJobs.controls[this.#id]?.rowsPerSecond ?? this.#defaultRate

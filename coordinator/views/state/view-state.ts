@@ -1,4 +1,4 @@
-// What the metadata says of a view: whether it is built, and as of when it is up to date.
+// Queries on the cluster metadata about views: whether a view is built, and as of when it is up to date.
 import type { Epoch, TableSchema } from "../../../data/schema.ts"
 import { isImmediate, maintenanceOf } from "../../../data/view-maintenance.ts"
 import { buildStatus } from "../../cluster/build-status.ts"
@@ -16,13 +16,19 @@ export function baseTableOf({ schema }: Snapshot, { view }: TableSchema): TableS
   return view === null ? null : schema.tableById(view.baseTable)
 }
 
-/** What holds the view's entries: itself, and the hidden right side if it is a join that has one. */
+/**
+ * Returns the tables that store the view's entries: the view itself and, for a join that has one, its hidden right
+ * side.
+ */
 export function storedViews({ schema }: Snapshot, view: TableSchema): TableSchema[] {
   const right = view.view?.join === undefined ? null : schema.tableById(view.view.join.right)
   return right?.kind === "view" ? [view, right] : [view]
 }
 
-/** A node that is joining or has no tokens does not count: nobody reads it. */
+/**
+ * Returns the view's cluster-wide build state. Nodes that are joining or have no tokens are ignored, because they serve
+ * no reads.
+ */
 export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): "deferred" | "building" | "built" {
   if (maintenanceOf(view).isDeferred) return "deferred"
   const isBuiltOn = (node: number): boolean => buildStatus({ viewBuilds }, view, node) === "SUCCESS"
@@ -33,23 +39,28 @@ export function buildState({ nodes, viewBuilds }: Snapshot, view: TableSchema): 
 }
 
 /**
- * When its last finished refresh began, in seconds since 1970: it is read and purged as of then. Null: it is immediate,
- * or deferred.
+ * Returns when the view's last finished refresh began, in seconds since the Unix epoch. Reads and compaction evaluate
+ * the view's TTLs as of that time. Returns null for an immediate or deferred view.
  */
 export function refreshedAt({ viewJobs }: Snapshot, view: TableSchema): number | null {
   const { isDeferred, sinceSeconds } = maintenanceOf(view)
   return isImmediate(view) || isDeferred ? null : (viewJobs.refreshed[view.id]?.atSeconds ?? sinceSeconds)
 }
 
-/** Since `epoch` nothing has changed that a scrub of the table's views stands on: definitions, truncations, owners. */
+/**
+ * Whether nothing that a scrub of the table's views depends on has changed since `epoch`: the definitions, truncations
+ * and range ownership.
+ */
 export function isUnchanged(snapshot: Snapshot, base: TableSchema, epoch: Epoch): boolean {
-  // A change of a view is one of its base table, too.
+  // A change to a view also advances the epoch of its base table.
   return (
     snapshot.schema.tableById(base.id) !== null && Math.max(snapshot.ringEpoch, tableEpoch(snapshot, base.id)) <= epoch
   )
 }
 
-/** The repair that brings the view what it has missed (JobOrder.isCatchUp) has not ended. */
+/**
+ * Whether a catch-up job (`JobOrder.isCatchUp`), which repairs the view after it has missed updates, is still running.
+ */
 export function isCatchingUp({ viewJobs }: Snapshot, { id }: TableSchema): boolean {
   return viewJobs.jobs.some(({ view, state, isCatchUp }) => view === id && state === "running" && isCatchUp === true)
 }
