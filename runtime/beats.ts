@@ -1,8 +1,11 @@
-// What a process does again and again, on one timer: `Clock.every` of all clocks.
+// Timer coalescing: runs all periodic callbacks of a process on one timer. Every clock implements `Clock.every` with
+// it.
 //
-// Each callback is due at the multiples of its period in the time of day. So those of 200, 1,000 and 5,000 ms wake the process together, and
-// the heartbeats of its peers come while its caches are warm: waking is most of what an idle node costs (docs/reference/performance.md). The time of day
-// is looked at once, so that setting it moves no beat. Beats that were missed are not made up for.
+// Each callback is due at the multiples of its period in wall-clock time. Callbacks with periods of 200, 1,000 and
+// 5,000 ms therefore share one wake-up, and the peers' heartbeats arrive while the CPU caches are warm. This matters
+// because waking up is most of the cost of an idle node (docs/reference/performance.md).
+//
+// The wall clock is read only once, so setting it does not move any tick. Missed ticks are skipped.
 import { type Clock, RESTING_BEAT_MS, type Timer } from "./clock.ts"
 
 interface Repetition extends Timer {
@@ -13,7 +16,7 @@ interface Repetition extends Timer {
 
 export class Beats {
   readonly #clock: Clock
-  /** Where 1970 lies in the clock's `monotonicMs`. */
+  /** The Unix epoch, expressed on the clock's `monotonicMs` scale. */
   readonly #originMs: number
   readonly #repetitions = new Set<Repetition>()
   #timer: Timer | null = null
@@ -37,6 +40,7 @@ export class Beats {
     return repetition
   }
 
+  /** Implements `Clock.setIdle`. Leaving the idle state brings forward the ticks that were scheduled while idle. */
   rest(isResting: boolean): void {
     this.#leastPeriodMs = isResting ? RESTING_BEAT_MS : 0
     if (isResting) return
@@ -50,7 +54,7 @@ export class Beats {
     }
   }
 
-  /** False: the timer is none of these, or was cancelled before. */
+  /** Returns false if the timer was not created by `every`, or was already cancelled. */
   cancel(timer: Timer): boolean {
     if (!this.#repetitions.delete(timer as Repetition)) return false
     if (this.#repetitions.size === 0) this.#disarm()
@@ -58,7 +62,7 @@ export class Beats {
   }
 
   readonly #beat = (): void => {
-    // A simulated clock rounds to microseconds, and may show a hair less than was asked for.
+    // A simulated clock rounds to microseconds, so it may read slightly earlier than the due time.
     const beatMs = Math.max(this.#clock.monotonicMs(), this.#dueMs)
     this.#timer = null
     this.#dueMs = Infinity
@@ -66,9 +70,10 @@ export class Beats {
       for (const repetition of this.#repetitions) {
         const { periodMs, fn, dueMs } = repetition
         if (dueMs > beatMs) continue
-        // Those before it may have taken long.
+        // Read the clock again, because the previous callbacks may have been slow.
         const nowMs = Math.max(this.#clock.monotonicMs(), beatMs)
-        // Not the very next beat after a late one: whoever counts calls as time would see two in a row.
+        // Skip a tick that is less than half a period away. Otherwise a late call would be followed immediately by
+        // another, which misleads callers that measure time by counting calls.
         repetition.dueMs = this.#beatAfter(nowMs + periodMs / 2, Math.max(periodMs, this.#leastPeriodMs))
         fn(nowMs - dueMs)
       }

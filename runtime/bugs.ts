@@ -1,18 +1,20 @@
-// Errors that nobody expected, and who they belong to. `kindOfError` is the one place that says so:
+// Error classification. `kindOfError` is the only place that decides how far the effect of an error reaches:
 //
-//   expected      a typed error of ours: a refusal, a damaged file, a disk that fails. It has an answer of its own.
-//   request       a bug: a broken assertion, an error of JavaScript's own, also for lack of stack or of memory for one value. It
-//                 belongs to the request that was being decoded, compiled, bound or evaluated: whoever asked is told, the log gets
-//                 the stack, and everybody else is served.
-//   sharedState   a bug that struck where what all requests share may be half changed: the commit log, memtables, metadata,
-//                 obligations. Nobody catches it: the process ends, and what was acknowledged is in the log.
+//   expected      One of our typed errors: a rejection, a corrupt file, a failing disk. Each has its own response.
+//   request       A bug: a failed assertion or a built-in JavaScript error, including a stack overflow or a failed
+//                 allocation of one value. It fails only the request that was being decoded, compiled, bound or
+//                 evaluated. The client gets an error, the stack is logged, and other requests are still served.
+//   sharedState   A bug that may have left shared state half changed: the commit log, memtables, metadata or pending
+//                 view updates. It is never caught. The process exits, and all acknowledged writes are in the commit
+//                 log.
 //
-// INVARIANT: whoever changes shared state marks what it throws with `ofSharedState`; nothing else makes a SharedStateError.
+// INVARIANT: code that changes shared state passes the errors it throws through `escalateIfBug`. Nothing else creates a
+// SharedStateError.
 import { AssertionError } from "./pure.ts"
 
 export type ErrorKind = "expected" | "request" | "sharedState"
 
-/** Takes note of an error of kind `request`: for the log, and counted. `doing`: the statement, or what else it belongs to. */
+/** Logs and counts an error of kind `request`. `doing` is the statement or other activity that hit the bug. */
 export type ReportBug = (error: unknown, doing: string) => void
 
 export class SharedStateError extends Error {
@@ -22,18 +24,23 @@ export class SharedStateError extends Error {
   }
 }
 
-/** JavaScript's own, and what Node.js makes of them. */
+/**
+ * Error types that indicate a bug: failed assertions, JavaScript's built-in errors, and Node.js's subclasses of them.
+ */
 const BUILT_IN = [AssertionError, TypeError, RangeError, ReferenceError, SyntaxError, EvalError, URIError]
 
 export function kindOfError(error: unknown): ErrorKind {
   if (error instanceof SharedStateError) return "sharedState"
   if (!(error instanceof Error)) return "request"
-  // Errors of worker threads come back as plain ones under their own names.
+  // An error from a worker thread arrives as a plain Error that keeps its original name, so check the name too.
   const isPlain = Object.getPrototypeOf(error) === Error.prototype && error.name === "Error"
   return isPlain || BUILT_IN.some((type) => error instanceof type) ? "request" : "expected"
 }
 
-/** What to throw on where shared state was being changed: an expected error as it is, since whoever throws one has changed nothing. */
+/**
+ * Returns the error to rethrow from code that was changing shared state. A bug is wrapped in a SharedStateError, which
+ * ends the process. An expected error is returned as it is, because such errors are thrown before anything has changed.
+ */
 export function ofSharedState(error: unknown): unknown {
   return kindOfError(error) === "request" ? new SharedStateError(error) : error
 }

@@ -1,4 +1,4 @@
-// Client sockets: a stream of bytes each way, with back pressure.
+// The interface to client sockets: a byte stream in each direction, with back-pressure.
 
 export interface Encryption {
   readonly protocol: string
@@ -8,18 +8,24 @@ export interface Encryption {
 export interface ByteConnection {
   /** "address:port" of the client. */
   readonly remote: string
-  /** Null or absent: what is said can be read by others. */
+  /** The TLS parameters, or null or absent if the connection is not encrypted. */
   readonly encryption?: Encryption | null
-  /** Copies nothing: `bytes` belongs to the connection afterwards. False when the peer is not reading fast enough: wait for `drain`. */
+  /**
+   * Sends `bytes` without copying them, so the caller must not modify them afterwards. Returns false if the peer is not
+   * reading fast enough; the caller should then wait for `drain`.
+   */
   write(bytes: Uint8Array): boolean
-  /** Everything written has left the process: its bytes belong to the caller again. Missing: they never do. */
+  /**
+   * True if all written data has left the process, so the caller may reuse its buffers. If the property is absent,
+   * buffers can never be reused.
+   */
   readonly hasSentAll?: boolean
-  /** Stops and restarts `data`. */
+  /** `pause` and `resume` stop and restart the calls to `ByteHandlers.data`. */
   pause(): void
   resume(): void
   /** Sends what was written, then closes. */
   end(): void
-  /** Closes at once. */
+  /** Closes immediately, discarding unsent data. */
   destroy(): void
 }
 
@@ -32,8 +38,8 @@ export interface ByteHandlers {
 }
 
 export interface ByteListener {
-  /** Accepts connections from now on. Rejects with an Error whose `code` is EADDRINUSE etc. */
+  /** Starts accepting connections. Rejects with an Error that has a `code` such as EADDRINUSE. */
   listen(address: string, port: number, accept: (connection: ByteConnection) => ByteHandlers): Promise<{ port: number }>
-  /** Stops accepting and destroys what is open. */
+  /** Stops accepting connections and destroys the open ones. */
   stop(): Promise<void>
 }

@@ -1,14 +1,15 @@
 /** A timer that has been set; pass it to `cancel`. */
 export type Timer = { readonly brand: "timer" }
 
-/** How often a node wakes by itself; and how often while it rests. */
+/** The interval between a node's periodic wake-ups. IDLE_TICK_MS replaces it while the node is idle. */
 export const BEAT_MS = 200
 export const RESTING_BEAT_MS = 1000
 
 /**
- * Time. The only clock in the system.
- * `nowMicros` is wall time and may jump; `monotonicMs` never goes back; neither is comparable across nodes.
- * In simulation time passes only when nothing is left to compute.
+ * The only source of time and timers in the system, so that the simulator can replace it.
+ *
+ * `nowMicros` is wall-clock time and may jump; `monotonicMs` never goes backwards. Neither is comparable across nodes.
+ * In a simulation, time advances only when there is nothing left to compute.
  */
 export interface Clock {
   /** Microseconds since 1970, an exact integer below 2^53. */
@@ -18,19 +19,23 @@ export interface Clock {
   /** Calls `fn` once after at least `delayMs`. A pending timer does not keep a process alive. */
   after(delayMs: number, fn: () => void): Timer
   /**
-   * Calls `fn` about every `periodMs` until it is cancelled, first within one period, and tells it how late the call is. Periods that are
-   * multiples of each other fall together (beats.ts): take a multiple of BEAT_MS.
+   * Calls `fn` about every `periodMs` until the timer is cancelled, and passes it how late the call is. The first call
+   * comes within one period. Periods that are multiples of each other share a wake-up (coalesced-timers.ts), so use a
+   * multiple of CLOCK_TICK_MS.
    */
   every(periodMs: number, fn: (lateMs: number) => void): Timer
-  /** While a process rests, periods of `every` are RESTING_BEAT_MS at least. Afterwards each is due within one and a half of its own. */
+  /**
+   * Enters or leaves the idle state, in which every period of `every` is stretched to at least IDLE_TICK_MS. After the
+   * idle state ends, each timer fires within 1.5 times its normal period.
+   */
   rest(isResting: boolean): void
   cancel(timer: Timer): void
-  /** Calls `fn` once the events at hand have been handled (the end of this event-loop turn): where output is flushed. */
+  /** Calls `fn` at the end of this event loop iteration, after the pending events. Used to flush batched output. */
   atTurnEnd(fn: () => void): void
   sleep(delayMs: number): Promise<void>
 }
 
-/** Resolves when this turn of the event loop ends: for long work that waits for nothing, so that others are served in between. */
+/** Yields to the event loop. Long computations await this so that other requests are served in between. */
 export function turnEnd(clock: Pick<Clock, "atTurnEnd">): Promise<void> {
   return new Promise((resolve) => clock.atTurnEnd(resolve))
 }

@@ -1,8 +1,10 @@
-// The disk port. Paths are absolute or relative to the process; "/" separates. Every call may throw or report a DiskError.
-// Two kinds of crash are told apart: a `kill` of the process keeps everything that `write` has taken,
-// a `powerLoss` keeps only what `sync` (for file content) and `syncDirectory` (for names) have reported done.
+// The interface to the file system, implemented by the real disk and by the simulator. Paths use "/" and are absolute
+// or relative to the working directory. Every call may throw or report a DiskError.
+//
+// There are two kinds of crash. A `kill` of the process preserves everything that `write` has accepted. A `powerLoss`
+// preserves only what a completed `sync` (for file content) or `syncDirectory` (for file names) has covered.
 
-/** An operation the disk refused. `code` is the errno name: ENOENT, EEXIST, ENOSPC, EIO, ... */
+/** A failed disk operation. `code` is the errno name, such as ENOENT, EEXIST, ENOSPC or EIO. */
 export class DiskError extends Error {
   override readonly name = "DiskError"
   readonly code: string
@@ -16,24 +18,28 @@ export class DiskError extends Error {
 
 export type DiskDone = (error: DiskError | null) => void
 
-/** A file that is only appended to. */
+/** An append-only file. */
 export interface AppendFile {
-  /** Bytes written so far, those present at opening included. */
+  /** The current size in bytes, including the content that existed when the file was opened. */
   readonly size: number
-  /** Hands the bytes to the operating system before it returns; a short write is completed or thrown. The caller may reuse `bytes`. */
+  /**
+   * Passes the bytes to the operating system before returning, so the caller may reuse `bytes`. After a short write it
+   * writes the remainder or throws.
+   */
   write(bytes: Uint8Array): void
   /** Calls `done` once everything written before this call is on the disk (fdatasync). Never blocks. */
   sync(done: DiskDone): void
   close(): void
 }
 
-/** A file that is written at any place, so that it can be used again without growing: a segment of the commit log. */
+/** A file written at arbitrary offsets, so that it can be reused without growing. Used for commit log segments. */
 export interface WriteFile {
-  /** Bytes the file has. */
+  /** The current size in bytes. */
   readonly size: number
   /**
-   * Hands the bytes to the operating system before it returns, at offset `at`, which is not beyond the end. When it throws, any part
-   * of them may have been taken. Over bytes that were there before nothing is allocated: such a write never meets ENOSPC.
+   * Writes the bytes at offset `at`, which must not be past the end of the file, and passes them to the operating
+   * system before returning. If it throws, any part of them may have been written. Overwriting existing bytes allocates
+   * no space, so it never fails with ENOSPC.
    */
   write(bytes: Uint8Array, at: number): void
   /** Calls `done` once everything written before this call is on the disk (fdatasync). Never blocks. */
@@ -41,10 +47,13 @@ export interface WriteFile {
   close(): void
 }
 
-/** A file that is only read. */
+/** A read-only file. */
 export interface ReadFile {
   readonly size: number
-  /** Reads up to `into.length` bytes at offset `at`, blocking; returns how many (fewer only at the end of the file). */
+  /**
+   * Synchronously reads up to `into.length` bytes at offset `at`. Returns the count, which is smaller only at the end
+   * of the file.
+   */
   readNow(into: Uint8Array, at: number): number
   read(into: Uint8Array, at: number, done: (error: DiskError | null, count: number) => void): void
   close(): void
@@ -55,32 +64,32 @@ export interface DiskLock {
 }
 
 export interface Disk {
-  /** Opens for appending; created when missing. `truncateTo` cuts the file first. */
+  /** Opens a file for appending, creating it if it is missing. `truncateTo` truncates it first. */
   appendFile(path: string, options?: { truncateTo?: number }): AppendFile
-  /** Opens for writing at any place; created when missing, else with what it holds. */
+  /** Opens a file for writing at arbitrary offsets. Creates it if it is missing, and keeps any existing content. */
   writeFile(path: string): WriteFile
-  /** ENOENT when missing. */
+  /** Opens a file for reading. Throws ENOENT if it is missing. */
   readFile(path: string): ReadFile
   exists(path: string): boolean
-  /** What may still be written to the file system of this directory. */
+  /** Returns the available space of the file system that holds this directory. */
   freeBytes(directory: string): number
-  /** Names in the directory, sorted; ENOENT when missing. */
+  /** Returns the sorted names in the directory. Throws ENOENT if it is missing. */
   list(directory: string): string[]
-  /** With parents; nothing happens when it exists. */
+  /** Creates the directory and its parents. Does nothing if it exists. */
   makeDirectory(path: string): void
   /** Replaces `to` atomically. */
   rename(from: string, to: string): void
-  /** A hard link; EEXIST when `to` exists. */
+  /** Creates a hard link. Throws EEXIST if `to` exists. */
   link(from: string, to: string): void
-  /** Removes a file; ENOENT when missing. */
+  /** Removes a file. Throws ENOENT if it is missing. */
   remove(path: string): void
-  /** Removes a directory and all below it; nothing happens when it is missing. */
+  /** Removes a directory recursively. Does nothing if it is missing. */
   removeTree(path: string): void
   /** Makes the names in the directory durable. */
   syncDirectory(path: string, done: DiskDone): void
   /**
-   * Takes the lock file for this process. Throws DiskError EBUSY with the holder's process id in its message while a
-   * live process holds it; the lock of a process that died is taken over.
+   * Acquires the lock file for this process. If a live process holds it, throws a DiskError EBUSY whose message names
+   * that process id. A lock left by a dead process is taken over.
    */
   lock(path: string): DiskLock
 }

@@ -1,14 +1,19 @@
 import type { Clock } from "./clock.ts"
 import type { Disk } from "./disk.ts"
 
-/** Specifications and results by kind of job. A folder that has jobs extends these by declaration merging. */
+/**
+ * `JobSpecs` and `JobResults` map each kind of job to its input and result types. A folder that defines jobs extends
+ * them by declaration merging.
+ */
 // oxlint-disable-next-line typescript/no-empty-interface
 export interface JobSpecs {}
 // oxlint-disable-next-line typescript/no-empty-interface
 export interface JobResults {}
 export type JobKind = keyof JobSpecs & keyof JobResults
 
-/** The body of a job: runs in a worker thread, or in line in the simulator. The spec is cloneable data. */
+/**
+ * The function that performs a job. It runs in a worker thread, or inline in the simulator. `spec` must be cloneable.
+ */
 export type JobBody<K extends JobKind> = (
   spec: JobSpecs[K],
   disk: Disk,
@@ -16,7 +21,7 @@ export type JobBody<K extends JobKind> = (
   clock: Clock,
 ) => Promise<JobResults[K]>
 
-/** Work that may not run on the request thread: flush, compaction, hashing. */
+/** Runs work that must not block the request thread, such as flushes, compactions and hashing. */
 export interface Jobs {
   run<K extends JobKind>(kind: K, spec: JobSpecs[K], signal: AbortSignal): Promise<JobResults[K]>
   stop(): Promise<void>

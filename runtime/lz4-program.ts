@@ -1,13 +1,17 @@
-// LZ4 blocks (the format of the reference implementation's lz4_Block_format), compressed and decompressed by WebAssembly.
+// An LZ4 block compressor and decompressor in WebAssembly, written with wasm-assembler.ts. The format is that of the
+// reference implementation (lz4_Block_format).
 //
-// A block is a row of sequences: a token (4 bits of literal count, 4 of match length less 4; 15 means that bytes follow
-// which add up to the rest, the last of them not 255), the literals, and where the match begins: u16, little-endian, bytes back from here. The last
-// sequence has literals only. A match may reach back into a dictionary: bytes that both sides know and that
-// count as standing just before the block.
+// A block is a series of sequences, each of which has:
+// - A token: 4 bits of literal count and 4 bits of match length minus 4. A value of 15 means that further bytes follow
+//   and are added to it, up to and including the first byte that is not 255.
+// - The literals.
+// - The match offset: a little-endian u16 distance back from the current position. The last sequence has literals only.
 //
-// Both loops copy 16 bytes at a time and so run past what they were asked for by up to 15: `SLACK` bytes behind both source and
-// target are theirs. Lengths and offsets are checked against the true ends before anything is copied: whatever the
-// source says, nothing outside [target, targetEnd + SLACK) is written, and the result says that the block is damaged.
+// A match may reach back into a dictionary: bytes that both sides know and treat as directly preceding the block.
+//
+// Both functions copy 16 bytes at a time and so may overrun by up to 15. The caller must therefore reserve `SLACK`
+// bytes after both the source and the target. Lengths and offsets are checked against the real ends before any copy, so
+// corrupt input is reported as DAMAGED and never causes a write outside [target, targetEnd + SLACK).
 import {
   type Code,
   type Label,
@@ -47,13 +51,16 @@ import {
   when,
 } from "./wasm-assembler.ts"
 
-/** Bytes behind source and target that are read and written. */
+/** The number of bytes after the source and after the target that may be read and overwritten. */
 export const SLACK = 32
-/** Positions that the compressor remembers, by a hash of their first bytes. */
+/**
+ * The log2 of the size of the compressor's hash table, which maps a hash of a position's first bytes to that position.
+ */
 const TABLE_BITS = 12
 /**
- * Shorter matches save little and hide longer ones. Against four bytes, rows of names and numbers come out 4 to 12 % smaller and prose 8 %
- * larger; blobs in which nothing but single words of four bytes repeats are no longer compressed (37 % larger).
+ * The number of bytes hashed per position. Shorter matches save little and hide longer ones. Compared with hashing four
+ * bytes, rows of names and numbers come out 4 to 12% smaller and prose 8% larger. Blobs that repeat only isolated
+ * four-byte words are not compressed (37% larger).
  */
 const HASHED_BYTES = 6
 export const TABLE_BYTES = 4 << TABLE_BITS
@@ -63,10 +70,12 @@ const LAST_LITERALS = 5
 const LAST_MATCH = 12
 const MAX_OFFSET = 0xffff
 const MIN_MATCH = 4
-/** The search for a match takes larger steps after every so many (as a power of two) fruitless ones. */
+/** The match search increases its step size after every 2^SKIP_BITS failed attempts. */
 const SKIP_BITS = 5
 
-/** Adds the bytes that continue a length of 15 to the local; `damaged` when the source ends. */
+/**
+ * Adds the continuation bytes of a length of 15 to the local `length`. Branches to `damaged` if the source ends first.
+ */
 function longLength({ get, set, increase }: Bound<"length" | "at" | "byte" | "sourceEnd">, damaged: Label): Code {
   return loop((again) => [
     branchIf(damaged, atLeast(get("at"), get("sourceEnd"))),
@@ -77,7 +86,7 @@ function longLength({ get, set, increase }: Bound<"length" | "at" | "byte" | "so
   ])
 }
 
-/** The methods of Locals without their `this`. */
+/** The methods of `Locals`, bound so that they can be destructured. */
 interface Bound<Name extends string> {
   get(name: Name): Code
   set(name: Name, value: Code): Code
@@ -91,7 +100,9 @@ function bound<Name extends string>(locals: Locals<Name>): Bound<Name> {
   }
 }
 
-/** Copies 16 bytes at a time from the local `from` to the local `to` until `to` is at or behind `end`; moves both. */
+/**
+ * Copies 16 bytes at a time from the local `from` to the local `to`, advancing both, until `to` is at or past `end`.
+ */
 function copyUntil<Name extends string>({ get, increase }: Bound<Name>, to: Name, from: Name, end: Name): Code {
   return loop((again) => [
     copy16(get(to), get(from)),
@@ -101,7 +112,10 @@ function copyUntil<Name extends string>({ get, increase }: Bound<Name>, to: Name
   ])
 }
 
-/** decompress(source, sourceEnd, dictionary, target, targetEnd): bytes written, or DAMAGED. The dictionary ends where the target begins. */
+/**
+ * `decompress(source, sourceEnd, dictionary, target, targetEnd)` returns the number of bytes written, or DAMAGED. The
+ * dictionary must directly precede the target.
+ */
 const decompress: WasmFunction = wasmFunction(
   "decompress",
   ["at", "sourceEnd", "dictionary", "target", "targetEnd"],
@@ -149,7 +163,7 @@ const decompress: WasmFunction = wasmFunction(
   },
 )
 
-/** A match may overlap what it makes: then only as many bytes as lie between may be copied at a time. */
+/** Copies a match. A match may overlap its own output, so each step copies at most `offset` bytes. */
 function copyMatch(local: Bound<"to" | "from" | "end" | "offset">): Code {
   const { get, increase } = local
   const bytes = (size: number, copy: Code): Code =>
@@ -188,12 +202,13 @@ type Compressing = Bound<
   | "tries"
 >
 
-/** Where in the table, which begins the memory, the place is remembered. */
+/** The address of the hash table slot for the bytes at `place`. The table starts at address 0. */
 const slotOf = (place: Code): Code => shiftLeft(hashBytes(place, HASHED_BYTES, TABLE_BITS), 2)
 
 /**
- * Finds a place from `at` on whose four bytes were seen before: sets `at` and `match`; leaves by `none` behind `last`. It runs once for
- * each byte that does not compress, so whatever else a match must be is asked only of bytes that are equal.
+ * Advances `at` to a position whose first four bytes occurred earlier, and sets `match` to that occurrence. Branches to
+ * `none` once `at` is past `last`. The loop runs for every incompressible byte, so it compares the bytes first and
+ * checks the other conditions only if they are equal.
  */
 function findMatch({ get, set, increase }: Compressing, none: Label): Code {
   return [
@@ -206,7 +221,7 @@ function findMatch({ get, set, increase }: Compressing, none: Label): Code {
         store32(get("slot"), get("at")),
         when(
           equal(load32(get("match")), load32(get("at"))),
-          // An empty slot says 0, which lies before the source.
+          // An empty slot holds 0, which is below `source`.
           when(
             atLeast(get("match"), get("source")),
             branchIf(found, below(subtract(get("at"), get("match")), constant(MAX_OFFSET + 1))),
@@ -220,7 +235,7 @@ function findMatch({ get, set, increase }: Compressing, none: Label): Code {
   ]
 }
 
-/** Writes what a length has beyond 15, given as `length`. */
+/** Writes the continuation bytes of a length of 15 or more. The local `length` holds the excess over 15. */
 function writeLength({ get, set, increase }: Compressing): Code {
   return [
     loop((again) =>
@@ -236,7 +251,7 @@ function writeLength({ get, set, increase }: Compressing): Code {
   ]
 }
 
-/** Writes the token's place and the literals [anchor, at). */
+/** Writes the token, with its literal count only, and the literals [anchor, at). */
 function writeLiterals(local: Compressing): Code {
   const { get, set, increase } = local
   return [
@@ -255,7 +270,7 @@ function writeLiterals(local: Compressing): Code {
   ]
 }
 
-/** Lengthens the match at `at` backwards into the literals, writes it, and moves `at` and `anchor` behind it. */
+/** Extends the match at `at` forwards, writes its offset and length, and moves `at` and `anchor` past it. */
 function writeMatch(local: Compressing): Code {
   const { get, set, increase } = local
   return [
@@ -264,7 +279,7 @@ function writeMatch(local: Compressing): Code {
     set("from", add(get("at"), constant(MIN_MATCH))),
     increase("match", constant(MIN_MATCH)),
     set("end", subtract(get("sourceEnd"), constant(LAST_LITERALS))),
-    // Eight bytes at a time may run past `end`: that is cut afterwards.
+    // Comparing eight bytes at a time may overshoot `end`, so the result is clamped below.
     block((done) =>
       loop((again) => [
         branchIf(done, atLeast(get("from"), get("end"))),
@@ -286,7 +301,9 @@ function writeMatch(local: Compressing): Code {
   ]
 }
 
-/** prime(dictionary, end): makes the table that `compress` begins with, in which every second position of the dictionary is remembered. */
+/**
+ * `prime(dictionary, end)` builds the initial hash table for `compress` from every second position of the dictionary.
+ */
 const prime: WasmFunction = wasmFunction("prime", ["source", "end"], ["from"], (locals) => {
   const { get, set, increase } = bound(locals)
   return [
@@ -305,8 +322,11 @@ const prime: WasmFunction = wasmFunction("prime", ["source", "end"], ["from"], (
 })
 
 /**
- * compress(dictionary, source, sourceEnd, target): bytes written. The dictionary ends where the source begins; in
- * the code below `source` is where it begins. REQUIRES: a table as `prime` makes it; room for the worst case at the target.
+ * `compress(dictionary, source, sourceEnd, target)` returns the number of bytes written. The dictionary must directly
+ * precede the source. In the code below, the local `source` is the start of the dictionary and `start` is the start of
+ * the input.
+ *
+ * REQUIRES: the hash table was initialized by `prime`, and the target has room for the worst case.
  */
 const compress: WasmFunction = wasmFunction(
   "compress",
@@ -323,7 +343,7 @@ const compress: WasmFunction = wasmFunction(
       block((rest) =>
         loop((again) => [
           findMatch(local, rest),
-          // Backwards over literals that match as well.
+          // Extend the match backwards over literals that also match.
           block((done) =>
             loop((back) => [
               branchIf(done, or(equal(get("at"), get("anchor")), equal(get("match"), get("source")))),
@@ -339,7 +359,7 @@ const compress: WasmFunction = wasmFunction(
           writeLiterals(local),
           writeMatch(local),
           branchIf(rest, above(get("at"), get("last"))),
-          // What lies just before is worth remembering too.
+          // Also add a position near the end of the match to the hash table.
           store32(slotOf(subtract(get("at"), constant(2))), subtract(get("at"), constant(2))),
           branch(again),
         ]),

@@ -1,11 +1,15 @@
-// LZ4 blocks without any header, in one reusable piece of WebAssembly memory: two tables (the compressor's, and how it begins
-// with the last dictionary), source, slack, target, slack; the dictionary before the source (compressing) or the target. The
-// memory grows to the largest block that was ever asked for; what is larger than MAX_BYTES is refused, so that a node does
-// not hold on to hundreds of megabytes because of one frame (pure.ts sends those elsewhere).
+// Compresses and decompresses raw LZ4 blocks (without a header) in one reusable WebAssembly memory.
+//
+// The memory holds, in order: the compressor's hash table, a saved copy of that table as primed with the last
+// dictionary, the source, slack, the target and slack. The dictionary directly precedes the source when compressing,
+// and the target when decompressing.
+//
+// The memory grows to fit the largest block so far and never shrinks. Blocks are therefore limited to MAX_BYTES, so
+// that one frame cannot make a node hold on to hundreds of megabytes. pure.ts passes larger blocks to a native library.
 import { SLACK, TABLE_BYTES, lz4Program } from "./lz4-program.ts"
 import { instantiate } from "./wasm-assembler.ts"
 
-/** Of source or target. */
+/** The maximum size of a block passed to `Lz4`, compressed or uncompressed. */
 export const MAX_BYTES = 1 << 20
 const PAGE_BYTES = 1 << 16
 
@@ -20,7 +24,7 @@ interface Exports {
   compress(dictionary: number, source: number, sourceEnd: number, target: number): number
 }
 
-/** How large a block of `length` bytes may become. */
+/** The worst-case compressed size of `length` bytes. */
 export function lz4Bound(length: number): number {
   return length + Math.ceil(length / 255) + 16
 }
@@ -35,8 +39,11 @@ export class Lz4 {
   }
 
   /**
-   * Decompresses the block at `source[from, from + length)` to `target[at, at + size)`; returns how many bytes it holds,
-   * or -1 when it is damaged or holds more. REQUIRES: length and size up to MAX_BYTES; the dictionary that it was compressed with.
+   * Decompresses the block at `source[from, from + length)`. Returns its uncompressed size, or -1 if it is corrupt or
+   * larger than `size`. `target[at, at + size)` is written only if the result equals `size`.
+   *
+   * REQUIRES: `length` and `size` are at most MAX_BYTES, and `dictionary` is the one that the block was compressed
+   * with.
    */
   decompress(
     source: Uint8Array,
@@ -57,7 +64,12 @@ export class Lz4 {
     return count
   }
 
-  /** Compresses the source; the result is valid until the next call. REQUIRES: its length up to MAX_BYTES; a dictionary never changes its bytes. */
+  /**
+   * Compresses the source. The result is valid until the next call.
+   *
+   * REQUIRES: the source is at most MAX_BYTES long, and a dictionary's bytes never change, because its hash table is
+   * cached.
+   */
   compress(source: Uint8Array, dictionary: Uint8Array = NO_BYTES): Uint8Array {
     const from = SOURCE_AT + dictionary.length
     const end = from + source.length
@@ -70,7 +82,7 @@ export class Lz4 {
       this.#bytes.copyWithin(PRIMED_AT, 0, TABLE_BYTES)
       this.#primedFor = dictionary
     }
-    // Ten times as fast as remembering the dictionary anew for every block.
+    // Copying the saved table is ten times as fast as hashing the dictionary again for every block.
     this.#bytes.copyWithin(0, PRIMED_AT, PRIMED_AT + TABLE_BYTES)
     return this.#bytes.subarray(to, to + this.#exports.compress(SOURCE_AT, from, end, to))
   }

@@ -1,29 +1,33 @@
-/** A cluster node's number: given by the cluster metadata when it joins, from 1, never reused. 0 is a node that has not joined. */
+/** A node's id. The cluster metadata assigns ids from 1 as nodes join, and never reuses one. 0 means not yet joined. */
 export type NodeId = number
 
-/** Messages of one lane do not wait behind another lane's bytes. */
+/** Traffic classes. Each lane has its own queue, so that bulk data cannot delay control messages. */
 export const LANE = { control: 0, data: 1, bulk: 2 } as const
 export type Lane = (typeof LANE)[keyof typeof LANE]
 
-/** Twice the largest mutation and what belongs to it: the commit of a conditional update carries the update twice. */
+/** Twice the largest mutation plus overhead, because the commit of a conditional update carries the update twice. */
 export const MAX_MESSAGE_SIZE = 33 * 1024 * 1024
 
 export interface NetworkHandlers {
   /** One message, as given to `send`. `bytes` is valid during the call only. */
   message(from: NodeId, lane: Lane, bytes: Buffer): void
-  /** The link to a peer came up or went down. Not a verdict about the peer: messages are lost without notice too. */
+  /**
+   * The link to a peer came up or went down. This is not failure detection: messages can also be lost without notice.
+   */
   link(peer: NodeId, up: boolean): void
 }
 
 /**
- * Messages between nodes: at most once, unordered, bounded. No reply, no error: who needs one sends an answer and
- * sets a deadline. Sending to oneself is a mistake (asserted): local work is called directly.
+ * The internode transport. Delivery is at most once and unordered, and queues are bounded. There are no replies or
+ * errors at this level: a caller that needs a reply waits for a separate message and sets its own timeout. A node must
+ * not send to itself (this is asserted); it calls local code directly.
  */
 export interface Network {
   readonly self: NodeId
   /**
-   * Copies the bytes. False when the peer's queue is over its bound or there is no link: the message is dropped. One that has waited here
-   * for longer than `patienceMs` may be dropped, too; 0 or left out: never for that.
+   * Queues a copy of the bytes. Returns false and drops the message if the peer's queue is full or there is no link. A
+   * message that has been queued for longer than `timeoutMs` may also be dropped; if that is 0 or omitted, it never
+   * expires.
    */
   send(to: NodeId, lane: Lane, bytes: Uint8Array, patienceMs?: number): boolean
   /** REQUIRES: called once, before the first event. */
@@ -31,15 +35,21 @@ export interface Network {
   stop(): Promise<void>
 }
 
-/** Questions to nodes of which only the address is known: how a node that has no number yet asks to join. */
+/** Requests to nodes that are known only by their address. A node that has no id yet uses this to ask to join. */
 export interface JoinNetwork {
-  /** The first answer to `bytes`. Rejects when none comes within `timeoutMs` or the other side refuses the connection. */
+  /**
+   * Sends `bytes` and resolves with the first response. Rejects if none arrives within `timeoutMs` or the connection is
+   * refused.
+   */
   requestByAddress(address: string, port: number, bytes: Uint8Array, timeoutMs: number): Promise<Buffer>
-  /** Who answers such questions; `bytes` is valid during the call only. Without a handler they are refused. */
+  /**
+   * Sets the handler for incoming `requestByAddress` requests, which are rejected until there is one. `bytes` is valid
+   * during the call only.
+   */
   onAnonymous(fn: (bytes: Buffer, reply: (bytes: Uint8Array) => void) => void): void
 }
 
-/** What a node is in its cluster. */
+/** A node's identity within its cluster. */
 export interface Member {
   readonly self: NodeId
   readonly clusterId: string
@@ -47,20 +57,29 @@ export interface Member {
 
 export interface PeerAddress {
   readonly node: NodeId
-  /** Who else answers there is not this peer. */
+  /** A node that responds at this address with a different host id is not this peer. */
   readonly hostId: string
   readonly address: string
   readonly port: number
 }
 
-/** The network of one cluster node from its first question to its last message. */
+/** A node's complete network interface, for use both before and after it has joined a cluster. */
 export interface NodeNetwork extends Network, JoinNetwork {
-  /** This node has joined or begun a cluster. REQUIRES: `self` is 0 so far; called before `start`. */
+  /**
+   * Sets this node's identity once it has joined or founded a cluster. REQUIRES: `self` is still 0, and `start` has not
+   * been called.
+   */
   joined(member: Member): void
-  /** The other nodes, all of them; this node itself is skipped. Connects to new ones and drops those that are gone. */
+  /**
+   * Sets the complete list of peers, ignoring this node itself. Connects to new peers and disconnects from removed
+   * ones.
+   */
   setPeers(peers: readonly PeerAddress[]): void
-  /** Where the peer is by what was heard last, of it or from it. */
+  /** Returns the peer's latest known address, learned from the cluster metadata or from the peer's own handshake. */
   peerAddress(node: NodeId): PeerAddress | null
-  /** While this node has no number, members of its cluster's name that take it for a peer of theirs are refused, and told to `fn` with their address. */
+  /**
+   * Sets a callback for the time before this node has an id. If a member of a cluster with the same name connects to it
+   * as to a peer, the connection is rejected and `fn` receives that member's address.
+   */
   onDialled(fn: (address: string, port: number) => void): void
 }

@@ -1,9 +1,10 @@
-// Vectors of floats in WebAssembly memory, compared with one vector by SIMD instructions.
+// Stores float vectors in WebAssembly memory and compares them all with a query vector, using SIMD instructions.
 //
-// Eight vectors are interleaved, float by float, and each lane sums one of them in double precision and in the order of its floats.
-// So the sums are those of a plain loop in JavaScript, to the last bit.
+// Vectors are interleaved float by float in groups of eight. Each SIMD lane sums one vector in double precision and in
+// element order, so the sums are bit-identical to those of a plain JavaScript loop.
 //
-// Memory: the wanted vector as doubles, a double for each vector's sum, the groups of eight. Pages that were never written cost nothing.
+// Memory layout: the query vector (`wanted`) as doubles, one double per vector for its sum, then the groups of eight.
+// Pages that were never written use no physical memory.
 import {
   type Code,
   type WasmFunction,
@@ -19,7 +20,7 @@ import {
 } from "./wasm-assembler.ts"
 
 const GROUP = 8
-/** Of two vectors each. */
+/** The accumulators. Each holds the sums of two vectors. */
 const SUMS = ["sum0", "sum1", "sum2", "sum3"] as const
 const PAGE_BYTES = 1 << 16
 
@@ -37,7 +38,7 @@ export class PackedVectors {
   readonly #sums: Float64Array
   readonly #floats: Float32Array
 
-  /** Throws RangeError when there is no memory for it. */
+  /** Throws RangeError if the memory cannot be allocated. */
   constructor(dimension: number, capacity: number) {
     const room = Math.ceil(capacity / GROUP) * GROUP
     const floatsAt = 8 * (dimension + room)
@@ -49,7 +50,7 @@ export class PackedVectors {
     this.#floats = new Float32Array(buffer, floatsAt, dimension * room)
   }
 
-  /** Adds a vector of big-endian floats and returns its sum of squares. REQUIRES: fewer than `capacity` so far. */
+  /** Adds a vector of big-endian floats and returns its sum of squares. REQUIRES: `count` is below the capacity. */
   add(value: Uint8Array): number {
     const source = new DataView(value.buffer, value.byteOffset, value.length)
     const floats = this.#floats
@@ -62,7 +63,7 @@ export class PackedVectors {
     return squares
   }
 
-  /** A copy of the vectors [from, to), one behind the other. */
+  /** Returns a copy of the vectors [from, to), concatenated. */
   slice(from: number, to: number): Float32Array {
     const dimension = this.#wanted.length
     const out = new Float32Array((to - from) * dimension)
@@ -73,7 +74,10 @@ export class PackedVectors {
     return out
   }
 
-  /** Each vector's dot product with `wanted`, or its squared distance from it. Valid until the next call. */
+  /**
+   * Returns each vector's dot product with `wanted`, or its squared distance from it. The result is valid until the
+   * next call.
+   */
   compare(wanted: Float32Array, by: "products" | "distances"): Float64Array {
     this.#wanted.set(wanted)
     const out = this.#sums.byteOffset

@@ -1,9 +1,10 @@
-// Where each peer is. The cluster's metadata say so, and so does the peer itself, in every handshake. What came last counts: a node
-// that has moved is found through anybody it can reach, before the metadata follow.
+// The current address of each peer. Addresses come from the cluster metadata and from the peer's own handshakes, and
+// the most recent report wins. A node that has changed its address is therefore found by every peer that it can reach,
+// before the metadata is updated.
 import type { NodeId, PeerAddress } from "./network.ts"
 
 export class PeerBook {
-  /** As the metadata had it last. */
+  /** The addresses in the latest cluster metadata. */
   #told: ReadonlyMap<NodeId, PeerAddress> = new Map()
   readonly #current = new Map<NodeId, PeerAddress>()
 
@@ -14,19 +15,20 @@ export class PeerBook {
     return this.#current.get(node) ?? null
   }
 
-  /** All peers by the metadata. */
+  /** Sets the complete list of peers from the cluster metadata. */
   tell(peers: readonly PeerAddress[]): void {
     const told = new Map(peers.map((peer) => [peer.node, peer]))
     for (const node of this.#current.keys()) if (!told.has(node)) this.#current.delete(node)
     for (const peer of peers) {
       const before = this.#told.get(peer.node)
-      // An old word, told again for somebody else's sake, does not take back what the peer has said since.
+      // An unchanged metadata entry, repeated because another peer changed, must not override an address that the peer
+      // itself has reported since.
       if (before === undefined || !isSame(before, peer)) this.#current.set(peer.node, peer)
     }
     this.#told = told
   }
 
-  /** A peer has said where it is. True when that is news. */
+  /** Records the address from a peer's handshake. Returns true if the address of a known peer changed. */
   heard({ node, hostId, address, port }: PeerAddress): boolean {
     const known = this.#current.get(node)
     if (known === undefined || known.hostId !== hostId || (known.address === address && known.port === port))

@@ -1,5 +1,5 @@
-// The part of Node.js that every folder may use: synchronous pure functions, and nothing that reads a clock,
-// a disk, a network or a random source.
+// The parts of Node.js and of libraries that every folder may use: synchronous pure functions for hashing, encryption,
+// compression and text analysis. Nothing here reads a clock, a disk, a network or a random source.
 import { Buffer, isUtf8 } from "node:buffer"
 import { createCipheriv, createDecipheriv, createHash, createHmac, hash as hashOnce } from "node:crypto"
 import { createRequire } from "node:module"
@@ -13,14 +13,16 @@ export { LZ4_MAX_BYTES }
 
 export { Buffer, isUtf8 }
 
-/** A value now, or a promise only when the disk or another node must be asked. */
+/** A value that is usually available synchronously. It is a promise only if it needs the disk or another node. */
 export type Maybe<T> = T | Promise<T>
 
 export function isPromise<T>(value: Maybe<T>): value is Promise<T> {
   return value instanceof Promise
 }
 
-/** A broken assertion is a bug in the database, never bad input. See bugs.ts for who is told. */
+/**
+ * A failed assertion. It always indicates a bug in the database, never bad input. bugs.ts describes how it is handled.
+ */
 export class AssertionError extends Error {
   override readonly name = "AssertionError"
 }
@@ -34,10 +36,10 @@ export function crc32(bytes: Uint8Array, seed = 0): number {
   return zlibCrc32(bytes, seed)
 }
 
-/** MD5 of the parts one after the other: 16 bytes. Identifiers and digests only, never security. */
+/** The 16-byte MD5 of the concatenated parts. Use it only for identifiers and digests, never for security. */
 export function md5(...parts: (Uint8Array | string)[]): Buffer {
   const [first] = parts
-  // By way of a string: the shortest way through Node.js takes 1.0 us, a Hash object 2.5.
+  // Going through a string is the fastest way in Node.js: 1.0 us, against 2.5 us with a Hash object.
   if (parts.length === 1 && first !== undefined) return Buffer.from(md5Text(first), "latin1")
   const hash = createHash("md5")
   for (const part of parts) hash.update(part)
@@ -49,7 +51,7 @@ export function md5Text(bytes: Uint8Array | string): string {
   return hashOnce("md5", bytes, "binary")
 }
 
-/** A digest by the name of its algorithm ("SHA-256"); null when there is no such algorithm. */
+/** Hashes the bytes with the named algorithm, such as "SHA-256". Returns null if the algorithm is unknown. */
 export function digest(algorithm: string, bytes: Uint8Array): Buffer | null {
   try {
     return createHash(algorithm).update(bytes).digest()
@@ -66,13 +68,13 @@ function keyOf(secret: string, salt: Uint8Array): Buffer {
   return createHmac("sha256", secret).update(salt).digest()
 }
 
-/** AES-256-GCM: the ciphertext, then the tag. REQUIRES: the salt is used once. */
+/** Encrypts with AES-256-GCM and returns the ciphertext followed by the tag. REQUIRES: the salt is never reused. */
 export function encrypt(secret: string, salt: Uint8Array, plain: Uint8Array): Buffer {
   const cipher = createCipheriv("aes-256-gcm", keyOf(secret, salt), NONCE)
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()])
 }
 
-/** Null: `encrypt` did not make these bytes with this secret and salt. */
+/** Reverses `encrypt`. Returns null if the bytes were not produced with this secret and salt. */
 export function decrypt(secret: string, salt: Uint8Array, sealed: Uint8Array): Buffer | null {
   try {
     const decipher = createDecipheriv("aes-256-gcm", keyOf(secret, salt), NONCE, { authTagLength: TAG_BYTES })
@@ -88,13 +90,13 @@ interface LargeLz4 {
   uncompressSync(data: Buffer): Buffer
 }
 let largeLz4Module: LargeLz4 | null = null
-/** For what is larger than the memory that `lz4` keeps. */
+/** Loads the native LZ4 library, which handles blocks larger than LZ4_MAX_BYTES. */
 function largeLz4(): LargeLz4 {
   largeLz4Module ??= createRequire(import.meta.url)("lz4-napi") as LargeLz4
   return largeLz4Module
 }
 let lz4Instance: Lz4 | null = null
-// Made at the first use: most nodes answer their first request long before they compress anything.
+// Created on first use, because most nodes serve their first request long before they compress anything.
 function lz4(): Lz4 {
   lz4Instance ??= new Lz4()
   return lz4Instance
@@ -110,19 +112,19 @@ function snappy(): Snappy {
   return snappyModule
 }
 
-/** One Snappy block; it begins with its uncompressed length. */
+/** Compresses the bytes into one Snappy block, which begins with the uncompressed length. */
 export function snappyCompress(bytes: Uint8Array): Buffer {
   return snappy().compress(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength))
 }
 
-/** What a Snappy block holds. Throws when the block is damaged or promises more than `maxSize` bytes. */
+/** Decompresses a Snappy block. Throws if it is corrupt or declares more than `maxSize` bytes. */
 export function snappyDecompress(bytes: Uint8Array, maxSize: number): Buffer {
   const block = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (!isSnappyBlock(block)) throw new Error("a damaged Snappy block")
   return snappy().uncompress(block, maxSize)
 }
 
-/** One LZ4 block, without any length header. */
+/** Compresses the bytes into one LZ4 block, without a length header. */
 export function lz4Compress(bytes: Uint8Array): Buffer {
   if (bytes.length <= LZ4_MAX_BYTES) return Buffer.from(lz4().compress(bytes))
   // lz4-napi puts the uncompressed length (4 bytes, little-endian) in front of the block.
@@ -131,15 +133,17 @@ export function lz4Compress(bytes: Uint8Array): Buffer {
     .subarray(4)
 }
 
-/** The same with bytes that whoever decompresses it has too. Valid until LZ4 is used again. REQUIRES: at most LZ4_MAX_BYTES. */
+/**
+ * Compresses the bytes into one LZ4 block with a dictionary, which decompression needs too. The result is valid until
+ * the next LZ4 call. REQUIRES: the input is at most LZ4_MAX_BYTES long.
+ */
 export function lz4CompressWith(bytes: Uint8Array, dictionary: Uint8Array): Uint8Array {
   return lz4().compress(bytes, dictionary)
 }
 
 /**
- * Decompresses the LZ4 block at `source[from, from + length)` into `target` at `at`.
- * REQUIRES: `size` is the exact uncompressed length. Throws RangeError when the block is damaged or of another size; nothing
- * of `target` has changed then.
+ * Decompresses the LZ4 block at `source[from, from + length)` into `target` at `at`. `size` must be the exact
+ * uncompressed length. Throws RangeError, leaving `target` unchanged, if the block is corrupt or has a different size.
  */
 export function lz4DecompressInto(
   source: Uint8Array,
@@ -185,13 +189,18 @@ function largeLz4DecompressInto(
 interface Stemmers {
   newStemmer(language: string): { stem(word: string): string }
 }
-/** The Snowball stemmer of a language by its English name ("german"). REQUIRES: one that there is. Loaded at the first use. */
+/**
+ * Returns the Snowball stemmer for a language, given by its English name ("german"). The library is loaded on first
+ * use. REQUIRES: Snowball supports the language.
+ */
 export function snowballStemmer(language: string): (word: string) => string {
   const stemmer = (createRequire(import.meta.url)("snowball-stemmers") as Stemmers).newStemmer(language)
   return (word) => stemmer.stem(word)
 }
 
-/** Words of a language (ISO 639-1) that say nothing by themselves; none for languages without a list. Loaded at the first use. */
+/**
+ * Returns the stop words of a language (an ISO 639-1 code), or an empty set if there is no list. Loaded on first use.
+ */
 export function stopWords(language: string): ReadonlySet<string> {
   const lists = createRequire(import.meta.url)("stopwords-json/stopwords-all.json") as Readonly<
     Record<string, readonly string[]>
@@ -199,20 +208,20 @@ export function stopWords(language: string): ReadonlySet<string> {
   return new Set(Object.hasOwn(lists, language) ? lists[language] : [])
 }
 
-/** A Zstandard frame; `level` from -131072 to 22. */
+/** Compresses the bytes into a Zstandard frame. `level` ranges from -131072 to 22. */
 export function zstdCompress(bytes: Uint8Array, level: number): Buffer {
   return zlib.zstdCompressSync(bytes, { params: { [constants.ZSTD_c_compressionLevel]: level } })
 }
-/** What a Zstandard frame holds. Throws when it is damaged or holds more than `maxSize` bytes. */
+/** Decompresses a Zstandard frame. Throws if it is corrupt or holds more than `maxSize` bytes. */
 export function zstdDecompress(bytes: Uint8Array, maxSize: number): Buffer {
   return zlib.zstdDecompressSync(bytes, { maxOutputLength: maxSize })
 }
 
-/** A zlib stream (RFC 1950). */
+/** Compresses the bytes into a zlib stream (RFC 1950). */
 export function deflate(bytes: Uint8Array): Buffer {
   return deflateSync(bytes)
 }
-/** What a zlib stream holds. Throws when it is damaged or holds more than `maxSize` bytes. */
+/** Decompresses a zlib stream. Throws if it is corrupt or holds more than `maxSize` bytes. */
 export function inflate(bytes: Uint8Array, maxSize: number): Buffer {
   return inflateSync(bytes, { maxOutputLength: maxSize })
 }

@@ -1,4 +1,5 @@
-// What every generator derives from its 32-bit numbers, so that real and simulated ones differ only in where those come from.
+// Derives all other random values from `uint32`, so that the real and the simulated generator differ only in their
+// source of bits.
 import { Buffer, assert } from "./pure.ts"
 import type { Random } from "./random.ts"
 
@@ -18,7 +19,7 @@ export abstract class RandomBase implements Random {
   below(bound: number): number {
     assert(Number.isSafeInteger(bound) && bound > 0, `a bound of at least 1, not ${bound}`)
     if (bound > TWO_32) return Math.floor(this.float() * bound)
-    // Numbers from the incomplete last stretch of [0, 2^32) are drawn again, else small results would be likelier.
+    // Rejection sampling: without it, the modulo below would favour small results.
     const limit = TWO_32 - (TWO_32 % bound)
     let value = this.uint32()
     while (value >= limit) value = this.uint32()

@@ -1,4 +1,7 @@
-/** The only source of randomness. `child` gives an independent generator, the same for the same name and seed. */
+/**
+ * The only source of randomness, so that a simulation can be replayed from its seed. `child` returns an independent
+ * generator, which in a simulation is determined by the seed and the name.
+ */
 export interface Random {
   /** An unsigned 32-bit integer. */
   uint32(): number

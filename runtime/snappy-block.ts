@@ -1,8 +1,9 @@
-// Checks a Snappy block before the library reads it. That takes a length of four bytes for a signed number, and so can be made to go
-// back and round for ever; and it does not look whether a block holds as much as it promises.
+// Validates a Snappy block before the snappyjs library reads it. The library treats a four-byte length as signed, so a
+// crafted block can make it loop forever. It also does not check that a block holds as many bytes as it declares.
 //
-// A block: its plain size as a varint, then elements. The low two bits of an element's first byte say what it is: 0 a literal, else a
-// copy of earlier bytes, whose distance follows in 1, 2 or 4 bytes. Little-endian.
+// A block is its uncompressed size as a varint, followed by elements. The low two bits of an element's first byte give
+// its type: 0 is a literal, and the others are copies of earlier bytes, whose distance follows in 1, 2 or 4 bytes.
+// Integers are little-endian.
 
 /** Longer literals have their length in the next 1 to 4 bytes. */
 const SHORT_LITERAL = 60

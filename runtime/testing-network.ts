@@ -1,4 +1,5 @@
-// What network.test.ts needs for both networks: a node that records its events, and the interface of a test cluster.
+// Helpers with which network.test.ts tests both the real and the simulated network: a node that records its events, and
+// the interface of a test cluster.
 import { LANE, type Lane, type NodeId, type NodeNetwork } from "./network.ts"
 
 export const MAX_QUEUE_BYTES = 200_000
@@ -36,11 +37,11 @@ export class Node {
   }
 }
 
-/** A cluster of nodes 1 to `count`, started unless told, and how to wait. */
+/** A test cluster whose nodes have the ids 1 to n, with ways to wait for a condition and to cut links. */
 export interface Cluster {
   readonly nodes: readonly Node[]
   until(condition: () => boolean): Promise<void>
-  /** A node without a number. */
+  /** Creates a node that has not joined (id 0). */
   outsider(): Promise<Node>
   cut(a: NodeId, b: NodeId): void
   heal(): void

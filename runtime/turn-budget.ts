@@ -1,15 +1,17 @@
-// Long work on the main thread yields by rows, by bytes and by time. Simulated time does not pass while a node
-// computes, so in a simulation rows and bytes alone decide, and a run stays deterministic.
+// Limits how long a loop may hold the main thread: it yields to the event loop after a number of rows or bytes, or
+// after a time. Simulated time does not pass while a node computes, so in a simulation only rows and bytes count, and
+// the run stays deterministic.
 import { type Clock, turnEnd } from "./clock.ts"
 import type { Maybe } from "./pure.ts"
 
-/** Long work yields after so much time, however little it has counted. */
+/** Long-running work yields after this much time, however few rows it has processed. */
 export const MAX_TURN_MS = 10
-/** 2 to this power is the number of bytes that cost as much as a row. */
+/** 2^ROW_BYTES_SHIFT bytes count as one row. */
 export const ROW_BYTES_SHIFT = 10
 
 /**
- * For a loop whose awaits may all resolve at once, as local reads and writes do: such a loop never yields by itself.
+ * A work budget for one turn of the event loop. A loop whose awaits all resolve immediately, as local reads and writes
+ * do, never yields by itself and would starve other requests.
  */
 export class TurnBudget {
   readonly #clock: Clock
@@ -23,7 +25,10 @@ export class TurnBudget {
     this.#begunMs = clock.monotonicMs()
   }
 
-  /** Counts work that was done. Returns a promise for the end of this turn when the budget is used up. */
+  /**
+   * Charges completed work to the budget. If the budget is used up, returns a promise that resolves when this turn
+   * ends.
+   */
   spend(rows: number, bytes: number): Maybe<void> {
     this.#rows += rows + bytes / (1 << ROW_BYTES_SHIFT)
     if (this.#rows < this.#rowsPerTurn && this.#clock.monotonicMs() - this.#begunMs < MAX_TURN_MS) return

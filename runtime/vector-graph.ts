@@ -1,4 +1,4 @@
-// The port for approximate nearest neighbours: a graph of vectors, kept on another thread.
+// The interface for approximate nearest neighbour search: a graph of vectors that is kept on another thread.
 
 export type VectorMetric = "cosine" | "euclidean" | "dot_product"
 
@@ -9,14 +9,16 @@ export interface Neighbour {
   readonly distance: number
 }
 
-/** Once it has failed or was closed, every call rejects. */
+/** An approximate nearest neighbour index. Once it has failed or been closed, every call rejects. */
 export interface VectorGraph {
-  /** Vectors one behind the other. Resolves when they can be found. REQUIRES: the last call has resolved. */
+  /**
+   * Adds the concatenated vectors, and resolves when they are searchable. REQUIRES: the previous `add` has resolved.
+   */
   add(floats: Float32Array): Promise<void>
-  /** At most `count` vectors, most of them the nearest ones. Does not wait for `add`. */
+  /** Returns up to `count` approximate nearest neighbours. Does not wait for an `add` in progress. */
   search(wanted: Float32Array, count: number): Promise<readonly Neighbour[]>
   close(): void
 }
 
-/** Null: graphs are not available here. */
+/** Creates a graph, or returns null if graphs are not available in this environment. */
 export type CreateVectorGraph = (dimension: number, metric: VectorMetric) => VectorGraph | null

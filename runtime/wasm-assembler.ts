@@ -1,11 +1,12 @@
-// A small assembler for WebAssembly: a program is written as nested calls (`set("at", add(get("at"), constant(1)))`) and
-// becomes the bytes of a module when it is first needed. So the few loops that JavaScript runs several times too slowly
-// live here as readable source, without a compiler to install, a build step or a binary in the repository.
+// A small WebAssembly assembler. A program is written as nested calls, such as `set("at", add(get("at"),
+// constant(1)))`, and is assembled into a module when it is first needed. The few loops that are several times too slow
+// in JavaScript can thus be kept as readable source, without a compiler, a build step or a binary in the repository.
 //
-// Just what those loops need: functions over 32-bit integers that share one exported memory, locals by name, structured
-// control, loads and stores of 1 to 16 bytes, and pairs of doubles.
-// Code is a tree; `emit` turns labels into the relative depths that
-// the format wants. Nothing is checked here but names: the engine validates every module before it runs.
+// It supports only what those loops need: functions over 32-bit integers that share one exported memory, named locals,
+// structured control flow, loads and stores of 1 to 16 bytes, and SIMD pairs of doubles.
+//
+// Code is a tree, and `emit` turns its labels into the relative depths that the binary format uses. Only the names of
+// locals are checked, by their types; the engine validates every module before it runs.
 
 /** A label to branch to: the end of a `block`, the start of a `loop`. */
 export class Label {}
@@ -19,7 +20,10 @@ interface Branch {
   readonly to: Label
   readonly opcode: number
 }
-/** Instructions: opcodes and operands as bytes, and what contains labels. */
+/**
+ * A tree of instructions. The leaves are opcode and operand bytes; scopes and branches stay symbolic until they are
+ * emitted.
+ */
 export type Code = number | Scope | Branch | readonly Code[]
 
 const EMPTY = 0x40
@@ -28,7 +32,7 @@ const END = 0x0b
 const I32 = 0x7f
 const V128 = 0x7b
 
-// The types of Node.js do not name it.
+// The Node.js type definitions do not declare WebAssembly.
 declare const WebAssembly: {
   readonly Module: new (bytes: Uint8Array) => object
   readonly Instance: new (module: object) => { readonly exports: unknown }
@@ -42,7 +46,7 @@ export const subtract = (a: Code, b: Code): Code => [a, b, 0x6b]
 export const and = (a: Code, b: Code): Code => [a, b, 0x71]
 export const or = (a: Code, b: Code): Code => [a, b, 0x72]
 export const shiftLeft = (a: Code, bits: number): Code => [a, constant(bits), 0x74]
-/** Unsigned. */
+/** An unsigned (logical) shift. */
 export const shiftRight = (a: Code, bits: number): Code => [a, constant(bits), 0x76]
 
 export const isZero = (a: Code): Code => [a, 0x45]
@@ -80,7 +84,10 @@ export const equalBytes8 = (a: Code, b: Code): Code => [
   constant(3),
   0x76,
 ]
-/** A hash of `bits` bits of the first `bytes` of the 8 at the address: the top of their product with an odd number of 64 bits. */
+/**
+ * A multiplicative hash of the first `bytes` of the 8 bytes at the address: the top `bits` bits of their product with
+ * an odd 64-bit constant.
+ */
 export const hashBytes = (address: Code, bytes: number, bits: number): Code => [
   address,
   0x29,
@@ -96,12 +103,12 @@ export const hashBytes = (address: Code, bytes: number, bits: number): Code => [
 ]
 export const fill = (at: Code, byte: Code, count: Code): Code => [at, byte, count, 0xfc, 11, 0]
 
-/** Two doubles in one value of 128 bits. */
+/** SIMD operations on two doubles in one 128-bit value (f64x2). */
 export const doubles = {
   zero: [0xfd, 0x0c, new Array<number>(16).fill(0)] as Code,
-  /** Of the two floats at `address + offset`. */
+  /** Loads the two floats at `address + offset` and converts them to doubles. */
   loadFloats: (address: Code, offset: number): Code => [address, 0xfd, 0x5d, 0, unsigned(offset), 0xfd, 0x5f],
-  /** One double in both halves. */
+  /** Loads one double into both lanes. */
   loadTwice: (address: Code): Code => [address, 0xfd, 0x0a, 0, 0],
   store: (address: Code, value: Code): Code => [address, value, 0xfd, 0x0b, 0, 0],
   add: (a: Code, b: Code): Code => [a, b, 0xfd, 0xf0, 1],
@@ -117,7 +124,7 @@ export function block(body: (end: Label) => Code): Code {
   const label = new Label()
   return { opcode: 0x02, label, body: body(label) }
 }
-/** Runs once, and again when something branches to `again`. */
+/** Runs the body once, and again each time it branches to `again`. */
 export function loop(body: (again: Label) => Code): Code {
   const label = new Label()
   return { opcode: 0x03, label, body: body(label) }
@@ -151,7 +158,10 @@ export interface WasmFunction {
   readonly body: Code
 }
 
-/** A function from 32-bit integers to one. `locals` are such integers, `wide` ones have 128 bits. */
+/**
+ * Defines a function that takes 32-bit integers and returns one. `locals` are 32-bit integers, and `wide` locals have
+ * 128 bits.
+ */
 export function wasmFunction<P extends string, L extends string, W extends string = never>(
   name: string,
   parameters: readonly P[],
@@ -163,12 +173,15 @@ export function wasmFunction<P extends string, L extends string, W extends strin
   return { name, parameterCount: parameters.length, localCount: locals.length, wideCount: wide.length, body: code }
 }
 
-/** The exports of a new instance of the module. Throws RangeError when there is no memory for it. */
+/** Instantiates the module and returns its exports. Throws RangeError if its memory cannot be allocated. */
 export function instantiate(module: Uint8Array): unknown {
   return new WebAssembly.Instance(new WebAssembly.Module(module)).exports
 }
 
-/** The bytes of a module that exports the functions by name and its memory, of so many pages of 64 KiB at first, as `memory`. */
+/**
+ * Assembles a module. It exports the functions by name, and exports as `memory` a memory that starts with `pages` pages
+ * of 64 KiB.
+ */
 export function wasmModule(functions: readonly WasmFunction[], pages: number): Uint8Array {
   const types = functions.map(({ parameterCount }) => [
     0x60,
@@ -215,7 +228,7 @@ function text(name: string): number[] {
   return vector([...name].map((character) => [character.charCodeAt(0)]))
 }
 
-/** LEB128. */
+/** Encodes the value as unsigned LEB128. */
 function unsigned(value: number): number[] {
   return value < 0x80 ? [value] : [(value & 0x7f) | 0x80, ...unsigned(value >>> 7)]
 }

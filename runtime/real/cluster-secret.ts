@@ -1,26 +1,28 @@
-// Nodes that share a secret refuse those that do not know it. It never travels, and what does is of no use a second time:
+// Mutual challenge-response authentication between nodes that share a cluster secret. The secret is never sent, and the
+// nonces prevent a proof from being replayed:
 //
-//   dialling side                                      accepting side
+//   dialling side                                 accepting side
 //   GET, x-belvedere-nonce: A                ->
-//                                            <-        101, x-belvedere-nonce: B, x-belvedere-proof: H("accepts", A, B)
+//                                            <-   101, x-belvedere-nonce: B, x-belvedere-proof: H("accepts", A, B)
 //   H("dials", A, B), before the handshake   ->
 //
-// H is HMAC-SHA256 under the secret. What it does not do: keep anybody on the way from reading or changing what follows. TLS does.
+// H is HMAC-SHA256 keyed with the secret. This does not stop an attacker on the path from reading or changing later
+// traffic; that requires TLS.
 import { createHmac, randomBytes, timingSafeEqual } from "node:crypto"
 import type { TlsFiles } from "./tls-files.ts"
 
 export const NONCE_HEADER = "x-belvedere-nonce"
 export const PROOF_HEADER = "x-belvedere-proof"
 
-/** How links between nodes are kept from strangers. */
+/** The authentication and encryption settings for internode connections. */
 export interface LinkSecurity {
-  /** Null: whoever knows the cluster's name may be a node. */
+  /** The cluster secret. If it is null, any process that knows the cluster name can connect as a node. */
   readonly secret: string | null
-  /** Null: what is said can be read and changed on the way. */
+  /** The TLS certificates. If this is null, traffic can be read and changed in transit. */
   readonly tls: TlsFiles | null
-  /** The address that is dialled must be in the other side's certificate. */
+  /** Whether the accepting node's certificate must contain the address that was dialled. */
   readonly verifiesEndpoint: boolean
-  /** Whoever dials needs a certificate, too. */
+  /** Whether the dialling node must also present a certificate (mutual TLS). */
   readonly needsCertificates: boolean
 }
 export const OPEN_LINKS: LinkSecurity = { secret: null, tls: null, verifiesEndpoint: false, needsCertificates: false }
@@ -31,6 +33,7 @@ export function newNonce(): string {
   return randomBytes(16).toString("hex")
 }
 
+/** Computes one side's proof. `dialled` and `accepted` are the nonces of the dialling and the accepting side. */
 export function proofOf(secret: string, side: SecretSide, dialled: string, accepted: string): string {
   return createHmac("sha256", secret).update(`${side} ${dialled} ${accepted}`).digest("hex")
 }

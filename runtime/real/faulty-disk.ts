@@ -1,9 +1,10 @@
-// A disk that can be told to fail or to be slow while the process runs, for nodes that are started for testing. Files that worker
-// threads open are not concerned: those of flushes and compactions.
+// A disk wrapper that injects errors and delays at run time, for nodes that are started for testing. It does not affect
+// files opened by worker threads, such as those of flushes and compactions.
 //
-// A full disk (ENOSPC, EDQUOT) refuses what makes a file longer. What is written over bytes that were there has its place.
+// A full disk (ENOSPC, EDQUOT) fails only writes that extend a file. Overwriting existing bytes still succeeds.
 //
-// A slow disk answers syncs and reads late. A write is not held up: it goes to the operating system's memory, as on a real one.
+// A slow disk delays the completion of syncs and reads. Writes are not delayed, because real writes go to the page
+// cache.
 import {
   type AppendFile,
   type Disk,
@@ -18,15 +19,15 @@ export const DISK_FAULT_KINDS = ["write", "sync", "read"] as const
 export type DiskFaultKind = (typeof DISK_FAULT_KINDS)[number]
 
 const WANTS_ROOM: ReadonlySet<string | null> = new Set(["ENOSPC", "EDQUOT"])
-/** So long at most is an answer still held after its fault has been healed. */
+/** How often a delayed completion checks whether its fault has been removed. */
 const LOOK_AGAIN_MS = 1000
 
 export interface DiskFault {
   readonly kind: DiskFaultKind
-  /** The errno name with which each operation is refused; null: none is. */
+  /** The errno name with which each operation fails, or null if operations do not fail. */
   readonly code: string | null
   readonly delayMs: number
-  /** Part of the paths that are struck. */
+  /** The fault applies to the paths that contain this substring. */
   readonly path: string
 }
 
@@ -42,12 +43,12 @@ export class FaultyDisk implements Disk {
     this.#disk = disk
   }
 
-  /** These and no others from now on. */
+  /** Replaces the set of active faults. */
   set(faults: readonly DiskFault[]): void {
     this.#faults = faults
   }
 
-  /** Why the operation fails; null: it does not. */
+  /** Returns the error to inject into the operation, or null if there is none. */
   #fault(kind: DiskFaultKind, path: string): DiskError | null {
     const fault = this.#faults.find((each) => each.kind === kind && each.code !== null && path.includes(each.path))
     return fault === undefined ? null : new DiskError(fault.code as string, path, kind)

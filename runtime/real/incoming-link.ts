@@ -1,11 +1,13 @@
-// A connection that another node dialled: on which a peer sends to this node, or a node without a number asks its one question.
+// An internode connection accepted by this node. It carries either a peer's messages or the single request of a node
+// without an id (`requestByAddress`).
 //
-// 1. The first message is the handshake; it is checked, then answered with this node's own, or refused with the reason.
-// 2. From a peer: frames, whose messages go to the handlers as they come. After MAX_TURN_BYTES in one event-loop turn the socket is
-//    not read until the turn has ended, so that one peer cannot keep the others waiting.
-// 3. From node 0: one frame with one message, the question; the answer goes back the same way.
+// 1. The first message, after the proof of the cluster secret if there is one, is the handshake. This node validates
+//    it, and then replies with its own handshake or closes the connection with a reason.
+// 2. A peer then sends frames, whose messages are passed to the handlers as they arrive. After MAX_TURN_BYTES in one
+//    event loop iteration the socket is paused until the iteration ends, so that one peer cannot starve the others.
+// 3. A caller with id 0 sends one frame with one request, and gets the response on the same connection.
 //
-// A connection that stays silent (peers ping every two seconds) is destroyed.
+// Peers ping every two seconds, so a connection that stays silent is destroyed.
 import type { WebSocket } from "ws"
 import type { Clock, Timer } from "../clock.ts"
 import type { Lane, NodeId } from "../network.ts"
@@ -16,34 +18,34 @@ import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-
 import type { Handshake } from "./network-handshake.ts"
 
 const MAX_TURN_BYTES = 1024 * 1024
-/** In hexadecimal. */
+/** The length of the proof of the cluster secret, in hexadecimal digits. */
 const PROOF_LENGTH = 64
 const SILENCE_CHECK_MS = 6000
 
-/** What has come from one node, on all its connections since the start of the process. */
+/** Counters for the traffic from one node, over all its connections since this process started. */
 export interface IncomingFigures {
   receivedCount: number
   receivedBytes: number
-  /** Frames that were damaged; each ended its connection. */
+  /** The number of corrupt frames. Each one closed its connection. */
   damagedFrames: number
-  /** How often the socket was not read for a while. */
+  /** How often the socket was paused because it exceeded MAX_TURN_BYTES. */
   throttledCount: number
 }
 
 export interface IncomingOptions {
-  /** Those of this node, to be added to. */
+  /** Returns the peer's counters, which the link increments. */
   readonly figures: (peer: NodeId) => IncomingFigures
   readonly clock: Clock
   readonly faults: LinkFaults
   readonly own: () => Handshake
-  /** Null, or why this handshake is refused. */
+  /** Returns null to accept the handshake, or the reason for rejecting it. */
   readonly admit: (peer: Handshake, link: IncomingLink) => string | null
   readonly message: (from: NodeId, lane: Lane, bytes: Buffer) => void
   readonly question: (bytes: Buffer, reply: (bytes: Uint8Array) => void) => void
   readonly closed: (link: IncomingLink) => void
   readonly log: (line: string) => void
   readonly refused: (reason: string) => void
-  /** What the first message must be when the cluster has a secret: see cluster-secret.ts. */
+  /** Verifies the proof in the first message (see cluster-secret.ts). Null if the cluster has no secret. */
   readonly isProof: ((message: string) => boolean) | null
 }
 
@@ -81,7 +83,7 @@ export class IncomingLink {
     socket.on("ping", () => {
       this.#hasSpoken = true
     })
-    // `close` follows.
+    // Errors need no handling, because `close` follows.
     socket.on("error", () => {})
     socket.on("close", () => {
       options.clock.cancel(this.#silenceTimer)
@@ -89,7 +91,7 @@ export class IncomingLink {
     })
   }
 
-  /** Null before the handshake. */
+  /** The peer's handshake, or null until it has been accepted. */
   get peer(): Handshake | null {
     return this.#peer
   }
@@ -115,7 +117,7 @@ export class IncomingLink {
   }
 
   #shakeHands(bytes: Buffer): void {
-    // Messages still arrive while the socket closes. A refused caller gets no second attempt.
+    // Messages still arrive while the socket closes. A rejected caller must not get a second attempt.
     if (this.#socket.readyState !== this.#socket.OPEN) return
     if (!this.#isProven) {
       this.#isProven = this.#options.isProof?.(bytes.toString("latin1", 0, PROOF_LENGTH + 1)) === true
@@ -125,7 +127,7 @@ export class IncomingLink {
     const own = this.#options.own()
     const peer = readHandshake(bytes, own)
     if (typeof peer === "string") return this.#refuse(peer)
-    // A cut means silence for the peer's new connections too: it gives up by itself.
+    // An injected partition also affects new connections: send no response, so that the peer times out.
     if (this.#options.faults.isCut(peer.address, peer.port)) return
     const refusal = this.#options.admit(peer, this)
     if (refusal !== null) return this.#refuse(refusal)
@@ -153,7 +155,7 @@ export class IncomingLink {
       else readFrame(bytes, this.#receive)
     } catch (error) {
       const isDamaged = error instanceof FrameError
-      // A question comes from a caller that is not a member, so no content of it may end this node.
+      // A request with id 0 comes from outside the cluster, so its content must never crash this node.
       if (!isDamaged && peer.self !== 0) throw error
       if (this.#figures !== null) this.#figures.damagedFrames++
       const reason = isDamaged ? error.message : String(error)
@@ -176,7 +178,7 @@ export class IncomingLink {
   }
 
   #checkSilence(): void {
-    // Pings do not keep a stranger's connection.
+    // Pings alone do not keep a connection open that has not completed the handshake.
     if (!this.#hasSpoken || this.#peer === null) {
       this.#socket.terminate()
       return

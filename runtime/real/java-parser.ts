@@ -1,7 +1,8 @@
-// Loads the grammar of Java (@lezer/java: tables of 50 kB, some 20 ms) without a promise, when the first function in Java is made.
+// Loads the Java grammar synchronously when the first Java user-defined function is created. It is loaded lazily
+// because @lezer/java has 50 kB of tables and takes about 20 ms.
 import { createRequire } from "node:module"
 
-/** REQUIRES: the caller knows what the package's parser looks like. */
+/** Returns the package's parser. The caller supplies its type, which is not checked. */
 export function loadJavaParser<T>(): T {
   const { parser } = createRequire(import.meta.url)("@lezer/java") as { readonly parser: T }
   return parser

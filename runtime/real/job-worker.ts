@@ -1,4 +1,4 @@
-// A worker thread of RealJobs: runs one job after the other with a disk of its own.
+// The entry point of a worker thread of RealJobs. It runs one job at a time, with its own Disk and Clock.
 import { enableCompileCache } from "node:module"
 import { setPriority } from "node:os"
 import { parentPort, workerData } from "node:worker_threads"
@@ -8,14 +8,14 @@ import { assert } from "../pure.ts"
 import { RealClock } from "./real-clock.ts"
 import { RealDisk } from "./real-disk.ts"
 
-/** Run the job `spec` with the body that `module` exports as `run`. */
+/** A message to the worker: call the function `run` that `module` exports, passing it `spec`. */
 export interface JobOrder {
   readonly id: number
   readonly module: string
   readonly spec: unknown
 }
 
-/** Abort the running job `id`; `abort` is the reason's message. */
+/** A message to the worker: abort the running job `id`. `abort` is the message of the abort reason. */
 export interface JobAbort {
   readonly id: number
   readonly abort: string
@@ -41,13 +41,16 @@ export interface JobAnswer {
 
 type JobModule = { run(spec: unknown, disk: Disk, signal: AbortSignal, clock: Clock): Promise<unknown> }
 
-/** Of ordinary work is 0; a thread with 10 gets about a tenth of a processor that another one wants. */
+/**
+ * The nice value of background workers. Against a normal thread (0), a thread at 10 gets about a tenth of a contended
+ * CPU.
+ */
 const BACKGROUND_NICENESS = 10
 
 enableCompileCache()
 const port = parentPort
 assert(port !== null, "job-worker runs in a worker thread")
-// On Linux this is the thread's own priority; elsewhere it would be the process's.
+// Only on Linux does this set the priority of one thread. Elsewhere it would affect the whole process.
 if ((workerData as JobWorkerData).isBackground && process.platform === "linux") setPriority(0, BACKGROUND_NICENESS)
 const disk = new RealDisk()
 const clock = new RealClock()
@@ -81,7 +84,7 @@ async function answerJob(order: JobOrder, signal: AbortSignal): Promise<void> {
   try {
     port?.postMessage(answer)
   } catch (error) {
-    // A result that cannot be cloned.
+    // The result could not be cloned.
     port?.postMessage({ id: order.id, failure: describe(error) })
   }
 }

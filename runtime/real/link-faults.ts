@@ -1,18 +1,19 @@
-// Faults that tests put on a node's own links, by the address and port of the peer. Without any, a message costs one look at a
-// field that is null.
+// Network faults that tests inject into a node's own links, keyed by the peer's address and port. When no fault is set,
+// the cost per message is one null check.
 //
-//   losesSent       what is sent there is dropped; its sockets stay open, so that nobody notices but by the silence
-//   losesReceived   what comes from there is dropped
-//   both            no new connection comes about either, in whichever direction
-//   delayMs         what is sent there is held back so long, give or take up to `jitterMs`: it may overtake what went before
-//   dropShare       of all messages that are sent there this part is lost, at random
-//   receiveDelayMs  what comes from there is delayed by that long
+//   losesSent       Messages to the peer are dropped. The sockets stay open, so the only symptom is silence.
+//   losesReceived   Messages from the peer are dropped.
+//   both            In addition, no new connection can be established in either direction.
+//   delayMs         Messages to the peer are delayed by this much, plus or minus `jitterMs`, and may be reordered.
+//   dropShare       This fraction of the messages to the peer is dropped at random.
+//   receiveDelayMs  Messages from the peer are delayed by this much.
+/** The faults of one link. Serialized as JSON; property names are part of the format. */
 export interface LinkFault {
   readonly losesSent: boolean
   readonly losesReceived: boolean
   readonly delayMs: number
   readonly jitterMs: number
-  /** From 0 to 1. */
+  /** A fraction from 0 to 1. */
   readonly dropShare: number
   readonly receiveDelayMs?: number
 }
@@ -31,12 +32,12 @@ export const NO_LINK_FAULT: LinkFault = {
 export class LinkFaults {
   #byPlace: FaultsByAddress | null = null
 
-  /** These and no others from now on, by "address:port". */
+  /** Replaces the set of active faults, which are keyed by "address:port". */
   set(faults: FaultsByAddress): void {
     this.#byPlace = faults.size === 0 ? null : faults
   }
 
-  /** Null: the link is as it should be. */
+  /** Returns the fault of the link, or null if the link is healthy. */
   of(address: string, port: number): LinkFault | null {
     return this.#byPlace === null ? null : (this.#byPlace.get(`${address}:${port}`) ?? null)
   }
@@ -47,7 +48,7 @@ export class LinkFaults {
   }
 }
 
-/** How long the next message is held back. */
+/** Draws the delay for the next message. */
 export function drawDelayMs({ delayMs, jitterMs }: LinkFault): number {
   return jitterMs === 0 ? delayMs : Math.max(0, delayMs + (Math.random() * 2 - 1) * jitterMs)
 }

@@ -1,14 +1,14 @@
-// A lock file names the process that holds it: "pid startedAt bootId\n". It is taken over when that process is gone.
+// A lock file that names the process holding it ("pid startedAt bootId\n") and is taken over once that process is gone.
 //
-// 1. The text is written to a file of its own, which is then linked to the lock's name: a lock never exists half written.
-// 2. When the name is taken, its holder is looked up. A process id alone proves nothing, since ids are reused (in a container
-//    the main process is always 1), so the start time of the process and the boot of the machine must be the same too.
-//    A process that died but was not yet waited for (a zombie) holds nothing.
-// 3. Taking over happens under a second lock of the same kind (".takeover"), or two processes that both saw the dead holder could
-//    each replace the file and both believe to have it.
+// 1. The text is written to a temporary file, which is then hard-linked to the lock's name, so a lock is never half
+//    written.
+// 2. If the lock exists, its holder is looked up. Process ids are reused (in a container the main process is always 1),
+//    so the process's start time and the machine's boot id must match too. A zombie process does not count as a holder.
+// 3. A takeover runs under a second lock of the same kind (".takeover"). Otherwise two processes that both saw the dead
+//    holder could each replace the file, and both would believe that they hold the lock.
 //
-// What it does not do: keep apart processes of different machines or process-id namespaces that share a directory.
-// Where start times cannot be read (Windows), a live process with the holder's id counts as the holder.
+// Limits: the lock does not exclude processes on other machines or in other process id namespaces that share the
+// directory. Where start times are unavailable (Windows), any live process with the holder's id counts as the holder.
 import { execFileSync } from "node:child_process"
 import * as fs from "node:fs"
 import { DiskError } from "../disk.ts"
@@ -16,12 +16,13 @@ import type { DiskLock } from "../disk.ts"
 
 let ownText: string | null = null
 
-/** Throws DiskError EBUSY while a live process holds the lock. */
+/** Acquires the lock. Throws DiskError EBUSY if a live process holds it. */
 export function takeLockFile(path: string): DiskLock {
   ownText ??= describe(process.pid)
   const text = ownText
   const draft = `${path}.${process.pid}`
-  // A process that died here may have had the same id, and its draft may be the lock itself under another name.
+  // A dead process with the same id may have left this file behind as a hard link to the lock, so unlink it before
+  // writing.
   fs.rmSync(draft, { force: true })
   fs.writeFileSync(draft, text)
   try {
@@ -44,7 +45,7 @@ function takeOver(draft: string, path: string): void {
   refuseLive(path)
   if (!tryLink(draft, guard)) {
     refuseLive(guard)
-    // Its holder died between two system calls. Whoever comes next finds the way free.
+    // The guard's holder died during its takeover. Remove the stale guard.
     fs.rmSync(guard, { force: true })
     if (!tryLink(draft, guard)) throw busy(guard, "another process")
   }
@@ -97,7 +98,7 @@ function isAlive(pid: number): boolean {
   try {
     process.kill(pid, 0)
   } catch (error) {
-    // EPERM: alive, and somebody else's.
+    // EPERM means that the process is alive but belongs to another user.
     return (error as NodeJS.ErrnoException).code === "EPERM"
   }
   const state = linuxStat(pid)?.[0]
@@ -122,7 +123,10 @@ function startedAt(pid: number): string | null {
   }
 }
 
-/** The fields of /proc/PID/stat from the third (the state) on; the second, a name, may hold blanks and brackets. */
+/**
+ * Returns the fields of /proc/PID/stat from the third (the state) on. The second, a name, may contain spaces and
+ * parentheses.
+ */
 function linuxStat(pid: number): string[] | null {
   if (process.platform !== "linux") return null
   try {

@@ -1,9 +1,9 @@
-// The clock of a node that was started for testing: everything in the node takes its time from here, so that one place moves it.
+// A real clock that tests can skew and fast-forward. A node that is started for testing takes all its time from it.
 //
-// - `wallMs` is what a wrongly set clock is off by. Only `nowMicros` shows it.
-// - `advancedMs` is time that has passed for the node and for nobody outside. Both times show it, and the timers that were due
-//   meanwhile are called at once, in their order. It never gets less: `monotonicMs` must not go back. Whoever wants the right time
-//   of day again sets `wallMs` to as much less.
+// - `wallMs` simulates a wrongly set clock. It affects only `nowMicros`.
+// - `advancedMs` is time that has passed for this node only. It affects both `nowMicros` and `monotonicMs`, and timers
+//   that became due fire immediately, in order. It never decreases, because `monotonicMs` must not go backwards. To
+//   restore the correct wall-clock time, reduce `wallMs` by the same amount.
 import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { assert } from "../pure.ts"
@@ -28,7 +28,7 @@ export class MovableClock implements Clock {
   #advancedMs = 0
   readonly #beats = new Beats(this)
 
-  /** REQUIRES: `advancedMs` is not less than before. */
+  /** Sets both offsets from real time. REQUIRES: `advancedMs` is not less than before. */
   move(wallMs: number, advancedMs: number): void {
     assert(advancedMs >= this.#advancedMs, "time does not go back")
     this.#shiftMicros = Math.round((wallMs + advancedMs) * 1000)

@@ -1,4 +1,5 @@
-// Frames of the internode transport: the messages of one event-loop turn to one peer, in one binary WebSocket message. Big-endian.
+// The frame format of the internode transport. A frame batches the messages sent to one peer on one lane during one
+// event loop iteration, and is sent as one binary WebSocket message. Integers are big-endian.
 //
 //   offset  field
 //   0       u8   version    1
@@ -9,13 +10,16 @@
 //             ...  the message
 //   end-4   u32  crc        CRC-32 of everything before it
 //
-// A frame is at most FRAME_SIZE bytes, or holds exactly one message of up to MAX_MESSAGE_SIZE. The length of the frame itself is
-// WebSocket's to carry. Nothing of a frame is delivered unless all of it is right; a wrong one ends the connection.
+// A frame is at most FRAME_SIZE bytes, or holds exactly one message of up to MAX_MESSAGE_SIZE. WebSocket carries the
+// length of the frame. No message is delivered unless the whole frame is valid, and an invalid frame closes the
+// connection.
 //
-// Versions: 1: this one. The handshake (network-handshake.ts) compares versions before the first frame.
+// This is version 1, the only one. The handshake (network-handshake.ts) compares versions before the first frame.
+//
 // Example: two messages "a" and "bc" on the data lane:
 //   01 01 0002 | 00000001 61 | 00000002 6263 | crc
-// What is bad about it: TCP and the CRC both check the bytes; a message over 64 KiB is copied into a buffer of its own size.
+//
+// Drawbacks: both TCP and the CRC check the bytes, and a message over 64 KiB is copied into a newly allocated buffer.
 import { type Lane, MAX_MESSAGE_SIZE } from "../network.ts"
 import { crc32 } from "../pure.ts"
 
@@ -25,21 +29,21 @@ export { MAX_MESSAGE_SIZE }
 const HEADER_SIZE = 4
 const CRC_SIZE = 4
 const MAX_COUNT = 0xffff
-/** What a frame adds to its first message. */
+/** The bytes that a frame with one message needs in addition to the message. */
 export const FRAME_OVERHEAD = HEADER_SIZE + 4 + CRC_SIZE
-/** The longest frame there is: the bound to give to the WebSocket. */
+/** The largest valid frame, used as the WebSocket's payload limit. */
 export const MAX_FRAME_SIZE = MAX_MESSAGE_SIZE + FRAME_OVERHEAD
 
-/** Bytes that are no frame, and why. */
+/** Thrown for a corrupt or malformed frame. */
 export class FrameError extends Error {
   override readonly name = "FrameError"
 }
 
 /** A frame being filled. Reusable after `reset`. */
 export class Frame {
-  /** After so long nobody needs any of its messages. */
+  /** The longest timeout of any message in the frame. A frame that has been queued for longer can be dropped. */
   longestPatienceMs = 0
-  /** When the next frame was begun behind it: it has been complete since. */
+  /** The time at which the next frame of the lane was started, after which this one received no more messages. */
   completeSinceMs = Infinity
   readonly #buffer: Buffer
   #length = HEADER_SIZE
@@ -55,7 +59,7 @@ export class Frame {
   get count(): number {
     return this.#count
   }
-  /** Bytes of the messages added, without the frame's own. */
+  /** The total size of the messages, excluding the frame's overhead. */
   get messageBytes(): number {
     return this.#length - HEADER_SIZE - 4 * this.#count
   }
@@ -75,7 +79,7 @@ export class Frame {
     this.#count++
   }
 
-  /** The finished frame: a view, valid until `reset`. */
+  /** Writes the header and the CRC, and returns a view of the frame that is valid until `reset`. */
   seal(lane: Lane): Buffer {
     const buffer = this.#buffer
     buffer[0] = FRAME_VERSION
@@ -93,14 +97,17 @@ export class Frame {
   }
 }
 
-/** A frame with one message. */
+/** Encodes a frame with one message. */
 export function frameOf(lane: Lane, message: Uint8Array): Buffer {
   const frame = new Frame(message.length + FRAME_OVERHEAD)
   frame.add(message)
   return frame.seal(lane)
 }
 
-/** Checks the frame, then calls `receive` for each message, in order. Throws FrameError before the first call when it is damaged. */
+/**
+ * Validates the frame, then calls `receive` for each message in order. If the frame is corrupt, throws FrameError
+ * before the first call.
+ */
 export function readFrame(bytes: Buffer, receive: (lane: Lane, message: Buffer) => void): void {
   checkFrame(bytes)
   const lane = bytes[1] as Lane

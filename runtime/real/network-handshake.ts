@@ -1,28 +1,35 @@
-// The first WebSocket message of each internode connection, in both directions: who is there. A msgpack array:
+// The internode handshake: the first WebSocket message in each direction, which identifies the sender. It is a msgpack
+// array:
 //
-//   [ "belvedere", transport version, cluster name, node number, host id, incarnation, cluster id, address, port, oldest version ]
+//   [ "belvedere", transport version, cluster name, node id, host id, incarnation, cluster id, address, port,
+//     oldest version ]
 //
-// The transport version covers frames, envelopes and payloads of everything that nodes say to each other. Node number 0 is a node
-// that has not joined, or a member that asks one question (requestByAddress). The incarnation grows with every start of a node.
-// Clusters of one name are told apart by their id, which is empty for a node that has not joined. Address and port are where this
-// node wants to be dialled.
-// Two nodes talk when each one's version is at least the other's oldest: see "Releases side by side" in docs/internals/formats.md.
-// A side that refuses closes the connection with code REFUSED and the reason as text.
+// - The transport version covers the frames, envelopes and payloads of all internode messages.
+// - Node id 0 is a node that has not joined, or a member that sends a single request (`requestByAddress`).
+// - The incarnation increases with every start of a node.
+// - The cluster id distinguishes clusters with the same name. It is empty for a node that has not joined.
+// - The address and port are where other nodes should connect to the sender.
+//
+// Two nodes are compatible if each one's version is at least the other's oldest version: see "Releases side by side" in
+// docs/internals/formats.md. A side that rejects the handshake closes the connection with code REFUSED and a reason
+// text.
 import msgpack from "msgpack-lite"
 import { utf8Prefix } from "../bounded-text.ts"
 import { isEndpoint } from "../endpoint.ts"
 import type { NodeId } from "../network.ts"
 
 /**
- * 1: without cluster id, address and port, and mutations without the metadata epoch at which they were made. 2: one fixed node ordered the metadata,
- * and heartbeats were empty. 3: proposals without lineage, and no oldest version. 4: this one.
+ * The current version of the internode protocol. Older versions differ as follows:
+ * - Version 1 has no cluster id, address or port, and its mutations do not carry a metadata epoch.
+ * - In version 2, one fixed node orders the metadata, and heartbeats are empty.
+ * - Version 3 has no lineage in proposals and no oldest version in the handshake.
  */
 export const TRANSPORT_VERSION = 4
-/** The oldest that this release works with. */
+/** The oldest transport version that this release can talk to. */
 const OLDEST_VERSION = 4
-/** A handshake is short; anything longer comes from somebody else. */
+/** A real handshake is short, so a longer message cannot come from a Belvedere node. */
 export const MAX_HANDSHAKE_SIZE = 4096
-/** WebSocket close code: the handshake was refused, the reason says why. */
+/** The WebSocket close code for a rejected handshake. The close reason explains why. */
 export const REFUSED = 4001
 /** RFC 6455 allows 125 bytes in a control frame, and the close code takes two. `ws` throws for a longer reason. */
 const MAX_CLOSE_REASON_BYTES = 123
@@ -46,7 +53,7 @@ export function encodeHandshake(
   return msgpack.encode([MAGIC, version, clusterName, self, hostId, incarnation, clusterId, address, port, oldest])
 }
 
-/** The other side's handshake, or a sentence that says why it is refused. */
+/** Decodes and validates the other side's handshake. Returns it, or a string with the reason for rejecting it. */
 export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string {
   if (bytes.length > MAX_HANDSHAKE_SIZE) return "this is no handshake"
   let fields: unknown
@@ -72,7 +79,7 @@ export function readHandshake(bytes: Buffer, own: Handshake): Handshake | string
   return { clusterName, self, hostId, incarnation, clusterId, address, port }
 }
 
-/** As much of a refusal as fits into a close frame. */
+/** Truncates the reason for a rejection so that it fits into a close frame. */
 export function closeReason(refusal: string): string {
   return utf8Prefix(refusal, MAX_CLOSE_REASON_BYTES)
 }

@@ -1,11 +1,14 @@
-// The connection on which this node sends to one peer. It is dialled again, with growing jittered pauses, until it is stopped.
+// The connection on which this node sends to one peer. It reconnects with jittered exponential backoff until it is
+// stopped.
 //
-// `send` copies the message into the open frame of its lane. At the end of the event-loop turn frames go to the socket, control
-// first, then data and bulk in turn, as long as less than WINDOW_SIZE bytes wait there: so a control message waits for one window
-// at most, whatever the other lanes hold. What waits when the connection is lost is lost.
+// `send` copies the message into the open frame of its lane. At the end of the event loop iteration, frames are written
+// to the socket: all control frames first, then data and bulk frames alternately while the socket buffers less than
+// WINDOW_SIZE bytes. A control message therefore waits behind at most one window, however full the other lanes are.
+// Queued messages are lost when the connection closes.
 //
-// A connection that answers no ping for MAX_MISSED_PINGS ticks is given up: TCP alone would hold on for many minutes after a
-// partition. Ticks are counted, not time, so that a process that slept does not accuse its peers.
+// The connection is closed after MAX_MISSED_PINGS unanswered pings, because TCP alone would keep it for many minutes
+// after a partition. The link counts pings instead of measuring time, so that a process that was suspended does not
+// blame its peers.
 import type { WebSocket } from "ws"
 import type { Clock, Timer } from "../clock.ts"
 import type { Lane, NodeId } from "../network.ts"
@@ -31,35 +34,38 @@ export interface LinkOptions {
   readonly maxQueueBytes: number
   readonly clock: Clock
   readonly faults: LinkFaults
-  /** This node's handshake at the time of dialling. */
+  /** Returns this node's current handshake. It is called for every connection attempt. */
   readonly own: () => Handshake
   readonly onLink: (peer: NodeId, up: boolean) => void
   readonly log: (line: string) => void
   readonly security?: LinkSecurity
 }
 
-/** Messages and their bytes since the start of the process; what has ended well is in `sent`. */
+/**
+ * Counters of messages and bytes since the process started. `sentCount` and `sentBytes` count what was written to the
+ * socket.
+ */
 export interface OutgoingFigures {
   readonly isUp: boolean
   readonly attempts: number
   readonly successes: number
   readonly sentCount: number
   readonly sentBytes: number
-  /** In the queues of the link and of its socket. */
+  /** The bytes queued in the link and buffered in its socket. */
   readonly pendingBytes: number
   readonly pendingCount: number
-  /** Refused because too much waited. */
+  /** Messages that were rejected because the queue was full or the message was too large. */
   readonly overloadCount: number
   readonly overloadBytes: number
-  /** Lost with their connection. */
+  /** Messages that were still queued when the connection closed. */
   readonly errorCount: number
   readonly errorBytes: number
-  /** Not sent, since nobody waited for them any more. */
+  /** Messages that were dropped because their timeout passed in the queue. */
   readonly expiredCount: number
   readonly expiredBytes: number
 }
 
-/** Frames of one lane that wait for the socket; the last one is being filled. */
+/** The frames of one lane that are waiting for the socket. The last one is still being filled. */
 interface LaneQueue {
   readonly frames: Frame[]
   bytes: number
@@ -118,15 +124,15 @@ export class OutgoingLink {
     }
   }
 
-  /** `patienceMs`: as Network.send. */
+  /** Queues a message. The result and `timeoutMs` have the same meaning as in `Network.send`. */
   send(lane: Lane, message: Uint8Array, patienceMs: number): boolean {
     if (!this.#isUp) return false
     const fault = this.#options.faults.of(this.address, this.port)
-    // Lost on the way: the sender cannot know.
+    // An injected loss reports success, because a sender cannot detect a real loss either.
     if (fault !== null && (fault.losesSent || Math.random() < fault.dropShare)) return true
     const queue = this.#lanes[lane] as LaneQueue
     const size = message.length
-    // Control messages are not refused because data waits in the socket.
+    // Data buffered in the socket does not count against control messages.
     const ahead = lane === LANE.control ? 0 : (this.#socket as WebSocket).bufferedAmount + this.#delayedBytes
     if (queue.bytes + ahead + size > this.#options.maxQueueBytes || size > MAX_MESSAGE_SIZE) {
       this.#counts.overloadCount++
@@ -150,7 +156,7 @@ export class OutgoingLink {
     return true
   }
 
-  /** Dials now; also when a pause is running. */
+  /** Connects immediately, cancelling any backoff in progress. */
   connect(): void {
     if (this.#isStopped || this.#socket !== null) return
     this.#clearTimer()
@@ -300,8 +306,8 @@ export class OutgoingLink {
   }
 
   /**
-   * On a link that is slower than what is sent, everything would come too late for ever: so what is too late leaves the queue, and what
-   * comes behind is in time.
+   * Whether all messages of the frame have timed out in the queue. Dropping such frames lets later ones arrive in time.
+   * Otherwise, on a link that is slower than the send rate, every message would arrive too late.
    */
   #isExpired({ completeSinceMs, longestPatienceMs }: Frame): boolean {
     return (
@@ -326,7 +332,7 @@ export class OutgoingLink {
     this.#spare.push(frame)
   }
 
-  /** A problem is logged when it is news, not at every attempt. */
+  /** Logs a connection problem, unless it repeats the previous one. */
   #report(problem: string): void {
     if (problem === this.#lastProblem || this.#isStopped) return
     this.#lastProblem = problem

@@ -1,11 +1,11 @@
-// Loads QuickJS (WebAssembly, one build of quickjs-emscripten) without a promise: statements are compiled synchronously,
-// and nothing should wait for an engine that few of them use. The binary is metered (wasm-meter.ts) and
-// compiled once per thread, at the first use.
+// Loads QuickJS (a WebAssembly build from quickjs-emscripten) synchronously. Statements are compiled synchronously, and
+// start-up should not wait for an engine that few of them use. The binary is metered (wasm-meter.ts) and compiled once
+// per thread, on first use.
 //
-// The package's own loader is asynchronous all the way down, though nothing in it has to wait once the binary is compiled
-// at once. Its glue code therefore runs in a `vm` context whose promises are settled before
-// `runInContext` returns (microtaskMode "afterEvaluate"). That context also has a Date of its own: one that stands still
-// and lives in UTC, so that no function can learn the time or the time zone of the machine by any way round.
+// The package's own loader is asynchronous, although it has nothing to wait for once the binary is compiled. Its glue
+// code therefore runs in a `vm` context whose promises settle before `runInContext` returns (microtaskMode
+// "afterEvaluate"). That context also has its own Date, frozen and in UTC, so that a user-defined function has no way
+// to learn the machine's time or time zone.
 import { readFileSync } from "node:fs"
 import { createRequire } from "node:module"
 import { createContext, runInContext, runInNewContext } from "node:vm"
@@ -20,7 +20,10 @@ const STILL_DATE = `
   Date.now = () => 0
 `
 
-/** Runs in the context: gives the glue a way to instantiate the module at once, and calls it. */
+/**
+ * The script that starts the engine inside the context. It gives the glue code a synchronous way to instantiate the
+ * module.
+ */
 const START = `
   const INITIAL_PAGES = 256
   const wasmMemory = new WebAssembly.Memory({ initial: INITIAL_PAGES, maximum: maximumPages })
@@ -49,11 +52,11 @@ const START = `
 
 const PAGE_BYTES = 65_536
 
-/** What a running engine reports to its host. */
+/** The callbacks through which a running engine reports to its host. */
 export interface EngineMeter {
   /** Returns the units of work until the next call. If it throws, the engine stops at once and must be discarded. */
   readonly refuel: () => number
-  /** An allocation is about to fail. */
+  /** Called when an allocation is about to fail. */
   readonly outOfMemory: () => void
 }
 
@@ -63,8 +66,9 @@ const UNMETERED: EngineMeter = { refuel: () => 2 ** 30, outOfMemory: () => {} }
 let compiled: object | null = null
 
 /**
- * A new engine with a memory of its own, of so many bytes at most (16 MiB at least). This is the bound that holds: the limit
- * that QuickJS has itself counts hardly anything in this build, since its allocator cannot tell the size of a piece.
+ * Creates an engine with its own memory of at most `memoryBytes` (raised to 16 MiB if lower). This is the effective
+ * limit: QuickJS's own memory limit counts almost nothing in this build, because its allocator cannot report the size
+ * of a block.
  */
 export function loadQuickJs(memoryBytes: number, meter: EngineMeter = UNMETERED): QuickJSWASMModule {
   const require = createRequire(import.meta.url)

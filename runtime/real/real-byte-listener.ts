@@ -1,6 +1,8 @@
-// Client sockets over node:net, or node:tls. Read buffers are Node.js's own: `net.Server` has no option to give accepted sockets a reusable one.
+// Client sockets over node:net or node:tls. Node.js allocates the read buffers, because `net.Server` has no option to
+// give accepted sockets a reusable one.
 //
-// Where encryption is optional both come to one port: a TLS connection begins with the byte 0x16, the protocol's own with its version.
+// If encryption is optional, plain and TLS connections share one port and are distinguished by their first byte: 0x16
+// for TLS, the protocol version for plain CQL.
 import { createServer } from "node:net"
 import type { Server, Socket } from "node:net"
 import { type Server as TlsServer, TLSSocket, createServer as createTlsServer } from "node:tls"
@@ -10,14 +12,14 @@ import type { TlsFiles } from "./tls-files.ts"
 /** How long a connection that was ended waits for its peer to close before it is destroyed. */
 const LINGER_MS = 1000
 const TLS_HANDSHAKE = 0x16
-/** Until a client has begun to speak, and has shaken hands. */
+/** The timeout for a client's first byte (if TLS is optional) and for the TLS handshake. */
 const HANDSHAKE_MS = 10_000
 
 export interface TlsOptions {
   readonly files: TlsFiles
-  /** Clients may come without as well. */
+  /** Whether unencrypted connections are accepted too. */
   readonly isOptional: boolean
-  /** Of clients: never asked for, checked when they have one, or needed. */
+  /** Whether client certificates are never requested, verified if presented, or required. */
   readonly clientCertificates: "none" | "optional" | "required"
 }
 
@@ -46,7 +48,7 @@ export class RealByteListener implements ByteListener {
     return new Promise((resolve, reject) => {
       server.once("error", reject)
       server.listen(port, address, 1024, () => {
-        // A connection that cannot be accepted, for lack of descriptors say, must not end the process.
+        // A failed accept, for example for lack of file descriptors, must not end the process.
         server.off("error", reject).on("error", () => {})
         const bound = server.address()
         resolve({ port: typeof bound === "object" && bound !== null ? bound.port : port })
@@ -79,7 +81,7 @@ function listenerWithTls(
       rejectUnauthorized: clientCertificates === "required",
     },
     (socket) => {
-      // A certificate is not needed; one that proves nothing is refused all the same.
+      // A client need not present a certificate, but one that it presents must be valid.
       if (
         clientCertificates === "optional" &&
         !socket.authorized &&
@@ -90,7 +92,7 @@ function listenerWithTls(
     },
   )
   files.onChange((options) => encrypted.setSecureContext(options))
-  // Who fails to shake hands is gone; `close` has cleaned up.
+  // Close the connection of a client that fails the TLS handshake.
   encrypted.on("tlsClientError", (_error, socket) => socket.destroy())
   if (!isOptional) return encrypted
   return createServer({ noDelay: true }, (socket) => {
@@ -128,7 +130,7 @@ class RealByteConnection implements ByteConnection {
     socket.on("drain", () => {
       if (!this.#isEnded) handlers.drain()
     })
-    // A reset by the peer is no news: `close` follows.
+    // Errors such as a reset by the peer need no handling, because `close` follows.
     socket.on("error", () => {})
     socket.once("close", () => {
       this.#isEnded = true
@@ -144,7 +146,8 @@ class RealByteConnection implements ByteConnection {
     return { protocol: this.#socket.getProtocol() ?? "", cipherSuite: this.#socket.getCipher().standardName }
   }
   get hasSentAll(): boolean {
-    // Node.js writes at once as far as the kernel takes it, and counts what is left. What is to be encrypted may be needed for longer.
+    // Node.js immediately writes as much as the kernel accepts, and `writableLength` counts the remainder. A TLS socket
+    // may keep using the buffer for longer.
     return this.#isPlain && this.#socket.writableLength === 0
   }
   pause(): void {
@@ -158,8 +161,8 @@ class RealByteConnection implements ByteConnection {
     if (this.#isEnded) return
     this.#isEnded = true
     const socket = this.#socket
-    // Closing a socket with unread bytes in it resets the connection, and the peer loses what it has not read yet:
-    // the peer's bytes are read and dropped until it closes too.
+    // Closing a socket that has unread bytes resets the connection, and the peer loses the data it has not read yet. So
+    // read and discard the peer's bytes until it closes too.
     socket.resume()
     socket.end()
     const linger = setTimeout(() => socket.destroy(), LINGER_MS).unref()

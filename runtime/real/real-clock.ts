@@ -1,9 +1,11 @@
-// The clock of the operating system.
+// The Clock implementation that uses the operating system's time.
 //
-// `nowMicros` is the performance counter (microseconds) laid over `Date.now` (milliseconds): whenever the two drift apart by
-// more than `MAX_DRIFT_MS`, because somebody set the clock or the machine slept, the offset is taken anew.
-// Node.js fires a timer early by what the current turn has already used up, so a timer that comes before its time is set again;
-// that also carries delays beyond the 2^31 - 1 ms which `setTimeout` takes.
+// `nowMicros` is the performance counter, which has microsecond resolution, plus an offset taken from `Date.now`. The
+// offset is measured again when the two differ by more than `MAX_DRIFT_MS`, because the clock was set or the machine
+// was suspended.
+//
+// Node.js can fire a timer early, by the time already spent in the current event loop iteration, so an early timer is
+// set again. This also supports delays beyond the 2^31 - 1 ms that `setTimeout` accepts.
 import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 
@@ -39,8 +41,9 @@ class RealTimer implements Timer {
 }
 
 /**
- * Up to a millisecond too little. The most of several looks: a thread that loses its core within one would be behind by that pause from
- * then on, and its timestamps with it.
+ * Measures the offset from the performance counter to wall-clock time. The result is up to a millisecond too low. It is
+ * the maximum of several samples, because a thread that is descheduled in the middle of one would otherwise keep that
+ * pause as a permanent lag in its timestamps.
  */
 function offsetMs(): number {
   return Array.from({ length: OFFSET_LOOKS }, () => Date.now() - performance.now()).reduce((a, b) => Math.max(a, b))

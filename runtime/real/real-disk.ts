@@ -1,4 +1,5 @@
-// The disk port over node:fs. Errors of the operating system become DiskError; anything else is a bug and passes through.
+// The Disk implementation over node:fs. Operating system errors become DiskError; any other error is a bug and is
+// rethrown.
 import * as fs from "node:fs"
 import { DiskError } from "../disk.ts"
 import type { AppendFile, Disk, DiskDone, DiskLock, ReadFile, WriteFile } from "../disk.ts"
@@ -71,7 +72,7 @@ export class RealDisk implements Disk {
       if (openError !== null) return done(toDiskError(openError, path, "syncDirectory"))
       fs.fsync(fd, (error) => {
         fs.closeSync(fd)
-        // Windows cannot sync a directory, and needs not to.
+        // Windows cannot sync a directory, and does not need to.
         const isRefused = error !== null && process.platform !== "win32"
         done(isRefused ? toDiskError(error, path, "syncDirectory") : null)
       })
@@ -83,7 +84,10 @@ export class RealDisk implements Disk {
   }
 }
 
-/** An open file whose descriptor outlives `close` until the operations in flight have ended: a closed number is given out again at once. */
+/**
+ * A file descriptor whose `close` is deferred until the operations in flight have finished. The operating system reuses
+ * a closed descriptor immediately, so such an operation could otherwise hit a different file.
+ */
 class OpenFile {
   readonly path: string
   readonly fd: number
@@ -252,7 +256,7 @@ function attempt<T>(path: string, operation: string, fn: () => T): T {
 function toDiskError(error: unknown, path: string, operation: string): DiskError {
   if (error instanceof DiskError) return error
   const { code, errno } = error as NodeJS.ErrnoException
-  // Node.js's own complaints (ERR_...) have no errno: a wrong argument, not a disk that failed.
+  // Node.js's own errors (ERR_...) have no errno. They indicate a wrong argument, not a disk failure.
   if (typeof code !== "string" || errno === undefined) throw error
   return new DiskError(code, path, operation)
 }

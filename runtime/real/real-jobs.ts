@@ -1,12 +1,14 @@
-// Jobs in worker threads. Kinds named as `background` have workers of their own, at a lower priority: a compaction that takes
-// minutes must neither hold up a flush nor take the processor from requests.
+// Runs jobs in pools of worker threads. The kinds listed as `background` have their own pool at a lower priority,
+// because a compaction that takes minutes must neither delay a flush nor take the CPU from requests.
 //
-// A kind of job is registered by the URL of a module that exports `run(spec, disk, signal)`; a worker imports it at the first job
-// of the kind. Workers start when a job finds none idle, up to `workerCount`, and stay; each runs one job at a time, the rest wait
-// in order. Specs and results are cloned, except that SharedArrayBuffers are shared.
+// A kind of job is registered with the URL of a module that exports `run(spec, disk, signal, clock)`. A worker imports
+// it for its first job of that kind. A worker is started when a job finds none idle, up to `workerCount`, and is then
+// kept. Each worker runs one job at a time, and other jobs wait in FIFO order. Specs and results are cloned, except for
+// SharedArrayBuffers.
 //
-// An abort is a request: the job's promise settles when its body does. A worker that dies (out of memory, uncaught error) fails its
-// job and is replaced at the next one. Errors cross over by name and message; DiskError and AssertionError come back as such.
+// Aborting is cooperative: the job's promise settles only when its body does. A worker that dies (out of memory,
+// uncaught error) fails its job and is replaced on demand. Errors cross the thread boundary as a name and a message;
+// only DiskError and AssertionError get their class back.
 import { Worker } from "node:worker_threads"
 import { DiskError } from "../disk.ts"
 import type { JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
@@ -16,7 +18,7 @@ import type { JobAnswer, JobFailure, JobOrder, JobWorkerData } from "./job-worke
 /** How long `stop` waits for aborted jobs before it ends their threads. */
 const STOP_GRACE_MS = 5000
 
-/** Jobs leave little behind: with V8's default a worker holds 30 MiB more, for nothing that could be measured. */
+/** Jobs produce little garbage. With V8's default size a worker uses 30 MiB more, for no measurable gain. */
 const YOUNG_GENERATION_MIB = 12
 
 interface Waiting {
@@ -27,16 +29,19 @@ interface Waiting {
   readonly reject: (error: unknown) => void
 }
 
-/** The URL of module `path` (ending in .ts) relative to the module `from` (its import.meta.url), in sources and when built. */
+/**
+ * Resolves the module `path` (ending in .ts) against `from` (an import.meta.url). Works in the sources and in the
+ * build.
+ */
 export function moduleUrl(path: string, from: string): URL {
   return new URL(from.endsWith(".js") ? path.replace(/\.ts$/, ".js") : path, from)
 }
 
 export interface RealJobsOptions {
-  /** By kind of job. */
+  /** The module that implements each kind of job. */
   readonly modules: Readonly<Record<string, URL>>
   readonly workerCount: number
-  /** Kinds that have workers of their own. */
+  /** The kinds that run in the separate, low-priority pool, and the size of that pool. */
   readonly background?: { readonly kinds: readonly string[]; readonly workerCount: number }
 }
 
@@ -64,12 +69,12 @@ export class RealJobs implements Jobs {
     return pool.run(kind, spec, signal) as Promise<JobResults[K]>
   }
 
-  /** For people: what each kind of workers does. */
+  /** Returns the statistics of both pools, for monitoring. */
   figures(): { readonly foreground: PoolFigures; readonly background: PoolFigures | null } {
     return { foreground: this.#foreground.figures, background: this.#background?.figures ?? null }
   }
 
-  /** Drops what waits, aborts what runs, and ends the threads. */
+  /** Rejects the queued jobs, aborts the running ones, and terminates the threads. */
   async stop(): Promise<void> {
     this.#isStopped = true
     await Promise.all([this.#foreground.stop(), this.#background?.stop()])
@@ -78,14 +83,14 @@ export class RealJobs implements Jobs {
 
 export interface PoolFigures {
   readonly active: number
-  /** As many may be active at once. */
+  /** The maximum number of active jobs. */
   readonly limit: number
   readonly pending: number
-  /** Since the start, also those that failed; not those whose thread died. */
+  /** Jobs finished since the process started, including failed ones but not those whose thread died. */
   readonly completed: number
 }
 
-/** Workers that take jobs in order. */
+/** A pool of workers with a FIFO queue of jobs. */
 class JobPool {
   readonly #modules: Readonly<Record<string, URL>>
   readonly #workerCount: number
@@ -204,7 +209,7 @@ class JobThread {
     try {
       this.#worker.postMessage(order)
     } catch (error) {
-      // A spec that cannot be cloned.
+      // The spec could not be cloned.
       this.#settle((refused) => refused.reject(error))
     }
   }

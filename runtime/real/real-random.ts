@@ -1,4 +1,5 @@
-// The operating system's randomness, fetched in blocks: a call per number would cost a microsecond.
+// Random numbers from the operating system. They are fetched in blocks, because a call per number would cost a
+// microsecond.
 import { randomFillSync } from "node:crypto"
 import type { Random } from "../random.ts"
 import { RandomBase } from "../random-base.ts"
@@ -19,7 +20,7 @@ export class RealRandom extends RandomBase {
     return value
   }
 
-  /** There is no seed to derive from: any other generator is independent. */
+  /** Ignores the name: there is no seed to derive from, and every new generator is independent. */
   override child(_name: string): Random {
     return new RealRandom()
   }

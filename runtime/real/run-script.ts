@@ -1,15 +1,16 @@
-// Runs the CommonJS scripts of a bundle (cli/packaging/) with what V8 compiled of them in an earlier process.
+// Runs the CommonJS scripts of a bundle (cli/packaging/) with a V8 code cache saved by an earlier process.
 //
-// Node.js's compile cache is written before a module runs, and so lacks every function, which V8 compiles when it is first called: a
-// seventh of a node's start. This one is written after the start. Its files lie in the directory of that cache, one for each script:
+// Node.js writes its own compile cache before a module runs, so that cache lacks the functions, which V8 compiles
+// lazily on their first call. Compiling them takes a seventh of a node's start-up time. This cache is written after
+// start-up instead. It has one file per script, in the directory of Node.js's cache:
 //
-//   u32  CRC-32 of the rest      V8 does not check what it is given
-//   u32  CRC-32 of the source    nor more of the source than its length
-//   u8   1: the program had started when this was written; 0: it ended before
+//   u32  CRC-32 of the rest      V8 does not verify the data
+//   u32  CRC-32 of the source    V8 verifies only the length of the source
+//   u8   1 if written after the program had started; 0 if the program exited before that
 //        V8's data
 import type { Script } from "node:vm"
 
-// Not imported: an import reads every export, and so loads all that lies behind them.
+// An `import` would evaluate every export of these modules, and so load everything that those exports depend on.
 const { readFileSync, renameSync, rmSync, writeFileSync } = process.getBuiltinModule("node:fs")
 const { createRequire, getCompileCacheDir } = process.getBuiltinModule("node:module")
 const { basename, dirname, join } = process.getBuiltinModule("node:path")
@@ -23,7 +24,7 @@ interface Loaded {
   readonly module: { exports: unknown }
   readonly script: Script
   readonly sourceCrc: number
-  /** What its file in the cache is known to have. */
+  /** The moment at which the script's cache file was written, or "nothing" if there is no valid file. */
   cached: "nothing" | "ended" | "started"
 }
 
@@ -31,12 +32,17 @@ export class Scripts {
   readonly #cache: string | undefined
   readonly #loaded = new Map<string, Loaded>()
 
-  /** `cache`: a directory that is there. By default that of Node.js, and none unless that is enabled. */
+  /**
+   * `cache` must be an existing directory. It defaults to that of Node.js's compile cache; if that is disabled, nothing
+   * is cached.
+   */
   constructor(cache = getCompileCacheDir()) {
     this.#cache = cache
   }
 
-  /** The exports of the script at this absolute path. Throws what it throws. */
+  /**
+   * Runs the script at this absolute path, unless it is already loaded, and returns its exports. Its errors propagate.
+   */
   run(path: string): unknown {
     const known = this.#loaded.get(path)
     if (known !== undefined) return known.module.exports
@@ -70,7 +76,10 @@ export class Scripts {
     return module.exports
   }
 
-  /** Writes what has been compiled so far, unless the cache has as much. Where it cannot be written, the next start is slower. */
+  /**
+   * Saves the code compiled so far, unless the cache is already at least as complete. Write errors are ignored, because
+   * they only slow down the next start.
+   */
   keep(moment: "started" | "ended"): void {
     for (const [path, loaded] of this.#loaded) {
       if (this.#cache === undefined || loaded.cached === "started" || loaded.cached === moment) continue
@@ -78,7 +87,7 @@ export class Scripts {
       try {
         write(placeOf(this.#cache, path), loaded)
       } catch {
-        // No room, or no right to.
+        // The disk is full, or the directory is not writable.
         return
       }
     }
@@ -90,7 +99,7 @@ export class Scripts {
       const file = readFileSync(placeOf(this.#cache, path))
       return file.readUInt32BE(4) === sourceCrc && file.readUInt32BE(0) === crc32(file.subarray(4)) ? file : null
     } catch {
-      // Not there, or cut short.
+      // The file is missing or truncated.
       return null
     }
   }
@@ -101,7 +110,8 @@ function write(place: string, { script, sourceCrc, cached }: Loaded): void {
   file.writeUInt32BE(sourceCrc, 4)
   file[STARTED_AT] = cached === "started" ? 1 : 0
   file.writeUInt32BE(crc32(file.subarray(4)), 0)
-  // Several processes may do so at once. What threads of one tear, the checksum finds.
+  // Several processes may write at once, so each uses its own temporary file. Threads of one process share that file,
+  // but the checksum detects a torn write.
   const own = `${place}.${process.pid}`
   try {
     writeFileSync(own, file, { mode: 0o600 })

@@ -1,16 +1,17 @@
-// Certificates and keys as files: PEM, or PKCS #12 as Java's key tools write it. They are read again when they have changed, so that new
-// certificates need no restart; connections that are open keep theirs. Files that do not fit together change nothing, and are told once.
+// Loads TLS certificates and keys from PEM files, or from PKCS #12 files as Java's keytool writes them. The files are
+// reloaded when they change, so new certificates need no restart; open connections keep the old ones. If the new files
+// are invalid or do not match, the error is logged once and the old certificates stay in use.
 import { existsSync, readFileSync, statSync } from "node:fs"
 import { type SecureContextOptions, createSecureContext } from "node:tls"
 
 export interface TlsFilesOptions {
-  /** This side's certificates and key, in one file. */
+  /** The path of the file that holds this side's certificates and private key. */
   readonly keystore: string
   readonly keystorePassword?: string
-  /** The certificates that the other side's must lead to, in PEM; absent: those of the system. */
+  /** The path of a PEM file with the trusted certificates. If it is absent, the default authorities are trusted. */
   readonly truststore?: string
   readonly ciphers?: string
-  /** "TLSv1.2" or "TLSv1.3": the oldest that is spoken. */
+  /** The oldest TLS version to accept. */
   readonly minVersion?: "TLSv1.2" | "TLSv1.3"
 }
 
@@ -24,7 +25,7 @@ export class TlsFiles {
   #stamp: string
   #current: SecureContextOptions
 
-  /** Throws an Error that names the file when one is missing or no use. */
+  /** Throws an Error that names the file if one is missing or invalid. */
   constructor(options: TlsFilesOptions, log: (line: string) => void, checkMs = CHECK_MS) {
     this.#options = options
     this.#log = log
@@ -36,7 +37,7 @@ export class TlsFiles {
   get current(): SecureContextOptions {
     return this.#current
   }
-  /** Calls `fn` with what is new. */
+  /** Registers `fn` to be called with the new options after each reload. */
   onChange(fn: (options: SecureContextOptions) => void): void {
     this.#subscribers.add(fn)
   }

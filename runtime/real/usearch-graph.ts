@@ -1,11 +1,12 @@
-// Vector graphs by USearch, each in a worker thread of its own (usearch-worker.ts). The package is optional: docs/reference/vectors.md.
+// Implements VectorGraph with USearch. Each graph runs in its own worker thread (usearch-worker.ts). The package is
+// optional; see docs/reference/vectors.md.
 import { createRequire } from "node:module"
 import { Worker } from "node:worker_threads"
 import type { Neighbour, VectorGraph, VectorMetric } from "../vector-graph.ts"
 import { moduleUrl } from "./real-jobs.ts"
 import type { GraphAnswer, GraphOrder, GraphShape } from "./usearch-worker.ts"
 
-/** Null: the package is not installed. */
+/** Creates a graph, or returns null if the `usearch` package is not installed. */
 export function createUsearchGraph(dimension: number, metric: VectorMetric): VectorGraph | null {
   try {
     createRequire(import.meta.url).resolve("usearch")
@@ -40,7 +41,7 @@ class UsearchGraph implements VectorGraph {
   }
   close(): void {
     this.#fail(new Error("the vector graph was closed"))
-    // It ends itself, between two calls of the native module.
+    // The worker exits by itself, so that it is never terminated in the middle of a native call.
     this.#worker.postMessage({ kind: "close" } satisfies GraphOrder, [])
   }
 

@@ -1,4 +1,5 @@
-// The thread of one HNSW graph (usearch-graph.ts). An error ends the thread, and so reaches whoever waits.
+// The worker thread that holds one HNSW graph. An error ends the thread, and usearch-graph.ts then rejects all pending
+// calls.
 import { createRequire } from "node:module"
 import { setImmediate } from "node:timers/promises"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"
@@ -17,7 +18,10 @@ export interface GraphAnswer {
   readonly neighbours: readonly Neighbour[]
 }
 
-/** What is used of the package, which need not be there when this is compiled. */
+/**
+ * The part of the package's API that is used here. It is declared locally because the package may be absent at compile
+ * time.
+ */
 interface Usearch {
   readonly Index: new (options: object) => {
     add(key: bigint, vector: Float32Array, threads: number): void
@@ -30,7 +34,10 @@ interface Usearch {
 }
 
 const METRICS = { cosine: "cos", euclidean: "l2sq", dot_product: "ip" } as const
-/** Full floats: with 16 bits, vectors far from the origin, coordinates for instance, could not be told apart. */
+/**
+ * Vectors are stored as 32-bit floats. With 16 bits, vectors far from the origin, such as coordinates, would be
+ * indistinguishable.
+ */
 const PARAMETERS = { quantization: "f32", connectivity: 16, expansion_add: 100, expansion_search: 256 } as const
 
 const { dimension, metric } = workerData as GraphShape
@@ -50,7 +57,7 @@ port.on("message", (order: GraphOrder) => {
 async function add(floats: Float32Array): Promise<void> {
   for (let at = 0; at < floats.length; at += dimension) {
     graph.add(added++, floats.subarray(at, at + dimension), 1)
-    // Searches come in between.
+    // Yield, so that searches can run between insertions.
     await setImmediate()
   }
 }

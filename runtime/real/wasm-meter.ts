@@ -37,7 +37,7 @@ const TYPE = { i32: 0x7f, function: 0x60, none: 0x40 } as const
 const MUTABLE = 1
 const LOG2_BYTES_PER_UNIT = 5
 
-/** By opcode: how many LEB128 numbers follow it, or -1 for an instruction that needs a case of its own. */
+/** For each opcode, the number of LEB128 immediates that follow it, or -1 if the instruction needs special handling. */
 const IMMEDIATES = new Int8Array(256).fill(-1)
 for (const [first, last, count] of [
   [0x00, 0x01, 0],
@@ -70,12 +70,18 @@ export function meterWasm(binary: Uint8Array): Buffer {
   return Buffer.concat(parts)
 }
 
-/** The indexes of what is added. Each is known before the first section that needs it. */
+/**
+ * The indexes of the type, function and globals that metering adds. Each is known before the first section that needs
+ * it.
+ */
 interface Layout {
   refuelType: number
-  /** The last imported function. */
+  /** The function index of `refuel`, which is the last import. */
   refuel: number
-  /** A global. The one after it holds the length of a bulk memory instruction while that is charged. */
+  /**
+   * The index of the fuel global. The next global holds the length of a bulk memory instruction while it is being
+   * charged.
+   */
   fuel: number
 }
 

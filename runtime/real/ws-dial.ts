@@ -1,4 +1,4 @@
-// A WebSocket connection to another node, up to the answered handshake.
+// Opens a WebSocket connection to another node, and performs the authentication and the handshake.
 import { WebSocket } from "ws"
 import {
   type LinkSecurity,
@@ -13,19 +13,22 @@ import { MAX_FRAME_SIZE } from "./network-frame.ts"
 import { closeReason, encodeHandshake, readHandshake, REFUSED } from "./network-handshake.ts"
 import type { Handshake } from "./network-handshake.ts"
 
-/** How long connecting may take, the handshake's answer included. */
+/** The timeout for connecting, including the response to the handshake. */
 const DIAL_TIMEOUT_MS = 2000
 
 export interface DialHandlers {
-  /** The other side answered. From now on `message` is called. */
+  /** Called when the other side's handshake has been accepted. `message` is called only after this. */
   open(peer: Handshake): void
   message(bytes: Buffer): void
   pong(): void
-  /** Called exactly once, last; `reason` is null after an ordinary close. */
+  /** Called exactly once, as the last callback. `reason` is null after a normal close. */
   close(reason: string | null): void
 }
 
-/** Connects and shakes hands as `own`. Close it with `terminate` or `close`. Throws for a malformed address. */
+/**
+ * Connects and sends the handshake `own`. The caller closes the socket with `terminate` or `close`. Throws if the
+ * address is malformed.
+ */
 export function dial(
   address: string,
   port: number,
@@ -44,7 +47,7 @@ export function dial(
     skipUTF8Validation: true,
     handshakeTimeout: DIAL_TIMEOUT_MS,
     maxPayload: MAX_FRAME_SIZE,
-    // A client must mask what it sends; a mask of zeros changes nothing and is skipped on both sides.
+    // WebSocket clients must mask their frames. An all-zero masking key changes nothing, so both sides skip the work.
     generateMask: (mask) => mask.fill(0),
   })
   let isOpen = false

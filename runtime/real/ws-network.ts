@@ -1,13 +1,14 @@
-// The network between real nodes: WebSocket connections of the `ws` package.
+// The internode network of real nodes, over WebSocket connections from the `ws` package.
 //
-// Every node dials every peer and sends on the connections it dialled (outgoing-link.ts); on those it accepted (incoming-link.ts) it
-// only receives. So two nodes share two connections, one for each direction. The other way, one connection dialled by the lower
-// number, would save a socket but need a rule for which of two connections counts after a restart or a half-open failure, and a node
-// could not speak before the other one has learned its address. Here whoever knows an address may send to it, and whoever sends
-// notices a dead connection.
+// Every node connects to every peer. It sends on the connections that it opened (outgoing-link.ts) and only receives on
+// those that it accepted (incoming-link.ts), so two nodes have one connection for each direction. A single connection,
+// opened by the node with the lower id, would save a socket. But it would need a rule for choosing between two
+// connections after a restart or a half-open failure, and a node could not send until the other had learned its
+// address. With two connections, a node can send to any address that it knows, and the sender is the one that detects a
+// dead connection.
 //
-// Frames: network-frame.ts. Handshake: network-handshake.ts. Faults for tests: link-faults.ts.
-// Who may be a node: cluster-secret.ts, and certificates. Without either the addresses belong on a private network.
+// See network-frame.ts for frames, network-handshake.ts for the handshake and link-faults.ts for fault injection. Nodes
+// authenticate with a shared secret (cluster-secret.ts) or with certificates. Without either, use a private network.
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http"
 import { createServer as createTlsServer } from "node:https"
 import { WebSocketServer } from "ws"
@@ -35,13 +36,20 @@ import type { Handshake } from "./network-handshake.ts"
 import { type OutgoingFigures, OutgoingLink } from "./outgoing-link.ts"
 import { dial } from "./ws-dial.ts"
 
-/** Connections of nodes without a number that are served at once. */
+/** The maximum number of concurrent connections from callers with node id 0. */
 const MAX_ANONYMOUS = 64
-/** What may come on a connection before its handshake is accepted, HTTP headers included. */
+/**
+ * The maximum number of bytes that a connection may send before its handshake is accepted, including the HTTP headers.
+ */
 const MAX_STRANGER_BYTES = 64 * 1024
-/** Refusals that are remembered, so that each is logged once: who is refused dials again and again. */
+/**
+ * The number of rejections remembered so that each is logged only once, although a rejected node keeps reconnecting.
+ */
 const MAX_KNOWN_REFUSALS = 1000
-/** Not worth a line here: the leader dials a node that it takes in before that one has its answer. */
+/**
+ * This rejection is normal and is not logged: the leader connects to a joining node before that node has received its
+ * id.
+ */
 const NOT_JOINED = "this node has not joined the cluster yet"
 
 export interface WsNetworkOptions {
@@ -51,20 +59,23 @@ export interface WsNetworkOptions {
   readonly clusterId: string
   readonly hostId: string
   readonly clusterName: string
-  /** Grows with every start of the node: a connection of an older process with the same number is refused. */
+  /**
+   * Increases with every start of the node, so that peers can reject a connection from an older process with the same
+   * id.
+   */
   readonly incarnation: number
   readonly listenAddress: string
-  /** Where others reach this node. */
+  /** The address at which other nodes reach this one. */
   readonly broadcastAddress: string
-  /** 0: any free one; `listen` tells. */
+  /** 0 selects any free port, which `listen` returns. */
   readonly listenPort: number
-  /** Bound of the messages that wait for one peer in one lane. Larger messages are never sent. */
+  /** The maximum size of the queue for one peer and lane. Larger messages are never sent. */
   readonly maxQueueBytes: number
   readonly clock: Clock
   readonly log?: (line: string) => void
   /** Allows `setFaults`. */
   readonly isTesting: boolean
-  /** Absent: open to whoever knows the cluster's name. */
+  /** If this is absent, any process that knows the cluster name can connect. */
   readonly security?: LinkSecurity
 }
 
@@ -111,7 +122,7 @@ export class WsNetwork implements NodeNetwork {
     return this.#self
   }
 
-  /** Accepts connections from now on. Rejects with an Error whose `code` is EADDRINUSE etc. */
+  /** Starts accepting connections. Rejects with an Error that has a `code` such as EADDRINUSE. */
   listen(): Promise<{ port: number }> {
     const { listenAddress, listenPort } = this.#options
     const { secret, tls, needsCertificates } = this.#security
@@ -139,7 +150,8 @@ export class WsNetwork implements NodeNetwork {
         isProof(message, secret ?? "", "dials", String(request.headers[NONCE_HEADER]), nonces.get(request) ?? "")
       const raw = request.socket
       const link = this.#accept(socket, `${raw.remoteAddress}:${raw.remotePort}`, secret === null ? null : isRight)
-      // `ws` gathers a message of any allowed size before anybody sees it.
+      // `ws` buffers a whole message of up to MAX_FRAME_SIZE before it emits it, so limit unauthenticated connections
+      // on the raw socket.
       const bound = (): void => {
         if (link.peer !== null) raw.off("data", bound)
         else if (raw.bytesRead > MAX_STRANGER_BYTES) link.destroy()
@@ -205,7 +217,7 @@ export class WsNetwork implements NodeNetwork {
     return link !== undefined && link.send(lane, bytes, patienceMs)
   }
 
-  /** For people: what has passed between this node and each peer. */
+  /** Returns the traffic counters for each peer, for monitoring. */
   linkFigures(): LinkFigures[] {
     return [...this.#links].map(([node, link]) => ({ node, outgoing: link.figures, incoming: this.#figuresOf(node) }))
   }
@@ -254,11 +266,11 @@ export class WsNetwork implements NodeNetwork {
     this.#anonymous = fn
   }
 
-  /** These faults and no others, by the "address:port" of the peers. Tests only. */
+  /** Replaces the set of injected faults, which are keyed by the peer's "address:port". For tests only. */
   setFaults(faults: FaultsByAddress): void {
     assert(this.#options.isTesting, "faults only on nodes started for testing")
     this.#faults.set(faults)
-    // Whoever was cut off does not wait for the next attempt.
+    // Links that were cut reconnect immediately instead of waiting for their backoff.
     if (this.#handlers !== null) for (const link of this.#links.values()) link.connect()
   }
 
@@ -273,7 +285,7 @@ export class WsNetwork implements NodeNetwork {
       server.close(() => resolve())
     })
     for (const link of this.#incoming) link.destroy()
-    // Those that have not asked for a WebSocket.
+    // Close the HTTP connections that were never upgraded to WebSocket.
     server.closeAllConnections()
     await closed
   }
@@ -319,8 +331,8 @@ export class WsNetwork implements NodeNetwork {
   }
 
   /**
-   * Browsers let any web page open a WebSocket to any address, loopback included, and always name the page's origin.
-   * Nodes send no origin.
+   * Returns true for a connection from a browser, which must be rejected. Browsers let any web page open a WebSocket to
+   * any address, including loopback, and always send the page's origin. Nodes send no origin.
    */
   #refusesBrowser({ headers, socket }: IncomingMessage): boolean {
     if (headers.origin === undefined && headers["sec-websocket-origin"] === undefined) return false
@@ -355,17 +367,17 @@ export class WsNetwork implements NodeNetwork {
     }
     if (peer.self === this.#self) return `this is node ${peer.self}`
     const known = this.#book.get(peer.self)
-    // One that has just joined may be ahead of the metadata that tell of it.
+    // An unknown peer is allowed, because a node that has just joined may connect before its metadata arrives here.
     if (known !== null && known.hostId !== peer.hostId) return `node ${peer.self} has host id ${known.hostId}`
     if (peer.incarnation < (this.#incarnations.get(peer.self) ?? 0))
       return `node ${peer.self} has been started anew since`
     this.#heard(peer)
-    // A peer that connects again has given up its earlier connection, even if this side has not noticed yet.
+    // A peer that reconnects has abandoned its earlier connection, even if this side has not noticed yet.
     for (const link of this.#incoming) if (link !== candidate && link.peer?.self === peer.self) link.destroy()
     return null
   }
 
-  /** A node has said who and where it is. */
+  /** Records the incarnation and address from a node's handshake, and reconnects if the address has changed. */
   #heard({ self, hostId, incarnation, address, port }: Handshake): void {
     const newest = this.#incarnations.get(self) ?? 0
     if (self === 0 || incarnation < newest) return

@@ -1,11 +1,13 @@
-// In a simulation nobody may read a real clock, set a real timer or draw a real random number: that would be a run no
-// seed can bring back. The stubs make each such call throw, wherever it is made, libraries included. Work of the same thread that
-// the simulation did not start is left alone: a driver's heartbeat can come half a minute after its client was shut down.
+// Enforces determinism. Simulated code must not read a real clock, set a real timer or draw a real random number,
+// because the run could then not be replayed from its seed. These stubs make every such call throw, even inside
+// libraries. Work on the same thread that the simulation did not start is unaffected: a driver's heartbeat can fire
+// half a minute after its client was shut down.
 //
-// What was captured before keeps working: the scheduler's setImmediate, a test runner's own timers. `new Date(value)` is allowed,
-// being a mere conversion. Node.js's modules are reached through `process.getBuiltinModule`, because this folder imports none.
+// References captured before the stubs were installed keep working, such as the scheduler's setImmediate and the test
+// runner's timers. `new Date(value)` is allowed, because it is only a conversion. Node.js modules are obtained through
+// `process.getBuiltinModule`, because this folder must not import any.
 
-/** A call that only the ports may make. */
+/** Thrown when simulated code uses real time or randomness instead of the Clock and Random interfaces. */
 export class AmbientError extends Error {
   override readonly name = "AmbientError"
 }
@@ -19,7 +21,7 @@ interface Stub {
   readonly replacement: string
 }
 
-/** Runs `simulation` with the stubs in place. REQUIRES: one at a time. */
+/** Runs `simulation` with the stubs installed. REQUIRES: no other call is in progress. */
 export async function withAmbientStubs<T>(simulation: () => Promise<T>): Promise<T> {
   const nodeProcess = globalThis.process
   const { syncBuiltinESMExports } = nodeProcess.getBuiltinModule("node:module")
@@ -29,7 +31,7 @@ export async function withAmbientStubs<T>(simulation: () => Promise<T>): Promise
     if (isSimulated.getStore()) throw new AmbientError(`${what} in a simulation: use ${replacement}`)
   }
   const undo = stubs(nodeProcess, nodeProcess.getBuiltinModule("node:crypto")).map((stub) => install(stub, refuse))
-  // So that `import { randomBytes } from "node:crypto"` sees the stubs too.
+  // This makes `import { randomBytes } from "node:crypto"` see the stubs too.
   syncBuiltinESMExports()
   try {
     return await isSimulated.run(true, simulation)

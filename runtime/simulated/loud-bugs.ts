@@ -1,6 +1,6 @@
 import type { ReportBug } from "../bugs.ts"
 
-/** In tests a bug is no answer: it goes on up, and ends the test. */
+/** A ReportBug for tests. It rethrows the error, so that a bug fails the test instead of becoming an error response. */
 export const throwBug: ReportBug = (error) => {
   throw error
 }

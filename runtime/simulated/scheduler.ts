@@ -1,23 +1,27 @@
-// Simulated time and the events that lie ahead of it.
+// The discrete-event scheduler of a simulation: the simulated time and the queue of future events.
 //
-// 1. A turn is all events that are due at the same microsecond, in the order in which they were scheduled.
-// 2. After each event every promise job it caused is run: the loop waits for one real setImmediate, taken at load time, before
-//    anybody can have replaced it. Nothing in a simulation waits for anything real, so one is enough.
-// 3. When the events of the microsecond are done, the callbacks of `atTurnEnd` run, until there are none.
-// 4. Only then time moves on, straight to the next event. Computing takes no simulated time.
+// 1. A turn consists of all events that are due in the same microsecond, in the order in which they were scheduled.
+// 2. After each event, all the microtasks that it caused are run. For this the loop waits for one real setImmediate,
+//    which was captured at load time, before it could be stubbed. One is enough, because simulated code never waits for
+//    real I/O.
+// 3. After the last event of the turn, `atTurnEnd` callbacks run until none are left.
+// 4. Only then does time advance, directly to the next event. Computation takes no simulated time.
 //
-// What an event throws, or a promise job rejects with and nobody handles, ends the run with that error; except SimulatedCrash, which
-// only unwinds a process that has just died.
+// An exception from an event or an unhandled rejection ends the run with that error. SimulatedCrash is ignored, because
+// it only unwinds a process that has just died.
 //
-// An event belongs to an owner (a node's clock). Events of an owner that is dead are skipped: this is how a killed process stops.
-// Those of one that is paused are held, and are overdue when it goes on. Overdue events run at once, in their order.
+// An event belongs to an owner (a node's clock). The events of a dead owner are skipped, which is how a killed process
+// stops. The events of a paused owner are held; when it resumes, the overdue ones run immediately, in order.
 import { assert } from "../pure.ts"
 import { SimulatedCrash } from "./simulated-crash.ts"
 import type { Trace } from "./trace.ts"
 
 const realImmediate = globalThis.setImmediate
 
-/** Node.js runs promise jobs between two immediates, but polls the operating system only after all that are queued. */
+/**
+ * Immediates are queued in batches. Node.js runs microtasks between two immediates, but polls for I/O only after the
+ * whole batch.
+ */
 const IMMEDIATES_AT_ONCE = 32
 
 /** 2025-01-01T00:00:00Z. */
@@ -32,33 +36,33 @@ export interface ScheduledEvent {
   readonly atMicros: number
   readonly sequence: number
   readonly owner: Owner | null
-  /** Null once cancelled or done. */
+  /** The callback, or null once the event has been cancelled or has run. */
   fn: (() => void) | null
 }
 
 export interface RunLimits {
-  /** Events in this run; 5,000,000 unless told. */
+  /** The maximum number of events in this run. Defaults to 5,000,000. */
   readonly maxEvents?: number
-  /** Simulated time this run may take; a day unless told. */
+  /** The maximum simulated time that a run may wait for its condition. Defaults to one day. */
   readonly maxMs?: number
 }
 
-/** A run that came to an end before what it waited for: nothing is left to do, or a limit was reached. */
+/** Thrown when a run ends before its condition holds, because no events are left or a limit was reached. */
 export class SimulationStuck extends Error {
   override readonly name = "SimulationStuck"
 }
 
 export class Scheduler {
-  /** Called after each event, with all that followed from it: for what must hold between any two of them. */
+  /** Called after each event and its microtasks, to check invariants that must hold between any two events. */
   afterEvent: (() => void) | null = null
-  /** Whose event runs, or has just run; null: anybody's. */
+  /** The owner of the event that is running or has just run. Null if it cannot be attributed to one owner. */
   actor: Owner | null = null
   readonly #heap: ScheduledEvent[] = []
   readonly #trace: Trace | null
   #turnEnd: { readonly owner: Owner | null; readonly fn: () => void }[] = []
   #held: ScheduledEvent[] = []
   #queuedImmediates = 0
-  /** Takes the run that goes on one step further. */
+  /** Advances the current run by one step. Null between runs. */
   #step: (() => void) | null = null
   #eventCount = 0
   #nowMicros = 0
@@ -80,18 +84,21 @@ export class Scheduler {
     return this.#eventCount
   }
 
-  /** When the next event is due; Infinity: there is none. */
+  /** The time at which the next event is due, or Infinity if there is none. */
   get nextMicros(): number {
     return this.#peek()?.atMicros ?? Infinity
   }
 
-  /** Time passes in an instant, as for machines that slept: a timer that repeats fires once for all of it. */
+  /**
+   * Advances the time without running events, as if the machines had been suspended. A periodic timer fires once for
+   * the whole gap.
+   */
   jump(micros: number): void {
     assert(micros >= 0, "time does not go back")
     this.#nowMicros += Math.round(micros)
   }
 
-  /** An owner is not paused any more. */
+  /** Puts the held events back into the queue. Called when an owner resumes from a pause. */
   release(): void {
     for (const event of this.#held) this.#push(event)
     this.#held = []
@@ -114,8 +121,9 @@ export class Scheduler {
   }
 
   /**
-   * Runs up to `until`: a time in milliseconds since the start of the simulation, or the first turn after which the condition holds.
-   * Throws SimulationStuck when the condition cannot come true any more or a limit is reached.
+   * Runs events up to `until`. That is either a time in milliseconds since the start of the simulation, or a condition
+   * that is checked after each turn. Throws SimulationStuck if the condition can no longer come true or a limit is
+   * reached.
    */
   async run(until: number | (() => boolean), limits: RunLimits = {}): Promise<void> {
     assert(!this.#isRunning, "one run at a time")
@@ -152,7 +160,10 @@ export class Scheduler {
     for (; this.#queuedImmediates < IMMEDIATES_AT_ONCE; this.#queuedImmediates++) realImmediate(this.#onImmediate)
   }
 
-  /** One step in each immediate. A generator, because an async function would cost five promises an event. */
+  /**
+   * Runs one step per immediate. The steps are a generator, because an async function would cost five promises per
+   * event.
+   */
   #drive(steps: Generator<void, void>): Promise<void> {
     return new Promise((resolve, reject) => {
       this.#step = () => {
@@ -170,7 +181,7 @@ export class Scheduler {
     })
   }
 
-  /** Yields wherever promise jobs are to run. */
+  /** The main loop. It yields wherever microtasks must run. */
   *#steps(until: number | (() => boolean), limits: RunLimits): Generator<void, void> {
     const endMicros =
       typeof until === "number" ? Math.round(until * 1000) : this.#nowMicros + (limits.maxMs ?? 86_400_000) * 1000
@@ -198,7 +209,7 @@ export class Scheduler {
     )
   }
 
-  /** Runs one event; false: none is due. */
+  /** Runs one event. Returns false if none is due. */
   #runDue(): boolean {
     const event = this.#peek()
     if (event === null || event.atMicros > this.#nowMicros) return false
@@ -212,7 +223,7 @@ export class Scheduler {
     return true
   }
 
-  /** Returns how many callbacks there were. */
+  /** Runs the `atTurnEnd` callbacks and returns how many there were. */
   #endTurn(): number {
     const callbacks = this.#turnEnd
     this.#turnEnd = []
@@ -221,7 +232,7 @@ export class Scheduler {
     return callbacks.length
   }
 
-  /** The next event that is neither cancelled nor of a dead or paused owner. */
+  /** Returns the next event that is not cancelled and whose owner is neither dead nor paused. */
   #peek(): ScheduledEvent | null {
     for (;;) {
       const first = this.#heap[0]
@@ -275,7 +286,10 @@ function onRejection(reason: unknown): void {
   for (const watcher of watchers) watcher(reason)
 }
 
-/** Tells the watcher of rejections that nobody handles, instead of those who wait for them otherwise (a test runner, Node.js itself). */
+/**
+ * Sends unhandled rejections to `watcher` instead of to the test runner or Node.js. Returns a function that undoes
+ * this.
+ */
 function watchRejections(watcher: (reason: unknown) => void): () => void {
   const nodeProcess = globalThis.process
   if (watchers.size === 0) {

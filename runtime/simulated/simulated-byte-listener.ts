@@ -1,8 +1,9 @@
-// Client sockets in memory: a hub knows who listens where, and clients of a test connect through it.
+// In-memory client sockets. A hub maps addresses to listeners, and a test's clients connect through it.
 //
-// Bytes arrive in order, after a delay, in pieces cut at arbitrary places when there is a generator to draw them from; a reader
-// that relies on message boundaries is found out. More than HIGH_WATER_BYTES under way and `write` says false; `drain` follows when
-// all has arrived. The bytes of a piece are overwritten after the handler has returned.
+// Bytes arrive in order after a delay. If the hub has a random generator, they are split at arbitrary points, which
+// exposes a reader that relies on message boundaries. `write` returns false while more than HIGH_WATER_BYTES are in
+// flight, and `drain` is called once all have arrived. Delivered bytes are overwritten after the handler returns, which
+// exposes a reader that keeps them.
 import type { ByteConnection, ByteHandlers, ByteListener } from "../byte-listener.ts"
 import { Buffer } from "../pure.ts"
 import type { Random } from "../random.ts"
@@ -28,12 +29,12 @@ export class SimulatedByteHub {
     this.random = options.random ?? null
   }
 
-  /** `owner` is the clock of the process that listens: when it dies, its connections do. */
+  /** Creates a listener. `owner` is the clock of the listening process; its connections die when it does. */
   listener(owner: Owner | null = null): SimulatedByteListener {
     return new SimulatedByteListener(this, owner)
   }
 
-  /** Connects a client. Throws an Error with code ECONNREFUSED when nobody listens there. */
+  /** Connects a client. Throws an Error with code ECONNREFUSED if there is no listener at the address. */
   connect(address: string, port: number, handlers: ByteHandlers): ByteConnection {
     const listener = this.#listeners.get(`${address}:${port}`)
     if (listener === undefined) throw withCode("ECONNREFUSED", `connect to ${address}:${port}`)
@@ -97,7 +98,10 @@ export class SimulatedByteListener implements ByteListener {
     return Promise.resolve()
   }
 
-  /** The process is gone without a word: its clients see their connections closed, its own handlers are not called. */
+  /**
+   * Simulates the death of the process. Clients see their connections close, but the process's own handlers are not
+   * called.
+   */
   kill(): void {
     void this.stop()
   }
@@ -110,7 +114,7 @@ class SimulatedConnection implements ByteConnection {
   readonly #hub: SimulatedByteHub
   readonly #owner: Owner | null
   #other: SimulatedConnection | null = null
-  /** Pieces that were written and have not arrived. */
+  /** Data that has been written but not yet delivered. */
   readonly #underWay: Buffer[] = []
   #bytesUnderWay = 0
   #isDeliveryDue = false
@@ -152,7 +156,7 @@ class SimulatedConnection implements ByteConnection {
   end(): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    // What the peer still sends is read and dropped.
+    // Any further data from the peer is read and discarded.
     this.#isPaused = false
     if (this.#other !== null) this.#other.#deliverLater()
     this.#deliverLater()
@@ -169,7 +173,7 @@ class SimulatedConnection implements ByteConnection {
     this.onClosed()
   }
 
-  /** The peer has closed. */
+  /** Handles the peer closing the connection. */
   #lost(): void {
     if (this.#isClosed) return
     this.#isClosed = true

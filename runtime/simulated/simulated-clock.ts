@@ -1,4 +1,4 @@
-// One process's view of simulated time. `kill` ends it: none of its timers fires any more.
+// One process's view of simulated time. After `kill`, none of its timers fires.
 import { Beats } from "../beats.ts"
 import type { Clock, Timer } from "../clock.ts"
 import { Scheduler, SIMULATION_START_MICROS } from "./scheduler.ts"
@@ -10,9 +10,12 @@ interface SimulatedTimer extends Timer {
 
 export class SimulatedClock implements Clock, Owner {
   readonly scheduler: Scheduler
-  /** How far this clock's wall time is off; may be changed at any time, as an administrator might. */
+  /**
+   * The error of this clock's wall-clock time. It may be changed at any time, to simulate an administrator setting the
+   * clock.
+   */
   skewMicros: number
-  /** For what the process has outside the simulation. */
+  /** Called by `kill`, to release resources that the process holds outside the simulation. */
   onKill: (() => void) | null = null
   readonly #beats: Beats
   #isAlive = true
@@ -28,7 +31,9 @@ export class SimulatedClock implements Clock, Owner {
     return this.#isAlive
   }
 
-  /** As under SIGSTOP: timers, messages and answers of the disk wait. */
+  /**
+   * Whether the process is suspended, as by SIGSTOP. Its timers, messages and disk completions wait until it resumes.
+   */
   get isPaused(): boolean {
     return this.#isPaused
   }
@@ -46,7 +51,7 @@ export class SimulatedClock implements Clock, Owner {
   }
 
   after(delayMs: number, fn: () => void): Timer {
-    // At least a microsecond: a timer set from within itself without delay must not stop time.
+    // Wait at least a microsecond. Otherwise a timer that keeps rescheduling itself without a delay would stop time.
     const event = this.scheduler.schedule(Math.max(delayMs * 1000, 1), fn, this)
     const timer: SimulatedTimer = { brand: "timer", event }
     return timer

@@ -1,4 +1,7 @@
-/** Thrown by every operation of a process that is already dead, to unwind what it was doing. Nobody needs to catch it: the scheduler does. */
+/**
+ * Thrown by every operation of a simulated process that has died, to unwind its stack. The scheduler catches it, so
+ * other code need not.
+ */
 export class SimulatedCrash extends Error {
   override readonly name = "SimulatedCrash"
 }

@@ -1,11 +1,12 @@
-// A disk in memory that knows how machines fail.
+// An in-memory disk that simulates crashes and I/O faults.
 //
-// `kill` is what the process's death does: open files and locks are gone, callbacks never come; everything written stays.
-// `powerLoss` is a kill that keeps only what was synced, and by chance some of the rest (see simulated-files.ts).
-// Until one of the two is called after a crash (`crashAt`), every operation throws SimulatedCrash: the process is gone.
+// `kill` simulates the death of the process: open files and locks are lost and pending callbacks never run, but all
+// written data stays. `powerLoss` is a kill that keeps only the synced data and a random part of the rest (see
+// simulated-files.ts). After a crash (`crashAt`), every operation throws SimulatedCrash until one of the two is called.
 //
-// Faults: `failNext` refuses one operation, `capacityBytes` fills up, `corrupt` flips a bit, `onOperation` sees every operation
-// before it happens and may throw. Operations are counted and can be kept as text, the order of disk operations being worth a golden.
+// To inject faults, `failNext` fails one operation, `capacityBytes` limits the space, `corrupt` flips a bit, and
+// `onOperation` sees every operation beforehand and may throw. Operations are counted and can be recorded as text, so
+// that golden tests can check their order.
 import type { Clock } from "../clock.ts"
 import { DiskError } from "../disk.ts"
 import type { AppendFile, Disk, DiskDone, DiskLock, ReadFile, WriteFile } from "../disk.ts"
@@ -21,7 +22,7 @@ import type { Stalls } from "./stalls.ts"
 import type { Trace } from "./trace.ts"
 
 export interface DiskOperation {
-  /** From 1. */
+  /** The sequence number of the operation, starting at 1. */
   readonly number: number
   readonly kind: DiskOperationKind
   readonly path: string
@@ -29,30 +30,30 @@ export interface DiskOperation {
 
 export interface SimulatedDiskOptions {
   readonly clock: Clock
-  /** Latencies and torn writes are drawn from it; without it latencies are the least ones. */
+  /** The source of latencies and torn writes. Without it, every latency is the minimum. */
   readonly random?: Random
   readonly trace?: Trace
-  /** Least and greatest; 0.05 to 0.3 unless told. */
+  /** The minimum and maximum latency of a read. Defaults to 0.05 and 0.3. */
   readonly readLatencyMs?: readonly [number, number]
-  /** Least and greatest; 0.2 to 2 unless told. */
+  /** The minimum and maximum latency of a sync. Defaults to 0.2 and 2. */
   readonly syncLatencyMs?: readonly [number, number]
   /** Keeps every operation as a line in `operations`. */
   readonly keepOperations?: boolean
 }
 
 export class SimulatedDisk implements Disk, OpenFileHost {
-  /** Called before each operation; what it throws, the operation throws. */
+  /** Called before each operation. If it throws, the operation throws the same error. */
   onOperation: ((operation: DiskOperation) => void) | null = null
-  /** Called when `crashAt` strikes, inside the operation. */
+  /** Called from inside the operation that `crashAt` selected. */
   onCrash: (() => void) | null = null
-  /** Bytes that fit on the disk; null: no bound. Beyond it a write takes what fits and throws ENOSPC. */
+  /** The capacity of the disk, or null for no limit. A write that exceeds it writes what fits and throws ENOSPC. */
   capacityBytes: number | null = null
-  /** Least and greatest; each may be changed at any time. */
+  /** The minimum and maximum latencies. Both ranges may be changed at any time. */
   readLatencyMs: readonly [number, number]
   syncLatencyMs: readonly [number, number]
-  /** Reads and syncs wait for their end; null: there are none. */
+  /** Periods during which reads and syncs do not complete, or null if the disk never stalls. */
   stalls: Stalls | null = null
-  /** The clock of the process that uses the disk: answers wait while it is paused. */
+  /** The clock of the process that uses the disk. Callbacks are deferred while that process is paused. */
   user: (Clock & { readonly isPaused: boolean }) | null = null
   readonly #options: SimulatedDiskOptions
   readonly #root = new DirectoryNode()
@@ -63,7 +64,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   #operationCount = 0
   #crashAt = 0
   #isCrashed = false
-  /** Grows with every kill: handles and callbacks of an older one are dead. */
+  /** Incremented by every kill, which invalidates the file handles and callbacks of earlier generations. */
   #generation = 0
 
   constructor(options: SimulatedDiskOptions) {
@@ -91,7 +92,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     return this.capacityBytes === null ? Infinity : Math.max(this.capacityBytes - this.usedBytes, 0)
   }
 
-  /** The process that uses the disk is gone. */
+  /** Simulates the death of the process that uses the disk. */
   kill(): void {
     this.#generation++
     this.#locks.clear()
@@ -100,31 +101,33 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     this.#refusals = []
   }
 
-  /** The machine has lost power. */
+  /** Simulates a power loss, in which data that was not synced may be lost. */
   powerLoss(random: Random): void {
     this.kill()
     this.#journal.losePower(this.#root, random)
     for (const file of filesBelow(this.#root)) file.losePower(random)
   }
 
-  /** The next operation of the kind, on a path that contains `path`, fails with the errno name. */
+  /** Makes the next operation of this kind, on a path that contains `path`, fail with the errno name `code`. */
   failNext(kind: DiskOperationKind, code: string, path = ""): void {
     this.#refusals.push({ kind, code, path })
   }
 
-  /** The process dies at the operation of this number (see `operationCount`); a write that is struck may be done in part. */
+  /**
+   * Makes the process die at the operation with this number (see `operationCount`). If that is a write, it may be torn.
+   */
   crashAt(operationNumber: number): void {
     this.#crashAt = operationNumber
   }
 
-  /** Flips a bit of the file, safe content included. */
+  /** Flips a bit of the file, even in content that has been synced. */
   corrupt(path: string, offset: number, mask = 1): void {
     const file = this.#file(path, "corrupt")
     assert(offset < file.length, `${path} has a byte ${offset}`)
     file.bytes[offset] = (file.bytes[offset] as number) ^ mask
   }
 
-  /** What the file holds, without an operation. */
+  /** Returns the file's content without counting an operation or injecting faults. */
   contents(path: string): Buffer {
     const file = this.#file(path, "contents")
     return file.bytes.subarray(0, file.length)
@@ -254,7 +257,7 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     }
   }
 
-  // What the open files of this disk need: OpenFileHost.
+  // The following members implement OpenFileHost for this disk's open files.
 
   get generation(): number {
     return this.#generation
@@ -296,7 +299,9 @@ export class SimulatedDisk implements Disk, OpenFileHost {
     if (this.#isCrashed || generation !== this.#generation) throw new SimulatedCrash("the process is dead")
   }
 
-  /** True when the process is to crash here. */
+  /**
+   * Counts and records an operation, and throws any error injected for it. Returns true if the process must crash here.
+   */
   #count(kind: DiskOperationKind, path: string): boolean {
     const number = ++this.#operationCount
     if (this.#options.keepOperations === true) this.#operations.push(`${kind} ${path}`)
@@ -356,7 +361,9 @@ export class SimulatedDisk implements Disk, OpenFileHost {
   }
 }
 
-/** A relative path starts at the root: a simulated process runs there. */
+/**
+ * Splits a path into names. Relative paths start at the root, which is the working directory of a simulated process.
+ */
 function segments(path: string): string[] {
   const names: string[] = []
   for (const name of path.split("/")) {

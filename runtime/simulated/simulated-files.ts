@@ -1,13 +1,14 @@
-// The files and directories of a simulated disk, each in two states: what a process sees, and what a power loss would leave.
+// The files and directories of a simulated disk. Each has two states: the visible one, and the durable one that
+// survives a power loss.
 //
-// Content. Of a file, the first `durableLength` bytes are safe. What was appended since may survive in part: up to an arbitrary
-// length, and with blocks in it that were never written (zeros or old bytes). A cut below the safe length may itself be undone.
-// Of bytes that were written over since, each block holds what it held after the last sync or after any write since then,
-// whatever the others hold: writes reach the disk in any order.
+// File content: the first `durableLength` bytes are durable. Data appended since the last sync may survive up to an
+// arbitrary length, and may contain blocks that were never written (zeros or garbage). An unsynced truncation below the
+// durable length may be undone. An overwritten block reverts to its content after the last sync or after any later
+// write, independently of the other blocks, because writes reach the disk in any order.
 //
-// Names. A directory holds its entries as seen and as safe. Every change of names is an operation that waits until the directory is
-// synced. A power loss keeps an arbitrary subset of the waiting ones, except that an operation is kept or lost as a whole (a rename
-// never loses the file), and only if all earlier ones on the same names are kept.
+// File names: every change to directory entries is an operation that stays pending until the directory is synced. A
+// power loss keeps an arbitrary subset of the pending operations, with two rules. An operation is kept or lost as a
+// whole, so a rename never loses the file. And it is kept only if all earlier operations on the same names are kept.
 import { Buffer, assert } from "../pure.ts"
 import type { Random } from "../random.ts"
 
@@ -17,12 +18,15 @@ export class FileNode {
   bytes = Buffer.alloc(0)
   length = 0
   durableLength = 0
-  /** Names that lead here. */
+  /** The number of hard links to this file. */
   links = 0
-  /** Safe bytes behind `durableLength` that were cut off since the last sync. */
+  /**
+   * Previously durable bytes after `durableLength` that were truncated since the last sync. A power loss may restore
+   * them.
+   */
   #cutTail: Buffer | null = null
   #cuts = 0
-  /** What was written over since the last sync, oldest first: where, and the bytes that were there. */
+  /** The undo log of the overwrites since the last sync, oldest first: each one's offset and the previous bytes. */
   #overwritten: { readonly at: number; readonly bytes: Buffer }[] = []
   #overwrites = 0
 
@@ -30,7 +34,7 @@ export class FileNode {
     this.overwrite(bytes, this.length)
   }
 
-  /** REQUIRES: `at` is not beyond the end. */
+  /** Writes the bytes at offset `at`. REQUIRES: `at` is not past the end of the file. */
   overwrite(bytes: Uint8Array, at: number): void {
     const end = at + bytes.length
     const oldEnd = Math.min(end, this.length)
@@ -58,7 +62,10 @@ export class FileNode {
     this.length = length
   }
 
-  /** What a sync that starts now will have made safe: call the result when it is done. */
+  /**
+   * Starts a sync. Calling the returned function completes it, which makes the content written before the start
+   * durable.
+   */
   beginSync(): () => void {
     const { length } = this
     const cuts = this.#cuts
@@ -66,7 +73,7 @@ export class FileNode {
     return () => {
       if (cuts !== this.#cuts) return
       this.#cutTail = null
-      // Those since the sync began are still open.
+      // Overwrites made after the sync began are not durable yet.
       this.#overwritten = this.#overwritten.slice(
         Math.max(this.#overwritten.length - (this.#overwrites - overwrites), 0),
       )
@@ -99,7 +106,7 @@ export class FileNode {
     for (const block of [...blocks].toSorted((a, b) => a - b)) {
       const start = block * BLOCK_SIZE
       const touching = overwritten.filter(({ at, bytes }) => at < start + BLOCK_SIZE && at + bytes.length > start)
-      // The newest so many never came to the disk.
+      // Undo a random number of the most recent writes to this block.
       for (const { at, bytes } of touching.slice(0, random.below(touching.length + 1))) {
         const from = Math.max(at, start)
         const to = Math.min(at + bytes.length, start + BLOCK_SIZE)
@@ -108,7 +115,9 @@ export class FileNode {
     }
   }
 
-  /** Keeps none, all or an arbitrary part of what was not synced, and sometimes leaves blocks in it that were never written. */
+  /**
+   * Keeps none, all or a random prefix of the unsynced tail, and sometimes fills blocks in it with zeros or garbage.
+   */
   #tear(random: Random): void {
     const from = this.durableLength
     const fate = random.below(4)
@@ -131,7 +140,7 @@ export class DirectoryNode {
 
 export type Node = FileNode | DirectoryNode
 
-/** One name's new meaning; null: gone. */
+/** A change to one directory entry. A null `node` removes the entry. */
 export interface NameChange {
   readonly directory: DirectoryNode
   readonly name: string
@@ -143,12 +152,12 @@ interface NameOperation {
   readonly changes: readonly NameChange[]
 }
 
-/** The changes of names that no `syncDirectory` has covered yet. */
+/** The changes to directory entries that no `syncDirectory` has made durable yet. */
 export class NameJournal {
   #waiting: NameOperation[] = []
   #next = 0
 
-  /** Makes the changes visible, all at once, and remembers them. */
+  /** Makes the changes visible, and records them as one atomic pending operation. */
   change(changes: readonly NameChange[]): void {
     for (const { directory, name, node } of changes) {
       const old = directory.entries.get(name)
@@ -160,7 +169,7 @@ export class NameJournal {
     this.#waiting.push({ number: this.#next++, changes })
   }
 
-  /** Call the result when a sync of the directory that starts now is done. */
+  /** Starts a sync of the directory. Calling the returned function completes it. */
   beginSync(directory: DirectoryNode): () => void {
     const end = this.#next
     return () => this.#settle(directory, end)
@@ -178,7 +187,8 @@ export class NameJournal {
   }
 
   #settle(directory: DirectoryNode, end: number): void {
-    // From the last to the first: whatever an operation that becomes safe builds on becomes safe with it.
+    // Walk from newest to oldest, because an operation that becomes durable takes earlier ones on the same names with
+    // it.
     const needed = new NameSet()
     const settled = new Set<NameOperation>()
     for (const operation of this.#waiting.toReversed()) {
@@ -216,7 +226,7 @@ function makeDurable(operation: NameOperation): void {
   }
 }
 
-/** Makes what is safe what is seen, in the whole tree. */
+/** Resets the visible entries of the whole tree to the durable ones. */
 function revert(root: DirectoryNode): void {
   const seen = new Set<Node>()
   const visit = (directory: DirectoryNode): void => {

@@ -1,6 +1,6 @@
-// Jobs in line: a body runs on the simulator's one thread, after a delay, so that requests happen between its start and its end;
-// its result comes after another delay. Disk operations inside a body take no time of their own, except those with callbacks.
-// Specs and results are cloned as for a worker thread: a job cannot reach what it was not given.
+// Runs jobs inline on the simulator's thread. A job starts after one delay and delivers its result after another, so
+// that requests interleave with it. Its disk operations take no simulated time, except those with callbacks. Specs and
+// results are cloned as for a worker thread, so a job cannot reach state that it was not given.
 import type { Clock } from "../clock.ts"
 import type { Disk } from "../disk.ts"
 import type { JobBody, JobKind, JobResults, JobSpecs, Jobs } from "../jobs.ts"
@@ -13,9 +13,12 @@ export interface SimulatedJobsOptions {
   readonly bodies: JobBodies
   readonly clock: Clock
   readonly disk: Disk
-  /** Delays are drawn from it; without it they are the least ones. */
+  /** The source of the delays. Without it, every delay is the minimum. */
   readonly random?: Random
-  /** Least and greatest time before a job starts, and again before its result is delivered; 0.1 to 20 unless told. */
+  /**
+   * The minimum and maximum delay before a job starts, and again before its result is delivered. Defaults to 0.1 and
+   * 20.
+   */
   readonly delayMs?: readonly [number, number]
 }
 
@@ -47,7 +50,7 @@ export class SimulatedJobs implements Jobs {
     }
   }
 
-  /** Aborts what runs and waits for it. */
+  /** Aborts the running jobs and waits for them to end. */
   async stop(): Promise<void> {
     this.#isStopped = true
     const running = [...this.#running]

@@ -1,15 +1,17 @@
-// A network between simulated nodes that does all that a network may do: it drops, delays, duplicates and reorders messages, and
-// falls into parts. Everything it decides comes from one generator.
+// The network between simulated nodes. It drops, delays, duplicates and reorders messages, and can be partitioned. All
+// its decisions come from one random generator.
 //
-// Links: a node that sends has a link to each other node that is there. It comes up soon after both have started, goes down soon
-// after the other has died, and after LINK_DOWN_AFTER_MS when the two are cut off from each other; until then messages are lost in
-// silence, as on a real network. A process that was started anew is a new instance: what was under way to the old one is lost.
+// A sender has a link to each other running node. The link comes up soon after both have started, and goes down soon
+// after the receiver dies, or LINK_DOWN_AFTER_MS after a partition separates them. Until then messages are lost
+// silently, as on a real network. A restarted process is a new instance, and messages in flight to the old one are
+// lost.
 //
-// Cuts and conditions belong to machines. Until a node is told its peers (setPeers), node n is the one on machine n; from then on it has
-// links to those alone, at the addresses given or heard since, and only where the node that answers is the one expected there: same
-// number, host id and cluster. Members dial the address of a node that has no number again and again (onDialled), as real ones do.
+// Partitions and link conditions apply to machines, not to node ids. Until `setPeers` is called, node n is the one on
+// machine n. After that, a node has links only to its peers, at their latest known addresses, and only if the node at
+// that address has the expected id, host id and cluster id. Like real members, simulated ones keep dialling an address
+// whose node has no id (`onDialled`).
 //
-// The bytes of a message are overwritten after the handler has returned: who keeps them without a copy is found out.
+// A message's bytes are overwritten after the handler returns, which exposes code that keeps them without copying.
 import type { Lane, Member, NetworkHandlers, NodeId, NodeNetwork, PeerAddress } from "../network.ts"
 import { PeerBook } from "../peer-book.ts"
 import { Buffer, assert } from "../pure.ts"
@@ -22,33 +24,33 @@ import type { Trace } from "./trace.ts"
 const LINK_DOWN_AFTER_MS = 4000
 const MAX_LINK_UP_MS = 50
 const MAX_LINK_LOST_MS = 5
-/** Pause of a member between two attempts to reach a peer. */
+/** The maximum pause between a member's attempts to connect to a peer. */
 const MAX_REDIAL_MS = 2000
 
 export interface LinkConditions {
   readonly delayMinMs: number
   readonly delayMaxMs: number
-  /** Share of the messages, 0 to 1. */
+  /** The fraction of messages that are dropped, from 0 to 1. */
   readonly dropRate: number
   readonly duplicateRate: number
 }
 
 export const CALM: LinkConditions = { delayMinMs: 0.1, delayMaxMs: 0.5, dropRate: 0, duplicateRate: 0 }
 
-/** One direction between two machines. */
+/** The state of one direction between two machines. */
 interface Pair {
   readonly from: NodeId
   readonly to: NodeId
   conditions: LinkConditions | null
   isCut: boolean
-  /** Bytes under way on the present link; a new one for each link. */
+  /** The bytes in flight on the current link. Each new link gets a new counter. */
   queue: { bytes: number }
   /** The instance of the receiver that the sender's link leads to. */
   linkedTo: SimulatedNetwork | null
   linkedFrom: SimulatedNetwork | null
-  /** The number by which the sender knows the receiver. */
+  /** The node id by which the sender knows the receiver. */
   linkedAs: NodeId
-  /** Grows with every change, so that an announcement that was overtaken is dropped. */
+  /** Incremented by every change, so that a scheduled link event that is out of date is ignored. */
   generation: number
   stalls: Stalls | null
 }
@@ -69,7 +71,7 @@ export class SimulatedHub {
   conditions: LinkConditions
   #stallOptions: StallOptions | null = null
   readonly #pairs = new Map<number, Pair>()
-  /** By machine. */
+  /** The latest started process on each machine. */
   readonly #nodes = new Map<NodeId, SimulatedNetwork>()
   readonly #addresses = new Map<string, SimulatedNetwork>()
 
@@ -81,22 +83,28 @@ export class SimulatedHub {
     this.conditions = options.conditions ?? CALM
   }
 
-  /** The network port of one process. A node that starts again gets a new one. Without a number (0) it needs an address. */
+  /**
+   * Creates the network interface of one process. A restarted node gets a new one. A node without an id (0) needs an
+   * explicit address.
+   */
   network(self: NodeId, options: { clock?: SimulatedClock; address?: string; port?: number } = {}): SimulatedNetwork {
     const clock = options.clock ?? new SimulatedClock({ scheduler: this.scheduler })
     const network = new SimulatedNetwork(this, self, clock, options.address ?? `10.0.0.${self}`, options.port ?? 7000)
-    // Until it opens its own (openAs), it does not take the address of a process that has moved there.
+    // Do not take the default address from a live process that has moved there. The new process sets its own in
+    // `openAs`.
     if (this.#addresses.get(network.endpoint)?.isAlive !== true) this.#addresses.set(network.endpoint, network)
     return network
   }
 
-  /** The process listens at its address now, and no longer at the one it had. */
+  /** Registers the process at its current address, and removes it from the address `before`. */
   moved(network: SimulatedNetwork, before: string): void {
     if (this.#addresses.get(before) === network) this.#addresses.delete(before)
     this.#addresses.set(network.endpoint, network)
   }
 
-  /** Members that take a node without a number for a peer of theirs dial it until it has one. */
+  /**
+   * Until the node has an id, simulates repeated connection attempts by the members that have its address as a peer's.
+   */
   dialUntilJoined(network: SimulatedNetwork): void {
     this.scheduler.schedule(
       this.random.float() * MAX_REDIAL_MS * 1000,
@@ -112,12 +120,12 @@ export class SimulatedHub {
     )
   }
 
-  /** Conditions of one direction; null: those of the hub again. */
+  /** Sets the conditions of one direction. Null restores the hub's conditions. */
   setConditions(from: NodeId, to: NodeId, conditions: LinkConditions | null): void {
     this.pair(from, to).conditions = conditions
   }
 
-  /** From now on each direction of each link stalls by itself; null: none does. */
+  /** Makes each direction of each link stall independently. Null turns stalls off. */
   setStalls(options: StallOptions | null): void {
     this.#stallOptions = options
     for (const pair of this.#pairs.values()) pair.stalls = this.#stallsOf(pair.from, pair.to)
@@ -130,7 +138,10 @@ export class SimulatedHub {
       : new Stalls(this.random.child(`stalls ${from}>${to}`), options, this.scheduler.nowMicros / 1000)
   }
 
-  /** Cuts all links between different groups and mends those within one. Nodes that are not named stay as they are. */
+  /**
+   * Cuts all links between different groups and restores those within each group. Nodes that are not listed are
+   * unaffected.
+   */
   partition(...groups: readonly (readonly NodeId[])[]): void {
     for (const group of groups) {
       for (const from of group) {
@@ -144,14 +155,14 @@ export class SimulatedHub {
     this.cutOneWay(b, a)
   }
 
-  /** Loses everything that `from` sends to `to`. */
+  /** Drops all messages that `from` sends to `to`. */
   cutOneWay(from: NodeId, to: NodeId, isCut = true): void {
     this.pair(from, to).isCut = isCut
     this.refresh(from, to)
     this.refresh(to, from)
   }
 
-  /** Mends everything that `partition`, `cut` and `cutOneWay` did. */
+  /** Restores all links that `partition`, `cut` and `cutOneWay` have cut. */
   heal(): void {
     for (const pair of this.#pairs.values()) {
       if (!pair.isCut) continue
@@ -191,12 +202,12 @@ export class SimulatedHub {
     const network = this.#nodes.get(node)
     return network?.isRunning === true ? network : null
   }
-  /** The newest process that was given the address, alive or not. */
+  /** Returns the latest process that was given the address, whether or not it is alive. */
   machineAt(address: string): SimulatedNetwork | null {
     return this.#addresses.get(address) ?? null
   }
 
-  /** A process has started or is gone. */
+  /** Updates all links to and from a process that has started or stopped. */
   changed(network: SimulatedNetwork): void {
     if (network.isRunning) this.#nodes.set(network.machine, network)
     for (const other of this.#nodes.keys()) {
@@ -206,7 +217,7 @@ export class SimulatedHub {
     }
   }
 
-  /** The sender's peers have changed. */
+  /** Updates the outgoing links of a process whose peers have changed. */
   peersChanged(network: SimulatedNetwork): void {
     if (network.isRunning)
       for (const other of this.#nodes.keys()) if (other !== network.machine) this.refresh(network.machine, other)
@@ -244,7 +255,10 @@ export class SimulatedHub {
     }
   }
 
-  /** Calls `done` once for each time the network delivers, once or twice, or once with false when it loses the message. Returns how often. */
+  /**
+   * Simulates the transmission of one message. Calls `done(true)` for each delivery (twice if the message is
+   * duplicated), and `done(false)` for a loss. Returns the number of calls that will be made.
+   */
   transport(from: NodeId, to: NodeId, done: (isDelivered: boolean) => void): number {
     const pair = this.pair(from, to)
     const { dropRate, duplicateRate, delayMinMs, delayMaxMs } = pair.conditions ?? this.conditions
@@ -285,7 +299,7 @@ export class SimulatedNetwork implements NodeNetwork {
   #anonymous: ((bytes: Buffer, reply: (bytes: Uint8Array) => void) => void) | null = null
   #dialled: ((address: string, port: number) => void) | null = null
   #hasPeers = false
-  /** The machines of peers to which there is a link. */
+  /** Maps each peer to which there is a link to its machine. */
   readonly #linked = new Map<NodeId, NodeId>()
 
   constructor(hub: SimulatedHub, self: NodeId, clock: SimulatedClock, address: string, port: number) {
@@ -313,7 +327,10 @@ export class SimulatedNetwork implements NodeNetwork {
     return this.isAlive && this.#handlers !== null
   }
 
-  /** The node on this machine has another number than the machine, or none yet (0), and an address of its own. REQUIRES: called before `start`. */
+  /**
+   * Gives this process a node id that differs from its machine number, or none yet (0), and its own address. REQUIRES:
+   * `start` has not been called.
+   */
   openAs(
     { self, clusterId }: Member,
     { hostId, address, port }: { readonly hostId: string; readonly address: string; readonly port: number },
@@ -357,12 +374,12 @@ export class SimulatedNetwork implements NodeNetwork {
   dialled(member: SimulatedNetwork): void {
     this.#dialled?.(member.#address, member.#port)
   }
-  /** This node takes whoever is at the other's address for a peer. */
+  /** Whether this node has a peer at the address of `other`. */
   dials(other: SimulatedNetwork): boolean {
     return Array.from(this.#book.peers).some(({ address, port }) => `${address}:${port}` === other.endpoint)
   }
 
-  /** The number of the node as this one knows it; 0: none of its peers. */
+  /** Returns the id by which this node knows `other`, or 0 if `other` is not one of its peers. */
   numberOf(other: SimulatedNetwork): NodeId {
     if (!this.#hasPeers) return other.machine === other.self ? other.self : 0
     const peer = this.#book.get(other.self)
@@ -370,7 +387,7 @@ export class SimulatedNetwork implements NodeNetwork {
     return isThere && other.#clusterId === this.#clusterId ? other.self : 0
   }
 
-  /** Another node has said who and where it is. */
+  /** Records the address of another node, as its handshake would report it. */
   heard(other: SimulatedNetwork): void {
     if (other.#clusterId !== this.#clusterId) return
     if (this.#book.heard({ node: other.self, hostId: other.#hostId, address: other.#address, port: other.#port }))
@@ -397,7 +414,7 @@ export class SimulatedNetwork implements NodeNetwork {
     return true
   }
 
-  /** The bytes are overwritten afterwards. */
+  /** Passes a message to the handler, and then overwrites its bytes. */
   deliver(from: NodeId, lane: Lane, bytes: Buffer): void {
     if (!this.isRunning) return
     if (this.isPaused) return void this.#clock.after(0, () => this.deliver(from, lane, bytes))
@@ -436,7 +453,7 @@ export class SimulatedNetwork implements NodeNetwork {
           const answerCopy = Buffer.from(answer)
           back(() => resolve(answerCopy))
         })
-        // The machine answers for a process that is not there.
+        // If no process accepts the request, the machine refuses the connection.
         if (!isTaken) back(() => fail("ECONNREFUSED"))
       })
     })
@@ -446,7 +463,7 @@ export class SimulatedNetwork implements NodeNetwork {
     this.#anonymous = fn
   }
 
-  /** False: nobody takes questions here. */
+  /** Handles a `requestByAddress` request. Returns false if the process is dead or has no handler. */
   answer(bytes: Buffer, reply: (bytes: Uint8Array) => void): boolean {
     if (!this.isAlive || this.#anonymous === null) return false
     const own = Buffer.from(bytes)
@@ -455,7 +472,7 @@ export class SimulatedNetwork implements NodeNetwork {
     return true
   }
 
-  /** The process is gone without a word: call after its clock was killed. */
+  /** Simulates the death of the process. Call it after killing the process's clock. */
   kill(): void {
     this.#hub.changed(this)
   }
@@ -467,14 +484,15 @@ export class SimulatedNetwork implements NodeNetwork {
   }
 }
 
-// Both without the checks of Buffer's own `from` and `fill`, which cost more than the few bytes of most messages.
+// `copyOf` and `poison` avoid Buffer's own `from` and `fill`, whose argument checks cost more than handling a short
+// message.
 function copyOf(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafe(bytes.length)
   copy.set(bytes)
   return copy
 }
 
-/** Whoever has kept bytes that were only lent will notice. */
+/** Overwrites borrowed bytes, so that code that kept a reference to them fails. */
 function spoil(bytes: Uint8Array): void {
   Uint8Array.prototype.fill.call(bytes, 0xdd)
 }

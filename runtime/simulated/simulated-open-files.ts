@@ -1,4 +1,4 @@
-// Open files of the simulated disk: each operation is counted and may be struck by a fault before it does anything.
+// The open files of the simulated disk. Each operation is counted, and faults are injected before it takes effect.
 import { DiskError } from "../disk.ts"
 import type { AppendFile, DiskDone, ReadFile, WriteFile } from "../disk.ts"
 import { assert } from "../pure.ts"
@@ -20,7 +20,9 @@ export type DiskOperationKind =
   | "syncDirectory"
   | "lock"
 
-/** Thrown for a write: the disk takes this share of its bytes and refuses the rest. */
+/**
+ * Throw this from `onOperation` to simulate a short write: the disk writes this fraction of the bytes and then fails.
+ */
 export class ShortWrite extends DiskError {
   readonly share: number
   constructor(code: string, path: string, share: number) {
@@ -29,24 +31,27 @@ export class ShortWrite extends DiskError {
   }
 }
 
-/** What open files need of their disk. */
+/** The part of the simulated disk that its open files use. */
 export interface OpenFileHost {
-  /** Grows with every kill: a handle of an older one is dead. */
+  /** Incremented by every kill, which invalidates the handles of earlier generations. */
   readonly generation: number
-  /** Least and greatest. */
+  /** The minimum and maximum latencies. */
   readonly readLatencyMs: readonly [number, number]
   readonly syncLatencyMs: readonly [number, number]
-  /** Counts an operation and lets faults strike. Null: go on; a number: the process dies here, after so many bytes of a write. */
+  /**
+   * Counts an operation and injects faults. Returns null if the operation should proceed. A number means that the
+   * process must crash here, after writing that many bytes if the operation is a write.
+   */
   begin(kind: DiskOperationKind, path: string, generation: number, size?: number): number | null
-  /** Ends the process inside an operation. */
+  /** Crashes the process in the middle of an operation. */
   crash(): never
-  /** Bytes of `size` that still fit. */
+  /** Returns how many of `size` bytes still fit on the disk. */
   room(size: number): number
-  /** Calls `fn` after a latency, unless the process dies before. */
+  /** Calls `fn` after a random latency, unless the process dies first. */
   later(latencyMs: readonly [number, number], generation: number, fn: () => void): void
 }
 
-/** What files that are written have in common. */
+/** The base class of append-only and random-access files. */
 class WritableFile {
   protected readonly file: FileNode
   readonly #disk: OpenFileHost
@@ -65,7 +70,10 @@ class WritableFile {
     return this.file.length
   }
 
-  /** Writes through `put`, which takes a first part of the bytes; `growth` of them make the file longer. */
+  /**
+   * Performs a write by calling `put` with the bytes, or with a prefix of them if a fault occurs. `growth` is the
+   * number of bytes by which the write extends the file.
+   */
   protected writePart(bytes: Uint8Array, growth: number, put: (part: Uint8Array) => void): void {
     assert(!this.#isClosed, `${this.#path} is open`)
     const part = this.#begin(bytes, put)

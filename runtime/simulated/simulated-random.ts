@@ -1,5 +1,6 @@
-// Randomness from a seed: the generator sfc32 (Chris Doty-Humphrey's Small Fast Counter, 128 bits of state), its state set by the MD5
-// of a name. A child's name is its parent's and its own, so that it does not depend on how many numbers anybody has drawn.
+// A seeded random generator: sfc32 (Chris Doty-Humphrey's Small Fast Counter, with 128 bits of state), initialized from
+// the MD5 of a name. A child's name is its parent's name plus its own, so its sequence does not depend on how many
+// numbers other generators have drawn.
 import { md5 } from "../pure.ts"
 import { RandomBase } from "../random-base.ts"
 import type { Random } from "../random.ts"
@@ -18,7 +19,7 @@ export class SimulatedRandom extends RandomBase {
     this.#a = state.readInt32LE(0)
     this.#b = state.readInt32LE(4)
     this.#c = state.readInt32LE(8)
-    // The state is mixed before the first number is given out.
+    // Mix the state before returning the first number.
     for (let round = 0; round < 12; round++) this.uint32()
   }
 

@@ -1,12 +1,14 @@
-// A whole cluster under one seed: one scheduler, one hub, a disk for each machine, and a process on it at a time.
+// The simulated environment of a whole cluster, driven by one seed: one scheduler, one network hub, and for each
+// machine a disk and at most one process at a time.
 //
 //   const simulation = createSimulation(42)
-//   const one = simulation.start(1)                     // ports for the process that the test wires together
-//   await simulation.run(() => done)                    // simulated time passes only here
-//   simulation.kill(1)                                  // or powerLoss(1)
-//   const again = simulation.start(1)                   // same disk, new process
+//   const one = simulation.start(1)       // the clock, disk, network etc. from which the test builds a process
+//   await simulation.run(() => done)      // simulated time passes only here
+//   simulation.kill(1)                    // or powerLoss(1)
+//   const again = simulation.start(1)     // same disk, new process
 //
-// The same seed and the same program give the same `trace.hash()`; `replayHint` says how to see a failure again.
+// The same seed and program give the same `trace.hash()`. `replayHint` has the information needed to reproduce a
+// failure.
 import { assert } from "../pure.ts"
 import type { NodeId } from "../network.ts"
 import type { Random } from "../random.ts"
@@ -24,17 +26,17 @@ import { SimulatedRandom } from "./simulated-random.ts"
 import { Trace } from "./trace.ts"
 
 export interface SimulationOptions {
-  /** Jobs that nodes run. */
+  /** The implementations of the jobs that nodes run. */
   readonly bodies?: JobBodies
   readonly conditions?: LinkConditions
   readonly maxQueueBytes?: number
-  /** Clocks of nodes are off by up to so much, each way. */
+  /** The maximum skew of a node's clock, in either direction. */
   readonly maxSkewMs?: number
   /** Keeps the trace as text: `trace.lines`. */
   readonly keepTrace?: boolean
 }
 
-/** The ports of one process. */
+/** The ports (clock, disk, network and so on) of one simulated process. */
 export interface SimulatedProcess {
   readonly node: NodeId
   /** 1 for the first process of the node, 2 for the next. */
@@ -51,7 +53,7 @@ export class Simulation {
   readonly seed: number | string
   readonly trace: Trace
   readonly scheduler: Scheduler
-  /** A clock that no kill ends: the test's own. */
+  /** The test's own clock, which is unaffected when a process is killed. */
   readonly clock: SimulatedClock
   /** The test's own generator. */
   readonly random: Random
@@ -82,19 +84,19 @@ export class Simulation {
     this.clients = new SimulatedByteHub({ scheduler: this.scheduler, random: this.#root.child("clients") })
   }
 
-  /** The machine's disk, whether a process runs there or not. */
+  /** Returns the machine's disk, whether or not a process is running there. */
   disk(node: NodeId): SimulatedDisk {
     let disk = this.#disks.get(node)
     if (disk === undefined) {
       disk = new SimulatedDisk({ clock: this.clock, random: this.#root.child(`disk:n${node}`), trace: this.trace })
-      // The rest of the process dies with the operation that the crash strikes.
+      // When a disk operation crashes, the rest of the process must die too.
       disk.onCrash = () => this.#end(node)
       this.#disks.set(node, disk)
     }
     return disk
   }
 
-  /** The ports of a new process on the node's machine. REQUIRES: none runs there. */
+  /** Creates the ports for a new process on the node's machine. REQUIRES: no process is running there. */
   start(node: NodeId): SimulatedProcess {
     assert(!this.#processes.has(node), `no process runs on node ${node}`)
     const disk = this.disk(node)
@@ -125,19 +127,19 @@ export class Simulation {
     return this.#processes.has(node)
   }
 
-  /** The process is gone; what it has written stays. */
+  /** Kills the node's process. The data that it has written is kept. */
   kill(node: NodeId): void {
     this.#end(node)
     this.disk(node).kill()
   }
 
-  /** The machine has lost its power; what was not synced stays or goes. */
+  /** Simulates a power loss on the node's machine. Data that was not synced may be lost. */
   powerLoss(node: NodeId): void {
     this.#end(node)
     this.disk(node).powerLoss(this.#root.child(`power:n${node}:${this.#incarnations.get(node) ?? 0}`))
   }
 
-  /** See Scheduler.run. A failure names the seed. */
+  /** Calls `Scheduler.run`, and adds the seed to the message of any error. */
   async run(until: number | (() => boolean), limits?: RunLimits): Promise<void> {
     try {
       await this.scheduler.run(until, limits)

@@ -1,13 +1,15 @@
-// Times in which a disk or one direction of a link does nothing: what begins in one is done after its end.
+// Random stalls of a simulated disk or of one direction of a link. An operation that starts during a stall completes
+// after it.
 //
-// They come without rhythm. Their lengths are spread evenly over the orders of magnitude, from a few milliseconds to the longest:
-// most are short, and some last seconds. When they come depends on the generator alone, not on what is done meanwhile.
+// Stalls begin at exponentially distributed intervals. Their lengths are log-uniform, from a few milliseconds up to
+// `maxMs`, so most are short and some last seconds. The schedule depends only on the random generator, not on the
+// workload.
 import type { Random } from "../random.ts"
 
 const SHORTEST_MS = 5
 
 export interface StallOptions {
-  /** From one to the next, on average. */
+  /** The average interval between the starts of two stalls. */
   readonly everyMs: number
   readonly longestMs: number
 }
@@ -15,7 +17,7 @@ export interface StallOptions {
 export class Stalls {
   readonly #random: Random
   readonly #options: StallOptions
-  /** When the next one begins. */
+  /** The time at which the next stall begins. */
   #nextMs: number
   #endMs = 0
 
@@ -25,7 +27,7 @@ export class Stalls {
     this.#nextMs = nowMs + this.#pauseMs()
   }
 
-  /** How long that which begins now has to wait. */
+  /** Returns how long an operation that starts now must wait, which is 0 outside a stall. */
   remainingMs(nowMs: number): number {
     while (this.#nextMs <= nowMs) {
       const { longestMs } = this.#options

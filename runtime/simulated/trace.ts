@@ -1,8 +1,8 @@
-// A running hash over everything that happens in a simulation, in order: two runs did the same exactly when their hashes are equal.
-// The same events can be kept as text, to see where two runs part.
+// A running hash of all events of a simulation, in order. Equal hashes show that two runs behaved identically. The
+// events can also be kept as text, to find where two runs diverge.
 import { crc32 } from "../pure.ts"
 
-/** Up to here bytes are mixed in one by one, which is faster than a call of native code. */
+/** Up to this size, hashing bytes in JavaScript is faster than a call to native code. */
 const FEW_BYTES = 64
 
 export class Trace {
@@ -15,11 +15,11 @@ export class Trace {
     this.#lines = options?.keepLines === true ? [] : null
   }
 
-  /** Events so far. */
+  /** The number of events recorded so far. */
   get count(): number {
     return this.#count
   }
-  /** Empty unless lines are kept. */
+  /** The events as text. Empty unless `keepLines` is set. */
   get lines(): readonly string[] {
     return this.#lines ?? []
   }
@@ -31,7 +31,9 @@ export class Trace {
     this.#lines?.push(`${timeMicros} ${what}${bytes === undefined ? "" : ` ${summaryOf(bytes)}`}`)
   }
 
-  /** The two most frequent records make no text unless it is kept. */
+  /**
+   * `event` and `message` are the most frequent records, so unlike `record` they build no string unless lines are kept.
+   */
   event(timeMicros: number, sequence: number): void {
     this.#begin(timeMicros)
     this.#mix(sequence)

@@ -1,18 +1,22 @@
-// Certificates for tests, made anew by the openssl command: nothing in the repository expires, and no key lies in it.
+// Certificates for tests. They are generated with openssl on each run, so the repository holds no keys and nothing that
+// expires.
 import { execFileSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 
 export interface Certificates {
-  /** In PEM: that of an authority; key and certificate of a server and of a client that it has signed; and of one that nobody knows. */
+  /**
+   * Paths of PEM files. `authority` is the CA's certificate. `server` and `client` each hold a key and a certificate
+   * signed by that CA, and `untrusted` holds a key and a self-signed certificate.
+   */
   readonly authority: string
   readonly server: string
   readonly client: string
   readonly stranger: string
-  /** A path for another file. */
+  /** Returns the path for another file in the same temporary directory. */
   path(name: string): string
-  /** Signs another certificate, and puts it in place of the file. */
+  /** Signs a new certificate for `name` and overwrites the file at `path` with it. */
   renew(path: string, name: string): void
   remove(): void
 }

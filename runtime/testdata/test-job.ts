@@ -1,13 +1,13 @@
-// Job bodies for jobs.test.ts: loaded by URL in worker threads, called in line by the simulator.
+// The job body for jobs.test.ts. Worker threads load it by URL, and the simulator calls it inline.
 import { DiskError } from "../disk.ts"
 import type { Disk } from "../disk.ts"
 import { assert } from "../pure.ts"
 
 export interface TestJobSpec {
   readonly text?: string
-  /** A file to append `text` to; the result is the list of its directory. */
+  /** A file to append `text` to. The result is then the listing of its directory. */
   readonly path?: string
-  /** Its first int32 is counted up. */
+  /** The job increments the first int32 of this buffer. */
   readonly shared?: SharedArrayBuffer
   readonly untilAborted?: boolean
   readonly fail?: "disk" | "assert" | "custom" | "exit"
@@ -22,7 +22,7 @@ class CustomError extends Error {
   override readonly name = "CustomError"
 }
 
-/** Does what the spec says and answers with what it saw. */
+/** Performs the actions in the spec and returns what it observed. */
 export async function run(spec: TestJobSpec, disk: Disk, signal: AbortSignal): Promise<TestJobResult> {
   if (spec.fail === "disk") throw new DiskError("EIO", "/some/path", "read")
   if (spec.fail === "assert") assert(false, "a broken assertion")

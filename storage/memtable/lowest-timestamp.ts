@@ -1,12 +1,13 @@
-// The lowest timestamp of what was put into a memtable: a compaction must know whether a memtable may hold something that
-// a tombstone it wants to purge still has to shadow. What was overwritten since counts too; a lower bound is enough.
+// Tracks the lowest timestamp written to a memtable. Before compaction purges a tombstone, it must know whether a
+// memtable may hold older data that the tombstone still shadows. Overwritten data still counts, because a lower bound
+// is enough.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND } from "../../data/row.ts"
 import { FLAG, behindPath, cellKindOf, clusteringEnd, itemFlags, itemSize } from "../../data/row-format.ts"
 
 export class LowestTimestamp {
-  /** The greatest int64 while there is nothing. */
+  /** The two 32-bit halves of the timestamp. They hold the maximum int64 until something is added. */
   high = 0x7fffffff
   low = 0xffffffff
 
@@ -16,7 +17,7 @@ export class LowestTimestamp {
     this.low = low
   }
 
-  /** A row or static row. */
+  /** Adds all timestamps of the encoded row or static row at `at` (see data/row-format.ts). */
   row(bytes: Buffer, at: number): void {
     const flags = itemFlags(bytes, at)
     let to = clusteringEnd(bytes, at)

@@ -1,15 +1,15 @@
-// The memory of all memtables of a store: counts its bytes, and keeps pieces that were given back for the next memtable.
+// The memory pool of all memtables of a store. It counts the bytes in use, and recycles buffers for later memtables.
 //
-// Pieces are shared memory, which the collector does not count: it would run when it likes, and until then a node that is
-// written to would hold the memory of memtables flushed long ago. So memtables give theirs back once they are flushed. Pieces
-// come in few sizes (slab.ts, partition-index.ts) and are kept by size, up to the limit of the memtables that take writes. Beyond it the
-// largest make way: those of huge rows, which may never come again.
+// The buffers are SharedArrayBuffers, whose size does not trigger garbage collection. Without the pool, a node under
+// write load would keep the memory of memtables that were flushed long ago, so memtables return their buffers after the
+// flush. Buffers come in few sizes (slab.ts, partition-index.ts) and are pooled by size, up to `limitBytes` in total.
+// Beyond that the largest are dropped first, because they held huge rows and may never be needed again.
 export class MemorySpace {
-  /** Of active and frozen memtables together. */
+  /** The bytes used by active and frozen memtables together. */
   bytes = 0
-  /** Of frozen ones: they are on their way out. */
+  /** The bytes used by frozen memtables, which are being flushed. */
   frozenBytes = 0
-  /** Kept for later. */
+  /** The bytes in the pool, available for reuse. */
   freeBytes = 0
   readonly limitBytes: number
   readonly #free = new Map<number, SharedArrayBuffer[]>()
@@ -18,16 +18,16 @@ export class MemorySpace {
     this.limitBytes = limitBytes
   }
 
-  /** Time to flush: those that take writes are over the limit. */
+  /** Whether the active memtables exceed the limit, so that a flush is needed. */
   get isFull(): boolean {
     return this.bytes - this.frozenBytes > this.limitBytes
   }
-  /** Time to wait: the disk does not keep up. */
+  /** Whether flushing has fallen so far behind that writes must wait. */
   get isOverfull(): boolean {
     return this.bytes > 2 * this.limitBytes
   }
 
-  /** Memory of that size; not counted in `bytes`. What was in it may still be there. */
+  /** Returns a buffer of this size, which may hold old data. The caller adds the size to `bytes`. */
   take(size: number): SharedArrayBuffer {
     const memory = this.#free.get(size)?.pop()
     if (memory === undefined) return new SharedArrayBuffer(size)
@@ -35,7 +35,7 @@ export class MemorySpace {
     return memory
   }
 
-  /** REQUIRES: nobody reads or writes it any more, no worker either. */
+  /** Returns a buffer to the pool. REQUIRES: no thread, including workers, still reads or writes it. */
   give(memory: SharedArrayBuffer): void {
     const size = memory.byteLength
     while (this.freeBytes + size > this.limitBytes) if (!this.#dropOneAbove(size)) return
@@ -45,7 +45,7 @@ export class MemorySpace {
     this.freeBytes += size
   }
 
-  /** Lets go of the largest piece, if it is larger than that. */
+  /** Drops the largest pooled buffer if it is larger than `size`. Returns false if there is none. */
   #dropOneAbove(size: number): boolean {
     let largest = size
     for (const [other, pieces] of this.#free) if (other > largest && pieces.length > 0) largest = other

@@ -1,24 +1,32 @@
-// How a memtable's records lie in the slabs. Links and counts are native 32-bit integers ("ints", index from the record's
-// start); keys and rows are bytes.
+// The layout of a memtable's records in its slabs (slab.ts). Links and counts are native 32-bit integers ("int n" is
+// the nth from the start of the record). Keys and rows are bytes.
 //
-//   partition   int 0  next partition with the same token (their keys differ), in key order
-//               int 1  key size, 16 bits; bit 16: the rows are chunked
-//               int 2  rows: none, one row's address, a vector, or a chunk directory
-//               int 3  how many rows (different clusterings)
-//               int 4  extras, 0 for most
+//   partition   int 0    next partition with the same token but a different key, in key order
+//               int 1    key size in the low 16 bits; bit 16 is set if the rows are chunked
+//               int 2    rows: none, or the address of the only row, of a vector, or of a chunk directory
+//               int 3    number of rows (distinct clusterings)
+//               int 4    address of the extras; 0 for most partitions
 //               byte 20  key
-//   row         int 0  the next older fragment of the same row
-//               int 1  fragments from here to the result of the last merge, that one included
-//               byte 8 the row, as row-format.ts says
-//   vector      int 0  capacity; then addresses of rows in clustering order
-//   directory   int 0  capacity, int 1 how many chunks; then their addresses
-//   chunk       int 0  how many rows; then their addresses, up to CHUNK_ROWS
-//   extras      int 0  static row, int 1 first range tombstone, int 2 how many range tombstones,
-//               int 3  1: there is a partition deletion, ints 4-6 its timestamp and local deletion time,
-//               int 7  how many range tombstones the last rewrite left, int 8 how many rewrites there were
-//   range tombstone  int 0 next, byte 8 the tombstone as row-format.ts says
+//   row         int 0    next older fragment of the same row
+//               int 1    number of fragments from this one down to and including the result of the last merge
+//               byte 8   the row, encoded as in row-format.ts
+//   vector      int 0    capacity; followed by the addresses of the rows in clustering order
+//   directory   int 0    capacity
+//               int 1    number of chunks; followed by their addresses
+//   chunk       int 0    number of rows; followed by up to CHUNK_ROWS addresses
+//   extras      int 0    static row
+//               int 1    first range tombstone
+//               int 2    number of range tombstones
+//               int 3    1 if there is a partition deletion
+//               int 4-6  the deletion's timestamp and local deletion time
+//               int 7    number of range tombstones left by the last rewrite into disjoint ranges
+//               int 8    number of such rewrites
+//   range tombstone
+//               int 0    next range tombstone
+//               byte 8   the tombstone, encoded as in row-format.ts
 //
-// A partition with one row is 20 bytes and its key, and the row: no vector.
+// A fragment is one write to a row, or a merge of several. A partition with one row needs no vector: it takes 20 bytes,
+// its key and the row.
 export const PARTITION = {
   next: 0,
   key: 1,
@@ -46,9 +54,9 @@ export const EXTRAS = {
   bytes: 40,
 } as const
 
-/** Rows of one chunk: with its count exactly 1 KiB. */
+/** The maximum number of rows in a chunk. With the count, a chunk is exactly 1 KiB. */
 export const CHUNK_ROWS = 255
-/** Fragments of one row before they are merged. */
+/** A row's fragments are merged when a write would bring their number to this. */
 export const MAX_FRAGMENTS = 4
 /** A fragment up to this size always takes part in a merge, so a small row never has MAX_FRAGMENTS fragments. */
 export const SMALL_FRAGMENT_BYTES = 1024

@@ -1,5 +1,5 @@
-// Reads a memtable: the rows of a partition, and its partitions in token order. Nothing is copied; what is returned lies
-// in the slabs.
+// Reads a memtable: MemtableSource iterates over the rows of one partition, and MemtableCursor over the partitions in
+// token order. Nothing is copied; the returned bytes point into the memtable's slabs.
 import { Buffer } from "../../runtime/pure.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
@@ -25,50 +25,52 @@ import { type SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
 
 const NO_BYTES = Buffer.alloc(0)
 const NO_RUN = new Int32Array(0)
-/** Rows that are looked at before the first of them is handed out: see SlabArena.touch. */
+/** The number of rows that are prefetched together (see SlabArena.prefetch), at first and at most. */
 const FIRST_BATCH = 8
 const LARGEST_BATCH = 128
 
-/** What reading takes of a memtable: a worker has it over the same slabs. */
+/** The parts of a memtable that reading needs. A worker thread builds them over the same shared slabs. */
 export type MemtableRows = Pick<Memtable, "arena" | "rows">
 
 export class MemtableSource implements PartitionSource {
   bytes: Buffer = NO_BYTES
   at = 0
   isSingle = true
-  /** Null between uses: an idle source must not keep a flushed memtable alive. */
+  /** Null between uses, so that a pooled source does not keep a flushed memtable alive. */
   #memtable: MemtableRows | null = null
   readonly #pool: MemtableSource[] | null
   #partition = 0
   #slices: readonly ClusteringSlice[] = []
   #reversed = false
-  /** The slice being walked, and the places left of it: [#first, #behind). */
+  /**
+   * The index of the current slice, and its remaining row positions [#first, #end). See row-vector.ts for positions.
+   */
   #slice = 0
   #first = 0
   #behind = 0
-  /** The addresses of the next rows, which lie in one piece: `#left` of them from #at on, one #step after the other. */
+  /** The current run of contiguous row addresses. `#left` of them remain, starting at index `#at` and `#step` apart. */
   #run: Int32Array = NO_RUN
   #at = 0
   #step = 1
   #left = 0
-  /** How many of them have been looked at, and how many will be at once. */
+  /** The number of upcoming rows that are already prefetched, and the size of the next prefetch batch. */
   #ready = 0
   #batch = FIRST_BATCH
   #row = 0
 
-  /** `pool`: where it goes when it is closed. */
+  /** If `pool` is given, `close` returns this source to it for reuse. */
   constructor(pool: MemtableSource[] | null) {
     this.#pool = pool
   }
 
-  /** REQUIRES: the address of a partition of the memtable. */
+  /** Points this source at a partition. REQUIRES: `partition` is the address of a partition in this memtable. */
   reset(memtable: MemtableRows, partition: number): this {
     this.#memtable = memtable
     this.#partition = partition
     return this
   }
 
-  /** The partition has rows and nothing else: no deletion, no range tombstone, no static row. */
+  /** Whether the partition has only rows: no partition deletion, range tombstone or static row. */
   get isPlain(): boolean {
     return !hasExtras(this.#arena, this.#partition)
   }
@@ -138,7 +140,7 @@ export class MemtableSource implements PartitionSource {
     return (this.#memtable as MemtableRows).rows
   }
 
-  /** Goes to the next piece of the slice, or to the next slice that has rows. */
+  /** Advances to the next run of the slice, or to the next slice that has rows. Returns false at the end. */
   #nextRun(): boolean {
     while (this.#first >= this.#behind) if (!this.#openSlice(this.#slice + this.#step)) return false
     const rows = this.#rows
@@ -151,7 +153,10 @@ export class MemtableSource implements PartitionSource {
     return true
   }
 
-  /** Half of the time of a slice of 100 rows. Few at first, since few may be wanted. */
+  /**
+   * Prefetches the next batch of rows. Waiting for this memory is half of the time to read a slice of 100 rows. Batches
+   * start small, because the reader may want only a few rows.
+   */
   #touch(): void {
     const count = Math.min(this.#batch, this.#left)
     this.#ready = count
@@ -162,7 +167,7 @@ export class MemtableSource implements PartitionSource {
   #openSlice(index: number): boolean {
     const slice = this.#slices[index]
     if (slice === undefined) {
-      // Stays at the end however often it is asked.
+      // Clamp the index, so that further calls keep reporting the end.
       this.#slice = this.#reversed ? 0 : this.#slices.length
       return false
     }

@@ -1,18 +1,21 @@
-// The memtable of one table: what was written since the last flush, as row-format bytes in slabs (slab.ts), found by
-// token (partition-index.ts) and within a partition by clustering (row-vector.ts). There is no JavaScript object per
-// partition, row or cell; how records lie in the slabs is in memtable-layout.ts.
+// The memtable of one table: the writes since the last flush, stored in the row format in slabs (slab.ts). Partitions
+// are indexed by token (partition-index.ts), and their rows by clustering (row-vector.ts). There is no JavaScript
+// object per partition, row or cell; memtable-layout.ts describes the records.
 //
-// A write of a row puts a fragment in front of what the row has; MAX_FRAGMENTS fragments are merged into one. A much
-// larger fragment behind them is left alone until the newer ones reach half its size. A growing collection thus has
-// a logarithmic number of fragments, and N appends copy O(N log N) bytes rather than O(N^2).
+// A row is a linked list of fragments, newest first. Each write prepends one, and MAX_FRAGMENTS fragments are merged
+// into one. A much larger, older fragment is left out of the merge until the newer ones reach half its size. A growing
+// collection thus has a logarithmic number of fragments, and N appends copy O(N log N) bytes rather than O(N^2).
 //
-// A write that replaces all columns of the only fragment takes its place, in its very bytes when it fits: what is read and written then
-// lies together (a third less time than with a new place for each overwrite, and no memory). Other bytes that are no longer
-// used stay in the slabs until the flush, and count.
+// A write that overwrites all columns of the only recent fragment replaces it, in place if it fits. This takes no
+// memory and, through better locality, a third less time than allocating for each overwrite. All other obsolete bytes
+// stay in the slabs until the flush, and count towards the memtable's size.
 //
-// INVARIANT: rows in the slabs are canonical. INVARIANT: after `freeze` nothing in the slabs changes. Before it, rows may be
-// overwritten where they lie: nobody keeps views of them from one event to the next.
-// It does not know the commit log, nor how several memtables and files make one answer (partition-merge.ts).
+// INVARIANT: rows in the slabs are canonical (see data/row-format.ts).
+// INVARIANT: nothing in the slabs changes after `freeze`. Before that, rows may be overwritten in place, so readers
+// must not keep views of them from one event to the next.
+//
+// The memtable knows nothing about the commit log, or about merging with other memtables and SSTables
+// (partition-merge.ts).
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import { compareDeletions, disjointRangeTombstones } from "../../data/range-tombstones.ts"
@@ -35,7 +38,7 @@ import { Fragments, mayShadowItself, mergeToBytes, replaces } from "../merge/row
 import { RowVector } from "./row-vector.ts"
 import { SlabArena, byteOf, intOf, slabOf } from "./slab.ts"
 
-/** So many range tombstones of one partition are rewritten as disjoint ones. */
+/** The number of range tombstones in one partition at which they are first rewritten as disjoint ranges. */
 const TOMBSTONES_BEFORE_REWRITE = 64
 
 export class Memtable {
@@ -43,19 +46,21 @@ export class Memtable {
   readonly arena: SlabArena
   readonly index: PartitionIndex
   readonly rows: RowVector
-  /** Partitions and rows, each different key once. */
+  /** The numbers of distinct partitions and rows. */
   partitionCount = 0
   rowCount = 0
-  /** Commit log segment of its first write; Infinity when it is empty. */
+  /** The commit log segment of the first write, or Infinity while the memtable is empty. */
   firstSegment = Number.POSITIVE_INFINITY
   frozen = false
   readonly lowest = new LowestTimestamp()
   readonly #fragments = new Fragments()
-  /** Small until a merge needs it: most tables never merge. */
+  /** These buffers start small and grow on demand, because most tables never merge fragments. */
   readonly #scratch = new ByteWriter(64)
   readonly #canonical = new ByteWriter(64)
 
-  /** `space` counts its bytes along; null: nobody does. */
+  /**
+   * `space` supplies the memory and accounts for it. If it is null, memory is allocated directly and is not counted.
+   */
   constructor(table: TableSchema, space: MemorySpace | null) {
     this.table = table
     this.arena = new SlabArena(space)
@@ -63,7 +68,10 @@ export class Memtable {
     this.rows = new RowVector(this.arena, table.compareClustering)
   }
 
-  /** ALTER TYPE can add a field to the terms of an index, and later entries may differ in that field alone. */
+  /**
+   * Switches to a new schema and its comparator. ALTER TYPE can add a field to the terms of an index, and later entries
+   * may differ only in that field.
+   */
   setTable(table: TableSchema): void {
     this.table = table
     this.rows.compare = table.compareClustering
@@ -78,13 +86,13 @@ export class Memtable {
   freeze(): void {
     this.frozen = true
   }
-  /** Gives its memory back. REQUIRES: nobody reads or writes it any more, no worker either. */
+  /** Returns the memory to the pool. REQUIRES: no thread, including workers, still reads or writes this memtable. */
   release(): void {
     this.arena.release()
     this.index.release()
   }
 
-  /** The partition's address, 0 when it is not there. */
+  /** Returns the address of the partition with this token and the key `key[from, to)`, or 0 if there is none. */
   find(tokenHigh: number, tokenLow: number, key: Buffer, from: number, to: number): number {
     let partition = this.index.find(tokenHigh, tokenLow)
     while (partition !== 0 && this.compareKey(partition, key, from, to) !== 0) {
@@ -93,13 +101,13 @@ export class Memtable {
     return partition
   }
 
-  /** The partition's address; made when it is not there. The key is copied. */
+  /** Returns the partition's address, creating the partition if necessary. The key is copied. */
   findOrCreate(tokenHigh: number, tokenLow: number, key: Buffer, from: number, to: number): number {
     assert(!this.frozen, "a frozen memtable is not written to")
     const first = this.index.find(tokenHigh, tokenLow)
     let previous = 0
     let next = first
-    // Partitions of one token are linked in key order.
+    // Partitions with the same token are linked in key order.
     while (next !== 0) {
       const order = this.compareKey(next, key, from, to)
       if (order === 0) return next
@@ -113,7 +121,7 @@ export class Memtable {
     return partition
   }
 
-  /** Order of the partition's key and the given one, as unsigned bytes. */
+  /** Compares the partition's key with `key[from, to)` as unsigned bytes. */
   compareKey(partition: number, key: Buffer, from: number, to: number): number {
     const slab = slabOf(partition)
     const size = ((this.arena.ints[slab] as Int32Array)[intOf(partition) + PARTITION.key] as number) & PARTITION.keyMask
@@ -121,7 +129,7 @@ export class Memtable {
     const at = byteOf(partition) + PARTITION.keyByte
     const wanted = to - from
     const common = size < wanted ? size : wanted
-    // A loop: keys are short, and a native compare costs more than forty bytes of it.
+    // Keys are short, and a call to the native compare costs more than looping over forty bytes.
     for (let index = 0; index < common; index++) {
       const order = (bytes[at + index] as number) - (key[from + index] as number)
       if (order !== 0) return order
@@ -129,7 +137,7 @@ export class Memtable {
     return size - wanted
   }
 
-  /** Adds a row or a static row: the item `source[at, …)`. */
+  /** Adds the encoded row or static row at offset `at` of `source`. */
   putRow(partition: number, source: Buffer, at: number): void {
     this.lowest.row(source, at)
     if (!mayShadowItself(source, at)) {
@@ -143,7 +151,7 @@ export class Memtable {
     if (mergeToBytes(this.table, this.#fragments, null, canonical)) this.#put(partition, canonical.buffer, 0)
   }
 
-  /** Adds a range tombstone: the item `source[at, …)`. */
+  /** Adds the encoded range tombstone at offset `at` of `source`. */
   putRangeTombstone(partition: number, source: Buffer, at: number): void {
     this.lowest.rangeTombstone(source, at)
     const extras = this.#extras(partition)
@@ -152,7 +160,7 @@ export class Memtable {
     const count = ints[extrasAt + EXTRAS.tombstoneCount] as number
     ints[extrasAt + EXTRAS.tombstones] = this.#newItem(source, at, ints[extrasAt + EXTRAS.tombstones] as number)
     ints[extrasAt + EXTRAS.tombstoneCount] = count + 1
-    // The list must double between rewrites, so their cost is spread over as many new tombstones as they read.
+    // The list must double between rewrites, which keeps the amortized cost per tombstone low.
     const threshold = Math.max(TOMBSTONES_BEFORE_REWRITE, 2 * (ints[extrasAt + EXTRAS.rewrittenCount] as number))
     if (count + 1 >= threshold) this.#rewriteTombstones(partition, ints, extrasAt)
   }
@@ -183,7 +191,7 @@ export class Memtable {
     ints[at + PARTITION.extras] = 0
     const bytes = this.arena.buffers[slab] as Buffer
     const keyAt = byteOf(partition) + PARTITION.keyByte
-    // Below some 32 bytes a loop is cheaper than a native copy.
+    // Up to about 32 bytes, a loop is cheaper than a native copy.
     if (size <= 32) for (let index = 0; index < size; index++) bytes[keyAt + index] = key[from + index] as number
     else key.copy(bytes, keyAt, from, to)
     this.partitionCount++
@@ -207,7 +215,10 @@ export class Memtable {
     }
   }
 
-  /** The row's new head: the fragment in front of `older`, or merged with them when there are many. */
+  /**
+   * Adds a write to the fragment list that starts at `older`, by replacing, prepending or merging. Returns the new
+   * head.
+   */
   #chain(older: number, source: Buffer, at: number): number {
     const slab = slabOf(older)
     const ints = this.arena.ints[slab] as Int32Array
@@ -296,12 +307,12 @@ export class Memtable {
   }
 }
 
-/** Bytes that a row of `size` may grow to where it lies: records are padded to multiples of 8. */
+/** The size to which a row of `size` bytes can grow in place, because records are padded to multiples of 8. */
 function roomOf(size: number): number {
   return (size + 7) & ~7
 }
 
-/** The address of the partition's extras, 0 when it has none. */
+/** Returns the address of the partition's extras record, or 0 if it has none. */
 function extrasOf(arena: SlabArena, partition: number): number {
   return (arena.ints[slabOf(partition)] as Int32Array)[intOf(partition) + PARTITION.extras] as number
 }
@@ -329,7 +340,7 @@ export function hasRangeTombstones(arena: SlabArena, partition: number): boolean
   return extras !== 0 && (arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.tombstones] !== 0
 }
 
-/** How many range tombstones the partition has. */
+/** The number of range tombstones in the partition. */
 export function tombstoneCount(arena: SlabArena, partition: number): number {
   const extras = extrasOf(arena, partition)
   return extras === 0
@@ -343,7 +354,9 @@ export function tombstoneRewrites(arena: SlabArena, partition: number): number {
   return extras === 0 ? 0 : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.rewrites] as number)
 }
 
-/** Adds the partition's range tombstones, in no order; only those that came last when `most` is less than all. */
+/**
+ * Appends the partition's range tombstones to `into`, unsorted. `maxCount` limits this to the most recently added ones.
+ */
 export function addRangeTombstones(
   arena: SlabArena,
   partition: number,
@@ -359,13 +372,13 @@ export function addRangeTombstones(
   }
 }
 
-/** Address of the newest fragment of the static row, 0 when there is none. */
+/** Returns the address of the newest fragment of the static row, or 0 if there is none. */
 export function staticRow(arena: SlabArena, partition: number): number {
   const extras = extrasOf(arena, partition)
   return extras === 0 ? 0 : ((arena.ints[slabOf(extras)] as Int32Array)[intOf(extras) + EXTRAS.static] as number)
 }
 
-/** Adds the row's fragments from `row` on, newest first. */
+/** Appends the list of fragments that starts at address `row` to `into`, newest first. */
 export function addFragments(arena: SlabArena, row: number, into: Fragments): void {
   for (let fragment = row; fragment !== 0;) {
     const slab = slabOf(fragment)
@@ -382,7 +395,7 @@ export function partitionKey(arena: SlabArena, partition: number): Buffer {
   return (arena.buffers[slab] as Buffer).subarray(at, at + size)
 }
 
-/** Address of the next partition with the same token, 0 when there is none. */
+/** Returns the address of the next partition with the same token, or 0 if there is none. */
 export function nextWithToken(arena: SlabArena, partition: number): number {
   return (arena.ints[slabOf(partition)] as Int32Array)[intOf(partition) + PARTITION.next] as number
 }

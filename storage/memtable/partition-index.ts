@@ -1,10 +1,13 @@
-// Finds a partition of a memtable by its token: open-addressed hash tables of (tokenHigh, tokenLow, address) in shared
-// Int32Arrays, one per shard. A shard is a range of tokens by their upper bits, so that walking the shards in order and
-// sorting each (a few thousand entries, under a millisecond) gives token order. A small table has one shard of 16 slots;
-// a shard that is full doubles, and from SPLIT_SLOTS on splits in two, up to 256 shards: no single insert ever rehashes
-// more than a few thousand entries.
+// A memtable's index from token to partition address. It consists of open-addressing hash tables of (tokenHigh,
+// tokenLow, address), each in a shared Int32Array.
 //
-// INVARIANT: the address of an occupied slot is not 0. Partitions whose keys share a token are one slot (memtable.ts links them).
+// Each hash table, or shard, covers a range of tokens selected by their upper bits. Visiting the shards in order and
+// sorting each one (a few thousand entries, under a millisecond) therefore gives token order. The index starts with one
+// shard of 16 slots. A full shard doubles until it has SPLIT_SLOTS, and then splits in two, up to 256 shards. Until
+// then, no insert rehashes more than a few thousand entries; after that, shards double again.
+//
+// INVARIANT: the address in an occupied slot is not 0. Partitions with the same token share one slot (memtable.ts links
+// them).
 import { assert } from "../../runtime/pure.ts"
 import type { MemorySpace } from "./memory-space.ts"
 
@@ -15,12 +18,12 @@ const FIRST_SLOTS = 16
 const SPLIT_SLOTS = 8192
 
 class Shard {
-  /** Leading token bits that all entries share. */
+  /** The number of leading token bits that all entries have in common. */
   readonly bits: number
   slots: Int32Array
   mask: number
   count = 0
-  /** Tokens in order as pairs (low, high); null after an insert. */
+  /** The cached sorted tokens as (low, high) pairs. An insert resets this to null. */
   sorted: Int32Array | null = null
 
   constructor(bits: number, slots: Int32Array) {
@@ -30,34 +33,36 @@ class Shard {
   }
 }
 
-/** 0..255 in token order: the sign bit counts the other way round. */
+/** Maps a token to 0..255 in token order. The sign bit is flipped because tokens are signed. */
 function directoryIndex(tokenHigh: number): number {
   return (tokenHigh >>> (32 - DIRECTORY_BITS)) ^ (DIRECTORY_SIZE >>> 1)
 }
 
-/** What a worker needs to walk the index: the slot arrays in token order. */
+/** The slot arrays in token order, with which a worker thread can iterate over the index. */
 export type PartitionIndexShards = readonly SharedArrayBuffer[]
 
 export class PartitionIndex {
   readonly #directory: Shard[]
-  /** Different tokens. */
+  /** The number of distinct tokens. */
   count = 0
   totalBytes = 0
   readonly #space: MemorySpace | null
 
-  /** `space` counts the slots along; null: nobody does. */
+  /**
+   * `space` supplies the memory and accounts for it. If it is null, memory is allocated directly and is not counted.
+   */
   constructor(space: MemorySpace | null) {
     this.#space = space
     this.#directory = new Array<Shard>(DIRECTORY_SIZE).fill(new Shard(0, this.#newSlots(FIRST_SLOTS)))
   }
 
-  /** The address stored for the token, 0 when there is none. */
+  /** Returns the address stored for the token, or 0 if there is none. */
   find(tokenHigh: number, tokenLow: number): number {
     const shard = this.#directory[directoryIndex(tokenHigh)] as Shard
     return shard.slots[slotOf(shard, tokenHigh, tokenLow) + 2] as number
   }
 
-  /** Stores the address for the token, in place of the one it had. */
+  /** Stores the address for the token, replacing any previous one. */
   set(tokenHigh: number, tokenLow: number, address: number): void {
     assert(address > 0, "an address")
     const shard = this.#directory[directoryIndex(tokenHigh)] as Shard
@@ -81,12 +86,12 @@ export class PartitionIndex {
     return this.#distinct().map((shard) => shard.slots.buffer as SharedArrayBuffer)
   }
 
-  /** A walk in token order, from `seek` on. No insert may happen during it. */
+  /** Returns a cursor over the tokens, to be positioned with `seek`. No insert may happen while it is in use. */
   cursor(): TokenCursor {
     return new TokenCursor(this.#directory)
   }
 
-  /** Gives all memory back. REQUIRES: as MemorySpace.give. */
+  /** Returns the memory to the pool. REQUIRES: no thread, including workers, still uses the index. */
   release(): void {
     for (const { slots } of this.#distinct()) this.#give(slots)
   }
@@ -143,7 +148,7 @@ export class PartitionIndex {
   }
 }
 
-/** See PartitionIndex.cursor. */
+/** Iterates over a PartitionIndex in token order. `high` and `low` are the current token. */
 export class TokenCursor {
   high = 0
   low = 0
@@ -158,14 +163,17 @@ export class TokenCursor {
     this.#shard = directory[0] as Shard
   }
 
-  /** Moves to the first token at or after the given one (strictly after when `after`); its address, or 0 when there is none. */
+  /**
+   * Moves to the first token at or after the given one (strictly after if `after` is set). Returns its address, or 0 if
+   * there is none.
+   */
   seek(tokenHigh: number, tokenLow: number, after: boolean): number {
     this.#enter(directoryIndex(tokenHigh))
     this.#at = lowerBound(this.#pairs, tokenHigh, tokenLow, after)
     return this.#current()
   }
 
-  /** Moves to the next token; its address, or 0 at the end. */
+  /** Moves to the next token and returns its address, or 0 at the end. */
   next(): number {
     this.#at += 2
     return this.#current()
@@ -192,7 +200,7 @@ export class TokenCursor {
   }
 }
 
-/** Where the token's slot starts, or the free slot where it would go. */
+/** Returns the array offset of the token's slot, or of the free slot where it would be inserted. */
 function slotOf(shard: Shard, tokenHigh: number, tokenLow: number): number {
   const slots = shard.slots
   const mask = shard.mask
@@ -213,8 +221,9 @@ function place(shard: Shard, from: Int32Array, at: number): void {
 }
 
 /**
- * The tokens of a slot array in order, as pairs (low, high). The sort is the engine's own over 64-bit integers: eight
- * times faster than any comparison in JavaScript, and no BigInt is ever made. REQUIRES: a little-endian machine.
+ * Returns the tokens of a slot array in order, as (low, high) pairs. It uses the engine's native sort of 64-bit
+ * integers, which is eight times faster than a JavaScript comparator and creates no BigInt. REQUIRES: a little-endian
+ * machine.
  */
 export function sortedTokens(slots: Int32Array, count: number): Int32Array {
   const tokens = new BigInt64Array(count)
@@ -229,7 +238,7 @@ export function sortedTokens(slots: Int32Array, count: number): Int32Array {
   return pairs
 }
 
-/** The address of a token in a slot array as `shards()` gives them; 0 when it is not there. */
+/** Looks up a token in one of the slot arrays from `shards()`. Returns its address, or 0 if it is absent. */
 export function findInSlots(slots: Int32Array, tokenHigh: number, tokenLow: number): number {
   const mask = slots.length / SLOT_INTS - 1
   let slot = (tokenLow ^ (tokenLow >>> 16)) & mask
@@ -240,7 +249,7 @@ export function findInSlots(slots: Int32Array, tokenHigh: number, tokenLow: numb
   }
 }
 
-/** Occupied slots. */
+/** Counts the occupied slots. */
 export function countSlots(slots: Int32Array): number {
   let count = 0
   for (let at = 2; at < slots.length; at += SLOT_INTS) if (slots[at] !== 0) count++

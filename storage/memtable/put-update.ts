@@ -1,4 +1,5 @@
-// Puts one table's part of a mutation into a memtable, read in place: the hot path of writes.
+// Applies one table's update from an encoded mutation to a memtable, without decoding it. This is the hot path of
+// writes.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { FLAG } from "../../data/row-format.ts"
@@ -12,11 +13,14 @@ import {
 } from "../merge/mutation-layout.ts"
 import type { Memtable } from "./memtable.ts"
 
-/** What of the update: its rows, its deletions (of the partition and of ranges), or all of it. */
+/** Selects what to apply from an update: its rows, its partition and range deletions, or both. */
 export const PART = { rows: 1, deletions: 2, all: 3 } as const
 export type Part = (typeof PART)[keyof typeof PART]
 
-/** REQUIRES: checkMutation, and that `update` is an update of the mutation at `mutation`. */
+/**
+ * Applies the update at offset `update` of `bytes`. REQUIRES: it belongs to the mutation at offset `mutation`, which
+ * has passed `checkMutation`.
+ */
 export function putUpdate(memtable: Memtable, bytes: Buffer, mutation: number, update: number, part: Part): void {
   const partition = memtable.findOrCreate(
     readInt32(bytes, mutation + MUTATION_TOKEN_AT),

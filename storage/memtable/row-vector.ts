@@ -1,9 +1,11 @@
-// The rows of one memtable partition in clustering order: addresses only, the clusterings are compared where they lie.
-// One row is a plain address, up to 255 are one vector that grows by doubling, more are chunks of up to 255 under one
-// directory, so that an insert into a partition of a million rows moves at most a kilobyte.
+// Keeps the rows of a memtable partition in clustering order. It stores only addresses, and compares clusterings in the
+// slabs.
 //
-// A place among the rows is a number: chunk * 256 + index in it (a vector is chunk 0). Places are in clustering order
-// but not dense, and valid until the next insert.
+// A single row is stored as a plain address. Up to 255 rows are one vector that grows by doubling. More are split into
+// chunks of up to 255 under a directory, so that an insert into a partition of a million rows moves at most a kilobyte.
+//
+// A row's position (`place` in the code) is chunk * 256 + its index in the chunk; a vector counts as chunk 0. Positions
+// are in clustering order but have gaps, and are valid until the next insert.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { CHUNK, CHUNK_ROWS, DIRECTORY, PARTITION, ROW, VECTOR } from "./memtable-layout.ts"
@@ -18,13 +20,13 @@ export class RowVector {
   readonly #arena: SlabArena
   /** May be replaced by a comparator that agrees with it on the rows already stored. */
   compare: TableSchema["compareClustering"]
-  /** Set by `runFrom` and `runBefore`. */
+  /** The result of `runFrom` and `runBefore`. A run is a sequence of row addresses that are contiguous in memory. */
   run: Int32Array = NO_RUN
   runAt = 0
   runCount = 0
-  /** Whether the last `search` met an equal clustering. */
+  /** Whether the last `search` found an equal clustering. */
   found = false
-  /** Where the last search among chunks ended. A guess, which is checked before it is used. */
+  /** Where the last search in a chunked partition ended. This is only a hint, and is verified before use. */
   #lastPartition = 0
   #lastPlace = 0
 
@@ -33,7 +35,7 @@ export class RowVector {
     this.compare = compare
   }
 
-  /** The place of the row with this clustering, or where it would go; sets `found`. */
+  /** Returns the position of the row with this clustering, or the position at which to insert it. Sets `found`. */
   search(partition: number, clustering: Uint8Array, from: number, to: number): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -53,7 +55,10 @@ export class RowVector {
     return place
   }
 
-  /** The place of the first row at or after the clustering (or prefix); behind all that equal it when `after`. May be the end. */
+  /**
+   * Returns the position of the first row at or after the clustering or prefix, which may be the end position. If
+   * `after` is set, equal rows are skipped too.
+   */
   lowerBound(partition: number, clustering: Uint8Array, from: number, to: number, after: boolean): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -71,7 +76,7 @@ export class RowVector {
       const place = this.#boundAtLastPlace(rows, clustering, from, to, after)
       if (place >= 0) return place
     }
-    // The last chunk whose first row is before the bound.
+    // Find the last chunk whose first row is before the bound.
     let low = 0
     let high = chunks
     while (low < high) {
@@ -91,8 +96,9 @@ export class RowVector {
   }
 
   /**
-   * The bound if it is at the last place or right behind it, else -1. A row is often looked for several times in a row: both ends of
-   * its slice, then the write. That takes two or three comparisons in the place of a dozen or more.
+   * Returns the lower bound if it is at or directly after `#lastPlace`, and -1 otherwise. The same row is often
+   * searched for repeatedly: for both ends of its slice, and then for the write. This check takes two or three
+   * comparisons instead of a dozen or more.
    */
   #boundAtLastPlace(directory: number, clustering: Uint8Array, from: number, to: number, after: boolean): number {
     const place = this.#lastPlace
@@ -107,7 +113,7 @@ export class RowVector {
     return this.#isBefore(ints[at - 1] as number, clustering, from, to, after) ? place : -1
   }
 
-  /** The address of the row at a place. */
+  /** Returns the address of the row at a position. */
   row(partition: number, place: number): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -120,8 +126,8 @@ export class RowVector {
   }
 
   /**
-   * Sets `run` to addresses of rows from the place `first` on, as many as lie in one piece and are before the place
-   * `behind`: `runCount` of them from index `runAt` on. Returns the place that comes behind them. REQUIRES: first < behind.
+   * Finds the longest run that starts at position `first` and stays before position `end`. Its addresses are the
+   * `runCount` elements of `run` from index `runAt`. Returns the position after the run. REQUIRES: first < end.
    */
   runFrom(partition: number, first: number, behind: number): number {
     const inPiece = this.#findRun(partition, first)
@@ -133,7 +139,10 @@ export class RowVector {
     return ((first >>> CHUNK_SHIFT) + 1) << CHUNK_SHIFT
   }
 
-  /** The same backwards: the rows before `behind`, of which the last is at `runAt`. Returns the place of the first of them. REQUIRES: first < behind. */
+  /**
+   * The reverse of `runFrom`: finds the run that ends just before `end`, and sets `runAt` to its last row. Returns the
+   * position of its first row. REQUIRES: first < end.
+   */
   runBefore(partition: number, first: number, behind: number): number {
     const last = this.previous(partition, behind)
     this.#findRun(partition, last)
@@ -141,7 +150,7 @@ export class RowVector {
     return last + 1 - this.runCount
   }
 
-  /** Returns how many rows lie in one piece from `place` on. */
+  /** Points `run` and `runAt` at the position, and returns the number of contiguous rows from there. */
   #findRun(partition: number, place: number): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -164,7 +173,7 @@ export class RowVector {
     return (this.run[intOf(chunk) + CHUNK.count] as number) - index
   }
 
-  /** Puts another fragment chain in place of the row there. */
+  /** Replaces the address of the row at a position with the new head of its fragment list. */
   replace(partition: number, place: number, address: number): void {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -179,7 +188,7 @@ export class RowVector {
     }
   }
 
-  /** The place before `place` (which may be the end); -1 before the first. */
+  /** Returns the position before `place`, which may be the end position. Returns -1 if `place` is the first. */
   previous(partition: number, place: number): number {
     if ((place & INDEX_MASK) !== 0) return place - 1
     if (place === 0) return -1
@@ -189,7 +198,7 @@ export class RowVector {
     return (chunkIndex << CHUNK_SHIFT) + (this.#ints(chunk)[intOf(chunk) + CHUNK.count] as number) - 1
   }
 
-  /** REQUIRES: there is a row. */
+  /** Returns the position of the last row. REQUIRES: the partition has a row. */
   last(partition: number): number {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -201,12 +210,12 @@ export class RowVector {
     return (chunkIndex << CHUNK_SHIFT) + (this.#ints(chunk)[intOf(chunk) + CHUNK.count] as number) - 1
   }
 
-  /** The place behind the last row. */
+  /** Returns the position after the last row. */
   end(partition: number): number {
     return this.#ints(partition)[intOf(partition) + PARTITION.count] === 0 ? 0 : this.last(partition) + 1
   }
 
-  /** Puts a new row at the place that `search` gave. */
+  /** Inserts a new row at the position that `search` returned. */
   insert(partition: number, place: number, address: number): void {
     const ints = this.#ints(partition)
     const at = intOf(partition)
@@ -257,7 +266,7 @@ export class RowVector {
     partition[at + PARTITION.rows] = vector
   }
 
-  /** A full vector has the size of a chunk and becomes the first one. */
+  /** Converts a full vector to the chunked form. It has the size of a chunk, and becomes the first one. */
   #makeChunks(partition: Int32Array, at: number, vector: number): void {
     const directory = this.#newDirectory(6)
     const ints = this.#ints(directory)
@@ -354,7 +363,8 @@ export class RowVector {
   #compareRow(row: number, clustering: Uint8Array, from: number, to: number): number {
     const bytes = this.#arena.buffers[slabOf(row)] as Buffer
     const at = byteOf(row) + ROW.byte
-    // The row format's clustering: u24 size at 5, bytes at 8; read here by hand, in the innermost loop of every search.
+    // Decode the clustering by hand (u24 size at offset 5, bytes at offset 8), because this is the innermost loop of
+    // every search.
     const size = ((bytes[at + 5] as number) << 16) | ((bytes[at + 6] as number) << 8) | (bytes[at + 7] as number)
     return this.compare(bytes, at + 8, at + 8 + size, clustering, from, to)
   }
@@ -364,7 +374,7 @@ export class RowVector {
   }
 }
 
-/** By one. On shared memory `copyWithin` took three times as long. */
+/** Shifts `ints[from, to)` up by one element. On shared memory, `copyWithin` is three times slower than this loop. */
 function moveUp(ints: Int32Array, from: number, to: number): void {
   for (let at = to; at > from; at--) ints[at] = ints[at - 1] as number
 }

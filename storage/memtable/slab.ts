@@ -1,11 +1,12 @@
-// Memory of a memtable: slabs of shared memory from which records are carved and never given back one by one, only all
-// together when the memtable is flushed. A record
-// is named by its address, a positive 31-bit integer: the slab's index above, the offset in units of 8 bytes below.
-// Shared memory, so that the flush reads the same bytes from a worker thread without a copy.
+// The arena allocator of a memtable. Records are allocated from slabs and are freed all at once, after the flush. The
+// slabs are shared memory, so that the flush reads them from a worker thread without copying.
 //
-// The first slabs are small, so that a table with three rows costs 1 KiB; a record larger than a slab gets one of its own, of a size
-// that others have too: it can only be used again for one of the same size.
-// Address 0 is never given out: it means "none" in every link.
+// A record's address is a positive 31-bit integer: the slab index in the upper bits, and the offset in units of 8 bytes
+// in the lower bits. Address 0 is never allocated, and means "none" in every link.
+//
+// The first slabs are small, so that a table with three rows costs 1 KiB. A record that is larger than a slab gets its
+// own. Its size is rounded up to a size class, because the pool reuses a buffer only for a request of exactly the same
+// size.
 import { Buffer } from "../../runtime/pure.ts"
 import type { MemorySpace } from "./memory-space.ts"
 
@@ -19,21 +20,23 @@ const FIRST_SLAB_BYTES = SLAB_BYTES / 1024
 const LINE_INTS = 16
 
 export class SlabArena {
-  /** By slab index: the same memory as bytes and as native 32-bit integers. */
+  /** The slabs by index, viewed as bytes and as native 32-bit integers. */
   readonly buffers: Buffer[] = []
   readonly ints: Int32Array[] = []
-  /** Bytes of all slabs. */
+  /** The total size of all slabs. */
   totalBytes = 0
   #next = 0
   #end = 0
   readonly #space: MemorySpace | null
 
-  /** `space` counts the slabs along; null: nobody does. */
+  /**
+   * `space` supplies the memory and accounts for it. If it is null, memory is allocated directly and is not counted.
+   */
   constructor(space: MemorySpace | null) {
     this.#space = space
   }
 
-  /** An arena over slabs that another thread fills or has filled. Reading only. */
+  /** Creates a read-only arena over slabs that another thread fills or has filled. */
   static attach(slabs: readonly SharedArrayBuffer[]): SlabArena {
     const arena = new SlabArena(null)
     for (const slab of slabs) arena.#addSlab(slab)
@@ -44,7 +47,10 @@ export class SlabArena {
     return this.ints.map((view) => view.buffer as SharedArrayBuffer)
   }
 
-  /** The address of `bytes` new bytes, 8-byte aligned. They may hold anything: zeroing whole slabs costs a row 0.1 us. */
+  /**
+   * Allocates `bytes` bytes, aligned to 8, and returns their address. They are uninitialized, because zeroing slabs
+   * would cost 0.1 us per row.
+   */
   allocate(bytes: number): number {
     const units = (bytes + UNIT_BYTES - 1) >>> UNIT_SHIFT
     const address = this.#next
@@ -56,27 +62,27 @@ export class SlabArena {
   #allocateInNewSlab(units: number): number {
     const index = this.buffers.length
     const regular = Math.min(SLAB_BYTES, FIRST_SLAB_BYTES << Math.min(2 * index, 10))
-    // One unit more at the very start keeps address 0 free.
+    // Skip the first unit of the first slab, so that address 0 is never used.
     const first = index === 0 ? 1 : 0
     const capacity = Math.max(regular >>> UNIT_SHIFT, roundUp(units + first))
     const bytes = capacity << UNIT_SHIFT
     this.#addSlab(this.#space === null ? new SharedArrayBuffer(bytes) : this.#space.take(bytes))
     const address = (index << SLAB_SHIFT) + first
-    // What is left of the previous slab is lost: on average half a row.
+    // The remainder of the previous slab is wasted, on average half a row.
     if (capacity <= UNIT_MASK + 1) {
       this.#next = address + units
       this.#end = (index << SLAB_SHIFT) + capacity
     } else {
-      // An oversized record: offsets behind it would not fit an address.
+      // Nothing is allocated after an oversized record, because the offset would not fit into an address.
       this.#next = this.#end = 0
     }
     return address
   }
 
   /**
-   * Looks at the first four cache lines of `count` records, whose addresses are one `step` after the other from `addresses[from]` on. In a loop as short
-   * as this one the processor waits for many at a time, while their reader would wait for them one by one: 80 ns and more, since records
-   * written at different times lie far apart.
+   * Prefetches the first four cache lines of `count` records, whose addresses are at `addresses[from]`, `addresses[from
+   * + step]` and so on. Records written at different times are far apart, and each cache miss costs 80 ns or more. In a
+   * loop this short the CPU overlaps the misses, whereas the reader would wait for them one by one.
    */
   touch(addresses: Int32Array, from: number, step: number, count: number): void {
     let seen = 0
@@ -93,10 +99,13 @@ export class SlabArena {
     }
     this.touched = seen
   }
-  /** Of no use; kept so that the loop above is not optimised away. */
+  /** A dummy result that keeps the compiler from optimizing away the loop in `prefetch`. */
   touched = 0
 
-  /** Gives all memory back; whoever still reads then finds no slab at all. REQUIRES: as MemorySpace.give. */
+  /**
+   * Returns the slabs to the pool and forgets them, so that a late reader fails instead of seeing reused memory.
+   * REQUIRES: no thread, including workers, still uses them.
+   */
   release(): void {
     for (const slab of this.slabs) this.#space?.give(slab)
     this.buffers.length = 0
@@ -112,7 +121,7 @@ export class SlabArena {
   }
 }
 
-/** To a number with three significant binary digits: a quarter too much at most. */
+/** Rounds up to a size class: a number with three significant binary digits, which wastes at most a quarter. */
 function roundUp(units: number): number {
   const step = 2 ** Math.max(29 - Math.clz32(units), 0)
   return Math.ceil(units / step) * step

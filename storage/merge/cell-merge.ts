@@ -1,12 +1,13 @@
-// Merges the fragments of one row cell by cell, from bytes to bytes, without an object for row or cell: what a row costs that lies
-// in two places. It gives what data/reconcile.ts gives (laws M1-M11 of docs/internals/reconcile.md), byte for byte, for the rows
-// that are nearly all: with a marker and cells of every kind, and no deletion of their own. It says when it cannot.
+// The fast path for merging the fragments (versions) of one row. It works from bytes to bytes, without an object per
+// row or cell. The result is byte for byte that of data/reconcile.ts (laws M1-M11 in docs/internals/reconcile.md). It
+// handles row markers and all kinds of cells, which covers nearly all rows. For others, such as rows with a row or
+// collection deletion, it returns MERGED.elsewhere.
 //
-// 1. A cursor stands on the next cell of each fragment. Cells are sorted by column, then path, in all of them.
-// 2. The cursors on the least place are compared, and the greatest version is taken unless `covering` removes it; all of
-//    these cursors move on.
-// 3. Headers come before values in a row, and a row all of whose cells have one timestamp has a shorter form: so what was
-//    taken is noted first and written at the end. Values that lie together are copied together.
+// 1. Each fragment has a cursor on its next cell. Cells are sorted by column, then by path.
+// 2. Among the cursors with the smallest column and path, the winning version is selected, unless the `covering`
+//    deletion shadows it. All of these cursors then advance.
+// 3. The selected cells are recorded and written only at the end, because the row format puts all cell headers before
+//    the values, and has a shorter "simple" form for rows with a single timestamp. Adjacent values are copied together.
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32, readUint16, readUint32, writeInt32, writeUint16 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
@@ -24,35 +25,41 @@ import {
 } from "../../data/row-format.ts"
 import { compareBytes } from "../../data/types/operations.ts"
 
-/** What became of the fragments. `elsewhere`: nothing was written, these are for mergeRows. */
+/**
+ * The outcome of a merge: nothing survived, a row was written, or (`elsewhere`) the caller must fall back to
+ * `mergeRows`.
+ */
 export const MERGED = { nothing: 0, row: 1, elsewhere: 2 } as const
 export type Merged = (typeof MERGED)[keyof typeof MERGED]
 
 const NO_BYTES = Buffer.alloc(0)
-/** Behind all columns. */
+/** The column id of an exhausted cursor. It sorts after all real columns. */
 const NO_COLUMN = 0x10000
 const MARKER_BYTES = 16
-/** Of a cell without TTL, deletion time or path: column, kind, timestamp. */
+/** The header size of a cell without TTL, deletion time or path: column, kind and timestamp. */
 const PLAIN_HEADER_BYTES = 11
 
-/** Stands on a cell of one fragment. */
+/** Iterates over the cells of one encoded fragment. */
 class CellCursor {
   bytes: Buffer = NO_BYTES
   isSimple = false
-  /** The marker's timestamp, with TTL and expiry behind it unless the row is simple; -1: no marker. */
+  /**
+   * The offset of the marker's timestamp, which TTL and expiry follow unless the row is simple. -1 if there is no
+   * marker.
+   */
   markerAt = -1
   column = NO_COLUMN
   kindByte = 0
   timestampAt = 0
-  /** The cell's header in a general row. */
+  /** The offsets of the cell's header. In a simple row, the header is only the column id. */
   headerAt = 0
   headerEnd = 0
-  /** With its length; empty for a tombstone. */
+  /** The offsets of the value, including its length prefix. The range is empty for a tombstone. */
   valueAt = 0
   valueEnd = 0
   #left = 0
 
-  /** False: the row has a deletion. */
+  /** Moves to the first cell of the row. Returns false if the row has a row or collection deletion. */
   open(bytes: Buffer, at: number): boolean {
     const flags = itemFlags(bytes, at)
     if ((flags & FLAG.deletion) !== 0) return false
@@ -101,7 +108,7 @@ class CellCursor {
     if (cellKindOf(this.kindByte) !== CELL_KIND.tombstone) this.valueEnd = value + 4 + readInt32(bytes, value)
   }
 
-  /** Where the path's bytes start: the end of the header when there is none. */
+  /** The offset of the cell's path, or the end of the header if it has none. */
   get pathAt(): number {
     return behindTimes(this.headerAt, this.kindByte)
   }
@@ -110,7 +117,7 @@ class CellCursor {
   }
 }
 
-/** Where the headers of so many cells end. */
+/** Returns the offset after `count` cell headers. */
 function behindHeaders(bytes: Buffer, from: number, count: number): number {
   let at = from
   for (let left = count; left > 0; left--) {
@@ -127,9 +134,9 @@ function behindTimes(headerAt: number, kindByte: number): number {
 export class CellMerge {
   readonly #cursors: CellCursor[] = []
   #count = 0
-  /** The greatest marker that is left. */
+  /** The cursor that has the winning row marker, or null if no marker survives. */
   #marker: CellCursor | null = null
-  // The cells that were taken: which fragment has them, and where they lie there.
+  // The selected cells, as parallel arrays: the fragment that each comes from, and its offsets there.
   readonly #from: number[] = []
   readonly #columns: number[] = []
   readonly #headers: number[] = []
@@ -137,18 +144,21 @@ export class CellMerge {
   readonly #values: number[] = []
   readonly #valueEnds: number[] = []
   #taken = 0
-  /** The timestamp of the marker or the first cell, and whether the row may have the short form: plain cells, all with this one. */
+  /**
+   * The location of the first selected timestamp. `#isSimple` stays true while all cells are plain and have this
+   * timestamp.
+   */
   #stampBytes: Buffer = NO_BYTES
   #stampAt = -1
   #isSimple = true
   #forValues = false
 
   /**
-   * Appends the merge of the rows `buffers[i]` at `at[i]`, less what `covering` removes. REQUIRES: `count` > 0, equal
-   * clusterings, no rows of a view.
+   * Merges the rows at offset `at[i]` of `buffers[i]`, drops what `covering` shadows, and appends the result to `out`.
+   * REQUIRES: `count` > 0, and the rows have equal clusterings and do not belong to a view.
    *
-   * `forValues`: for a reader who asks for values alone. Then deleted cells are left out, and a row of plain cells has the
-   * short form whatever their timestamps were: reading it takes a tenth of the time.
+   * Set `forValues` if the reader needs only values. Cell tombstones are then omitted, and a row of plain cells gets
+   * the simple form even if their timestamps differ. That form is ten times faster to read.
    */
   merge(
     buffers: readonly Buffer[],
@@ -161,7 +171,7 @@ export class CellMerge {
     const bytes = buffers[0] as Buffer
     const start = at[0] as number
     for (let index = 0; index < count; index++) {
-      // Equal clusterings may be written differently (1.5 and 1.50): which is shown, mergeRows knows.
+      // Equal clusterings can have different encodings (1.5 and 1.50). Only `mergeRows` knows which one to keep.
       if (index > 0 && !haveOneForm(bytes, start, buffers[index] as Buffer, at[index] as number))
         return MERGED.elsewhere
       const cursor = (this.#cursors[index] ??= new CellCursor())
@@ -192,7 +202,7 @@ export class CellMerge {
       this.#isSimple = false
   }
 
-  /** Takes the next cell; false when there is none. */
+  /** Merges the versions of the next cell. Returns false if no cells are left. */
   #takeCell(covering: Deletion | null): boolean {
     const cursors = this.#cursors
     let winner = cursors[0] as CellCursor
@@ -211,15 +221,15 @@ export class CellMerge {
       const cursor = cursors[index] as CellCursor
       if (cursor !== winner && comparePlaces(cursor, winner) === 0) cursor.next()
     }
-    // Last: the others were compared with it.
+    // Advance the winner last, because the loop above compares the other cursors with it.
     winner.next()
     if (winner.column === column) this.#takeRun(winner, first, covering)
     return true
   }
 
   /**
-   * Takes the cursor's cells for as long as they come before those of all other cursors. A large collection lies in
-   * many fragments, and this costs one comparison for a cell instead of two for each fragment.
+   * Selects the cursor's cells for as long as they sort before those of all other cursors. A large collection is spread
+   * over many fragments, and this costs one comparison per cell instead of two per cell and fragment.
    */
   #takeRun(cursor: CellCursor, index: number, covering: Deletion | null): void {
     let least: CellCursor | null = null
@@ -242,7 +252,7 @@ export class CellMerge {
     this.#headerEnds[taken] = cell.headerEnd
     this.#values[taken] = cell.valueAt
     this.#valueEnds[taken] = cell.valueEnd
-    // Plain and without a path.
+    // Comparing the whole kind byte also rules out cells with a path.
     if (cell.kindByte === CELL_KIND.plain) this.#stamp(cell.bytes, cell.timestampAt)
     else this.#isSimple = false
   }
@@ -331,7 +341,7 @@ function isCovered(bytes: Buffer, timestampAt: number, covering: Deletion | null
   )
 }
 
-/** As compareMarkers. A simple row's does not expire. */
+/** `compareMarkers` for encoded rows. The marker of a simple row never expires. */
 function compareMarkersOf(a: CellCursor, b: CellCursor): number {
   const times = compareTimestamps(a.bytes, a.markerAt, b.bytes, b.markerAt)
   if (times !== 0 || (a.isSimple && b.isSimple)) return times
@@ -340,7 +350,7 @@ function compareMarkersOf(a: CellCursor, b: CellCursor): number {
   return expiry(a, 12) - expiry(b, 12) || expiry(a, 8) - expiry(b, 8)
 }
 
-/** As compareCellPlaces. */
+/** `compareCellPlaces` for encoded cells: orders them by column, then by path. */
 function comparePlaces(a: CellCursor, b: CellCursor): number {
   if (a.column !== b.column || a.column === NO_COLUMN || (a.isSimple && b.isSimple)) return a.column - b.column
   if (!a.hasPath || !b.hasPath) return Number(a.hasPath) - Number(b.hasPath)
@@ -354,7 +364,7 @@ function comparePlaces(a: CellCursor, b: CellCursor): number {
   )
 }
 
-/** As compareCells. */
+/** `compareCells` for encoded cells: the greater version wins reconciliation. */
 function compareVersions(a: CellCursor, b: CellCursor): number {
   const times = compareTimestamps(a.bytes, a.timestampAt, b.bytes, b.timestampAt)
   if (times !== 0) return times
@@ -362,7 +372,7 @@ function compareVersions(a: CellCursor, b: CellCursor): number {
   const kinds = kind - cellKindOf(b.kindByte)
   if (kinds !== 0) return kinds
   if (kind === CELL_KIND.plain) return compareValues(a, b)
-  // A TTL stands before the expiry; a tombstone has only its deletion time.
+  // An expiring cell stores its TTL before its expiry time. A tombstone stores only its deletion time.
   const expiryAt = kind === CELL_KIND.expiring ? PLAIN_HEADER_BYTES + 4 : PLAIN_HEADER_BYTES
   const expiries = readUint32(a.bytes, a.headerAt + expiryAt) - readUint32(b.bytes, b.headerAt + expiryAt)
   if (expiries !== 0 || kind === CELL_KIND.tombstone) return expiries

@@ -1,4 +1,4 @@
-// Where the parts of a mutation lie (data/mutation.ts describes the layout), for code that reads it in place.
+// Offsets within an encoded mutation, for code that reads it without decoding. data/mutation.ts describes the layout.
 import type { Buffer } from "../../runtime/pure.ts"
 import { readUint16, readUint32 } from "../../data/bytes.ts"
 
@@ -12,14 +12,14 @@ export const ITEM_HEADER_BYTES = 8
 export function keyEnd(bytes: Buffer, at: number): number {
   return at + MUTATION_KEY_AT + readUint16(bytes, at + 16)
 }
-/** Start of the update behind the one at `update`. */
+/** Returns the offset just past the update at `update`, which is where the next update starts. */
 export function updateEnd(bytes: Buffer, update: number): number {
   return update + 8 + readUint32(bytes, update + 4)
 }
 export function hasPartitionDeletion(bytes: Buffer, update: number): boolean {
   return ((bytes[update + 8] as number) & 1) !== 0
 }
-/** Where the u32 count of items stands; the items follow. */
+/** Returns the offset of the update's u32 item count. The items (rows and range tombstones) follow it. */
 export function itemsAt(bytes: Buffer, update: number): number {
   return update + UPDATE_HEADER_BYTES + (hasPartitionDeletion(bytes, update) ? DELETION_BYTES : 0)
 }

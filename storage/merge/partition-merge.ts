@@ -1,5 +1,5 @@
-// Merges the parts of one partition that lie in memtables and SSTables into canonical rows, one after the other. A row
-// that lies in one place as one fragment, with nothing covering it, is handed on as it lies there, without a copy.
+// Merges one partition from several memtables and SSTables into a stream of canonical rows. A row that exists as a
+// single fragment in a single source, and that no deletion covers, is returned in place without a copy.
 import { Buffer } from "../../runtime/pure.ts"
 import { ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -26,36 +26,45 @@ export const EVERY_ROW: readonly ClusteringSlice[] = [
   { start: NO_BYTES, startInclusive: true, end: NO_BYTES, endInclusive: true },
 ]
 
-/** What a step found: no more rows, a row, or a row of which nothing is left. */
+/** The result of `step`: the end of the partition, a row, or a row that was entirely deleted or hidden. */
 export const STEP = { end: 0, row: 1, nothing: 2 } as const
 export type Step = (typeof STEP)[keyof typeof STEP]
-/** What a row that is merged costs, in rows that are handed on as they lie. */
+/** The cost of merging a row, relative to returning one in place. */
 const MERGED_ROW = 2
 
+/**
+ * A reusable merging iterator. For each partition, call `open`, `add`, `begin`, then `next` or `step` repeatedly, and
+ * `close`.
+ */
 export class PartitionMerge {
-  /** The current row (or static row): an item of `bytes` at [at, end). Valid until the next call. */
+  /** The current row or static row, encoded in `bytes[at, end)`. Valid until the next call. */
   bytes: Buffer = NO_BYTES
   at = 0
   end = 0
-  /** The strongest partition deletion. */
+  /** The winning partition deletion of all sources. */
   deletion: Deletion | null = null
-  /** Disjoint, in clustering order, stronger than `deletion`. */
+  /** The range tombstones that supersede `deletion`, disjoint and in clustering order. */
   tombstones: readonly RangeTombstone[] = NO_TOMBSTONES
   #table: TableSchema | null = null
-  /** Cells that are left out of rows. */
+  /** The filter that removes the cells of dropped columns from rows. */
   #hidden: CellFilter | null = null
   #forValues = false
-  /** All sources are [0, #allCount) and those that still have rows [0, #count), both newest first. The arrays never shrink: emptying one costs more than a read. */
+  /**
+   * `#all[0, #allCount)` holds all sources and `#sources[0, #count)` those that still have rows, both newest first. The
+   * arrays never shrink, because emptying one costs more than a read.
+   */
   readonly #all: (PartitionSource | null)[] = []
   #allCount = 0
   readonly #sources: (PartitionSource | null)[] = []
   #count = 0
   /**
-   * What has been looked at since `work` was set to 0: rows, those that had to be merged counted MERGED_ROW times. Each
-   * KiB of any version of a row counts as one more.
+   * The work done since the caller last reset this to 0. A row counts as 1, or as MERGED_ROW if it had to be merged.
+   * Each KiB of any version of a row adds 1.
    */
   work = 0
-  /** The row that the last step looked at, whatever is left of it: an item of `placeBytes` at `placeAt`. */
+  /**
+   * The row that the last step examined, even if nothing of it survived. It is encoded at `placeAt` in `placeBytes`.
+   */
   placeBytes: Buffer = NO_BYTES
   placeAt = 0
   #started = false
@@ -65,8 +74,11 @@ export class PartitionMerge {
   readonly #scratch = new ByteWriter(64)
 
   /**
-   * Starts on a partition; then add its sources, newest first, then `begin`. `hidden`: what readers do not see; null for whoever writes
-   * rows to disk again, since a column may come back with some of it. `forValues`: rows are as CellMerge.merge says, where that can be.
+   * Starts a new partition. Then `add` its sources, newest first, and call `begin`.
+   *
+   * `hidden` filters out the cells of dropped columns. Callers that write the rows back to disk pass null, because a
+   * column that is added again may make some of those cells visible. `forValues` is passed to CellMerge.merge where
+   * that is safe.
    */
   open(
     table: TableSchema,
@@ -75,7 +87,7 @@ export class PartitionMerge {
   ): void {
     this.#table = table
     this.#hidden = hidden
-    // What is hidden is told by timestamps, and so is what readers see of a view.
+    // `forValues` loses timestamps, which are needed to decide which cells are hidden and which view rows are visible.
     this.#forValues = forValues && hidden === null && table.kind !== "view"
     this.#allCount = 0
     this.#count = 0
@@ -88,7 +100,7 @@ export class PartitionMerge {
   countSources(counts: (source: PartitionSource) => boolean): number {
     return this.#all.slice(0, this.#allCount).filter((source) => counts(source as PartitionSource)).length
   }
-  /** The source, when there is just one. */
+  /** The only source, or null unless there is exactly one. */
   get only(): PartitionSource | null {
     return this.#allCount === 1 ? (this.#all[0] as PartitionSource) : null
   }
@@ -96,7 +108,10 @@ export class PartitionMerge {
     return this.#allCount === 0
   }
 
-  /** Reads deletions and range tombstones; the latter by way of the cache, if there is one. */
+  /**
+   * Sets the slices to read, and merges the partition deletions and range tombstones. Range tombstones go through
+   * `cache` if it is given.
+   */
   begin(slices: readonly ClusteringSlice[], reversed: boolean, cache: RangeTombstoneCache | null = null): void {
     const table = this.#table as TableSchema
     this.#slices = slices
@@ -116,7 +131,7 @@ export class PartitionMerge {
       cache === null ? disjointTombstonesOf(sources, this.deletion, table) : cache.of(sources, this.deletion, table)
   }
 
-  /** Makes the static row the current one; false when there is none. Call before `next`. */
+  /** Makes the static row the current row. Returns false if there is none. Call this before `next`. */
   static(): boolean {
     const fragments = this.#fragments
     fragments.clear()
@@ -124,7 +139,7 @@ export class PartitionMerge {
     return fragments.count > 0 && this.#emit(this.deletion)
   }
 
-  /** Makes the next row the current one; false at the end. Rows of which nothing is left are passed over, however many. */
+  /** Advances to the next surviving row, skipping any number of deleted ones. Returns false at the end. */
   next(): boolean {
     for (;;) {
       const step = this.step()
@@ -132,7 +147,7 @@ export class PartitionMerge {
     }
   }
 
-  /** Looks at the next row, and makes it the current one if something is left of it. */
+  /** Examines exactly one row, and makes it the current row if any of it survives. */
   step(): Step {
     if (!this.#started) this.#start()
     if (this.#count === 0) return STEP.end
@@ -140,7 +155,7 @@ export class PartitionMerge {
     return found ? STEP.row : STEP.nothing
   }
 
-  /** The deletion of partition or range that covers a clustering. */
+  /** Returns the winning partition or range deletion that covers the clustering, or null. */
   covering(bytes: Uint8Array, from: number, to: number): Deletion | null {
     if (this.tombstones.length === 0) return this.deletion
     const table = this.#table as TableSchema
@@ -150,7 +165,7 @@ export class PartitionMerge {
   close(): void {
     for (let index = 0; index < this.#allCount; index++) {
       ;(this.#all[index] as PartitionSource).close()
-      // A merge that waits for its next use must not keep a flushed memtable alive.
+      // An idle merge must not keep a flushed memtable alive.
       this.#all[index] = null
       this.#sources[index] = null
     }
@@ -167,7 +182,7 @@ export class PartitionMerge {
     }
   }
 
-  /** The next row is in this source alone. */
+  /** Processes a row that only this source has. Returns false if nothing of it survives. */
   #lone(index: number): boolean {
     const source = this.#sources[index] as PartitionSource
     const bytes = source.bytes
@@ -223,34 +238,41 @@ export class PartitionMerge {
     while (count > 0) this.#advance(taken[--count] as number)
     return found
   }
-  /** Which sources have the row at hand. */
+  /** The indexes of the sources that have the row being merged. */
   readonly #taken: number[] = []
 
-  /** A row on its own is handed on as it lies. */
+  /** Whether the row already has the form that the reader asked for, so that it can be returned in place. */
   #isAsAsked(bytes: Buffer, at: number): boolean {
     return !this.#forValues || (itemFlags(bytes, at) & FLAG.simple) !== 0
   }
 
-  /** Moves a source on. What it gave stays valid: slabs do not move, and a block that the cache lets go is kept by whoever holds its bytes. */
+  /**
+   * Advances a source. Its previous row stays valid, because slabs do not move and the memory of an evicted block is
+   * not reused during this turn of the event loop.
+   */
   #advance(index: number): void {
     const sources = this.#sources
     if ((sources[index] as PartitionSource).nextRow()) return
     this.#count--
-    // By hand: `copyWithin` leaves compiled code, and every partition that is read to its end comes here.
+    // Shift by hand: `copyWithin` calls out of compiled code, and this runs for every partition that is read to its
+    // end.
     for (let at = index; at < this.#count; at++) sources[at] = sources[at + 1] as PartitionSource
   }
 
-  /** Makes the fragments, less what `covering` deletes and what is hidden, the current row; false when nothing is left. */
+  /** Merges the fragments into the current row, without shadowed and hidden cells. Returns false if nothing is left. */
   #emit(covering: Deletion | null): boolean {
     return this.#combine(covering) && (this.#hidden === null || this.#hide(this.#hidden))
   }
 
-  /** Takes hidden cells out of the current row; false when nothing is left. After merging: a hidden cell hides older ones all the same. */
+  /**
+   * Removes hidden cells from the current row, and returns false if nothing is left. This runs after merging, because a
+   * hidden cell still shadows its older versions.
+   */
   #hide(hidden: CellFilter): boolean {
     if (!hidden.touches(this.bytes, this.at)) return true
     const row = hidden.filterAt(this.bytes, this.at)
     if (row === null) return false
-    // The row may lie in #scratch, and its values be views of it.
+    // Encode into a second buffer, because the row's values may be views of #scratch.
     const out = this.#visible
     out.reset()
     encodeRow(row, out)

@@ -1,11 +1,15 @@
-// One place that may hold a part of a partition (a memtable, an SSTable), as the merge sees it: its deletion, its range
-// tombstones, its static row, and its rows one after the other in the order asked for.
+// The interfaces through which the merge reads memtables and SSTables. A PartitionSource is one memtable's or SSTable's
+// part of a partition: its deletion, range tombstones, static row, and rows in the requested order.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { Fragments } from "./row-merge.ts"
 
-/** Equal owner, place and era: the same range tombstones, or these and some more at higher `count`. */
+/**
+ * Identifies a source's set of range tombstones, for caching. `owner` is the memtable or SSTable, `place` the
+ * partition's location in it, and `era` the number of times that the set was rewritten. If these three are equal, a
+ * stamp with a higher `count` has the same tombstones plus newer ones.
+ */
 export interface TombstoneStamp {
   readonly owner: object
   readonly place: number
@@ -14,43 +18,51 @@ export interface TombstoneStamp {
 }
 
 export interface PartitionSource {
-  /** The partition has rows here and nothing else: no deletion, no range tombstone, no static row. */
+  /** Whether the partition has only rows in this source: no partition deletion, range tombstone or static row. */
   readonly isPlain: boolean
   readonly deletion: Deletion | null
   readonly hasRangeTombstones: boolean
-  /** Adds all range tombstones of the partition here, in no order. */
+  /** Appends all of this source's range tombstones for the partition, unsorted. */
   addRangeTombstones(into: RangeTombstone[]): void
-  /** What tells these range tombstones from all others, now and later: see range-tombstone-cache.ts. */
+  /** The cache key for the current set of range tombstones (see range-tombstone-cache.ts). */
   readonly tombstoneStamp: TombstoneStamp
-  /** Adds those that came last. REQUIRES: no more than came since a stamp with the same `era`. */
+  /**
+   * Appends the `maxCount` most recently added range tombstones. REQUIRES: at least that many were added since an
+   * earlier stamp with the same `era`.
+   */
   addNewestRangeTombstones(into: RangeTombstone[], most: number): void
   addStatic(into: Fragments): void
-  /** Starts on the rows of the slices, which are in clustering order; `reversed` walks them backwards. */
+  /** Starts iterating over the rows of the slices, which must be in clustering order. `reversed` iterates backwards. */
   openRows(slices: readonly ClusteringSlice[], reversed: boolean): void
-  /** Moves to the next row; false at the end, and from then on. Rows given before stay where they are until `close`. */
+  /**
+   * Advances to the next row. Returns false at the end and on all later calls. Earlier rows stay valid until `close`.
+   */
   nextRow(): boolean
-  /** The newest fragment of the current row: an item of `bytes` at `at`. */
+  /** The newest fragment of the current row, encoded at offset `at` of `bytes`. */
   readonly bytes: Buffer
   readonly at: number
-  /** The current row is that one fragment. */
+  /** Whether the current row consists of only that fragment. */
   readonly isSingle: boolean
   /** Adds the fragments of the current row, newest first. */
   addRow(into: Fragments): void
-  /** Lets go of what the source holds; it may be opened again. */
+  /** Releases the source's references. It can be opened again afterwards. */
   close(): void
 }
 
 /** The partitions of a memtable or an SSTable in token order. */
 export interface PartitionCursor {
-  /** Moves to the first partition at or after (token, key); `key` null: at or after the token. `after`: strictly behind. False: none. */
+  /**
+   * Moves to the first partition at or after (token, key), or at or after the token if `key` is null. If `after` is
+   * set, the partition must be strictly after. Returns false if there is none.
+   */
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): boolean
-  /** Moves on; false at the end. REQUIRES: the last move found one. */
+  /** Moves to the next partition. Returns false at the end. REQUIRES: the last move found a partition. */
   next(): boolean
-  /** The current partition. REQUIRES: the last move found one. */
+  /** The token and key of the current partition. REQUIRES: the last move found a partition. */
   readonly tokenHigh: number
   readonly tokenLow: number
   readonly key: Buffer
-  /** Its content; one source per cursor, valid until the next move. */
+  /** Opens the current partition. The cursor reuses one source, which is valid until the next move. */
   open(): PartitionSource
   close(): void
 }

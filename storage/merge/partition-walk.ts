@@ -1,5 +1,5 @@
-// Walks the partitions of several memtables and SSTables in token order, each partition once: what a range read and a
-// compaction do.
+// Iterates over the partitions of several memtables and SSTables in token order, visiting each partition once. Range
+// reads and compactions use it.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { PartitionMerge } from "./partition-merge.ts"
@@ -10,9 +10,12 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
   tokenLow = 0
   /** Newest first. */
   readonly #cursors: readonly Cursor[]
-  /** Those that have partitions left, newest first. */
+  /** The cursors that are not exhausted, newest first. */
   #open: Cursor[] = []
-  /** The first `#count` have the current partition. It never shrinks: an array that is emptied gives its memory up. */
+  /**
+   * The first `#count` elements are the cursors on the current partition. The array never shrinks, because emptying it
+   * would free its storage.
+   */
   readonly #current: Cursor[] = []
   #count = 0
 
@@ -20,15 +23,15 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
     this.#cursors = cursors
   }
 
-  /** The next partition is the first at or after (token, key), or strictly after. See PartitionCursor.seek. */
+  /** Positions the walk so that `next` finds the first partition at or after (token, key). See PartitionCursor.seek. */
   seek(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): void {
     this.#count = 0
     this.#open = this.#cursors.filter((cursor) => cursor.seek(tokenHigh, tokenLow, key, after))
   }
 
   /**
-   * Moves on; false at the end. Loops over arrays that are kept: a compaction comes here for every partition, and closures
-   * and new arrays were a tenth of its time.
+   * Moves to the next partition. Returns false at the end. It uses plain loops over reused arrays, because a compaction
+   * calls it for every partition, and closures and new arrays would take a tenth of the compaction's time.
    */
   next(): boolean {
     const open = this.#open
@@ -56,21 +59,21 @@ export class PartitionWalk<Cursor extends PartitionCursor = PartitionCursor> {
     return true
   }
 
-  /** How many have the current partition. */
+  /** The number of cursors that have the current partition. */
   get sourceCount(): number {
     return this.#count
   }
 
-  /** The newest of those. */
+  /** The newest cursor that has the current partition. */
   get newest(): Cursor {
     return this.#current[0] as Cursor
   }
-  /** REQUIRES: `next` has found a partition. */
+  /** The current partition's key. REQUIRES: `next` has found a partition. */
   get key(): Buffer {
     return this.newest.key
   }
 
-  /** Opens the current partition's sources in `merge`; `hidden` is that of PartitionMerge.open. */
+  /** Opens the current partition's sources in `merge`. `hidden` is passed to PartitionMerge.open. */
   open(merge: PartitionMerge, table: TableSchema, hidden?: null): void {
     merge.open(table, hidden)
     const current = this.#current

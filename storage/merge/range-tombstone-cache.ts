@@ -1,13 +1,14 @@
-// The disjoint range tombstones of partitions that have very many. Reading, decoding and sorting a hundred thousand of them
-// takes a tenth of a second; a page or a single row of such a partition must not cost that each time.
+// Caches the merged, disjoint range tombstones of partitions that have very many. Reading, decoding and sorting 100,000
+// of them takes a tenth of a second, which is too slow to repeat for every page or single-row read of such a partition.
 //
-// 1. What a list was made of is told by the stamps of its sources (partition-source.ts) and the partition's deletion. The same
-//    stamps: the list as it is. Some more since, in one of the sources or in a new one: these are added, where they belong.
-// 2. Anything else, as after a flush, makes it anew.
-// 3. The lists have bytes of their own, since blocks and slabs go their ways. A few partitions of a table are kept. All tables
-//    share one budget, from which the list used longest ago goes first.
+// 1. A cached list is identified by the stamps of its sources (partition-source.ts) and by the partition deletion. If
+//    the stamps are unchanged, the list is used as it is. If a source has gained tombstones, or there is one new
+//    source, the new tombstones are inserted into the list.
+// 2. After any other change, such as a flush, the list is rebuilt.
+// 3. Lists own copies of their bytes, because blocks and slabs are reused. Each table caches a few partitions, and all
+//    tables share one memory budget with LRU eviction.
 //
-// Partitions with few range tombstones are not kept: making their list costs less than looking for it.
+// Partitions with few range tombstones are not cached, because building their list costs less than looking it up.
 import { addAllDisjoint, compareDeletions, disjointRangeTombstones, ownTombstone } from "../../data/range-tombstones.ts"
 import type { Deletion, RangeTombstone } from "../../data/row.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -15,16 +16,16 @@ import type { PartitionSource, TombstoneStamp } from "./partition-source.ts"
 
 const FEW = 256
 const MOST_LISTS = 4
-/** The objects of one, without the bytes of its bounds. */
+/** The estimated heap size of one range tombstone, excluding the bytes of its bounds. */
 const TOMBSTONE_BYTES = 300
 
 interface CachedList {
   stamps: readonly TombstoneStamp[]
   readonly deletion: Deletion | null
   readonly tombstones: RangeTombstone[]
-  /** As counted in the space. */
+  /** The size that is charged to the TombstoneSpace. */
   bytes: number
-  /** The lists of its table, itself among them. */
+  /** The set of its table's cached lists, which contains this one. */
   readonly home: Set<CachedList>
 }
 
@@ -32,14 +33,14 @@ interface CachedList {
 export class TombstoneSpace {
   bytes = 0
   readonly limitBytes: number
-  /** The one used last is the last, here and in each home. */
+  /** The lists in LRU order, most recently used last. Each list's `home` set has the same order. */
   readonly #lists = new Set<CachedList>()
 
   constructor(limitBytes: number) {
     this.limitBytes = limitBytes
   }
 
-  /** The list was just used, and has so many bytes now. */
+  /** Marks the list as most recently used, updates its size, and evicts lists that exceed the limits. */
   keep(list: CachedList, bytes: number): void {
     this.drop(list)
     list.bytes = bytes
@@ -59,7 +60,7 @@ export class TombstoneSpace {
   }
 }
 
-/** As `disjointRangeTombstones`, of all sources. */
+/** Returns the disjoint range tombstones of all sources, without using the cache. */
 export function disjointTombstonesOf(
   sources: readonly PartitionSource[],
   deletion: Deletion | null,
@@ -82,7 +83,10 @@ export class RangeTombstoneCache {
     this.#space = space
   }
 
-  /** The disjoint range tombstones of the sources, valid until the next call. REQUIRES: each has some. */
+  /**
+   * Returns the disjoint range tombstones of the sources, valid until the next call. REQUIRES: each source has range
+   * tombstones.
+   */
   of(sources: readonly PartitionSource[], deletion: Deletion | null, table: TableSchema): readonly RangeTombstone[] {
     if (this.#lists.size > 0) {
       const stamps = sources.map((source) => source.tombstoneStamp)
@@ -93,7 +97,8 @@ export class RangeTombstoneCache {
     }
     const all = tombstonesOf(sources)
     const tombstones = disjointRangeTombstones(all, deletion, table.compareClustering)
-    // Many may come to a few, when one deletion covers the others; reading them all is the cost.
+    // Also cache a short list that came from many tombstones, as when one covers the others. The cost is in reading
+    // them all.
     if (all.length < FEW && tombstones.length < FEW) return tombstones
     const bytes = bytesOf(tombstones)
     if (bytes > this.#space.limitBytes) return tombstones
@@ -107,7 +112,7 @@ export class RangeTombstoneCache {
     for (const list of this.#lists) this.#space.drop(list)
   }
 
-  /** Adds what is new to the list. */
+  /** Updates a cached list with the tombstones that were added since its stamps were taken. */
   #bring(
     list: CachedList,
     sources: readonly PartitionSource[],
@@ -122,7 +127,7 @@ export class RangeTombstoneCache {
       if (known === undefined) source.addRangeTombstones(newest)
       else if (known.count < stamp.count) source.addNewestRangeTombstones(newest, stamp.count - known.count)
       addAllDisjoint(list.tombstones, newest.map(ownTombstone), list.deletion, table.compareClustering)
-      // Each may have cut an older one in two.
+      // Count double, because each new tombstone may have split an older one in two.
       bytes += 2 * bytesOf(newest)
     })
     list.stamps = stamps
@@ -139,7 +144,7 @@ function sameDeletion(a: Deletion | null, b: Deletion | null): boolean {
   return a === null || b === null ? a === b : compareDeletions(a, b) === 0
 }
 
-/** The newer stamps are of the same sources and perhaps one more, with as many range tombstones or some more. */
+/** Whether the newer stamps cover the same sources and at most one more, and no source has lost range tombstones. */
 function areOfOne(older: readonly TombstoneStamp[], newer: readonly TombstoneStamp[]): boolean {
   return (
     newer.length <= older.length + 1 &&

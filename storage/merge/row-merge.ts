@@ -1,5 +1,5 @@
-// Fragments of one row, and the row they make: bytes in, bytes out. The table's kind chooses how rows are merged: rows of
-// a view are entries and merge as such, everything else by reconciliation.
+// Merges the encoded fragments of one row, that is, its versions from different writes, memtables or SSTables. View
+// rows are merged by the rules for view entries (`mergeEntries`), and all other rows by ordinary cell reconciliation.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, type ByteWriter, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { mergeRows } from "../../data/reconcile.ts"
@@ -21,12 +21,12 @@ import { mergeEntries } from "../../data/view-entry.ts"
 import { viewShape } from "../../data/view-shape.ts"
 import { CellMerge, MERGED } from "./cell-merge.ts"
 
-/** Where the fragments of a row lie. Reused from row to row. */
+/** The buffers and offsets of one row's fragments. One instance is reused from row to row. */
 export class Fragments {
   readonly buffers: Buffer[] = []
   readonly at: number[] = []
   count = 0
-  /** What merging them takes, kept for the next row. */
+  /** The merge state, which is reused to avoid allocations. */
   readonly cells = new CellMerge()
 
   clear(): void {
@@ -38,7 +38,10 @@ export class Fragments {
   }
 }
 
-/** The fragments as one row object, without what `covering` deletes; null when nothing is left. Bytes are views of the fragments. */
+/**
+ * Decodes and merges the fragments, dropping what `covering` shadows. Returns null if nothing is left. The result's
+ * bytes are views of the fragments.
+ */
 export function mergeToRow(table: TableSchema, fragments: Fragments, covering: Deletion | null): Row | null {
   const rows: Row[] = []
   for (let index = 0; index < fragments.count; index++) {
@@ -47,16 +50,16 @@ export function mergeToRow(table: TableSchema, fragments: Fragments, covering: D
   return mergeRowObjects(table, rows, covering)
 }
 
-/** REQUIRES: at least one row. */
+/** Merges decoded versions of one row, dropping what `covering` shadows. REQUIRES: `rows` is not empty. */
 export function mergeRowObjects(table: TableSchema, rows: Row[], covering: Deletion | null): Row | null {
   if (table.kind !== "view") return mergeRows(rows, covering)
-  // An entry takes a covering deletion as one more fragment that has nothing but that deletion.
+  // For a view entry, the covering deletion is merged as one more fragment that holds only that deletion.
   if (covering !== null)
     rows.push({ ...(rows[0] as Row), marker: null, deletion: covering, complexDeletions: [], cells: [] })
   return mergeEntries(table, rows)
 }
 
-/** Appends the merged row's bytes to `out`; false when nothing is left. `forValues`: see CellMerge.merge. */
+/** Appends the merged row to `out`. Returns false if nothing is left. See CellMerge.merge for `forValues`. */
 export function mergeToBytes(
   table: TableSchema,
   fragments: Fragments,
@@ -74,18 +77,18 @@ export function mergeToBytes(
   return true
 }
 
-/** Negative, 0, positive: the timestamp at `at` against the given one. */
+/** Compares the timestamp encoded at `at` with the given one. The result is negative if the encoded one is lower. */
 export function compareTimestampAt(bytes: Buffer, at: number, high: number, low: number): number {
   const atHigh = readInt32(bytes, at)
   return atHigh !== high ? atHigh - high : readUint32(bytes, at + 4) - low
 }
 
 /**
- * Which fragment alone is the merge of all: written after the others, with everything that they have. Rows are mostly
- * overwritten as they were inserted. -1: none, or one that only merging shows.
+ * Returns the index of a fragment that supersedes all the others, which makes a merge unnecessary. This is common,
+ * because rows are usually overwritten with the same columns. Returns -1 if this quick check finds none.
  */
 export function wholeFragment(table: TableSchema, { buffers, at, count }: Fragments): number {
-  // Fragments come newest first, so that one look mostly settles it.
+  // Fragments are ordered newest first, so one check usually settles it.
   if (count === 2 && replaces(table, buffers[0] as Buffer, at[0] as number, buffers[1] as Buffer, at[1] as number))
     return 0
   let newest = 0
@@ -103,7 +106,7 @@ export function wholeFragment(table: TableSchema, { buffers, at, count }: Fragme
   return newest
 }
 
-/** Whether the newer of two rows makes the older one as if it had never been. REQUIRES: equal clusterings. */
+/** Whether the newer row completely supersedes the older one. REQUIRES: their clusterings are equal. */
 export function replaces(table: TableSchema, newer: Buffer, newerAt: number, older: Buffer, olderAt: number): boolean {
   return table.kind === "view"
     ? replacesEntry(table, newer, newerAt, older, olderAt)
@@ -111,8 +114,9 @@ export function replaces(table: TableSchema, newer: Buffer, newerAt: number, old
 }
 
 /**
- * Whether the newer row alone is the merge of both: both are simple, it has the same columns and a higher timestamp.
- * The common overwrite; it costs no fragment. REQUIRES: equal clusterings, a table that is not a view.
+ * Whether the newer row equals the merge of both: both are simple, and it has the same columns and a higher timestamp.
+ * This is the common overwrite, which then needs no extra fragment. REQUIRES: equal clusterings, and a table that is
+ * not a view.
  */
 function replacesWholly(newer: Buffer, newerAt: number, older: Buffer, olderAt: number): boolean {
   const newerFlags = itemFlags(newer, newerAt)
@@ -132,9 +136,10 @@ function replacesWholly(newer: Buffer, newerAt: number, older: Buffer, olderAt: 
 }
 
 /**
- * The same for entries of a view: both are simple, and the newer one has every cell of the context at a higher timestamp. Then
- * the older one's context has lost, and with it all that it says (views.md, 3.3); with D, which stays, an entry is not simple.
- * A mask replaces the row it masks, too. REQUIRES: equal clusterings.
+ * Whether a view entry completely supersedes an older one: both are simple, and the newer one has every context cell at
+ * a higher timestamp. The older entry's context then loses, and its other cells are discarded with it (views.md, 3.3).
+ * A row deletion would survive, but an entry that has one is not simple. By this rule a retraction also replaces the
+ * entry that it retracts. REQUIRES: their clusterings are equal.
  */
 export function replacesEntry(
   view: TableSchema,
@@ -144,7 +149,7 @@ export function replacesEntry(
   olderAt: number,
 ): boolean {
   const { contextColumns } = viewShape(view)
-  // Without context all cells count.
+  // A view without context columns is merged like an ordinary table.
   if (contextColumns.length === 0) return replacesWholly(newer, newerAt, older, olderAt)
   if ((itemFlags(newer, newerAt) & itemFlags(older, olderAt) & FLAG.simple) === 0) return false
   const newerStamp = simpleTimestampAt(newer, newerAt)
@@ -163,7 +168,10 @@ export function replacesEntry(
   return wanted === contextColumns.length
 }
 
-/** Whether the row must be merged with itself to be canonical: what its own deletions delete may still be in it, or it is empty. */
+/**
+ * Whether the row must be merged on its own to become canonical, because it is empty or may contain data that its own
+ * deletions shadow.
+ */
 export function mayShadowItself(bytes: Buffer, at: number): boolean {
   const flags = itemFlags(bytes, at)
   if ((flags & FLAG.simple) !== 0) return false

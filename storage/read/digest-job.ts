@@ -1,4 +1,5 @@
-// Digests of a range of SSTables, for a repair. They are read as the store reads, so that it makes no difference who has made a digest.
+// The worker job that computes repair digests (Merkle tree leaves) for a token range of some SSTables. It uses the
+// store's normal read path, so that its digests equal those computed on the main thread.
 import { type DigestOrder, type LeafDigest, digestRange } from "../../data/range-digest.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
@@ -14,12 +15,12 @@ import { TableStore } from "../tables/table-store.ts"
 
 const CACHE_BYTES = 4 << 20
 const TOMBSTONE_BYTES = 32 << 20
-/** Between looks at whether to stop. */
+/** The interval at which the job yields, so that it can notice an abort or its timeout. */
 const TURN_MS = 20
 
 export interface DigestSpec {
   readonly table: TableDescriptor
-  /** Newest first. */
+  /** The paths of the SSTables, newest first. */
   readonly paths: readonly string[]
   readonly order: DigestOrder
   readonly patienceMs: number
@@ -34,7 +35,7 @@ declare module "../../runtime/jobs.ts" {
   }
 }
 
-/** Null: it takes longer than `patienceMs`. */
+/** Computes the digests. Returns null if that takes longer than `timeoutMs`. */
 export async function run(
   { table, paths, order, patienceMs }: DigestSpec,
   disk: Disk,

@@ -1,15 +1,17 @@
-// Reads of one partition in one turn: rows go to the reader as they lie, or merged from the places that have them, without a
-// command or an object for each.
+// The fast path for single-partition reads. It completes synchronously and passes encoded rows straight to the sink,
+// without a read command or an object per row.
 //
-// 1. One row: the newest place that has it may answer alone, if everything in the older ones has lower timestamps. Those are
-//    not even looked at.
-// 2. Otherwise the places that have the partition are merged (merge/partition-merge.ts). A row that lies in one of them, or
-//    that the newest has wholly, is handed on without a copy.
-// 3. A partition with a static row goes the long way (read-run.ts), since that alone may be a row of the answer, and so does a
-//    read that meets very many rows or bytes: the long way lets others be served in between. That may show after rows
-//    were handed on: the caller forgets them.
+// 1. For a single row, the newest memtable or SSTable that has it can answer alone if all data in the older ones has
+//    lower timestamps. The older ones are then not read.
+// 2. Otherwise the sources that have the partition are merged (merge/partition-merge.ts). A row that is in only one
+//    source, or whose newest version supersedes the others, is passed on without a copy.
+// 3. The caller must fall back to the general read path (read-run.ts) if the partition has a static row, which can be a
+//    result row by itself. It must also fall back if the read meets very many rows or bytes, because only the general
+//    path yields to other requests. This may be discovered after rows were passed on, and the caller then discards
+//    them.
 //
-// It never waits: when blocks are better waited for (read-pace.ts) the caller takes the long way at once.
+// This reader never waits. While blocks should be read asynchronously (blocking-read-policy.ts), the caller uses the
+// general path from the start.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
 import { FLAG, itemFlags, simpleTimestampAt } from "../../data/row-format.ts"
@@ -26,19 +28,22 @@ export class DirectReader {
   readonly #merge = new PartitionMerge()
   readonly #maxWork: number
 
-  /** `maxWork`: live and dead rows, as the merge counts them. */
+  /** `maxWork` limits the live and deleted rows that one read may examine, in the units of PartitionMerge.work. */
   constructor(maxWork: number) {
     this.#maxWork = maxWork
   }
 
-  /** False: the long way, from the start; rows may have been handed on already. Throws CorruptFileError, DiskError. */
+  /**
+   * Returns false if the caller must discard any rows passed on so far and repeat the read on the general path. Throws
+   * CorruptFileError or DiskError.
+   */
   read(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
     const { tokenHigh, tokenLow, key } = read
     const { withheld } = store
     if (withheld.memtable !== null && withheld.memtable.find(tokenHigh, tokenLow, key, 0, key.length) !== 0)
       return false
     if (read.isOneRow && readNewest(store, read, sink)) return true
-    // A merge leaves out what deletions cover, and the deletions.
+    // An exact read cannot use the merge, which omits covering deletions and the data that they shadow.
     return read.isExact !== true && this.#merged(store, read, sink)
   }
 
@@ -72,7 +77,9 @@ export class DirectReader {
   }
 }
 
-/** Reads one row from the newest place that has it. False: that is not enough, and nothing was handed on. */
+/**
+ * Reads one row from the newest source that has it. Returns false, without passing anything on, if a merge is needed.
+ */
 function readNewest(store: TableStore, read: DirectRead, sink: DirectSink): boolean {
   const { tokenHigh, tokenLow, key } = read
   const { active, flushing } = store
@@ -95,7 +102,7 @@ function readNewest(store: TableStore, read: DirectRead, sink: DirectSink): bool
   }
 }
 
-/** The same among the SSTables from `from` on: nothing newer has the row. */
+/** Continues `readNewest` in the SSTables from index `from` on. REQUIRES: no newer source has the row. */
 function readFiles(store: TableStore, from: number, read: DirectRead, sink: DirectSink): boolean {
   const { sstables } = store
   const sieved = from === 0 ? sieve(sstables, read.tokenHigh, read.tokenLow) : 0
@@ -112,7 +119,7 @@ function readFiles(store: TableStore, from: number, read: DirectRead, sink: Dire
   return true
 }
 
-/** `older`: the first SSTable that is older than the source. */
+/** Tries to answer from this source alone. `older` is the index of the first SSTable that is older than the source. */
 function readRow(
   store: TableStore,
   source: PartitionSource,
@@ -130,16 +137,19 @@ function readRow(
   return true
 }
 
-/** Whether a reader would see cells of dropped columns, or a row of nothing else. */
+/**
+ * Whether the row needs filtering, because a reader would otherwise see cells of dropped columns or a row that has only
+ * such cells.
+ */
 function hasHiddenCells({ schema: { dropped } }: TableStore, bytes: Buffer, at: number): boolean {
   if (dropped === null) return false
-  // With a marker the row is there whatever else it has.
+  // A row with a marker exists regardless of its cells, so only columns that were dropped and added again matter.
   const isMarked = (itemFlags(bytes, at) & (FLAG.simple | FLAG.marker)) === (FLAG.simple | FLAG.marker)
   const filter = isMarked ? dropped.again : dropped.hidden
   return filter !== null && filter.touches(bytes, at)
 }
 
-/** Whether nothing in the SSTables from `from` on can change what the row shows. */
+/** Returns true if nothing in the SSTables from index `from` on can change the result that this row gives. */
 function isNewerThanFiles(
   store: TableStore,
   from: number,
@@ -172,7 +182,10 @@ function isInFiles(store: TableStore, from: number, read: DirectRead): boolean {
   return false
 }
 
-/** Null: nothing of the partition is there, or surely nothing that the read asks for. */
+/**
+ * Opens the partition in the SSTable. Returns null if the file lacks the partition or certainly has none of the
+ * requested rows.
+ */
 function openFile(store: TableStore, sstable: SSTable, read: DirectRead): PartitionSource | null {
   return sstable.filter.spans(read.tokenHigh) && sstable.mayHaveRows(read.slices, store.schema)
     ? store.openSSTable(sstable, read.tokenHigh, read.tokenLow, read.key)

@@ -1,7 +1,8 @@
-// Digests for a repair, made by a worker: the table is flushed, and a job reads its files.
+// Computes repair digests on a worker thread: flushes the table, and runs a job over its SSTables.
 //
-// A small range is not worth the flush. It is left to the caller's own walk, and so is whatever goes wrong with the disk: that walk needs
-// no room for a flush, and a file that it cannot read meets the disk failure policy.
+// A small range is not worth the flush, so it is declined and the caller scans it on the main thread. Disk errors are
+// declined too. The caller's scan needs no disk space for a flush, and an unreadable file triggers the disk failure
+// policy there.
 import type { DigestOrder, FileDigests } from "../../data/range-digest.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
@@ -12,12 +13,12 @@ import type { TableStore } from "../tables/table-store.ts"
 
 import type {} from "./digest-job.ts"
 
-/** A node may stop in the middle of a repair: that is no bug. */
+/** Thrown when the node stops during a repair. It is a typed error so that it is not reported as a bug. */
 class StoreClosingError extends Error {
   override readonly name = "StoreClosingError"
 }
 
-/** See FileDigests. */
+/** Implements `FileDigests.digestFiles`. Returns "declined" if the caller should compute the digests itself. */
 export async function digestFiles(
   { jobs, options }: StoreState,
   files: TableFiles,
@@ -27,7 +28,7 @@ export async function digestFiles(
 ): ReturnType<FileDigests["digestFiles"]> {
   try {
     files.closing.throwIfAborted()
-    // Withheld deletions are in no file.
+    // Deferred deletions are not in any SSTable, so the job would miss them.
     if (
       table.withheld.all.length > 0 ||
       table.sstables.reduce((sum, sstable) => sum + bytesIn(sstable, order.range), 0) < options.digestJobFromBytes
@@ -44,7 +45,7 @@ export async function digestFiles(
   }
 }
 
-/** Before compression, about. */
+/** Estimates the uncompressed size of the SSTable's data in the token range. */
 function bytesIn({ index, statistics }: SSTable, { start, end }: TokenRange): number {
   const blockOf = ({ high, low }: Token): number => index.startBlock(high, low, null)
   return ((blockOf(end) - blockOf(start)) * statistics.plainBytes) / index.count

@@ -1,5 +1,5 @@
-// Finds the rows of a table whose vectors are nearest to one, in a cache of all vectors (vectors/vector-cache.ts) that is made when it is
-// first asked for.
+// Nearest neighbour search on a vector column. It searches a cache of all the column's vectors
+// (vectors/vector-cache.ts), which is built by a table scan on first use.
 import type { NearestRows, RowSink } from "../../data/local-store.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { decodeRow } from "../../data/row-format.ts"
@@ -17,10 +17,13 @@ type ReadAll = (sink: RowSink) => Maybe<void>
 export class NearestReader {
   readonly #clock: Clock
   readonly #space: VectorSpace
-  /** By table; the one used last is the last. */
+  /** The tables that have been searched, most recently used last. */
   readonly #tables = new Set<TableStore>()
   readonly #filling = new Map<VectorCache, Promise<void>>()
-  /** Tables whose vectors were refused, in this generation. */
+  /**
+   * For each table whose vectors could not be cached, the table's generation at that time. It is not retried until that
+   * changes.
+   */
   readonly #refused = new WeakMap<TableStore, number>()
 
   constructor({ clock, options, events, createVectorGraph }: StoreState) {
@@ -42,18 +45,21 @@ export class NearestReader {
     }
   }
 
-  /** As LocalStore.nearest; `readAll` reads all rows of the table. */
+  /** Implements `LocalStore.nearest`. `readAll` scans all rows of the table. */
   async find(table: TableStore, nearest: Nearest, readAll: ReadAll): Promise<NearestRows | null> {
     const cache = await this.#cacheOf(table, nearest, readAll)
     return cache?.search(nearest, () => turnEnd(this.#clock)) ?? null
   }
 
-  /** The table is about to get this schema. Vectors are kept up only while the table has an index, and are of no use without theirs. */
+  /**
+   * Called before the table's schema changes. Drops its caches if its indexes change, because a cache is maintained
+   * only while the table has an index, and is useless without its own.
+   */
   altered(table: TableStore, schema: TableSchema): void {
     if (table.vectors.length > 0 && indexesText(table.schema) !== indexesText(schema)) this.forget(table)
   }
 
-  /** The table is gone, or so is its data. */
+  /** Drops the table's caches, for example because the table was dropped or truncated. */
   forget(table: TableStore): void {
     for (const cache of table.vectors) cache.release()
     table.vectors = []
@@ -74,7 +80,7 @@ export class NearestReader {
     if (cache === undefined) {
       if (this.#refused.get(table) === generation) return null
       cache = new VectorCache(nearest, generation, this.#space)
-      // From now on writes are added, so that none is missed while rows are read.
+      // Register the cache before the scan, so that it also receives the writes that arrive during the scan.
       table.vectors = [...table.vectors, cache]
       const filling = this.#fill(table, generation, cache, readAll)
       this.#filling.set(cache, filling)
@@ -96,7 +102,9 @@ export class NearestReader {
     }
   }
 
-  /** Lets go of the table that was not asked for the longest time, when half of the space is taken by others. */
+  /**
+   * If half of the budget is in use, evicts the caches of the least recently searched table, unless that is `table`.
+   */
   #makeRoom(table: TableStore): void {
     if (this.#space.bytes < this.#space.mostBytes / 2) return
     const [oldest] = this.#tables
@@ -108,7 +116,7 @@ function indexesText({ indexes }: TableSchema): string {
   return indexes.map(({ name, column }) => `${name} ${column.id}`).join()
 }
 
-/** Adds the vectors of all rows. */
+/** A row sink that adds each row's vector to the cache. */
 class VectorSink implements RowSink {
   readonly ignoresRangeTombstones = true
   readonly #cache: VectorCache
@@ -123,7 +131,8 @@ class VectorSink implements RowSink {
   partition(token: Token, key: Uint8Array): void {
     this.#partitionBegins()
     this.#token = token
-    // A long scan pauses in the middle of a partition, and the block that holds the key may be reused meanwhile.
+    // Copy the key: a long scan pauses in the middle of a partition, and the block that holds the key may be reused
+    // meanwhile.
     this.#key = Buffer.from(key)
   }
   rangeTombstone(): void {}

@@ -1,5 +1,6 @@
-// The entries of views for whoever keeps figures of them (data/view-groups.ts): reads within one turn, and each entry as it is
-// before and after a write.
+// Gives the cache of partial aggregates (data/view-groups.ts) access to a view's entries. It provides synchronous
+// scans, and reports each written entry's state before and after the write, so that the aggregates can be updated
+// incrementally.
 import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags, itemSize } from "../../data/row-format.ts"
@@ -19,7 +20,10 @@ import type { ReadFailures } from "../tables/read-failures.ts"
 import type { StoreState } from "../tables/store-state.ts"
 import type { Observation, TableStore } from "../tables/table-store.ts"
 
-/** An entry of this size is not read for a write that is much smaller. The next read of its group counts it again. */
+/**
+ * An entry of this size is not read back for a much smaller write. The change is reported as unknown instead, and the
+ * next read of the entry's group aggregates it again.
+ */
 const LARGE_ENTRY_BYTES = 16 << 10
 const SMALL_WRITE_BYTES = 2 << 10
 const MAX_LARGE_ENTRIES = 4096
@@ -67,7 +71,9 @@ class ObservedTable implements Observation {
   readonly #merge = new PartitionMerge()
   readonly #before = new ByteWriter()
   readonly #after = new ByteWriter()
-  /** Hashes of the keys of entries that were large when they were last read. A collision costs a recount. */
+  /**
+   * Hashes of the keys of entries that were large when last read. A collision only causes an unnecessary recomputation.
+   */
   readonly #large = new Set<number>()
 
   constructor(table: TableStore, observer: EntryObserver, pace: StoreState["pace"]) {
@@ -113,7 +119,11 @@ class ObservedTable implements Observation {
     else change.changed(before, after)
   }
 
-  /** Not null: the update is one entry, as all that base replicas send, and the observer wants to know what becomes of it. */
+  /**
+   * Notifies the observer of the entries that the update is about to change. Returns a change to complete only if the
+   * observer is interested and the update is a single entry, as all updates from base replicas are. A partition or
+   * range deletion ends the observation.
+   */
   #announce(key: Buffer, bytes: Buffer, update: number): EntryChange | null {
     const items = itemsAt(bytes, update)
     const count = readUint32(bytes, items)
@@ -127,7 +137,10 @@ class ObservedTable implements Observation {
     return null
   }
 
-  /** A copy. Null: there is none. Undefined: the disk is slow or fails, and a write neither waits nor fails for figures. */
+  /**
+   * Returns a copy of the merged entry, or null if there is none. Returns undefined if the disk is slow or fails,
+   * because a write must neither wait nor fail for the sake of partial aggregates.
+   */
   #entry(token: Token, key: Buffer, slices: readonly ClusteringSlice[], into: ByteWriter): Buffer | null | undefined {
     const merge = this.#merge
     try {
@@ -139,7 +152,7 @@ class ObservedTable implements Observation {
       begin(merge, this.#table, token, key, slices)
       return merge.next() ? copied(merge.bytes, merge.at, into) : null
     } catch (error) {
-      // The read that counts the entry again meets the failure too, and reports it.
+      // The read that aggregates this entry again will hit the same failure and report it.
       if (error instanceof DiskError || error instanceof CorruptFileError) return undefined
       throw error
     } finally {
@@ -164,7 +177,7 @@ function hashOf(partition: Token, clustering: Buffer): number {
   return partition.low ^ tokenOf(clustering).low
 }
 
-/** A buffer that begins with the item. */
+/** Copies the encoded row into `into`, and returns a buffer that starts with it. */
 function copied(bytes: Buffer, item: number, into: ByteWriter): Buffer {
   into.reset()
   into.copy(bytes, item, item + itemSize(bytes, item))

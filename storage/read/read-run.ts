@@ -1,15 +1,17 @@
-// One read of one table on this node: walks partitions and rows in the order asked for, counts live rows, stops at limits.
+// The general local read path: executes one read command on one table. It iterates over partitions and rows in the
+// requested order, counts live rows, and stops at the limits.
 //
-// It never waits for the disk. A read of many rows, or of few among very many that are deleted, is done in shares: after
-// `rowsPerShare` rows, or as many KiB, it stops in the middle of everything, remembers its place, and is called again
-// in another turn of the event loop. A scan also stops after MAX_TURN_MS. It stops within a partition only if that
-// partition alone fills a share, so that it does not show half of a write to a smaller one.
+// It is synchronous and never awaits the disk. A read that examines many rows, live or deleted, runs in chunks. After
+// `rowsPerChunk` rows, or as many KiB, it saves its position and returns, and the caller resumes it in a later turn of
+// the event loop. A range scan also pauses after MAX_TURN_MS. A read pauses inside a partition only if that partition
+// alone fills a chunk, so that it never shows half of a write to a smaller partition.
 //
-// Between two shares nothing is held: flushes, compactions and writes go on, and the next share reads what is there
-// then. So a read of more than a share is not one point in time; shorter ones are.
+// Nothing is held between chunks. Flushes, compactions and writes continue, and the next chunk reads the data as it is
+// then. A read of one chunk therefore sees a single point in time, and a longer read does not.
 //
-// A sink may set a byte limit (RowSink.maxBytes). Everything examined counts towards it, also rows that a tombstone
-// hides. A read that is cut has always advanced by at least one row, range tombstone or partition.
+// A sink may set a byte limit (RowSink.maxBytes). Everything examined counts towards it, including rows that a
+// tombstone shadows. A read that is cut off at this limit has always advanced by at least one row, range tombstone or
+// partition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { MAX_TURN_MS, ROW_BYTES_SHIFT } from "../../runtime/turn-budget.ts"
@@ -37,13 +39,16 @@ import { SSTableSource } from "../sstable/sstable-source.ts"
 import type { TableStore } from "../tables/table-store.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** What a partition costs, in rows. */
+/** The work that is charged for each partition, in rows. */
 const PARTITION = 2
-/** A scan looks at the clock after so many rows. */
+/** A range scan checks the clock once per this many rows. */
 const ROWS_PER_CLOCK_CHECK = 32
-/** What a partition or a range tombstone counts towards the byte limit, besides its key or bounds. */
+/** The bytes that a partition or range tombstone counts towards the byte limit, in addition to its key or bounds. */
 const OVERHEAD_BYTES = 24
-/** The part of the byte limit for one partition's range tombstones. The next page repeats those that it touches. */
+/**
+ * The fraction of the byte limit available to one partition's range tombstones. The next page repeats those that it
+ * overlaps.
+ */
 const TOMBSTONE_SHARE = 1 / 4
 
 type Position = NonNullable<ReadCommand["after"]>
@@ -51,7 +56,7 @@ type Position = NonNullable<ReadCommand["after"]>
 export class ReadRun {
   readonly #rowsPerShare: number
   readonly #clock: Pick<Clock, "monotonicMs"> | null
-  /** When the share of a scan must end, and at how much work the clock is looked at next. */
+  /** The time at which a range scan's chunk must end, and the amount of work at which the clock is checked next. */
   #deadlineMs = Infinity
   #checkAt = 0
   readonly #merge = new PartitionMerge()
@@ -60,10 +65,13 @@ export class ReadRun {
   #sink: RowSink | null = null
   #isEnough: (() => boolean) | null = null
   #visibility: ViewVisibility | null = null
-  /** Live rows that the command's limit still allows, without those of an open partition. */
+  /**
+   * The number of live rows that the command's limit still allows. The current partition's rows are subtracted at its
+   * end.
+   */
   #left = 0
   #stopped = false
-  // Where the last share ended; in the middle of a partition its live rows so far.
+  // The state saved between chunks: the position, and the live row count if the pause is inside a partition.
   #position: Position | null = null
   #isPaused = false
   #ownsCommand = false
@@ -72,18 +80,21 @@ export class ReadRun {
   #staticIsLive = false
   #maxBytes = Infinity
   #examinedBytes = 0
-  /** The partition's key, range tombstones and static row. They count at its end, so that its rows get a full page. */
+  /**
+   * The size of the partition's key, range tombstones and static row. It is charged at the end of the partition, so
+   * that the rows get a full page.
+   */
   #headBytes = 0
   /** Set when only some of the partition's range tombstones were sent: the read must not pass the last of them. */
   #tombstonesEnd: Bound | null = null
 
-  /** Without a clock, shares are not limited in time. */
+  /** Without a clock, chunks have no time limit. */
   constructor(rowsPerShare: number, clock: Pick<Clock, "monotonicMs"> | null = null) {
     this.#clock = clock
     this.#rowsPerShare = rowsPerShare
   }
 
-  /** Takes on a command. `isEnough` is asked after each partition. */
+  /** Starts a command. `isEnough` is called after each partition, and ends the read by returning true. */
   begin(command: ReadCommand, sink: RowSink, isEnough: (() => boolean) | null): void {
     this.#command = command
     this.#sink = sink
@@ -99,7 +110,7 @@ export class ReadRun {
     this.#ownsCommand = false
   }
 
-  /** Runs a share of the command; false: there is more, call again. */
+  /** Runs one chunk of the command. Returns true if the read is complete, and false if `run` must be called again. */
   run(store: TableStore): boolean {
     const command = this.#command as ReadCommand
     const { target } = command
@@ -120,7 +131,7 @@ export class ReadRun {
     this.#merge.open(store.schema)
     store.addSources(this.#merge, token.high, token.low, asBuffer(key), (this.#command as ReadCommand).slices)
     const sink = this.#sink as RowSink
-    // Not again in the later shares of a long read.
+    // Report the number of SSTables only for the first chunk.
     if (sink.merged !== undefined && this.#position === (this.#command as ReadCommand).after)
       sink.merged(this.#merge.countSources((source) => source instanceof SSTableSource))
     try {
@@ -150,14 +161,15 @@ export class ReadRun {
   }
 
   #rangePart(store: TableStore, part: TokenRange, after: Position | null, walk: PartitionWalk): void {
-    // The seam of the ring is before the empty key, whose token it is.
+    // A range excludes its start token, except for the minimum token. That is the token of the empty key, which must be
+    // included.
     if (after === null) walk.seek(part.start.high, part.start.low, null, !equalTokens(part.start, MIN_TOKEN))
     else walk.seek(after.token.high, after.token.low, asBuffer(after.key), after.clustering === null)
     while (!this.#stopped && walk.next()) {
       const { tokenHigh, tokenLow, key } = walk
       const goesOn =
         after !== null && after.token.high === tokenHigh && after.token.low === tokenLow && key.equals(after.key)
-      // The partition in whose middle the last share ended is gone.
+      // The previous chunk paused inside a partition that no longer exists.
       if (this.#isInPartition && !goesOn) this.#endPartition(this.#live)
       if (this.#stopped || compareInt64(tokenHigh, tokenLow, part.end.high, part.end.low) > 0) return
       walk.open(this.#merge, store.schema)
@@ -207,7 +219,8 @@ export class ReadRun {
         if (isLive) live++
         if (!sink.row(merge.bytes, merge.at, merge.end, isLive)) this.#stopped = true
       }
-      // Without clustering columns there is no place behind the one row: an empty clustering would read it again.
+      // A table without clustering columns cannot stop inside a partition: resuming after an empty clustering would
+      // read its only row again.
       const isFull = this.#examinedBytes >= this.#maxBytes
       const mustStop = isFull || merge.work >= maxWork
       if (mustStop && live < most && !this.#stopped && command.table.clustering.length > 0) {
@@ -247,7 +260,7 @@ export class ReadRun {
     ;(this.#sink as RowSink).cut?.(bound)
   }
 
-  /** Tells what comes before the rows. */
+  /** Sends the sink what precedes the rows: the partition deletion, the range tombstones and the static row. */
   #beginPartition(token: Token, key: Uint8Array, slices: readonly ClusteringSlice[]): void {
     const { table } = this.#command as ReadCommand
     const sink = this.#sink as RowSink
@@ -262,7 +275,10 @@ export class ReadRun {
     this.#live = 0
   }
 
-  /** In clustering order. If there are too many for one page, those that come first in reading order. */
+  /**
+   * Sends the range tombstones that overlap the slices, in clustering order. If they do not all fit into one page,
+   * sends those that come first in reading order.
+   */
   #tellTombstones(sink: RowSink, slices: readonly ClusteringSlice[]): void {
     const {
       table: { compareClustering },
@@ -319,7 +335,7 @@ export class ReadRun {
     return isLive
   }
 
-  /** Entries of a view that nobody sees count for no limit. */
+  /** Whether the current row counts towards the limits. A view entry counts only if it is visible to clients. */
   #rowIsLive(key: Uint8Array): boolean {
     const { bytes, at } = this.#merge
     const { nowSeconds } = this.#command as ReadCommand
@@ -329,7 +345,7 @@ export class ReadRun {
   }
 }
 
-/** Announces a partition to the sink when there is something to say about it. */
+/** Announces a partition to the sink lazily, so that a partition with nothing to report is omitted. */
 class PartitionOutput {
   #sink: RowSink | null = null
   #token: Token | null = null
@@ -349,7 +365,7 @@ class PartitionOutput {
     this.#announced = true
     ;(this.#sink as RowSink).partition(this.#token as Token, this.#key as Uint8Array, this.#deletion)
   }
-  /** The key in other memory: the partition is left and will be gone on with. */
+  /** Replaces the key with a copy that stays valid while the read is paused. */
   keep(key: Buffer): void {
     this.#key = key
   }
@@ -358,7 +374,7 @@ class PartitionOutput {
   }
 }
 
-/** What is left of the slices behind a row, in reading order. */
+/** Returns the parts of the slices that come after the clustering `after` in reading order. */
 export function slicesAfter(
   slices: readonly ClusteringSlice[],
   after: Uint8Array,

@@ -1,6 +1,6 @@
-// A slow walk over a token range, a bounded number of rows and bytes at a time. Between two calls nothing is kept open
-// but the place that was reached, so that flushes and compactions go on; each call reads what is there then.
-// The cursor yields to other requests by itself, so a caller may take one step after another.
+// A cursor for background scans of a token range, which reads a bounded number of rows and bytes per step. It keeps
+// only its position between steps, so flushes and compactions continue, and each step reads the data as it is then. The
+// cursor yields to the event loop by itself, so a caller may call `next` in a tight loop.
 import { asBuffer, copyOf } from "../../data/bytes.ts"
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import type { CursorPosition, RowCursor, RowSink } from "../../data/local-store.ts"
@@ -12,12 +12,12 @@ import { MIN_TOKEN, equalTokens, rangeContains } from "../../data/token.ts"
 import type { Token, TokenRange } from "../../data/topology.ts"
 import type { TurnBudget } from "../../runtime/turn-budget.ts"
 
-/** A step ends after `cursorStepBytes` of rows, live or not, however few rows they are. */
+/** The limits of one step. A step ends after `cursorStepBytes` of live or deleted rows, however few rows that is. */
 type StepSizes = Pick<InternalSizes, "cursorStepRows" | "cursorStepBytes">
 
 export type Read = (command: ReadCommand, sink: RowSink, isEnough: () => boolean) => Promise<void> | void
 
-/** Passes everything on and remembers how far it came. */
+/** Forwards everything to another sink, enforces the limits of one step, and records the position reached. */
 class CountingSink implements RowSink {
   readonly #sink: RowSink
   #left: number
@@ -58,10 +58,10 @@ class CountingSink implements RowSink {
     const goesOn = this.#sink.row(bytes, from, to, live)
     const buffer = asBuffer(bytes)
     if (this.#left > 0 && goesOn) return true
-    // The static row is not a place to go on from: at least one more row.
+    // A read cannot resume after the static row, so continue for at least one more row.
     if ((itemFlags(buffer, from) & FLAG.static) !== 0 && goesOn) return true
     this.#isStopped = true
-    // Without clustering columns the row was all of its partition, which `after` says already.
+    // Without clustering columns the row is the whole partition, and `after` already points past it.
     if (clusteringStart(from) === clusteringEnd(buffer, from)) return false
     const { token, key } = this.after as NonNullable<ReadCommand["after"]>
     this.after = { token, key, clustering: copyOf(buffer, clusteringStart(from), clusteringEnd(buffer, from)) }
@@ -70,7 +70,7 @@ class CountingSink implements RowSink {
   partitionEnd(): void {
     this.#sink.partitionEnd()
   }
-  /** The walk ended before the range did. */
+  /** Whether the step stopped at a limit or at the sink's request, so that the range may have more data. */
   get wasCut(): boolean {
     return this.#isStopped || this.isEnough
   }
@@ -82,7 +82,7 @@ export class StoreCursor implements RowCursor {
   readonly #read: Read
   readonly #sizes: StepSizes
   readonly #budget: TurnBudget | null
-  /** What the last step read. */
+  /** The sink of the last step, which holds its row and byte counts. */
   #last: CountingSink | null = null
   #after: ReadCommand["after"] = null
   #isDone = false
@@ -99,7 +99,7 @@ export class StoreCursor implements RowCursor {
     this.#sizes = sizes
     this.#table = table
     this.#read = read
-    // Without a key: everything behind the token, which the range's start says as well as any position.
+    // A position without a key means "from this token on", which is expressed by moving the start of the range.
     const start =
       from !== null && from.key === null && rangeContains(range, from.token.high, from.token.low)
         ? before(from.token)
@@ -111,7 +111,7 @@ export class StoreCursor implements RowCursor {
 
   async next(rows: number, sink: RowSink): Promise<boolean> {
     if (this.#isDone) return false
-    // Before the read and not after it: the caller gets the rows in the turn in which they were read.
+    // Yield before the read and not after it, so that the caller gets the rows in the turn in which they were read.
     const turn = this.#last === null ? undefined : this.#budget?.spend(this.#last.rows, this.#last.bytes)
     if (turn !== undefined) await turn
     const { cursorStepRows, cursorStepBytes } = this.#sizes
@@ -139,7 +139,10 @@ export class StoreCursor implements RowCursor {
   }
 }
 
-/** The token just before. The least one is the seam, which stands before every key as it is. */
+/**
+ * Returns the preceding token. The minimum token is returned unchanged, because a range that starts there already
+ * includes it.
+ */
 function before(token: Token): Token {
   if (equalTokens(token, MIN_TOKEN)) return token
   if (token.low > 0) return { high: token.high, low: token.low - 1 }

@@ -1,29 +1,33 @@
-// Blocks of SSTables in memory, up to a number of bytes. They lie one behind the other in slabs; when the slabs are full
-// the oldest is emptied: of its blocks those that were used since they came (at most half a slab of them) move to the
-// new slab, the others are let go. A file knows which of its blocks are here. How many bytes a cache has may change (cache-budget.ts).
+// The cache of decompressed SSTable blocks, limited in bytes. The capacity can change at run time (cache-budget.ts).
 //
-// Reading a block into the cache allocates nothing but one small object: the reader asks `reserve` for room, writes the
-// bytes there, and says `put`. With an array buffer for every block the collector had as much to do as the
-// decompressor.
+// Blocks are appended to slabs. When the cache is full, the oldest slab is evicted, with a second chance: its blocks
+// that were used since they were loaded are copied to the new slab, up to half a slab of them. Each SSTable has a
+// CachedFile that maps its block numbers to cached blocks.
 //
-// Whose bytes: a slab that was emptied is filled again only in a later turn of the event loop. So whoever got a block
-// may look at its bytes until the turn ends, whatever else is read meanwhile, and never longer. Without a
-// clock (jobs, whose work goes on over many turns) slabs are never filled again, and the collector takes them.
+// Loading a block allocates only one small object: the reader calls `reserve`, writes the bytes into the slab, and
+// calls `put`. With an ArrayBuffer per block, garbage collection would cost as much as decompression.
+//
+// An evicted slab is reused only in a later turn of the event loop. A block's bytes are therefore valid until the end
+// of the current turn, no matter what else is read, but no longer. A cache without a clock never reuses slabs and
+// leaves them to the garbage collector. Jobs use such a cache, because they hold blocks across turns.
 import type { Clock } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { BlockTable } from "./block-table.ts"
 import { CacheBudget, CacheShare, type SharingCache } from "./cache-budget.ts"
 
-/** Bytes in a slab, and what they mean. */
+/** A block in the cache: a range of bytes in a slab. Each implementation interprets one kind of block. */
 export interface CachedBlock {
   readonly bytes: Buffer
-  /** Where the block begins in `bytes`, and its size. */
+  /** The offset of the block in `bytes`, and its size. */
   readonly start: number
   readonly size: number
-  /** The cache's: asked for since its slab was filled. Before that it is mostly the read which brought it that asks. */
+  /**
+   * The cache's reference bit, set when the block is requested after its slab was filled. Earlier requests are ignored,
+   * because they mostly come from the read that loaded it.
+   */
   isUsed: boolean
-  /** The same block elsewhere, and not used. */
+  /** Returns an equivalent block for a copy of the bytes at another location, with `isUsed` cleared. */
   movedTo(bytes: Buffer, start: number): CachedBlock
 }
 
@@ -33,8 +37,9 @@ export class CachedFile<Block extends CachedBlock = CachedBlock> {
   readonly #dense: (Block | undefined)[]
 
   /**
-   * With a `count` of blocks each has a place in an array, 8 bytes, whether it is here or not: for those that every read asks for,
-   * since a hash table waits for memory twice. Without, only those that are here cost memory.
+   * With a `count`, blocks are kept in an array that costs 8 bytes per block, cached or not. Use this for blocks that
+   * every read needs, because a hash table lookup costs two cache misses. Without a `count`, only cached blocks cost
+   * memory.
    */
   constructor(count: number | null = null) {
     this.#sparse = count === null ? new BlockTable() : null
@@ -52,7 +57,7 @@ export class CachedFile<Block extends CachedBlock = CachedBlock> {
     if (this.#sparse === null) this.#dense[index] = undefined
     else this.#sparse.delete(index)
   }
-  /** Returns how many it had. */
+  /** Removes all blocks and returns how many there were. */
   clear(): number {
     const count = this.#sparse?.size ?? this.#dense.reduce((sum, block) => (block === undefined ? sum : sum + 1), 0)
     if (this.#sparse !== null) this.#sparse = new BlockTable()
@@ -63,20 +68,28 @@ export class CachedFile<Block extends CachedBlock = CachedBlock> {
 
 const SMALLEST_SLAB_BYTES = 16 << 10
 const LARGEST_SLAB_BYTES = 1 << 20
-/** The capacity is so many slabs. */
+/** The number of slabs into which the capacity is divided. */
 const SLABS = 16
-/** So many bytes of slabs are kept to be filled again, at least two slabs; what else is emptied in one turn is left to the collector. */
+/**
+ * The maximum size of the evicted slabs kept for reuse, which is raised to FREE_SLABS slabs if needed. Further slabs
+ * are left to the garbage collector.
+ */
 const FREE_BYTES = 8 << 20
 const FREE_SLABS = 2
-/** A walk through all levels of the index for every read would be wasted on a cache that holds none of it. */
+/** The minimum size of a cache. With too small an index cache, every read would have to load index blocks again. */
 const SMALLEST_INDEX_CACHE_BYTES = 1 << 20
-/** Rows of 200 bytes need twice as many bytes of index as of filter, but a read looks at the filter of every SSTable and at one index. */
+/**
+ * The index and filter caches each start at the data cache's size divided by this. Rows of 200 bytes need twice as much
+ * index as filter, but a read checks the filter of every SSTable and the index of only one.
+ */
 const INDEX_SHARE = 2
 const FILTER_SHARE = 2
-/** Data blocks that are seldom read twice leave their room to those two, but for this share. */
+/**
+ * If data blocks are seldom read twice, the data cache cedes memory to the other two, down to its size divided by this.
+ */
 const LEAST_DATA_SHARE = 8
 
-/** For people: blocks found among those asked for since the start. */
+/** Cache statistics for monitoring. `hits` and `requests` count from the start of the process. */
 export interface CacheFigures {
   readonly capacityBytes: number
   readonly bytes: number
@@ -87,10 +100,10 @@ export interface CacheFigures {
 
 class Slab {
   readonly bytes: Buffer
-  /** By the time of the budget. */
+  /** The budget's logical time (`CacheBudget.loadedBytes`) at which this slab was started. */
   readonly begunAt: number
   filled = 0
-  /** Of each block that was put here. */
+  /** The file and block number of each block that was added to this slab. */
   readonly files: CachedFile[] = []
   readonly indexes: number[] = []
 
@@ -99,7 +112,7 @@ class Slab {
     this.begunAt = begunAt
   }
 
-  /** REQUIRES: the block lies at `filled`. */
+  /** Registers a block. REQUIRES: its bytes start at offset `filled`. */
   add(file: CachedFile, index: number, block: CachedBlock): void {
     this.filled += block.size
     this.files.push(file)
@@ -107,7 +120,10 @@ class Slab {
     file.set(index, block)
   }
 
-  /** Null: its file is gone, or has the block elsewhere, since two reads that waited for it have both brought it. */
+  /**
+   * Returns the block of an entry. Returns null if its file was closed, or if the file's copy is in another slab
+   * because two concurrent reads both loaded it.
+   */
   block(entry: number): CachedBlock | null {
     const block = (this.files[entry] as CachedFile).get(this.indexes[entry] as number)
     return block?.bytes === this.bytes ? block : null
@@ -115,7 +131,7 @@ class Slab {
 }
 
 export class BlockCache implements SharingCache {
-  /** See ReadAhead. */
+  /** The pool of buffers that ReadAhead reuses. */
   readonly spareWindows: Buffer[] = []
   readonly #budget: CacheBudget
   readonly #share: CacheShare
@@ -125,7 +141,7 @@ export class BlockCache implements SharingCache {
   /** Oldest first; the last one is being filled. */
   #slabs: Slab[] = []
   #bytes = 0
-  /** Emptied in this turn. */
+  /** The slabs evicted in this turn of the event loop. They become reusable when it ends. */
   #resting: Buffer[] = []
   readonly #free: Buffer[] = []
   #entries = 0
@@ -133,7 +149,7 @@ export class BlockCache implements SharingCache {
   #misses = 0
   #slab = new Slab(Buffer.alloc(0), 0)
 
-  /** `budget`: only for the caches that one of data blocks has beside it. */
+  /** `budget` is passed only when a data block cache creates its index and filter caches. */
   constructor(capacityBytes: number, clock: Clock | null = null, budget: CacheBudget | null = null) {
     const leastBytes =
       budget === null ? Math.max(capacityBytes / LEAST_DATA_SHARE, SMALLEST_INDEX_CACHE_BYTES) : capacityBytes
@@ -149,7 +165,7 @@ export class BlockCache implements SharingCache {
     this.#clock = clock
   }
 
-  /** Of all slabs, full or not. */
+  /** The total size of all slabs, including their unused space. */
   get bytes(): number {
     return this.#bytes
   }
@@ -162,12 +178,12 @@ export class BlockCache implements SharingCache {
       requests: this.#hits + this.#misses,
     }
   }
-  /** A cache of its own for the index blocks of the same files: many blocks that are read once must not push them out. */
+  /** The separate cache for index blocks, so that a flood of data blocks that are read once cannot evict them. */
   get index(): BlockCache {
     return (this.#index ??= this.#sibling(INDEX_SHARE))
   }
   #index: BlockCache | null = null
-  /** And one for their filter blocks. */
+  /** The separate cache for filter blocks. */
   get filters(): BlockCache {
     return (this.#filters ??= this.#sibling(FILTER_SHARE))
   }
@@ -181,14 +197,14 @@ export class BlockCache implements SharingCache {
     )
   }
 
-  /** Room for stored bytes on their way into the cache, valid until the next call. */
+  /** Returns a scratch buffer for reading a block from disk before it is decompressed. Valid until the next call. */
   staging(size: number): Buffer {
     if (this.#staging.length < size) this.#staging = Buffer.allocUnsafeSlow(size)
     return this.#staging.subarray(0, size)
   }
   #staging = Buffer.alloc(0)
 
-  /** Room for reads whose bytes nobody looks at, any number at once. */
+  /** Returns a buffer for reads whose result is ignored. Any number of concurrent reads may share it. */
   discarded(size: number): Buffer {
     if (this.#discarded.length < size) this.#discarded = Buffer.allocUnsafeSlow(size)
     return this.#discarded.subarray(0, size)
@@ -206,7 +222,10 @@ export class BlockCache implements SharingCache {
     return block
   }
 
-  /** As `get`, but it does not wait for the block's memory: the caller sets `isUsed`. One that is not here is not counted. */
+  /**
+   * Like `get`, but avoids a CPU cache miss by not touching the block, so the caller must set `isUsed`. Misses are not
+   * counted.
+   */
   peek<Block extends CachedBlock>(file: CachedFile<Block>, index: number): Block | null {
     const block = file.get(index)
     if (block === undefined) return null
@@ -214,7 +233,10 @@ export class BlockCache implements SharingCache {
     return block
   }
 
-  /** Makes room for a block: `reservedBytes` at `reservedAt`. It is kept only when `put` follows before anything else is reserved. */
+  /**
+   * Reserves space for a block at `reservedAt` in `reservedBytes`. To keep the block, call `put` before the next
+   * `reserve`.
+   */
   reserve(size: number): void {
     if (this.#slab.filled + size > this.#slab.bytes.length) this.#nextSlab(size)
   }
@@ -225,13 +247,16 @@ export class BlockCache implements SharingCache {
     return this.#slab.filled
   }
 
-  /** Keeps a block that lies where `reserve` said. */
+  /** Adds a block whose bytes were written into the reserved space. */
   put<Block extends CachedBlock>(file: CachedFile<Block>, index: number, block: Block): void {
     if (file.get(index) === undefined) this.#entries++
     this.#slab.add(file, index, block)
   }
 
-  /** Lets go of all blocks of a file that is gone. Slabs in which nothing is left are free at once, the room in others when their turn comes. */
+  /**
+   * Removes all blocks of a closed file. Slabs that become empty are freed immediately; space in other slabs is
+   * reclaimed when they are evicted.
+   */
   forget<Block extends CachedBlock>(file: CachedFile<Block>): void {
     const count = file.clear()
     if (count === 0) return
@@ -244,7 +269,10 @@ export class BlockCache implements SharingCache {
     if (this.#slabs.at(-1) !== this.#slab) this.#slab = new Slab(Buffer.alloc(0), 0)
   }
 
-  /** For the budget. These slabs are left to the collector: another cache has their room. */
+  /**
+   * Evicts slabs after the budget has reduced the capacity. They are not kept for reuse, because their memory now
+   * belongs to another cache.
+   */
   shrink(): void {
     while (this.#slabs.length > 1 && this.#bytes > this.#share.capacityBytes) {
       const oldest = this.#slabs.shift() as Slab
@@ -254,7 +282,7 @@ export class BlockCache implements SharingCache {
   }
 
   #nextSlab(size: number): void {
-    // The first slabs are small, each as large as all before: most jobs, and small nodes, need a few blocks only.
+    // Slabs start small and double, because most jobs and small nodes need only a few blocks.
     const bytes = Math.max(size, Math.min(this.#slabBytes, Math.max(this.#bytes, SMALLEST_SLAB_BYTES)))
     if (this.#bytes + bytes > this.#share.capacityBytes) this.#budget.claim(this.#share, this.#slabBytes)
     const emptied: Slab[] = []
@@ -273,7 +301,10 @@ export class BlockCache implements SharingCache {
     for (const slab of emptied) this.#moveUsed(slab, room)
   }
 
-  /** Copies blocks that were used to the slab that is being filled, until `room` of it is taken; the others are gone. */
+  /**
+   * Copies the used blocks of an evicted slab into the current slab, filling that up to `room` bytes. Drops the other
+   * blocks.
+   */
   #moveUsed(from: Slab, room: number): void {
     const to = this.#slab
     let used = 0

@@ -1,15 +1,16 @@
-// A hash table from the numbers of blocks to the blocks, with linear probing.
+// A hash table from block numbers to blocks, with linear probing.
 //
-// Not a Map: one whose entries come and go leaves a chain of outgrown tables behind, each pointing to the next. Once one of them is in
-// V8's old generation all later ones follow, with every block they ever held, and a compaction collected its whole heap eight times a second.
+// A Map is unsuitable here. Under constant insertion and deletion it leaves a chain of obsolete backing tables, each
+// pointing to the next. Once one of them reaches V8's old generation, all later ones follow, along with every block
+// that they ever held. A compaction then triggers a full garbage collection eight times a second.
 
 const FREE = -1
 const LEAST_SLOTS = 4
 
-/** REQUIRES: numbers are from 0 to 2^31 - 1. */
+/** A map from block number to block. REQUIRES: numbers are between 0 and 2^31 - 1. */
 export class BlockTable<Block> {
   size = 0
-  /** A power of two of slots, from an eighth to a half of them taken. */
+  /** The keys. The number of slots is a power of two, and the load factor stays between 1/8 and 1/2. */
   #numbers: number[] = []
   #blocks: (Block | undefined)[] = []
   #shift = 0
@@ -35,7 +36,8 @@ export class BlockTable<Block> {
     const mask = numbers.length - 1
     let hole = this.#slotOf(number)
     if (numbers[hole] === FREE) return
-    // A search must not end at the hole: whatever has come past it from its home moves up.
+    // Backward-shift deletion: entries that probed past the hole move into it, so that lookups do not stop there too
+    // early.
     for (let slot = (hole + 1) & mask; numbers[slot] !== FREE; slot = (slot + 1) & mask) {
       if (((slot - this.#homeOf(numbers[slot] as number)) & mask) < ((slot - hole) & mask)) continue
       numbers[hole] = numbers[slot] as number
@@ -47,12 +49,12 @@ export class BlockTable<Block> {
     if (--this.size * 8 < numbers.length && numbers.length > LEAST_SLOTS) this.#resize(numbers.length / 2)
   }
 
-  /** Fibonacci hashing: runs of numbers are spread evenly. */
+  /** Returns the number's preferred slot. Fibonacci hashing spreads consecutive numbers evenly. */
   #homeOf(number: number): number {
     return Math.imul(number, 0x9e3779b1) >>> this.#shift
   }
 
-  /** Where it is, or would be put. */
+  /** Returns the slot that holds the number, or the free slot where it would be inserted. */
   #slotOf(number: number): number {
     const numbers = this.#numbers
     let slot = this.#homeOf(number)

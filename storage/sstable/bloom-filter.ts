@@ -1,5 +1,5 @@
-// A Bloom filter over partition tokens: says "surely not here" or "perhaps". The token is a hash already; its halves make
-// the sequence of bits (Kirsch and Mitzenmacher: two hashes are enough).
+// A Bloom filter over partition tokens. A token is already a hash, so the bit positions are derived from its two halves
+// by double hashing (Kirsch and Mitzenmacher).
 import { Buffer } from "../../runtime/pure.ts"
 
 const HEADER_BYTES = 4
@@ -12,7 +12,7 @@ export class BloomFilter {
   readonly hashes: number
   readonly #bitCount: number
 
-  /** The encoded filter that lies there; it is not copied. */
+  /** Wraps the encoded filter in `bytes[start, start + size)` without copying it. */
   constructor(bytes: Buffer, start = 0, size = bytes.length) {
     this.bytes = bytes
     this.bitsAt = start + HEADER_BYTES
@@ -20,7 +20,10 @@ export class BloomFilter {
     this.hashes = bytes[start] as number
   }
 
-  /** For `keys` keys; `falsePositives` is the wanted share of false answers, in (0, 1); from 1 on the filter is empty and always says "perhaps". */
+  /**
+   * Creates a filter sized for `keys` keys and a false positive rate in (0, 1). With a rate of 1 or more, the filter
+   * has no bits and `mayContain` is always true.
+   */
   static create(keys: number, falsePositives: number): BloomFilter {
     if (falsePositives >= 1 || keys === 0) return new BloomFilter(Buffer.alloc(HEADER_BYTES))
     const bitsPerKey = -Math.log(falsePositives) / (Math.LN2 * Math.LN2)
@@ -29,7 +32,7 @@ export class BloomFilter {
     return new BloomFilter(bytes)
   }
 
-  /** A view. */
+  /** Returns the encoded filter, as a view of its bytes. */
   encode(): Buffer {
     return this.bytes.subarray(this.bitsAt - HEADER_BYTES, this.bitsAt + this.byteLength)
   }
@@ -53,7 +56,8 @@ export class BloomFilter {
     let hash = tokenLow >>> 0
     const step = stepOf(tokenHigh, tokenLow)
     let left = this.hashes
-    // Three bits for one branch: the processor waits for them together, and foresees the answer seven times in eight, not every other time.
+    // Test three bits per branch. Their cache misses overlap, and the branch is predicted correctly seven times in
+    // eight instead of half the time.
     for (; left >= 3; left -= 3) {
       if ((this.#bit(hash) & this.#bit(hash + step) & this.#bit(hash + step + step)) === 0) return false
       hash = (hash + step + step + step) >>> 0
@@ -65,7 +69,10 @@ export class BloomFilter {
     return true
   }
 
-  /** Puts the numbers of the token's first three bits, counted from `bitsAt`, at `into[at]` and behind. With fewer hashes they mean nothing. */
+  /**
+   * Stores the positions of the token's first three bits, relative to `bitsAt`, in `into[at, at + 3)`. They are
+   * meaningless if the filter has fewer than three hashes.
+   */
   locate(tokenHigh: number, tokenLow: number, into: Int32Array, at: number): void {
     const step = stepOf(tokenHigh, tokenLow)
     into[at] = this.#bitOf(tokenLow)
@@ -78,13 +85,19 @@ export class BloomFilter {
     return ((this.bytes[this.bitsAt + (bit >>> 3)] as number) >>> (bit & 7)) & 1
   }
 
-  /** Unless all three are plainly unsigned, V8 takes the remainder of doubles: `add` took 98 ns, and takes 30. */
+  /**
+   * Both operands and the result are forced to uint32. Otherwise V8 uses a floating-point remainder, and `add` takes 98
+   * ns instead of 30.
+   */
   #bitOf(hash: number): number {
     return ((hash >>> 0) % (this.#bitCount >>> 0)) >>> 0
   }
 }
 
-/** Odd, and mixed: a node owns few ranges of tokens, so that the upper bits alone tell little apart. */
+/**
+ * The second hash, which is always odd. It mixes in the low half, because a node owns few token ranges and so the upper
+ * bits vary little.
+ */
 function stepOf(tokenHigh: number, tokenLow: number): number {
   return (Math.imul(tokenHigh ^ (tokenLow >>> 15), 0x9e3779b1) | 1) >>> 0
 }

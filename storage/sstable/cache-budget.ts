@@ -1,11 +1,16 @@
-// The bytes that the caches of data, index and filter blocks have together, and who has how many of them (docs/decisions/0074-cache-budget.md).
+// Divides one memory budget adaptively among the data, index and filter block caches
+// (docs/decisions/0074-cache-budget.md).
 //
-// What one more slab would be worth to a cache shows in the last one that it had to empty: so many of its blocks were used again, in so much
-// time. A cache that is full takes room from the one to which it is worth least. Time is counted in bytes that any of them has loaded.
+// The value of one more slab to a cache is estimated from the slab that it evicted last: the number of its blocks that
+// were reused, per byte and unit of time. A full cache takes capacity from the cache that values it least. Time is
+// logical, and is measured in bytes loaded by all caches together.
 
-/** Room changes hands when it is worth so many times as much: else it would go back and forth. */
+/** Capacity moves only to a cache that values it this many times more. This hysteresis prevents oscillation. */
 const MARGIN = 2
-/** This share of a slab's blocks is counted as used on top: a scan that is repeated shows its worth only once all of it fits. */
+/**
+ * This fraction of a slab's blocks is added to its count of reused blocks, because a repeated scan gets no hits until
+ * all of it fits.
+ */
 const BENEFIT_OF_DOUBT = 1 / 128
 
 export interface ShareLimits {
@@ -16,10 +21,11 @@ export interface ShareLimits {
 
 export interface SharingCache {
   readonly bytes: number
-  /** Makes it fit into a capacity that has become smaller. */
+  /** Evicts blocks until the cache fits its reduced capacity. */
   shrink(): void
 }
 
+/** One cache's part of the budget, and the measurements from which the value of its memory is estimated. */
 export class CacheShare {
   capacityBytes: number
   readonly limits: ShareLimits
@@ -33,19 +39,22 @@ export class CacheShare {
     this.cache = cache
   }
 
-  /** Of a slab of `bytes` that was begun at the time `since`, `used` of its `blocks` were used again. */
+  /** Records the eviction of a slab of `bytes` that was started at time `since`. `used` of its `blocks` were reused. */
   emptied(used: number, blocks: number, bytes: number, since: number): void {
     this.#usedPerByte = (used + blocks * BENEFIT_OF_DOUBT) / bytes
     this.#since = since
   }
-  /** It fades while the cache empties nothing, as when its files are no longer read. */
+  /**
+   * The estimated value of more memory. It decays while the cache evicts nothing, for example when its files are no
+   * longer read.
+   */
   worth(now: number): number {
     return this.#usedPerByte / (now - this.#since + 1)
   }
 }
 
 export class CacheBudget {
-  /** The time. */
+  /** The logical clock: the total size of the slabs that all caches have started. */
   loadedBytes = 0
   readonly #shares: CacheShare[] = []
 
@@ -54,7 +63,7 @@ export class CacheBudget {
     return share
   }
 
-  /** Raises the capacity of a full cache by `bytes`, if another can better do without them. */
+  /** Moves `bytes` of capacity to a full cache, if another cache is not using them or values them much less. */
   claim(share: CacheShare, bytes: number): void {
     if (share.capacityBytes + bytes > share.limits.mostBytes) return
     let giver: CacheShare | null = null

@@ -1,21 +1,24 @@
-// Asks the filters of a table's SSTables together. One after the other each would wait for memory twice, for its block and for its
-// bits. Here each of these steps is a short loop of its own without a branch on what it loads, so that the waits overlap: 15 filters
-// of 55 MB take 3.6 us, not 6.2.
+// Probes the Bloom filters of a table's SSTables in one batch. Probing them one by one costs two CPU cache misses each,
+// for the filter block and for its bits. Here each step is a separate short loop that does not branch on what it loads,
+// so the misses overlap. 15 filters of 55 MB take 3.6 us instead of 6.2 us.
 import type { FilterBlock } from "./sstable-filter.ts"
 import type { SSTable } from "./sstable.ts"
 
-/** Up to so many have few waits to share, and are asked one after the other. */
+/** With at most this many SSTables there are too few misses to overlap, so the caller probes them one by one. */
 const FEW_SSTABLES = 3
-/** Bits of a small integer. */
+/** The result is a bit mask that must fit into a V8 small integer. */
 const MOST_SSTABLES = 30
-/** They rule out seven of eight tokens that the file does not have. */
+/** The number of bits tested per filter. Three bits rule out seven of eight tokens that a file does not have. */
 const BITS = 3
 
 const filters = new Array<FilterBlock | null>(MOST_SSTABLES).fill(null)
 const indexes = new Int32Array(MOST_SSTABLES)
 const bits = new Int32Array(BITS * MOST_SSTABLES)
 
-/** Some of the SSTables that surely have no partition of the token: ask `isRuledOut`. Reads nothing from the disk. */
+/**
+ * Returns a bit mask of SSTables that certainly have no partition with this token; test it with `isRuledOut`. The
+ * others still need a normal filter check. Never reads from disk.
+ */
 export function sieve(sstables: readonly SSTable[], tokenHigh: number, tokenLow: number): number {
   if (sstables.length <= FEW_SSTABLES) return 0
   let count = 0

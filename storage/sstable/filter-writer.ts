@@ -1,4 +1,5 @@
-// Makes the Bloom filters of an SSTable while it is written (sstable-format.ts). It holds the tokens of one filter block at a time.
+// Builds the Bloom filters of an SSTable while it is written (sstable-format.ts). It buffers the tokens of one filter
+// block at a time.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter, readInt32, readUint32 } from "../../data/bytes.ts"
 import { BloomFilter } from "./bloom-filter.ts"
@@ -9,15 +10,15 @@ const TOKEN_BYTES = 8
 export class FilterWriter {
   readonly #falsePositives: number
   readonly #tokens = new ByteWriter(4096)
-  /** An entry for each filter block so far. */
+  /** The encoded filter directory, with an entry for each filter block written so far. */
   readonly directory = new ByteWriter(256)
 
-  /** `falsePositives` as BloomFilter.create takes it. */
+  /** `falsePositives` is the target false positive rate; see BloomFilter.create. */
   constructor(falsePositives: number) {
     this.#falsePositives = falsePositives
   }
 
-  /** REQUIRES: tokens do not descend. */
+  /** Adds a partition's token. REQUIRES: tokens are added in ascending order. */
   add(tokenHigh: number, tokenLow: number): void {
     if (this.#falsePositives < 1) this.#tokens.timestamp(tokenHigh, tokenLow)
   }
@@ -34,10 +35,10 @@ export class FilterWriter {
     this.directory.uint32(store(this.take()))
   }
 
-  /** The encoded filter of the tokens since the last one. */
+  /** Returns the encoded filter of the buffered tokens, and clears the buffer. */
   take(): Buffer {
     const { buffer, length } = this.#tokens
-    // A filter for no keys would say "perhaps" to every token behind the file's last.
+    // Size the filter for at least one key. A filter without bits would match every token after the file's last one.
     const filter = BloomFilter.create(Math.max(length / TOKEN_BYTES, 1), this.#falsePositives)
     addTokens(buffer, length, filter)
     this.#tokens.reset()
@@ -45,7 +46,10 @@ export class FilterWriter {
   }
 }
 
-/** By itself: V8 compiled `take` in the middle of this loop, and threw that away behind it, for each filter block. */
+/**
+ * This loop is a separate function because, inside `take`, V8 would optimize it mid-loop and deoptimize after it for
+ * every filter block.
+ */
 function addTokens(tokens: Buffer, length: number, filter: BloomFilter): void {
   for (let at = 0; at < length; at += TOKEN_BYTES) filter.add(readInt32(tokens, at), readUint32(tokens, at + 4))
 }

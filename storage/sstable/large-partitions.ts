@@ -1,13 +1,16 @@
-// Notices partitions that are above an operator's limits while one SSTable is written.
+// Records the partitions that exceed the configured size or tombstone limit while an SSTable is written.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { LargePartition, PartitionMeasures } from "../../data/local-store.ts"
 
-/** For each measure. With a limit that is set too low, every partition is above it. */
+/**
+ * The number of partitions kept for each measure. It is bounded because, with too low a limit, every partition exceeds
+ * it.
+ */
 const MOST_KEPT = 10
 
 export class LargePartitions {
   readonly #limits: PartitionMeasures
-  /** The largest first. */
+  /** The recorded partitions for each measure, largest first. */
   readonly #kept: Record<keyof PartitionMeasures, LargePartition[]> = { size: [], tombstones: [] }
   #sizeBefore = 0
   #tombstonesBefore = 0
@@ -16,7 +19,10 @@ export class LargePartitions {
     this.#limits = limits
   }
 
-  /** `size` and `tombstones`: of the file up to the end of this partition. */
+  /**
+   * Checks the partition that has just ended. `size` and `tombstones` are the file's running totals, including this
+   * partition.
+   */
   endPartition(key: ByteWriter, size: number, tombstones: number): void {
     if (size - this.#sizeBefore > this.#limits.size) this.#keep(key, "size", size - this.#sizeBefore)
     if (tombstones - this.#tombstonesBefore > this.#limits.tombstones)

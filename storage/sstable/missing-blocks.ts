@@ -1,22 +1,30 @@
-// Brings blocks that a read will want into the cache, without blocking.
+// Asynchronously loads the blocks that a read will need into the cache, so that the read itself does not block on the
+// disk.
 import { DiskError } from "../../runtime/disk.ts"
 import { CorruptFileError } from "../directory/errors.ts"
 import type { MissingBlock, SSTable } from "./sstable.ts"
 
 /**
- * A block is found by way of a filter block and index blocks: one for where the partition starts, one for where it ends, one for a
- * slice. What is still missing then is read when it comes.
+ * The maximum number of dependent loads. Reaching a data block can take a filter block and three index blocks: for the
+ * start of the partition, for its end, and for a slice. Blocks that are still missing after that are read synchronously
+ * on demand.
  */
 const MOST_ROUNDS = 5
 
-/** `find` adds what is missing, and is asked again when that is there. Null: nothing is. Rejects with CorruptFileError or DiskError. */
+/**
+ * Loads the blocks that `find` reports as missing, and repeats until it reports none. Returns null if none was missing
+ * at the start. Rejects with CorruptFileError or DiskError.
+ */
 export function bringIn(find: (into: MissingBlock[]) => void): Promise<void> | null {
   const missing: MissingBlock[] = []
   find(missing)
   return missing.length === 0 ? null : bringInRounds(find, missing)
 }
 
-/** The same for a read of one partition. Most SSTables have none of it, so one that lacked nothing is not asked again, unless the table has other files by then. */
+/**
+ * `loadMissingBlocks` for a single-partition read. Most SSTables do not have the partition, so an SSTable that reported
+ * nothing missing is not checked again unless the table's set of SSTables changes.
+ */
 export function bringInFrom(
   table: { readonly sstables: readonly SSTable[] },
   find: (sstable: SSTable, into: MissingBlock[]) => void,
@@ -41,8 +49,8 @@ async function bringInRounds(find: (into: MissingBlock[]) => void, first: Missin
 }
 
 /**
- * Lets the operating system read what a walk over so many rows from a token on will want of each file, so that the walk itself, which
- * blocks, finds it in the page cache. Errors are left to the walk.
+ * Warms the operating system's page cache with the parts of each file that a scan of `rows` rows from the token will
+ * need, so that the scan's blocking reads are fast. Disk errors and corruption are ignored here; the scan reports them.
  */
 export async function warm(
   sstables: readonly SSTable[],
@@ -56,7 +64,7 @@ export async function warm(
     })
     const densities = sstables.map((sstable) => densityAt(sstable, tokenHigh * 2 ** 32 + (tokenLow >>> 0)))
     const all = densities.reduce((sum, density) => sum + density, 0)
-    // Twice its share: rows may lie in several files.
+    // Read twice each file's proportion of the rows, because a row may be in several files.
     const rowsOf = (index: number): number =>
       all === 0 ? rows : rows * Math.min(1, (2 * (densities[index] as number)) / all)
     await Promise.all(
@@ -69,7 +77,7 @@ export async function warm(
   }
 }
 
-/** Rows for each token, about. */
+/** Estimates the SSTable's number of rows per token around the given token. */
 function densityAt({ statistics: { firstToken, lastToken, rows, partitions } }: SSTable, token: number): number {
   const [first, last] = [Number(firstToken), Number(lastToken)]
   return token < first || token > last ? 0 : Math.max(rows, partitions) / (last - first + 1)

@@ -1,8 +1,8 @@
-// Reads of a file whose errors say where in it.
+// File reads whose errors include the offset.
 import { DiskError, type ReadFile } from "../../runtime/disk.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
-/** As ReadFile.readNow. */
+/** Calls `ReadFile.readNow`, and adds the offset to any DiskError. */
 export function readNowAt(file: ReadFile, into: Buffer, offset: number): number {
   try {
     return file.readNow(into, offset)

@@ -1,14 +1,17 @@
-// Decides how to read a block that is not in the block cache. Most are in the operating system's page cache, where a
-// blocking read takes 3 us and one through a callback 30 or more; from a real disk a blocking read would stop everybody for a
-// tenth of a millisecond or for ten. So: block, and keep an account of what that takes above the price of a callback. When too much
-// is owed, go through callbacks for a while, and twice as long each time that it happens again before all is paid back.
+// Chooses between blocking and asynchronous reads for blocks that are not in the block cache.
 //
-// It is the sum that counts. One read that was long says little: on a busy machine the thread loses its core now and then. And
-// none of a fast SSD is long, though together they leave time for nothing else. While the disk is slow all the time one read in
-// thousands blocks.
+// Most such blocks are in the operating system's page cache, where a blocking read takes 3 us and an asynchronous one
+// 30 us or more. But a blocking read from the device stalls all requests for 0.1 to 10 ms. So reads block by default,
+// and the time that they take beyond the cost of an asynchronous read is accumulated. When this excess passes
+// MAX_EXCESS_MS, a number of reads are done asynchronously. That number doubles each time the limit is passed again
+// before the excess has returned to zero.
+//
+// The policy uses the sum because single reads are misleading. One slow read may only mean that the thread was
+// descheduled. And no read from a fast SSD is slow, although together they can leave time for nothing else. On a
+// permanently slow disk, only one read in thousands blocks.
 import type { Clock } from "../../runtime/clock.ts"
 
-/** What a blocking read may take without being owed: of one block, and of what a walk reads ahead. */
+/** The time that a blocking read may take without adding to the excess: for one block, and for a scan's read-ahead. */
 const BLOCK_MS = 0.05
 const AHEAD_MS = 0.5
 const MOST_OWED_MS = 5
@@ -27,7 +30,7 @@ export class ReadPace {
     this.#alwaysWait = alwaysWait
   }
 
-  /** Whether the next read of the disk is worth a promise. */
+  /** Whether the next disk read should be asynchronous. Each call counts as one read. */
   shouldWait(): boolean {
     if (this.#alwaysWait) return true
     if (this.#carefulLeft === 0) return false
@@ -35,13 +38,14 @@ export class ReadPace {
     return true
   }
 
-  /** Before a blocking read; its result is for `end`. */
+  /** Call this before a blocking read, and pass the result to `end` afterwards. */
   begin(): number {
     return this.#clock.monotonicMs()
   }
   end(startMs: number, isAhead: boolean): void {
     const overMs = this.#clock.monotonicMs() - startMs - (isAhead ? AHEAD_MS : BLOCK_MS)
-    // A quick read saves one callback, however much it brings: a scan of what is cached must not pay for slow reads beside it.
+    // A fast read saves only one callback, however large it is, so cap its credit. Otherwise a scan of cached data
+    // would hide slow concurrent reads.
     const owedMs = this.#owedMs + Math.max(overMs, -BLOCK_MS)
     this.#owedMs = Math.min(Math.max(owedMs, 0), MOST_OWED_MS)
     if (owedMs <= 0) this.#carefulNext = FIRST_CAREFUL_READS

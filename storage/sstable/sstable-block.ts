@@ -1,10 +1,10 @@
-// A block of an SSTable in memory (sstable-format.ts), and where its entries are. It lies in a slab of the block cache
-// (block-cache.ts): its bytes are valid until the turn of the event loop ends.
+// A decompressed data block of an SSTable (sstable-format.ts), with access to its entries. It lives in a slab of the
+// block cache (block-cache.ts), so its bytes are valid only until the end of the current turn of the event loop.
 //
-// Stored are only the entries and how many there are. When a block is read, tables are made behind them: u16 offset of each
-// entry, u16 which entry each partition header is. On the disk they would be a twentieth of what rows of 200 bytes
-// take compressed, and making them costs 0.2 us a block. Tokens are not stored either: they are the keys' hashes, and a
-// search computes the few that it looks at.
+// The file stores only the entries and their counts. When a block is loaded, two lookup tables are built after the
+// entries: the u16 offset of each entry, and the u16 entry number of each partition header. Storing them would add 5%
+// to compressed rows of 200 bytes, and building them costs 0.2 us per block. Tokens are not stored either; a search
+// hashes the few keys that it compares.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readUint16, readUint32, writeUint16 } from "../../data/bytes.ts"
 import { murmur3Token, tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
@@ -13,17 +13,21 @@ import type { CachedBlock } from "./block-cache.ts"
 import { DELETION_BYTES, PARTITION_DELETED_FLAG, PARTITION_FLAG, PARTITION_HEADER_BYTES } from "./sstable-format.ts"
 
 const COUNTS_BYTES = 4
-/** Up to so many partitions in a block a key is looked for by comparing bytes: cheaper than the hashes of a binary search. */
+/**
+ * In a block with at most this many partitions, a linear scan of the keys is cheaper than the hashing that a binary
+ * search needs.
+ */
 const FEW_PARTITIONS = 48
 
-/** How many bytes the tables of a block take. */
+/** The size of a block's lookup tables. */
 export function tableBytes(entries: number, partitions: number): number {
   return 2 * (entries + partitions)
 }
 
 /**
- * Makes the tables behind the entries of a block that was just read, where there are `extra` bytes of room; the counts move to the
- * end. Throws CorruptionError when the entries do not fill the block; `offset` is where it is stored.
+ * Builds the lookup tables in the `extra` bytes reserved after a newly loaded block, and moves the counts to the end.
+ * Throws CorruptionError if the entries do not fill the block exactly. `offset` is the block's position in the file,
+ * for the error.
  */
 export function makeTables(bytes: Buffer, start: number, size: number, extra: number, offset: number): void {
   const entriesEnd = start + size - COUNTS_BYTES
@@ -36,7 +40,7 @@ export function makeTables(bytes: Buffer, start: number, size: number, extra: nu
   const partitionsEnd = partitionTo + 2 * partitions
   let at = start
   for (let entry = 0; entry < entries; entry++) {
-    // Where the counts were, a table is now: nothing may be read from there any more.
+    // The tables have overwritten the counts, so nothing may be read at or past `entriesEnd`.
     if (at + COUNTS_BYTES >= entriesEnd) throw new CorruptionError(`expected ${entries} entries`, offset)
     if (((bytes[at + 4] as number) & PARTITION_FLAG) !== 0) {
       if (partitionTo === partitionsEnd) throw new CorruptionError(`expected ${partitions} partitions`, offset)
@@ -65,7 +69,10 @@ export class SSTableBlock implements CachedBlock {
   readonly #offsets: number
   readonly #partitions: number
 
-  /** Throws CorruptionError when the tables at the end do not fit; `offset` is where the block is stored. */
+  /**
+   * Throws CorruptionError if the tables at the end do not fit. `offset` is the block's position in the file, for the
+   * error.
+   */
   constructor(bytes: Buffer, start: number, size: number, offset: number) {
     this.bytes = bytes
     this.start = start
@@ -93,17 +100,20 @@ export class SSTableBlock implements CachedBlock {
   isPartition(entry: number): boolean {
     return (this.flags(entry) & PARTITION_FLAG) !== 0
   }
-  /** A row that is not static. */
+  /** Whether the entry is a row other than the static row. */
   isRow(entry: number): boolean {
     return (this.flags(entry) & (PARTITION_FLAG | FLAG.static | FLAG.range)) === 0
   }
 
-  /** The entry of the partition header with this number within the block. */
+  /** Returns the entry number of the block's nth partition header. */
   partitionEntry(partition: number): number {
     return readUint16(this.bytes, this.#partitions + 2 * partition)
   }
 
-  /** The number of the first partition header at or after (token, key), strictly after when `after`; partitionCount when there is none. */
+  /**
+   * Returns the index of the first partition at or after (token, key), or strictly after if `after` is set. Returns
+   * `partitionCount` if there is none.
+   */
   lowerBound(tokenHigh: number, tokenLow: number, key: Buffer | null, after: boolean): number {
     let low = 0
     let high = this.partitionCount
@@ -116,7 +126,7 @@ export class SSTableBlock implements CachedBlock {
     return low
   }
 
-  /** Leaves the token of the partition header's key where murmur3Token does. */
+  /** Computes the token of the partition header's key. `murmur3Token` leaves the result in `hashHigh` and `hashLow`. */
   hashKey(entry: number): void {
     const at = this.at(entry)
     murmur3Token(this.bytes, keyAt(this.bytes, at), readUint16(this.bytes, at + 6))
@@ -129,7 +139,7 @@ export class SSTableBlock implements CachedBlock {
     return key === null ? 0 : this.key(entry).compare(key)
   }
 
-  /** The number of the partition header with this key within the block; -1 when it is not here. */
+  /** Returns the index within the block of the partition with this key, or -1 if its header is not in this block. */
   find(tokenHigh: number, tokenLow: number, key: Buffer): number {
     if (this.partitionCount > FEW_PARTITIONS) {
       const partition = this.lowerBound(tokenHigh, tokenLow, key, false)
@@ -146,7 +156,7 @@ export class SSTableBlock implements CachedBlock {
     const size = key.length
     if (readUint16(bytes, at + 6) !== size) return false
     const from = keyAt(bytes, at)
-    // From the end: there keys differ most often.
+    // Compare from the end, where keys differ most often.
     for (let index = size - 1; index >= 0; index--) if (bytes[from + index] !== key[index]) return false
     return true
   }

@@ -1,11 +1,17 @@
-// Stored blocks (sstable-format.ts): compressed, with a checksum. And what a table's `compression` option means for them.
+// Compresses and checksums SSTable blocks (sstable-format.ts), and interprets a table's `compression` option.
 //
-// Cassandra's `chunk_length_in_kb` is the size of what is compressed together, cut without regard to rows. Our blocks begin and
-// end with whole entries and are what a point read decompresses and searches, so they are a quarter of it: 4 KiB at the
-// default of 16. Small blocks alone compress badly, since each has to say everything anew; so those of LZ4 share a dictionary,
-// the end of the file's first block. Measured on rows of 236 bytes, half of them random: 124.5 bytes a row with blocks of 4 KiB
-// and the dictionary, 128.0 without it, 122.8 with blocks of 8 KiB, where a read that misses the block cache takes one and
-// a half times as long, 121.6 with blocks of 16 KiB.
+// Cassandra's `chunk_length_in_kb` is the size of a compression chunk, which is cut without regard to rows. Our blocks
+// hold whole entries and are the unit that a point read decompresses and searches, so they are a quarter of that size:
+// 4 KiB for the default of 16. Small blocks compress badly on their own, so LZ4 blocks share a dictionary, which is the
+// end of the file's first block.
+//
+// Measured on rows of 236 bytes, half of which are random:
+//
+//   block size               bytes per row
+//   4 KiB with dictionary    124.5
+//   4 KiB without            128.0
+//   8 KiB                    122.8 (a read that misses the block cache takes 1.5 times as long)
+//   16 KiB                   121.6
 import {
   type Buffer,
   LZ4_MAX_BYTES,
@@ -27,7 +33,7 @@ export const STORED_BLOCK_HEADER_BYTES = 12
 export const CODEC = { none: 0, lz4: 1, snappy: 2, deflate: 3, zstd: 4, lz4WithDictionary: 5 } as const
 export type Codec = (typeof CODEC)[keyof typeof CODEC]
 
-/** Of the first block of a file, its last so many bytes are the dictionary of the others. */
+/** The size of the dictionary, which is taken from the end of the file's first block. */
 export const DICTIONARY_BYTES = 4 << 10
 export const DEFAULT_BLOCK_BYTES = 4 << 10
 const SMALLEST_BLOCK_BYTES = 1 << 10
@@ -35,18 +41,23 @@ const SMALLEST_BLOCK_BYTES = 1 << 10
 const LARGEST_BLOCK_BYTES = 64 << 10
 const BLOCKS_PER_CHUNK = 4
 const DEFAULT_ZSTD_LEVEL = 3
-/** A block must become smaller by an eighth, or else decompressing it is not worth the time. */
+/**
+ * A block is stored compressed only if that saves an eighth of its size. Otherwise decompression is not worth the time.
+ */
 const DEFAULT_RATIO = 8 / 7
-/** No single row is larger: half a commit log segment, with room. */
+/**
+ * A sanity limit for a block's uncompressed size. A single row is at most half a commit log segment, which is well
+ * below this.
+ */
 const MAX_PLAIN_BYTES = 1 << 30
 
 export interface Compression {
   readonly codec: Codec
-  /** Of Zstandard. */
+  /** The Zstandard compression level. */
   readonly level: number
-  /** A block is closed when its entries reach this. */
+  /** A block is closed when its entries reach this size. */
   readonly blockBytes: number
-  /** A block is stored as it is when it is not at least so many times as large as its compressed form. */
+  /** A block is stored uncompressed unless its compression ratio exceeds this. */
   readonly minRatio: number
 }
 
@@ -79,8 +90,9 @@ export function compressionOf(options: Readonly<Record<string, string>>): Compre
 }
 
 /**
- * Appends the block as it is stored; returns how many bytes that are. `extra` is the room that a reader needs behind the block,
- * less than 2^24. The dictionary (null: none) serves LZ4 alone: the others have larger windows to fill, or none.
+ * Appends the stored form of the block to `out`, and returns its size. `extra` is the space that a reader must reserve
+ * after the block for its lookup tables, and must be below 2^24. `dictionary` may be null. Only LZ4 uses it, because
+ * the other codecs have much larger windows or none.
  */
 export function storeBlock(
   block: Buffer,
@@ -107,14 +119,14 @@ export function storeBlock(
   return size
 }
 
-/** The room that a block needs behind it in memory. */
+/** Returns the space that must be reserved after the block in memory, for its lookup tables. */
 export function extraOf(stored: Buffer): number {
   return stored.readUInt32BE(8) & 0xffffff
 }
 
 /**
- * Checks the stored block and puts what it holds where the cache has room for it and what it needs behind it; returns its size. Throws CorruptionError;
- * `offset` is where the block is stored.
+ * Verifies the stored block's checksum and decompresses it into space reserved in the cache, including its extra bytes.
+ * Returns the uncompressed size. Throws CorruptionError, which reports `offset`, the block's position in the file.
  */
 export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, cache: BlockCache): number {
   if (stored.length < STORED_BLOCK_HEADER_BYTES || crc32(stored.subarray(4)) !== stored.readUInt32BE(0)) {
@@ -155,7 +167,7 @@ export function loadBlock(stored: Buffer, offset: number, dictionary: Buffer, ca
     return size
   } catch (error) {
     if (error instanceof CorruptionError || !(error instanceof Error)) throw error
-    // The checksum was right: the block was damaged before it was stored.
+    // The checksum matched, so the block was already corrupt when it was written.
     throw new CorruptionError(`expected a compressed block: ${error.message}`, offset)
   }
 }
@@ -176,7 +188,7 @@ function compress(block: Buffer, codec: Codec, level: number): Buffer {
   }
 }
 
-/** Null: no such codec. */
+/** Returns null for an unknown codec. */
 function decompress(content: Buffer, codec: number, size: number): Buffer | null {
   if (codec === CODEC.snappy) return snappyDecompress(content, size)
   if (codec === CODEC.deflate) return inflate(content, size)

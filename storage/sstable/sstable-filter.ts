@@ -1,6 +1,7 @@
-// The Bloom filter of an SSTable, partitioned by token (sstable-format.ts). Filter blocks come through a cache, so that the filters
-// of a node take a fixed amount of memory however many partitions it has. In memory are the directory of these blocks and the
-// filter of the partitions behind the last one, which is the only filter of a small file.
+// The Bloom filter of an SSTable, partitioned by token into filter blocks (sstable-format.ts). The blocks are read
+// through a cache, so a node's filters take bounded memory however many partitions it has. Only two parts stay in
+// memory: the directory of the blocks, and the filter for the partitions after the last block, which is the only filter
+// of a small file.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readInt32, readUint32 } from "../../data/bytes.ts"
 import { highOfBigInt } from "../../data/timestamp.ts"
@@ -25,13 +26,16 @@ export class FilterBlock extends BloomFilter implements CachedBlock {
 }
 
 export class FilterDirectory {
-  /** Filter blocks. */
+  /** The number of filter blocks. */
   readonly count: number
   readonly #entries: Buffer
-  /** Of each block's last token: a search touches a fifth of the memory. */
+  /**
+   * The upper half of each block's last token. Searching this array touches a fifth as much memory as searching the
+   * entries.
+   */
   readonly #lastHighs: Int32Array
 
-  /** Throws CorruptionError; `offset` is where the entries are stored. */
+  /** Throws CorruptionError, which reports `offset`, the directory's position in the file. */
   constructor(entries: Buffer, offset: number) {
     if (entries.length % FILTER_ENTRY_BYTES !== 0)
       throw new CorruptionError("expected whole entries of filter blocks", offset)
@@ -42,10 +46,11 @@ export class FilterDirectory {
       this.#lastHighs[block] = readInt32(entries, block * FILTER_ENTRY_BYTES)
   }
 
-  /** The first filter block whose last token is not below this one; `count` when there is none. */
+  /** Returns the first filter block whose last token is at or above this one, or `count` if there is none. */
   blockOf(tokenHigh: number, tokenLow: number): number {
     const { count } = this
-    // Tokens are hashes. In a file that has all of the ring, where one lies in the ring says its block, or the one beside it.
+    // Tokens are uniformly distributed. If the file spans the whole ring, interpolation finds the right block or its
+    // neighbour.
     const guess = Math.floor((tokenHigh / 2 ** 32 + 0.5) * count)
     let low = guess > 1 && this.#endsBefore(guess - 2, tokenHigh, tokenLow) ? guess - 1 : 0
     let high = guess + 1 < count && !this.#endsBefore(guess + 1, tokenHigh, tokenLow) ? guess + 1 : count
@@ -90,7 +95,7 @@ export class SSTableFilter {
   readonly #blocks: CachedFile<FilterBlock>
   readonly #read: (block: number) => FilterBlock
 
-  /** `read` brings a filter block that is not among `blocks` of the cache, and leaves it there. */
+  /** `read` is called on a cache miss. It must load the filter block and add it to `blocks`. */
   constructor(
     { filterDirectory, lastFilter, statistics }: FilterSections,
     cache: BlockCache,
@@ -106,35 +111,44 @@ export class SSTableFilter {
     this.#read = read
   }
 
-  /** False: the token lies before or behind all of the file, as in all but one file of a level or of the shards. */
+  /**
+   * Returns false if the token is outside the file's token range, as it is for all but one file of a level or of a set
+   * of shards.
+   */
   spans(tokenHigh: number): boolean {
     return tokenHigh >= this.#firstHigh && tokenHigh <= this.#lastHigh
   }
 
-  /** False: the file has no partition of the token. May read a filter block: throws CorruptFileError, DiskError. */
+  /**
+   * Returns false if the file certainly has no partition with this token. May read a filter block, and so may throw
+   * CorruptFileError or DiskError.
+   */
   mayContain(tokenHigh: number, tokenLow: number): boolean {
     if (!this.spans(tokenHigh)) return false
     const block = this.directory.blockOf(tokenHigh, tokenLow)
     return (block === this.directory.count ? this.#last : this.#load(block)).mayContain(tokenHigh, tokenLow)
   }
 
-  /** The filter that `mayContain` asks. Null: it asks none, or that is not in memory. The caller sets `isUsed`. */
+  /**
+   * Returns the filter that `mayContain` would use, or null if the token is out of range or that filter is not cached.
+   * The caller must set its `isUsed`.
+   */
   inMemory(tokenHigh: number, tokenLow: number): FilterBlock | null {
     if (!this.spans(tokenHigh)) return null
     const block = this.directory.blockOf(tokenHigh, tokenLow)
     return block === this.directory.count ? this.#last : this.#cache.peek(this.#blocks, block)
   }
 
-  /** Reads every filter block. Throws as `mayContain` does. */
+  /** Loads every filter block to detect corruption. Throws CorruptFileError or DiskError. */
   verify(): void {
     for (let block = 0; block < this.directory.count; block++) this.#load(block)
   }
 
-  /** In memory while the file is open, outside the cache. */
+  /** The memory used outside the cache while the file is open. */
   get residentBytes(): number {
     return this.#last.byteLength + this.directory.count * (FILTER_ENTRY_BYTES + Int32Array.BYTES_PER_ELEMENT)
   }
-  /** On the disk. */
+  /** The size of the filters and their directory on disk. */
   get storedBytes(): number {
     let bytes = this.#last.byteLength + this.directory.count * FILTER_ENTRY_BYTES
     for (let block = 0; block < this.directory.count; block++) bytes += this.directory.storedSize(block)

@@ -1,56 +1,68 @@
-// The SSTable: an immutable file with the partitions of one table in token order (then by key, unsigned bytes).
-// Big-endian. Version 3.
+// The SSTable file format, version 3. An SSTable is an immutable file with one table's partitions, ordered by token and
+// then by key as unsigned bytes. Integers are big-endian.
+//
+// The file consists of:
 //
 //   file header   u32 magic "BLVt", u8 version, 3×u8 0
-//   blocks        one behind the other; behind every 128 of them (and the last) their index block; behind the block
-//                 in which 4,096 more partitions have begun, their filter block
-//   summary       u32 crc of the rest, then an index entry for each index block, in the form of an index block
-//   filter        u32 crc of the rest, then the filter of the partitions behind the last filter block, in the form of one
+//   blocks        the data blocks. An index block follows every 128th data block and the last one. A filter block
+//                 follows the data block in which the count of partitions since the previous one reaches 4,096.
+//   summary       u32 crc of the rest, then an index entry for each index block, in the layout of an index block
+//   filter        u32 crc of the rest, then a filter block for the partitions after the last stored filter block
 //   statistics    u32 crc of the rest, JSON (SSTableStatistics)
-//   dictionary    u32 crc of the rest, the last 4 KiB of the first block; all blocks with codec 5 were compressed with it
-//   filter directory   u32 crc of the rest, then for each filter block: i64 its last token, u64 offset, u32 storedSize. Absent
-//                 (offset and length 0) when there is no filter block
+//   dictionary    u32 crc of the rest, the last 4 KiB of the first block; used by all blocks with codec 5
+//   filter directory
+//                 u32 crc of the rest, then for each filter block: i64 last token, u64 offset, u32 storedSize.
+//                 Absent (offset and length 0) if there is no filter block.
 //   footer        80 bytes: { u64 offset, u32 length } of summary, filter and statistics; u32 blocks; u64 fileSize;
-//                 { u64 offset, u32 length } of dictionary and filter directory; u32 crc of the bytes before it in the footer; u32 magic "BLVt"
+//                 { u64 offset, u32 length } of dictionary and filter directory; u32 crc of the preceding footer
+//                 bytes; u32 magic "BLVt"
 //
-//   stored block  u32 crc of the rest, u32 size of the block, u8 codec (0: none, 1: LZ4, 2: Snappy, 3: zlib, 4: Zstandard,
-//                 5: LZ4 with the dictionary), u24 room that a reader needs behind it, the block's bytes; all kinds of blocks alike
+// Data, index and filter blocks are all stored in the same envelope:
 //
-//   filter block  u8 hashes, 3×u8 0, then the bits (bloom-filter.ts)
+//   stored block  u32 crc of the rest, u32 uncompressed size, u8 codec (0: none, 1: LZ4, 2: Snappy, 3: zlib,
+//                 4: Zstandard, 5: LZ4 with the dictionary), u24 space that a reader must reserve after the block
+//                 for its lookup tables (sstable-block.ts), then the block's bytes
 //
-//   block         entries, then u16 how many, u16 how many of them are partition headers. A block is closed when its
-//                 entries reach a size that the table's compression options say (sstable-codec.ts; 4 KiB unless
-//                 they do), at most 64 KiB. In memory it has tables of its entries (sstable-block.ts).
-//   entry         a partition header, or an item of the row format: the static row, then range tombstones (disjoint, in
-//                 order), then rows. A partition may go on over several blocks.
+// Their uncompressed contents are:
+//
+//   filter block  u8 number of hashes, 3×u8 0, then the bits (bloom-filter.ts)
+//
+//   data block    entries, then u16 number of entries, u16 number of partition headers among them. A block is closed
+//                 when its entries reach the size set by the table's compression options (sstable-codec.ts): 4 KiB
+//                 by default, at most 64 KiB.
+//   entry         a partition header, or an item in the row format. A header is followed by the static row, the range
+//                 tombstones (disjoint, in order), and then the rows. A partition may span several blocks.
 //   partition header
 //   0   u32  size          of this entry
 //   4   u8   0x80          0x81 with a partition deletion
 //   5   u8   0
 //   6   u16  keySize
 //   8   [0x81: i64 timestamp, u32 localDeletionTime]
-//       key           its token is its hash, and not stored
+//       key                the token is computed from the key, and is not stored
 //
-//   index block   index entries, then for each u32 its offset, then u32 how many
-//   index entry   what a block begins with, enough to find any partition or row without reading another block
+//   index block   index entries, then the u32 offset of each, then u32 number of entries
+//   index entry   describes the start of a data block, so that any partition or row is found without reading others
 //   0   u32  size          of this entry
-//   4   u8   flags         1: the block begins within a partition; 2: and with a row of it (then there is a clustering)
+//   4   u8   flags         1: the block starts inside a partition; 2: it starts with a row, whose clustering is given
 //   5   u8   0
 //   6   u16  keySize
 //   8   i32  tokenHigh, u32 tokenLow
-//   16  u64  offset        of the stored block; in the summary: of the stored index block
-//   24  u32  storedSize    of it, with its header
+//   16  u64  offset        of the stored data block; in the summary, of the stored index block
+//   24  u32  storedSize    of that block, including its header
 //   28  u16  clusteringSize, low half; u16 high half
 //   32  key, clustering
 //
-// The file is written under another name, synced, renamed, and its directory synced: under its own name it is whole.
+// The file is written under a temporary name, synced and renamed, and then its directory is synced. A file with its
+// final name is therefore complete.
 //
-// Versions: 3 this one; 2 has no filter blocks, so that its whole filter is in memory, and is read; 1 had one index, in memory as a
-// whole, and is refused, as a newer one is. A worked example is testdata/sstable.hex.
-// What is bad about it: the summary and the filter directory are in memory while the file is open (0.025 % of a file of small
-// rows); an index entry repeats the whole key; range tombstones of a partition stand in front of its rows, so that
-// a page from the middle of a partition with very many of them reads them all; a block that is damaged takes its neighbours
-// in it along, an index block half a megabyte of them.
+// Version 2 can still be read; it has no filter blocks, so its whole filter stays in memory. Version 1, with a single
+// in-memory index, is rejected, as is any version above 3. testdata/sstable.hex is an annotated example.
+//
+// Drawbacks:
+// - The summary and the filter directory stay in memory while the file is open (0.025% of a file of small rows).
+// - An index entry repeats the whole key.
+// - A partition's range tombstones precede its rows, so reading a page from its middle reads all of them.
+// - A corrupt data block loses all of its entries, and a corrupt index block loses half a megabyte of data.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
 
@@ -59,9 +71,9 @@ const OLDEST_VERSION = 2
 export const SSTABLE_MAGIC = 0x424c5674
 export const FILE_HEADER_BYTES = 8
 export const FOOTER_BYTES = 80
-/** Blocks for each index block. */
+/** The number of data blocks per index block. */
 export const INDEX_FANOUT = 128
-/** Partitions for each filter block, at least: 5 KB at one false positive in a hundred. */
+/** The minimum number of partitions per filter block. This gives 5 KB at a false positive rate of 1%. */
 export const FILTER_PARTITIONS = 4096
 export const FILTER_ENTRY_BYTES = 20
 export const PARTITION_FLAG = 0x80
@@ -71,32 +83,47 @@ export const DELETION_BYTES = 12
 export const INDEX_ENTRY_BYTES = 32
 export const INDEX_FLAG = { continues: 1, atRow: 2 } as const
 
-/** Timestamps as decimal text, since they may be any int64. */
+/**
+ * The statistics of an SSTable. Serialized as JSON in the file; property names are part of the format. Timestamps and
+ * tokens are decimal strings, because they may be any int64.
+ */
 export interface SSTableStatistics {
   readonly partitions: number
   readonly rows: number
   /** Row, cell, range, partition and complex deletions. */
   readonly tombstones: number
   readonly expiringCells: number
-  /** Simple rows, cells and markers that neither delete nor expire; 0: everything in it can be purged some day. */
+  /**
+   * The number of simple rows, cells and markers that are not tombstones and never expire. If it is 0, the whole file
+   * eventually becomes purgeable.
+   */
   readonly lasting: number
   readonly minTimestamp: string
   readonly maxTimestamp: string
-  /** Seconds; of deletions and of expiring cells (their expiry). Null: none. */
+  /** The range of local deletion times and expiry times, in seconds. Null if nothing is deleted or expires. */
   readonly minLocalDeletionTime: number | null
   readonly maxLocalDeletionTime: number | null
   readonly firstToken: string
   readonly lastToken: string
-  /** Bytes of blocks before compression. */
+  /** The total size of the data blocks before compression. */
   readonly plainBytes: number
-  /** Seconds. Null: nothing expires. */
+  /** The range of TTLs, in seconds. Null if nothing expires. */
   readonly minTtl: number | null
   readonly maxTtl: number | null
-  /** When deletions were made and cells expire: [start of the span in seconds, how many], ascending; spans without any are left out. */
+  /**
+   * A histogram of deletion and expiry times: ascending pairs of [start of the bucket in seconds, count]. Empty buckets
+   * are omitted.
+   */
   readonly tombstoneTimes: { readonly spanSeconds: number; readonly counts: readonly (readonly [number, number])[] }
-  /** No partition deletion, no range tombstone, no static row: whoever wants none of the rows wants nothing of it. */
+  /**
+   * True if the file has no partition deletion, range tombstone or static row. A read that selects none of its rows can
+   * then skip it.
+   */
   readonly onlyRows: boolean
-  /** The lowest and the highest clustering of a row, encoded, in hexadecimal. Null: no clustering columns, or no rows. */
+  /**
+   * The lowest and highest encoded clustering of any row, in hexadecimal. Null if there are no clustering columns or no
+   * rows.
+   */
   readonly minClustering: string | null
   readonly maxClustering: string | null
 }
@@ -122,7 +149,7 @@ export function encodeFileHeader(): Buffer {
   return header
 }
 
-/** Null when it is the header of an SSTable that this version reads, else what it is. */
+/** Returns null if this release can read an SSTable with this header, and otherwise the reason why not. */
 export function checkFileHeader(bytes: Buffer): "damaged" | "newer" | "older" | null {
   if (bytes.length < FILE_HEADER_BYTES || bytes.readUInt32BE(0) !== SSTABLE_MAGIC) return "damaged"
   const version = bytes[4] as number
@@ -148,7 +175,7 @@ export function encodeFooter(footer: Footer, fileSize: number): Buffer {
   return bytes
 }
 
-/** Throws CorruptionError with offsets in the file. */
+/** Throws CorruptionError, with an offset relative to the start of the file. */
 export function decodeFooter(bytes: Buffer, fileSize: number): Footer {
   const start = fileSize - FOOTER_BYTES
   if (bytes.length !== FOOTER_BYTES || bytes.readUInt32BE(76) !== SSTABLE_MAGIC)
@@ -171,7 +198,7 @@ export function decodeFooter(bytes: Buffer, fileSize: number): Footer {
   }
 }
 
-/** CRC, then the bytes. */
+/** Encodes a section: the CRC of the content, followed by the content. */
 export function encodeSection(content: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(4 + content.length)
   bytes.writeUInt32BE(crc32(content), 0)

@@ -1,5 +1,5 @@
-// A row of index entries in memory (sstable-format.ts): the summary of an SSTable, or one of its index blocks. Each entry tells
-// with what a block begins; binary searches over them need no other block.
+// An array of index entries in memory (sstable-format.ts): either an SSTable's summary or one of its index blocks. Each
+// entry describes how a block begins, so a binary search over the entries reads no other block.
 import type { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError, readInt32, readUint16, readUint32 } from "../../data/bytes.ts"
 import { compareToBound } from "../../data/range-tombstones.ts"
@@ -9,7 +9,10 @@ import { INDEX_ENTRY_BYTES, INDEX_FLAG } from "./sstable-format.ts"
 
 const COUNT_BYTES = 4
 const OFFSET_BYTES = 4
-/** With 17 partitions in a block, a guess by the token has a standard deviation of at most 1.4 entries (computed). */
+/**
+ * The search first tries this many entries on each side of the guess. With 17 partitions per block, a guess
+ * interpolated from the token has a calculated standard deviation of at most 1.4 entries.
+ */
 const NEAR = 4
 
 export class IndexBlock implements CachedBlock {
@@ -20,7 +23,10 @@ export class IndexBlock implements CachedBlock {
   readonly count: number
   readonly #offsets: number
 
-  /** Throws CorruptionError when the entries do not fill the bytes exactly; `offset` is where they are stored. */
+  /**
+   * Throws CorruptionError if the entry count is 0 or too large for the block; `check` validates the entries. `offset`
+   * is the block's position in the file, for the error.
+   */
   constructor(bytes: Buffer, start: number, size: number, offset: number) {
     this.bytes = bytes
     this.start = start
@@ -35,7 +41,10 @@ export class IndexBlock implements CachedBlock {
     return new IndexBlock(bytes, start, this.size, 0)
   }
 
-  /** Throws CorruptionError unless the entries lie one behind the other and fill the block. REQUIRES: those before `from` are checked. */
+  /**
+   * Validates the entries [from, to). Throws CorruptionError unless they are contiguous and fill the block. REQUIRES:
+   * the entries before `from` have been checked.
+   */
   check(offset: number, from = 0, to = this.count): this {
     let expected = from === 0 ? this.start : this.#at(from)
     for (let entry = from; entry < to; entry++) {
@@ -52,7 +61,7 @@ export class IndexBlock implements CachedBlock {
     return this
   }
 
-  /** Where the block that the entry speaks of is stored. */
+  /** The file offset of the block that the entry describes. */
   blockOffset(entry: number): number {
     const at = this.#at(entry)
     return readUint32(this.bytes, at + 16) * 2 ** 32 + readUint32(this.bytes, at + 20)
@@ -60,7 +69,7 @@ export class IndexBlock implements CachedBlock {
   storedSize(entry: number): number {
     return readUint32(this.bytes, this.#at(entry) + 24)
   }
-  /** Whether the block begins within a partition that an earlier one began. */
+  /** Whether the entry's block begins inside a partition that started in an earlier block. */
   continues(entry: number): boolean {
     return ((this.bytes[this.#at(entry) + 4] as number) & INDEX_FLAG.continues) !== 0
   }
@@ -70,15 +79,16 @@ export class IndexBlock implements CachedBlock {
   tokenLow(entry: number): number {
     return readUint32(this.bytes, this.#at(entry) + 12)
   }
-  /** A view. */
+  /** Returns a view of the entry's partition key. */
   key(entry: number): Buffer {
     const from = this.#at(entry) + INDEX_ENTRY_BYTES
     return this.bytes.subarray(from, from + readUint16(this.bytes, from - INDEX_ENTRY_BYTES + 6))
   }
 
   /**
-   * How many of the entries lie before (token, key). A null key lies before all keys of the token. The nearer `guess` is to that, the fewer
-   * entries are looked at, each of which is a wait for memory; any integer is allowed.
+   * Returns the number of entries before (token, key). A null key sorts before all keys with that token. `guess` is an
+   * estimate of the result and may be any integer. A good guess means that fewer entries are read, each of which is a
+   * CPU cache miss.
    */
   lowerBound(guess: number, tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const { count } = this
@@ -94,7 +104,7 @@ export class IndexBlock implements CachedBlock {
     return low
   }
 
-  /** The first entry from `from` on whose block does not begin within the partition. */
+  /** Returns the first entry at or after `from` whose block does not continue the given partition. */
   endOf(from: number, tokenHigh: number, tokenLow: number, key: Buffer): number {
     let low = from
     let high = this.count
@@ -106,7 +116,10 @@ export class IndexBlock implements CachedBlock {
     return low
   }
 
-  /** The first of the entries [from, to), all within one partition, that begins with a row behind the bound; `to` when none does. */
+  /**
+   * Returns the first of the entries [from, to) whose block begins with a row after the bound, or `to` if there is
+   * none. All of these entries must belong to one partition.
+   */
   behindBound(from: number, to: number, prefix: Uint8Array, side: number, table: TableSchema): number {
     let low = from
     let high = to
@@ -136,7 +149,7 @@ export class IndexBlock implements CachedBlock {
 
   #rowIsBefore(entry: number, prefix: Uint8Array, side: number, table: TableSchema): boolean {
     const at = this.#at(entry)
-    // A block that begins with a range tombstone lies before all rows.
+    // A block that begins with a range tombstone sorts before all rows.
     if (((this.bytes[at + 4] as number) & INDEX_FLAG.atRow) === 0) return true
     const from = at + INDEX_ENTRY_BYTES + readUint16(this.bytes, at + 6)
     const to = from + clusteringSizeAt(this.bytes, at)

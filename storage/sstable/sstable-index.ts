@@ -1,9 +1,9 @@
-// Finds blocks of an SSTable: of a partition, of a clustering, by number. In memory is only the summary, one entry for
-// every INDEX_FANOUT blocks; the index blocks between come through the block cache. So the index of a partition of
-// ten million rows, or of a file of a terabyte, is never in memory as a whole.
+// The two-level index of an SSTable, which finds data blocks by partition, clustering or number. Only the summary stays
+// in memory, with one entry per INDEX_FANOUT data blocks; index blocks are read through the block cache. So even for a
+// partition of ten million rows or a file of a terabyte, the whole index is never in memory.
 //
-// Block number b has entry b % INDEX_FANOUT of index block b / INDEX_FANOUT; the first entry of every index block is also
-// in the summary. Searches go through the summary first and then look at one index block.
+// Data block b is described by entry b % INDEX_FANOUT of index block b / INDEX_FANOUT. The first entry of every index
+// block is also in the summary. A search goes through the summary first, and then through one index block.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { INDEX_FANOUT } from "./sstable-format.ts"
@@ -11,20 +11,23 @@ import type { IndexBlock } from "./sstable-index-block.ts"
 
 export interface Summary {
   readonly entries: IndexBlock
-  /** Their tokens as pairs (high, low with its first bit flipped): a search over them touches a tenth of the memory. */
+  /**
+   * The entries' tokens as pairs (high, low with its top bit flipped for signed comparison). Searching these touches a
+   * tenth as much memory as searching the entries.
+   */
   readonly tokens: Int32Array
-  /** Of the file. */
+  /** The number of data blocks in the file. */
   readonly blocks: number
 }
 
 export class SSTableIndex {
-  /** Blocks. */
+  /** The number of data blocks. */
   readonly count: number
   readonly summary: IndexBlock
   readonly #tokens: Int32Array
   readonly #load: (indexBlock: number) => IndexBlock
 
-  /** `load` brings an index block. */
+  /** `load` returns an index block, from the cache or from disk. */
   constructor({ entries, tokens, blocks }: Summary, load: (indexBlock: number) => IndexBlock) {
     this.summary = entries
     this.count = blocks
@@ -46,15 +49,16 @@ export class SSTableIndex {
     return this.#of(block).storedSize(block % INDEX_FANOUT)
   }
 
-  /** The index block that `startBlock` looks at. */
+  /** Returns the number of the index block that `startBlock` will need. */
   indexBlockOf(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const entry = this.#summaryBound(tokenHigh, tokenLow, key)
     return this.#summaryStartsAt(entry, tokenHigh, tokenLow, key) ? entry : Math.max(entry - 1, 0)
   }
 
   /**
-   * The block where the partition (token, key), or the first one behind where it would be, starts: the last block that
-   * begins before it, or else block 0.
+   * Returns the block in which to start searching for the partition (token, key), or for its successor if it is absent.
+   * That is the block that begins with the partition's header, or else the last block that begins before the partition,
+   * or else block 0.
    */
   startBlock(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const next = this.#summaryBound(tokenHigh, tokenLow, key)
@@ -62,17 +66,18 @@ export class SSTableIndex {
     if (next === 0) return 0
     const first = (next - 1) * INDEX_FANOUT
     const block = this.#of(first)
-    // At least 1: the first entry is the summary's, and lies before.
+    // The result is at least 1, because the first entry is also in the summary and is known to come before the
+    // partition.
     const entry = block.lowerBound(this.#guess(next, tokenHigh), tokenHigh, tokenLow, key)
     return this.#startsAt(block, entry, tokenHigh, tokenLow, key) ? first + entry : first + entry - 1
   }
 
-  /** Whether the partition which starts in block `start` has a part in the next one. Nearly always it ends where it starts. */
+  /** Whether the partition that starts in block `start` continues in the next block. This is rare. */
   goesOn(start: number, tokenHigh: number, tokenLow: number, key: Buffer): boolean {
     return start + 1 < this.count && this.#entryIsWithin(start + 1, tokenHigh, tokenLow, key)
   }
 
-  /** The last block that has a part of the partition which starts in block `start`. */
+  /** Returns the last block of the partition that starts in block `start`. */
   lastBlock(start: number, tokenHigh: number, tokenLow: number, key: Buffer): number {
     if (!this.goesOn(start, tokenHigh, tokenLow, key)) return start
     const indexBlock = this.indexBlockOfLast(start, tokenHigh, tokenLow, key)
@@ -80,17 +85,17 @@ export class SSTableIndex {
     return first + this.#of(first).endOf(Math.max(start + 1 - first, 0), tokenHigh, tokenLow, key) - 1
   }
 
-  /** The index block that `lastBlock` looks at. REQUIRES: `goesOn`. */
+  /** Returns the number of the index block that `lastBlock` will need. REQUIRES: `spansBlocks` is true. */
   indexBlockOfLast(start: number, tokenHigh: number, tokenLow: number, key: Buffer): number {
     return this.summary.endOf(Math.floor((start + 1) / INDEX_FANOUT) + 1, tokenHigh, tokenLow, key) - 1
   }
 
-  /** Whether the block begins within a partition that an earlier one began. */
+  /** Whether the block begins inside a partition that started in an earlier block. */
   continues(block: number): boolean {
     return this.#holder(block).continues(block % INDEX_FANOUT === 0 ? block / INDEX_FANOUT : block % INDEX_FANOUT)
   }
 
-  /** The last block that has a part of the partition which the block begins within. */
+  /** Returns the last block of the partition that `block` continues. */
   lastBlockOf(block: number): number {
     const holder = this.#of(block)
     const entry = block % INDEX_FANOUT
@@ -98,8 +103,9 @@ export class SSTableIndex {
   }
 
   /**
-   * Of the blocks [first, last] of one partition, the last that begins with a row before the bound (side -1: before the
-   * prefix's rows, +1: behind them); `first` when none does. REQUIRES: all but `first` begin within the partition.
+   * Among the blocks [first, last] of one partition, returns the last that begins before the bound, or `first` if none
+   * does. With `side` -1 the bound is before the rows that match the prefix, and with +1 after them. REQUIRES: all
+   * blocks but `first` begin inside the partition.
    */
   blockOfBound(first: number, last: number, prefix: Uint8Array, side: number, table: TableSchema): number {
     if (first === last) return first
@@ -110,21 +116,24 @@ export class SSTableIndex {
     return base + this.#of(base).behindBound(from, to, prefix, side, table) - 1
   }
 
-  /** The index block that `blockOfBound` looks at. */
+  /** Returns the number of the index block that `blockOfBound` will need. */
   indexBlockOfBound(first: number, last: number, prefix: Uint8Array, side: number, table: TableSchema): number {
     const firstIndexBlock = Math.floor((first + 1) / INDEX_FANOUT)
     const lastIndexBlock = Math.floor(last / INDEX_FANOUT)
     return this.summary.behindBound(firstIndexBlock + 1, lastIndexBlock + 1, prefix, side, table) - 1
   }
 
-  /** Tokens are hashes: where one lies between those of two summary entries, about there it lies in the index block between them. */
+  /**
+   * Estimates the token's entry in an index block by interpolating between two summary entries. This works because
+   * tokens are uniformly distributed.
+   */
   #guess(next: number, tokenHigh: number): number {
     if (next === this.summary.count) return 0
     const from = this.#tokens[2 * next - 2] as number
     return Math.floor((INDEX_FANOUT * (tokenHigh - from)) / ((this.#tokens[2 * next] as number) - from + 1)) | 0
   }
 
-  /** Summary entries before (token, key). */
+  /** Returns the number of summary entries before (token, key). */
   #summaryBound(tokenHigh: number, tokenLow: number, key: Buffer | null): number {
     const tokens = this.#tokens
     const wantedLow = tokenLow ^ 0x80000000
@@ -151,7 +160,9 @@ export class SSTableIndex {
     return this.summary.compare(entry, tokenHigh, tokenLow, key)
   }
 
-  /** The token first: the entry is seldom in the processor's cache. */
+  /**
+   * `#startsAt` for the summary. It checks the token array first, because the entry itself is seldom in the CPU cache.
+   */
   #summaryStartsAt(entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): boolean {
     return (
       entry < this.summary.count &&
@@ -160,7 +171,7 @@ export class SSTableIndex {
     )
   }
 
-  /** A block that begins exactly with the partition's header is its start. */
+  /** Whether the entry's block begins exactly with the partition's header. */
   #startsAt(block: IndexBlock, entry: number, tokenHigh: number, tokenLow: number, key: Buffer | null): boolean {
     return (
       entry < block.count &&
@@ -179,7 +190,7 @@ export class SSTableIndex {
     )
   }
 
-  /** Where the block's entry can be read: the summary, if it is there. */
+  /** Returns the summary if it holds the block's entry, and otherwise the index block that does. */
   #holder(block: number): IndexBlock {
     return block % INDEX_FANOUT === 0 ? this.summary : this.#of(block)
   }

@@ -1,4 +1,4 @@
-// Writes merged partitions to an SSTable: the common part of flush and compaction.
+// Writes merged partitions to an SSTable. Flush and compaction share this code.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { PartitionMeasures } from "../../data/local-store.ts"
@@ -9,7 +9,9 @@ import { EVERY_ROW, type PartitionMerge } from "../merge/partition-merge.ts"
 import { compressionOf } from "./sstable-codec.ts"
 import type { SSTableSummary, SSTableWriter, SSTableWriterOptions } from "./sstable-writer.ts"
 
-/** What a flush or a compaction has written; null when nothing was left to write, and there is no file. */
+/**
+ * The result of a flush or compaction. `written` is null if there was nothing to write, in which case no file exists.
+ */
 export interface SSTableJobResult {
   readonly written: SSTableSummary | null
 }
@@ -39,7 +41,7 @@ export class PartitionOutput {
     this.#writer = writer
   }
 
-  /** Writes what `merge` has opened, unless there is nothing left of it. */
+  /** Writes the partition that `merge` has opened, unless it is empty after merging, and closes the merge. */
   write(merge: PartitionMerge, tokenHigh: number, tokenLow: number, key: Buffer): void {
     merge.begin(EVERY_ROW, false)
     let begun = false

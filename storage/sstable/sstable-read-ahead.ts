@@ -1,6 +1,5 @@
-// What a walk over a file has read ahead of itself: a window of the file in memory. A walk reads block after block; with one
-// system call for each they cost more than decompressing them. The window begins small, since most walks are short,
-// and doubles with each one that was not enough.
+// The read-ahead buffer of a sequential scan: a window of the file in memory. One system call per block would cost more
+// than decompressing the block. The window starts small, because most scans are short, and doubles with each refill.
 import type { ReadFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { readNowAt } from "./read-at.ts"
@@ -17,18 +16,26 @@ export class ReadAhead {
   #bytes = FIRST_BYTES
   readonly #spare: Buffer[]
 
-  /** `spare`: windows of walks that have ended. A scan is many walks, and V8 collects its whole heap for each 64 MiB of new buffers. */
+  /**
+   * `spare` is a pool of buffers from finished scans. A range read consists of many short scans, and V8 runs a full
+   * garbage collection for every 64 MiB of new buffers.
+   */
   constructor(spare: Buffer[] = []) {
     this.#spare = spare
   }
 
-  /** The bytes [at, at + size) if the window has them, else null. Valid until the next `fill`. */
+  /**
+   * Returns the file's bytes [at, at + size) if the window has them, and otherwise null. Valid until the next `fill`.
+   */
   get(at: number, size: number): Buffer | null {
     if (at < this.#from || at + size > this.#to) return null
     return this.#window.subarray(at - this.#from, at - this.#from + size)
   }
 
-  /** Reads on from `at`, at least `size` bytes unless the file ends, and returns the first `size`. */
+  /**
+   * Refills the window from offset `at` with at least `size` bytes, unless the file ends first. Returns the first
+   * `size` bytes.
+   */
   fill(file: ReadFile, at: number, size: number): Buffer {
     const bytes = Math.max(size, Math.min(this.#bytes, file.size - at))
     if (this.#window === NO_BYTES) this.#window = this.#spare.pop() ?? NO_BYTES
@@ -40,7 +47,7 @@ export class ReadAhead {
     return this.#window.subarray(0, Math.min(size, count))
   }
 
-  /** The walk has ended: what `get` and `fill` have returned is void. */
+  /** Returns the buffer to the pool at the end of a scan. All results of `get` and `fill` become invalid. */
   release(): void {
     if (this.#window !== NO_BYTES && this.#window.length <= MOST_BYTES && this.#spare.length < MOST_SPARE)
       this.#spare.push(this.#window)

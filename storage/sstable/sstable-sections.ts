@@ -1,7 +1,7 @@
-// Reads what stays in memory of an open SSTable: the sections at its end (sstable-format.ts).
+// Reads the sections at the end of an SSTable (sstable-format.ts), which stay in memory while the file is open.
 //
-// They grow with the file, to 100 MB at 500 GB. So the work is a generator that yields after each MiB or so; whoever
-// serves requests lets them run in between. A file of a few GB with short keys is read without a single yield.
+// They grow with the file, to 100 MB for 500 GB. The reader is therefore a generator that yields about once per MiB, so
+// that the caller can serve requests in between. A file of a few GB with short keys is read without yielding.
 import type { ReadFile } from "../../runtime/disk.ts"
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -32,7 +32,10 @@ export interface Sections extends FilterSections {
   readonly dictionary: Buffer
 }
 
-/** Throws CorruptionError, DataDirectoryError for a version that cannot be read, DiskError. */
+/**
+ * Reads and validates the sections. Throws CorruptionError, DiskError, or DataDirectoryError for an unsupported
+ * version.
+ */
 export function* readSections(file: ReadFile, path: string): Steps<Sections> {
   const header = readAt(file, 0, FILE_HEADER_BYTES)
   const verdict = checkFileHeader(header)

@@ -1,7 +1,7 @@
-// Reads an open SSTable: the rows of a partition, and its partitions in token order. Rows are handed out as they lie in
-// their block.
+// Reads an open SSTable: SSTableSource iterates over the rows of one partition, and SSTableCursor over the partitions
+// in token order. Rows are not copied; the returned bytes point into cached blocks.
 //
-// A place among the rows is a number: block * 65536 + entry in it.
+// An entry's position (`place` in the code) is its block number * 65536 + its index in that block.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { tokenHigh as hashHigh, tokenLow as hashLow } from "../../data/murmur3.ts"
@@ -30,21 +30,21 @@ export class SSTableSource implements PartitionSource {
   readonly isSingle = true
   deletion: Deletion | null = null
   hasRangeTombstones = false
-  /** Null between uses: an idle source must not keep blocks alive that nobody else needs. */
+  /** Null between uses, so that a pooled source does not keep blocks alive. */
   #sstable: SSTable | null = null
   #table: TableSchema | null = null
   readonly #pool: SSTableSource[] | null
-  /** The place of the first range tombstone, when there are some. */
+  /** The position of the first range tombstone, if there is one. */
   #firstTombstone = 0
   #staticBlock: SSTableBlock | null = null
   #staticAt = 0
   #startBlock = 0
   #lastBlock = 0
-  /** Number of the partition's header within its block. */
+  /** The index of the partition's header among the headers of its block. */
   #partition = 0
-  /** The place of the first row, or where it would be. */
+  /** The position of the first row, or where it would be if there are no rows. */
   #first = 0
-  /** The place behind the last row; -1 until it is asked for. */
+  /** The position after the last row, or -1 until it has been computed. */
   #behindPlace = -1
   #block: SSTableBlock | null = null
   #blockIndex = -1
@@ -53,20 +53,22 @@ export class SSTableSource implements PartitionSource {
   #slices: readonly ClusteringSlice[] = []
   #reversed = false
   #slice = 0
-  /** The places left of the slice: [#place, #end). */
+  /** The remaining positions of the current slice: [#place, #end). */
   #place = 0
   #end = 0
-  /** The next rows of the block at hand: `#left` of them from entry #entry on, one #step after the other. */
+  /**
+   * The current run of rows in the loaded block. `#left` of them remain, starting at entry `#entry` and `#step` apart.
+   */
   #entry = 0
   #step = 1
   #left = 0
 
-  /** `pool`: where it goes when it is closed. */
+  /** If `pool` is given, `close` returns this source to it for reuse. */
   constructor(pool: SSTableSource[] | null) {
     this.#pool = pool
   }
 
-  /** What is opened next lies in this file; `ahead` is what a walk over it has read ahead. */
+  /** Points this source at an SSTable. `ahead` is the read-ahead buffer of the enclosing scan, if there is one. */
   reset(sstable: SSTable, table: TableSchema, ahead: ReadAhead | null = null): this {
     this.#ahead = ahead
     this.#sstable = sstable
@@ -74,7 +76,7 @@ export class SSTableSource implements PartitionSource {
     return this
   }
 
-  /** Opens the partition; false when it is not here. */
+  /** Opens the partition. Returns false if the file does not have it. */
   find(tokenHigh: number, tokenLow: number, key: Buffer): boolean {
     const start = (this.#sstable as SSTable).index.startBlock(tokenHigh, tokenLow, key)
     const block = (this.#sstable as SSTable).block(start)
@@ -84,7 +86,7 @@ export class SSTableSource implements PartitionSource {
     return true
   }
 
-  /** Opens the partition whose header has this number within the block, which is number `start`. */
+  /** Opens the partition with index `partition` in `block`, which is block number `start` of the file. */
   openAt(
     start: number,
     block: SSTableBlock,
@@ -113,7 +115,7 @@ export class SSTableSource implements PartitionSource {
     return this
   }
 
-  /** The partition has rows and nothing else: no deletion, no range tombstone, no static row. */
+  /** Whether the partition has only rows: no partition deletion, range tombstone or static row. */
   get isPlain(): boolean {
     return this.deletion === null && !this.hasRangeTombstones && this.#staticBlock === null
   }
@@ -122,7 +124,7 @@ export class SSTableSource implements PartitionSource {
     for (let place = this.#firstTombstone; place < this.#first; place = this.#next(place)) {
       const block = this.#load(Math.floor(place / PLACE))
       const entry = place % PLACE
-      // The first row begins a block, and this is the end of the one before.
+      // This is the end of a block, and the first row begins the next one.
       if (entry >= block.entryCount) return
       into.push(decodeRangeTombstone(new ByteReader(block.bytes, block.at(entry))))
     }
@@ -131,7 +133,7 @@ export class SSTableSource implements PartitionSource {
     return { owner: this.#sstable as SSTable, place: this.#startBlock * PLACE + this.#partition, era: 0, count: 0 }
   }
   addNewestRangeTombstones(): void {
-    // There are never more.
+    // An SSTable is immutable, so it never gains range tombstones.
   }
   addStatic(into: Fragments): void {
     if (this.#staticBlock !== null) into.add(this.#staticBlock.bytes, this.#staticAt)
@@ -169,7 +171,10 @@ export class SSTableSource implements PartitionSource {
     return true
   }
 
-  /** Finds the static row, the range tombstones and the first row. Many range tombstones are not looked at for that. */
+  /**
+   * Locates the static row, the range tombstones and the first row. It uses the index to skip whole blocks of range
+   * tombstones.
+   */
   #readHead(from: number): void {
     let place = from
     let flags = this.#flagsAt(place)
@@ -182,7 +187,7 @@ export class SSTableSource implements PartitionSource {
     this.hasRangeTombstones = (flags & (PARTITION_FLAG | FLAG.range)) === FLAG.range
     if (this.hasRangeTombstones) {
       this.#firstTombstone = place
-      // The last block that does not begin with a row.
+      // Jump to the last block that does not begin with a row.
       const blockIndex = (this.#sstable as SSTable).index.blockOfBound(
         this.#startBlock,
         this.#lastBlock,
@@ -196,14 +201,16 @@ export class SSTableSource implements PartitionSource {
     this.#first = place
   }
 
-  /** The flags of the entry at the place; those of a partition header when the block has none there. */
+  /**
+   * Returns the flags of the entry at the position. Past the end of a block, it returns those of a partition header.
+   */
   #flagsAt(place: number): number {
     const block = this.#load(Math.floor(place / PLACE))
     const entry = place % PLACE
     return entry < block.entryCount ? block.flags(entry) : PARTITION_FLAG
   }
 
-  /** Goes to the next block of the slice, or to the next slice that has rows. */
+  /** Advances to the next block of the slice, or to the next slice that has rows. Returns false at the end. */
   #nextRun(): boolean {
     while (this.#place >= this.#end) if (!this.#openSlice(this.#slice + this.#step)) return false
     if (this.#reversed) {
@@ -225,7 +232,10 @@ export class SSTableSource implements PartitionSource {
     return true
   }
 
-  /** Looks at every cache line of the run, so that the processor waits for them together (see SlabArena.touch): about 7 % of a merged slice. */
+  /**
+   * Reads every cache line of the run so that the CPU overlaps the misses (see SlabArena.prefetch). This is worth about
+   * 7% of the time to read a merged slice.
+   */
   #touch(): void {
     const block = this.#block as SSTableBlock
     const { bytes } = block
@@ -236,13 +246,13 @@ export class SSTableSource implements PartitionSource {
     for (let at = from; at <= to; at += LINE_BYTES) seen |= bytes[at] as number
     this.touched = seen
   }
-  /** Of no use; kept so that the loop above is not optimised away. */
+  /** A dummy result that keeps the compiler from optimizing away the loop in `#prefetch`. */
   touched = 0
 
   #openSlice(index: number): boolean {
     const slice = this.#slices[index]
     if (slice === undefined) {
-      // Stays at the end however often it is asked.
+      // Clamp the index, so that further calls keep reporting the end.
       this.#slice = this.#reversed ? 0 : this.#slices.length
       return false
     }
@@ -252,7 +262,7 @@ export class SSTableSource implements PartitionSource {
     return true
   }
 
-  /** The place of the first row behind the bound. */
+  /** Returns the position of the first row after the bound. */
   #bound(prefix: Uint8Array, side: number): number {
     const blockIndex = (this.#sstable as SSTable).index.blockOfBound(
       this.#startBlock,
@@ -285,12 +295,15 @@ export class SSTableSource implements PartitionSource {
     return blockIndex * PLACE + low
   }
 
-  /** The entry behind the partition's last row in the block. */
+  /** Returns the entry index after the partition's last row in this block. */
   #rowsEnd(blockIndex: number, block: SSTableBlock): number {
     return blockIndex < this.#lastBlock ? block.entryCount : this.#behind() - blockIndex * PLACE
   }
 
-  /** Asked for only when needed: it may lie blocks away. */
+  /**
+   * Returns the position after the partition's last row. It is computed lazily, because it may require loading another
+   * block.
+   */
   #behind(): number {
     if (this.#behindPlace >= 0) return this.#behindPlace
     const block = this.#load(this.#lastBlock)
@@ -315,7 +328,7 @@ export class SSTableSource implements PartitionSource {
 
   #load(index: number): SSTableBlock {
     if (index !== this.#blockIndex) {
-      // From the third block in order on it is a walk.
+      // Start reading ahead at the third consecutive block.
       this.#inOrder = index === this.#blockIndex + 1 ? this.#inOrder + 1 : 0
       if (this.#inOrder === BLOCKS_OF_WALK) this.#ahead ??= new ReadAhead()
       this.#block = (this.#sstable as SSTable).block(index, this.#ahead)
@@ -342,7 +355,7 @@ export class SSTableCursor implements PartitionCursor {
   readonly #ahead: ReadAhead
   #loaded: SSTableBlock | null = null
   #loadedIndex = -1
-  /** The current partition's header is this one of the block. */
+  /** The location of the current partition's header: its block number, and its index among that block's headers. */
   #blockIndex = 0
   #partition = 0
   #key: Buffer | null = null
@@ -354,19 +367,24 @@ export class SSTableCursor implements PartitionCursor {
     this.#ahead = sstable.readAhead()
   }
 
-  /** Made when it is asked for: a partition that is copied as it lies needs none. */
+  /**
+   * The current partition's key. The view is created lazily, because a partition that is copied verbatim does not need
+   * it.
+   */
   get key(): Buffer {
     return (this.#key ??= this.block.key(this.block.partitionEntry(this.#partition)))
   }
-  /** Where the current partition begins. */
+  /** The block in which the current partition begins. */
   get block(): SSTableBlock {
     return this.#load(this.#blockIndex)
   }
-  /** Where in the bytes of that block its header is. */
+  /** The offset of the current partition's header in `block.bytes`. */
   get from(): number {
     return this.block.at(this.block.partitionEntry(this.#partition))
   }
-  /** Where it ends; -1: it is the last of the block, and may go on in the next. */
+  /**
+   * The offset at which the current partition ends, or -1 if it is the block's last and may continue in the next block.
+   */
   get to(): number {
     const { block } = this
     return this.#partition + 1 < block.partitionCount ? block.at(block.partitionEntry(this.#partition + 1)) : -1
@@ -404,20 +422,23 @@ export class SSTableCursor implements PartitionCursor {
     this.#ahead.release()
   }
 
-  /** On from the end of the block; without a key several partitions of the token may still be passed over. */
+  /**
+   * Continues a seek past the end of a block. If `after` is set, it also skips any further partitions with the given
+   * token.
+   */
   #forward(blockIndex: number, tokenHigh: number, tokenLow: number, after: boolean): boolean {
     let found = this.#nextBlock(blockIndex)
     while (found && after && this.tokenHigh === tokenHigh && this.tokenLow === tokenLow) found = this.next()
     return found
   }
 
-  /** To the first partition that begins behind the block. */
+  /** Moves to the first partition that begins after this block. */
   #nextBlock(blockIndex: number): boolean {
     const { index } = this.#sstable
     const next = blockIndex + 1
     if (next >= index.count) return false
     if (!index.continues(next)) return this.#take(next, 0)
-    // Past all blocks of a wide partition without reading them.
+    // Skip the middle blocks of a wide partition without reading them.
     const last = index.lastBlockOf(next)
     if (this.#load(last).partitionCount > 0) return this.#take(last, 0)
     return last + 1 < index.count && this.#take(last + 1, 0)

@@ -1,9 +1,9 @@
-// Counts what goes into an SSTable, reading rows in place: what is in it decides later which tables a read may skip and
-// which are worth compacting.
+// Collects an SSTable's statistics while it is written, without decoding the rows. They later determine which SSTables
+// a read can skip and which are worth compacting.
 //
-// Lowest and highest clustering: rows of a partition come in order, so that only its first and last are compared.
-// Histogram of tombstones: when deletions were made and when cells expire, in spans of equal length that doubles when there
-// are too many.
+// For the lowest and highest clustering, only the first and last row of each partition are compared, because rows
+// arrive in order. The tombstone histogram counts deletion and expiry times in buckets ("spans") of equal width, which
+// doubles whenever there are too many buckets.
 import { Buffer } from "../../runtime/pure.ts"
 import { readInt32, readUint32 } from "../../data/bytes.ts"
 import { CELL_KIND, type Deletion } from "../../data/row.ts"
@@ -24,7 +24,7 @@ const MOST_SPANS = 64
 const FIRST_SPAN_SECONDS = 60
 
 export class StatisticsCollector {
-  /** Null: the table has no clustering columns. */
+  /** Null if the table has no clustering columns. */
   readonly #compare: TableSchema["compareClustering"] | null
   partitions = 0
   rows = 0
@@ -40,7 +40,7 @@ export class StatisticsCollector {
   #minTtl = Number.POSITIVE_INFINITY
   #maxTtl = 0
   #spanSeconds = FIRST_SPAN_SECONDS
-  /** Counts by span number. */
+  /** The histogram: counts by bucket number. */
   #spans = new Map<number, number>()
   #onlyRows = true
   #minClustering: Buffer | null = null
@@ -54,12 +54,12 @@ export class StatisticsCollector {
     return this.#tombstones
   }
 
-  /** A partition or range deletion, or a static row, is there. */
+  /** Records that the file has a partition deletion, a range tombstone or a static row. */
   notOnlyRows(): void {
     this.#onlyRows = false
   }
 
-  /** The first row of a partition. */
+  /** Updates the lowest clustering from the first row of a partition. */
   firstRow(bytes: Buffer, at: number): void {
     if (this.#compare === null) return
     const min = this.#minClustering
@@ -67,7 +67,7 @@ export class StatisticsCollector {
       this.#minClustering = copyClustering(bytes, at)
   }
 
-  /** The last row of a partition, or of what of it is in a block. */
+  /** Updates the highest clustering from the last row of a partition, or from its last row in one block. */
   lastRow(bytes: Buffer, at: number): void {
     if (this.#compare === null) return
     const max = this.#maxClustering
@@ -81,7 +81,7 @@ export class StatisticsCollector {
     this.#deletionTime(deletion.localDeletionTime)
   }
 
-  /** A row or static row; its canonical bytes. */
+  /** Counts a row or static row, which must be in canonical form. */
   row(bytes: Buffer, at: number): void {
     this.rows++
     const flags = itemFlags(bytes, at)

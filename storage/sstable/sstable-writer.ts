@@ -1,5 +1,7 @@
-// Writes one SSTable (sstable-format.ts). Runs in jobs. Call order: for each partition in token order beginPartition, then
-// its static row, range tombstones and rows in order through `item`; then finish, or abandon.
+// Writes one SSTable (sstable-format.ts). It runs in flush and compaction jobs.
+//
+// For each partition in token order, call `beginPartition`, and then `item` for its static row, range tombstones and
+// rows, in that order. Finally call `finish` or `abandon`.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { AppendFile, Disk } from "../../runtime/disk.ts"
 import { ByteWriter, writeInt32, writeUint16 } from "../../data/bytes.ts"
@@ -32,13 +34,16 @@ import { tableBytes } from "./sstable-block.ts"
 import { StatisticsCollector } from "./sstable-statistics.ts"
 
 const WRITE_BYTES = 256 * 1024
-/** Syncing as it goes keeps the last sync, and everybody else's, short. */
+/**
+ * The file is synced after every this many bytes. One large final sync would be slow, and would delay the syncs of
+ * other files.
+ */
 const SYNC_BYTES = 8 << 20
 
 export interface SSTableWriterOptions {
   readonly compression: Compression
   readonly bloomFilterFpChance: number
-  /** Null: the table has no clustering columns. */
+  /** Null if the table has no clustering columns. */
   readonly compareClustering: TableSchema["compareClustering"] | null
   readonly partitionLimits?: PartitionMeasures | null
 }
@@ -46,7 +51,7 @@ export interface SSTableWriterOptions {
 export interface SSTableSummary {
   readonly bytes: number
   readonly statistics: SSTableStatistics
-  /** The largest of those above `partitionLimits`. */
+  /** The largest of the partitions that exceed `partitionLimits`. */
   readonly largePartitions: readonly LargePartition[]
 }
 
@@ -57,12 +62,12 @@ export class SSTableWriter {
   readonly #file: AppendFile
   readonly #statistics: StatisticsCollector
   readonly #large: LargePartitions | null
-  /** Stored blocks not yet written. */
+  /** The output buffer: stored blocks that have not been written to the file yet. */
   readonly #out = new ByteWriter()
   readonly #block = new ByteWriter(16 << 10)
   #entryCount = 0
   #partitionCount = 0
-  /** Entries of the index block that is being filled, and where they begin; those of the summary likewise. */
+  /** The entries of the current index block and their offsets, followed by the same two for the summary. */
   readonly #index = new ByteWriter(16 << 10)
   readonly #indexEntries: number[] = []
   readonly #summary = new ByteWriter(4096)
@@ -76,7 +81,7 @@ export class SSTableWriter {
   #firstToken: string | null = null
   #tokenHigh = 0
   #tokenLow = 0
-  /** Of the current partition. */
+  /** The current partition's key. */
   readonly #key = new ByteWriter(64)
 
   constructor(disk: Disk, path: string, options: SSTableWriterOptions) {
@@ -95,7 +100,7 @@ export class SSTableWriter {
     return `${this.#path}.tmp`
   }
 
-  /** Bytes of the file so far: a compaction that makes several files goes on to the next one by it. */
+  /** The size of the file so far. A compaction with several output files uses it to decide when to start the next. */
   get bytesWritten(): number {
     return this.#offset
   }
@@ -118,7 +123,7 @@ export class SSTableWriter {
     block.copy(key, 0, key.length)
   }
 
-  /** The static row, a range tombstone or a row of the current partition: `bytes[at, …)`, copied. */
+  /** Copies the encoded static row, range tombstone or row at offset `at` into the current partition. */
   item(bytes: Buffer, at: number): void {
     const flags = itemFlags(bytes, at)
     const isRow = (flags & (FLAG.static | FLAG.range)) === 0
@@ -132,8 +137,8 @@ export class SSTableWriter {
   }
 
   /**
-   * A whole partition as it lies in a block of another SSTable, `bytes[from, to)`: the same as `beginPartition` and `item`, mostly in one copy.
-   * REQUIRES: it has rows and nothing else.
+   * Copies a whole partition, `bytes[from, to)`, from a block of another SSTable. It is equivalent to `beginPartition`
+   * and `item`, but usually needs only one copy. REQUIRES: the partition contains only rows.
    */
   copyPartition(tokenHigh: number, tokenLow: number, bytes: Buffer, from: number, to: number): void {
     const rows = from + itemSize(bytes, from)
@@ -152,14 +157,17 @@ export class SSTableWriter {
     }
   }
 
-  /** Lets the disk catch up; call now and then. */
+  /** Syncs the file if SYNC_BYTES have been written since the last sync. Call this regularly. */
   async drain(): Promise<void> {
     if (this.#unsynced < SYNC_BYTES) return
     this.#unsynced = 0
     await syncFile(this.#file)
   }
 
-  /** Writes the rest, makes the file durable under its name. REQUIRES: at least one partition. */
+  /**
+   * Writes the remaining blocks and sections, and makes the file durable under its final name. REQUIRES: at least one
+   * partition.
+   */
   async finish(): Promise<SSTableSummary> {
     assert(this.#firstToken !== null, "an SSTable has a partition")
     this.#endPartition()
@@ -192,16 +200,16 @@ export class SSTableWriter {
     return { bytes, statistics, largePartitions: this.#large?.found ?? [] }
   }
 
-  /** Removes what was written. */
+  /** Closes and deletes the unfinished file. */
   abandon(): void {
     this.#close()
     removeQuietly(this.#disk, this.#temporaryPath)
   }
 
-  /** All that a partition begins with but the bytes of its header. Its key is `bytes[from, to)`. */
+  /** Does the bookkeeping for a new partition with the key `bytes[from, to)`. The caller writes the header. */
   #begin(tokenHigh: number, tokenLow: number, bytes: Buffer, from: number, to: number): void {
     const key = this.#key
-    // Out of order they would be written all the same, and never found again.
+    // Without this check, a partition that is out of order would be written but could never be found.
     const order =
       this.#firstToken === null
         ? 1
@@ -222,7 +230,7 @@ export class SSTableWriter {
     this.#partitionCount++
   }
 
-  /** Of the row that lies there in the block. */
+  /** Updates the statistics for the row at offset `at` of the current block. */
   #countRow(at: number): void {
     const bytes = this.#block.buffer
     if (this.#isFirstRow) this.#statistics.firstRow(bytes, at)
@@ -241,7 +249,10 @@ export class SSTableWriter {
   }
   #isClosed = false
 
-  /** Makes room for an entry; a block that begins with it gets an index entry with these flags and the row's clustering. */
+  /**
+   * Starts an entry, first closing the current block if it is full. If the entry begins a block, that block's index
+   * entry gets these flags and the row's clustering.
+   */
   #beginEntry(flags: number, row: Buffer | null, at: number): void {
     if (this.#block.length >= this.#options.compression.blockBytes) this.#endBlock()
     if (this.#entryCount === 0) this.#beginIndexEntry(flags, row, at)
@@ -261,7 +272,7 @@ export class SSTableWriter {
     index.uint32(this.#tokenLow)
     index.uint32(Math.floor(this.#offset / 2 ** 32))
     index.uint32(this.#offset >>> 0)
-    // The stored size is known when the block ends.
+    // The stored size is filled in when the block ends.
     this.#storedSizeAt = index.length
     index.uint32(0)
     index.uint16((to - from) & 0xffff)
@@ -271,7 +282,7 @@ export class SSTableWriter {
   }
   #storedSizeAt = 0
 
-  /** Where the last row of the partition begins in the block; -1: none is there. */
+  /** The offset of the partition's latest row in the current block, or -1 if there is none. */
   #lastRowAt = -1
   #isFirstRow = true
   #noteLastRow(): void {
@@ -289,14 +300,15 @@ export class SSTableWriter {
       this.#storedSizeAt,
       this.#store(block.view(), tableBytes(this.#entryCount, this.#partitionCount)),
     )
-    // What rows of the table look like: with it small blocks compress nearly as well as large ones.
+    // The dictionary is a sample of the table's rows. With it, small blocks compress nearly as well as large ones.
     this.#dictionary ??= Buffer.from(block.buffer.subarray(Math.max(block.length - DICTIONARY_BYTES, 0), block.length))
     this.#blocks++
     block.reset()
     this.#entryCount = 0
     this.#partitionCount = 0
     if (this.#indexEntries.length === INDEX_FANOUT) this.#endIndexBlock()
-    // Only between blocks: an index entry says where its block will be stored as soon as the block begins.
+    // Filter blocks can be written only between data blocks, because a data block's offset is recorded in the index
+    // when it begins.
     if (this.#filters.isFull) {
       this.#filters.endBlock(this.#offset, (filter) =>
         this.#store(filter, 0, { ...this.#options.compression, codec: CODEC.none }),
@@ -304,7 +316,10 @@ export class SSTableWriter {
     }
   }
 
-  /** Stores the index block behind its blocks; the summary gets its first entry, with the place of the index block in it. */
+  /**
+   * Writes the index block after its data blocks. Its first entry is copied to the summary, with the offset and size of
+   * the index block itself.
+   */
   #endIndexBlock(): void {
     const index = this.#index
     const summary = this.#summary
@@ -348,7 +363,7 @@ export class SSTableWriter {
   }
 }
 
-/** What stands behind the entries of an index block or summary: u32 offset of each, u32 how many. */
+/** Writes the trailer of an index block or summary: the u32 offset of each entry, then their u32 count. */
 function writeOffsets(out: ByteWriter, entries: readonly number[]): void {
   for (const offset of entries) out.uint32(offset)
   out.uint32(entries.length)

@@ -1,8 +1,9 @@
-// An open SSTable: its summary and statistics in memory; its blocks, index blocks and filter blocks through the cache.
+// An open SSTable. Its summary and statistics stay in memory; data, index and filter blocks are read through the block
+// cache.
 //
-// `block` is the one place where a block comes from: the cache, or a blocking read. Callers that can wait, and should
-// (read-pace.ts), ask `missing` first and let `load` read without blocking. The checksum of every block is looked at
-// whenever it is read.
+// `block` returns a data block from the cache, or else does a blocking read. When the disk is slow
+// (blocking-read-policy.ts), callers first call `missing` and then `load`, which fills the cache asynchronously. A
+// block's checksum is verified every time it is read from the file.
 import type { Disk, DiskError, ReadFile } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { CorruptionError } from "../../data/bytes.ts"
@@ -42,7 +43,7 @@ export class SSTable {
   readonly statistics: SSTableStatistics
   readonly index: SSTableIndex
   readonly filter: SSTableFilter
-  /** The highest timestamp of anything in it. */
+  /** The highest timestamp in the file, as two 32-bit halves. */
   readonly maxTimestampHigh: number
   readonly maxTimestampLow: number
   readonly #minClustering: Buffer | null
@@ -54,7 +55,7 @@ export class SSTable {
   readonly #filterBlocks: CachedFile<FilterBlock>
   readonly #dictionary: Buffer
   readonly #pace: ReadPace | null
-  /** Reads in flight; a retired file is closed when there are none. */
+  /** The number of asynchronous reads in flight. A retired file is closed when this reaches 0. */
   #reading = 0
   #isRetired = false
 
@@ -85,7 +86,10 @@ export class SSTable {
     this.maxTimestampLow = lowOfBigInt(maxTimestamp)
   }
 
-  /** `pace` hears how long blocking reads take; null: nobody does. Throws CorruptFileError, DataDirectoryError for a newer version, DiskError. */
+  /**
+   * Opens the file. `readPolicy`, if given, is informed how long blocking reads take. Throws CorruptFileError,
+   * DiskError, or DataDirectoryError for an unsupported version.
+   */
   static open(
     disk: Pick<Disk, "readFile">,
     number: number,
@@ -99,7 +103,10 @@ export class SSTable {
     return step.value
   }
 
-  /** As `open`, for whoever has others to serve meanwhile. REQUIRES: it is run to its end. */
+  /**
+   * Like `open`, but as a generator, so that the caller can serve requests between steps. REQUIRES: the generator is
+   * run to completion.
+   */
   static *openInSteps(
     disk: Pick<Disk, "readFile">,
     number: number,
@@ -116,7 +123,7 @@ export class SSTable {
     }
   }
 
-  /** Whether a read of these slices of a partition may find anything here. */
+  /** Returns false if the statistics prove that the file has nothing for a read of these slices. */
   mayHaveRows(slices: readonly ClusteringSlice[], table: TableSchema): boolean {
     const min = this.#minClustering
     const max = this.#maxClustering
@@ -132,20 +139,23 @@ export class SSTable {
     return false
   }
 
-  /** For a walk, which releases it at its end. */
+  /** Creates a read-ahead buffer for a scan, which must release it at the end. */
   readAhead(): ReadAhead {
     return new ReadAhead(this.#cache.spareWindows)
   }
 
-  /** The block from the cache, or read now; `ahead` is what a walk has read ahead. Throws CorruptFileError, DiskError. */
+  /**
+   * Returns a data block from the cache, or reads it synchronously, through `ahead` if that is given. Throws
+   * CorruptFileError or DiskError.
+   */
   block(index: number, ahead: ReadAhead | null = null): SSTableBlock {
     return this.#cache.get(this.#blocks, index) ?? this.#readNow(index, ahead)
   }
 
   /**
-   * Adds the blocks that a read of these rows of the partition begins with and that are not in the cache: where the
-   * partition starts, and where each slice does; or the filter or index block that says which these are: then ask again when it is
-   * loaded. What else is needed (a slice over many blocks) is read when it comes.
+   * Appends to `into` the uncached blocks that a read of these slices needs first: those where the partition and each
+   * slice start. If a filter or index block is needed to find them, appends that instead, and the caller should load it
+   * and call again. Further blocks of a long slice are read on demand.
    */
   missing(
     table: TableSchema,
@@ -182,12 +192,15 @@ export class SSTable {
     }
   }
 
-  /** Adds the index block that says where partitions from the token on are, unless it is in the cache. */
+  /** Appends to `into` the index block that a scan from this token starts with, unless it is cached. */
   missingIndex(tokenHigh: number, tokenLow: number, into: MissingBlock[]): void {
     if (!this.#isRetired) this.#isIndexMissing(this.index.indexBlockOf(tokenHigh, tokenLow, null), into)
   }
 
-  /** Reads about as much of the file as so many rows from the token on take, and throws it away: then the operating system has it. Calls `done` also when it fails. */
+  /**
+   * Warms the operating system's page cache by reading and discarding about `rows` rows' worth of the file, starting at
+   * the token. Calls `done` even if the read fails.
+   */
   warm(tokenHigh: number, tokenLow: number, rows: number, done: () => void): void {
     if (this.#isRetired) return done()
     const offset = this.index.blockOffset(this.index.startBlock(tokenHigh, tokenLow, null))
@@ -201,7 +214,7 @@ export class SSTable {
     })
   }
 
-  /** Reads what `missing` named into the cache without blocking. */
+  /** Asynchronously loads a block that `missing` reported into the cache. */
   load({ kind, index }: MissingBlock, done: (error: CorruptFileError | DiskError | null) => void): void {
     const places = kind === "data" ? this.index : kind === "index" ? this.index.summary : this.filter.directory
     const offset = places.blockOffset(index)
@@ -226,7 +239,9 @@ export class SSTable {
     })
   }
 
-  /** No read begins after this. The file is closed when the reads in flight are done. */
+  /**
+   * Drops the file's cached blocks, and closes it once the reads in flight have finished. No read may start afterwards.
+   */
   retire(): void {
     this.#isRetired = true
     this.#cache.forget(this.#blocks)
@@ -275,7 +290,7 @@ export class SSTable {
     return this.#keepFilterBlock(index, this.#stored(offset, size, null), size, offset)
   }
 
-  /** Reads stored bytes; they are valid until the next call. */
+  /** Synchronously reads a stored block's bytes, which are valid until the next call. */
   #stored(offset: number, size: number, ahead: ReadAhead | null): Buffer {
     const startMs = this.#pace === null ? 0 : this.#pace.begin()
     let stored: Buffer

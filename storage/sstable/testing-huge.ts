@@ -1,5 +1,7 @@
-// Makes a huge SSTable of a small one, for tests and benchmarks that have no disk for it. Summary and filter directory are those of a
-// file full of small rows. Their entries come before all real ones and point into a hole, so the real rows are found at the very end.
+// Turns a small SSTable into a huge sparse one, for tests and benchmarks that lack the disk space for a real one. The
+// summary and the filter directory are padded to the size that they would have in a file full of small rows. The
+// padding entries precede the real ones and point to no real data, so the real rows are found at the very end of the
+// index.
 import { Buffer } from "../../runtime/pure.ts"
 import {
   FILTER_ENTRY_BYTES,
@@ -13,14 +15,17 @@ import {
   encodeSection,
 } from "./sstable-format.ts"
 
-/** As stored, of rows of 236 bytes with keys of 10. */
+/** The stored size of a row of 236 bytes with a 10-byte key. */
 const ROW_BYTES = 125
 const BLOCK_BYTES = 18 * ROW_BYTES
 const KEY_BYTES = 10
 const ENTRY_BYTES = INDEX_ENTRY_BYTES + KEY_BYTES
 const LOWEST = -0x80000000
 
-/** What stands at offset `at` of a file that begins with `small` and has a hole between. */
+/**
+ * Returns the bytes to write at offset `at` of a sparse file that begins with `small`: the padded sections and a new
+ * footer.
+ */
 export function hugeTail(small: Buffer, at: number): Buffer {
   const footer = decodeFooter(small.subarray(-FOOTER_BYTES), small.length)
   const content = ({ offset, length }: Section): Buffer => small.subarray(offset + 4, offset + length)
