@@ -1,4 +1,5 @@
-// CREATE statements of functions and aggregates, formatted as DESCRIBE prints them. Run again they make the same.
+// Formats the CREATE statements of functions and aggregates as DESCRIBE prints them. Executing the output recreates the
+// same definitions.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { AggregateDescriptor, FunctionDescriptor } from "../../data/schema.ts"
@@ -6,7 +7,7 @@ import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { cqlLiteral } from "../terms/cql-literal.ts"
 import { quoteString } from "../terms/term-text.ts"
 
-/** `f(int, text)`: as lists of functions name it. */
+/** Returns the name with its argument types, such as `f(int, text)`, as DESCRIBE FUNCTIONS lists it. */
 export function functionName({ name, argumentTypes }: FunctionDescriptor | AggregateDescriptor): string {
   return `${quoteIdentifier(name)}(${argumentTypes.map(signatureType).join(", ")})`
 }
@@ -21,7 +22,7 @@ export function createFunctionText(keyspace: string, descriptor: FunctionDescrip
     `    ${calledOnNullInput ? "CALLED" : "RETURNS NULL"} ON NULL INPUT`,
     `    RETURNS ${signatureType(returnType)}`,
     `    LANGUAGE ${language}`,
-    // A body that has $$ in it would end there.
+    // A dollar sign in the body could end a $$-quoted string early, so such a body is printed as an ordinary string.
     `    AS ${body.includes("$") ? quoteString(body) : `$$${body}$$`};`,
   ].join("\n")
 }
@@ -39,12 +40,12 @@ export function createAggregateText(keyspace: string, descriptor: AggregateDescr
   return `${lines.join("\n")};`
 }
 
-/** As a literal; null: there is none. */
+/** Returns the aggregate's INITCOND as a CQL literal, or null if it has none. */
 export function initialConditionText({ stateType, initialCondition }: AggregateDescriptor): string | null {
   return initialCondition === null ? null : cqlLiteral(stateType, Buffer.from(initialCondition, "base64"))
 }
 
-/** Functions take no `frozen` around their types. */
+/** Formats a type for a function signature, where `frozen<>` around the type is not allowed. */
 function signatureType(type: CqlType): string {
   return type.kind === "tuple" ? `tuple<${type.elements.map(typeName).join(", ")}>` : typeName(type)
 }

@@ -1,4 +1,4 @@
-// CREATE statements of keyspaces and user types, formatted as DESCRIBE prints them.
+// Formats the CREATE statements of keyspaces and user types as DESCRIBE prints them.
 import type { KeyspaceSchema, TypeDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
 import { quoteString } from "../terms/term-text.ts"
@@ -10,7 +10,7 @@ export function createKeyspaceText(keyspace: KeyspaceSchema): string {
   if (keyspace.virtual) {
     return `/*\nWarning: Keyspace ${name} is a virtual keyspace and cannot be recreated with CQL.\nStructure, for reference:\nVIRTUAL KEYSPACE ${name};\n*/`
   }
-  // The space before AND is doubled because Cassandra's is.
+  // Cassandra prints two spaces before AND, so this does too.
   return `CREATE KEYSPACE ${name} WITH replication = ${replicationText(keyspace.replication)}  AND durable_writes = ${String(keyspace.durableWrites)};`
 }
 

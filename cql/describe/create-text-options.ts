@@ -1,4 +1,4 @@
-// The WITH clause of CREATE TABLE and CREATE MATERIALIZED VIEW as DESCRIBE prints it.
+// Formats the WITH clause of CREATE TABLE and CREATE MATERIALIZED VIEW as DESCRIBE prints it.
 import { pushAll } from "../../data/arrays.ts"
 import type { TableOptions, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -7,13 +7,16 @@ import { formatDouble } from "../schema/properties.ts"
 import { maintenanceTexts } from "../schema/view-maintenance.ts"
 import { quoteString } from "../terms/term-text.ts"
 
-/** Quoted keys and values, sorted by key. */
+/** Formats a map of strings as a CQL literal, sorted by key. */
 export function mapText(map: Readonly<Record<string, string>>): string {
   const entries = Object.entries(map).sort(([a], [b]) => (a < b ? -1 : 1))
   return `{${entries.map(([key, value]) => `${quoteString(key)}: ${quoteString(value)}`).join(", ")}}`
 }
 
-/** Begins with ` WITH`, ends with a semicolon; every option but the first stands on an indented line of its own. */
+/**
+ * Returns the WITH clause, from ` WITH` to the final semicolon. Each option after the first is on its own indented
+ * line.
+ */
 export function optionsText(table: TableSchema, virtual: boolean, withInternals: boolean): string {
   const options: string[] = []
   if (table.descriptor.compact === true) options.push("COMPACT STORAGE")
@@ -31,12 +34,13 @@ export function optionsText(table: TableSchema, virtual: boolean, withInternals:
 
 function viewOptions(table: TableSchema): string[] {
   const texts = maintenanceTexts(maintenanceOf(table))
-  // An option that Cassandra lacks may be the only reason why the view applies IS NOT NULL outside its key.
+  // A view applies IS NOT NULL outside its key only if it uses an extension (cql/schema/not-null-conditions.ts). That
+  // may be an option set to its default, so print one, or the recreated view would ignore the condition.
   const needsOne = table.view?.rules !== undefined && table.view.maintenance !== undefined
   return texts.length === 0 && needsOne ? ["refresh = 'immediate'"] : texts
 }
 
-/** In Cassandra's order, which is nearly that of the alphabet. */
+/** Lists the table options in Cassandra's order, which is almost alphabetical. */
 function storedOptions(options: TableOptions, isView: boolean): string[] {
   const extensions = Object.entries(options.extensions).map(([name, hex]) => `${quoteString(name)}: ${hex}`)
   return [
@@ -50,7 +54,7 @@ function storedOptions(options: TableOptions, isView: boolean): string[] {
     `compression = ${mapText(options.compression)}`,
     `memtable = ${quoteString(options.memtable)}`,
     `crc_check_chance = ${formatDouble(options.crcCheckChance)}`,
-    // Data of a view expires with the base's.
+    // A view has no default TTL, because its data expires with the data of the base table.
     ...(isView ? [] : [`default_time_to_live = ${options.defaultTimeToLive}`]),
     `extensions = {${extensions.join(", ")}}`,
     `gc_grace_seconds = ${options.gcGraceSeconds}`,

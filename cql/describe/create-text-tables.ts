@@ -1,4 +1,5 @@
-// CREATE statements of tables and views, formatted as DESCRIBE prints them. Run again they make the same schema.
+// Formats the CREATE statements of tables and views as DESCRIBE prints them. Executing the output recreates the same
+// schema.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnSchema,
@@ -16,7 +17,7 @@ import { maskText } from "../terms/masks.ts"
 import { optionsText } from "./create-text-options.ts"
 
 const INDENT = "    "
-/** Cassandra's words about compact tables, though CREATE TABLE takes them. */
+/** Cassandra's warning for COMPACT STORAGE tables. DESCRIBE prints it although CREATE TABLE accepts such tables. */
 const OMITTED =
   "omitted because it has constructs not compatible with CQL (was created via legacy API).\nApproximate structure, for reference:\n(this should not be used to reproduce this schema)"
 
@@ -24,14 +25,17 @@ function tableName(table: TableSchema): string {
   return `${quoteIdentifier(table.keyspace)}.${quoteIdentifier(table.name)}`
 }
 
-/** `withInternals` adds the id, and the dropped columns with what happened to them. */
+/**
+ * Returns the CREATE TABLE statement. `withInternals` adds the table id and the dropped columns, with the ALTER TABLE
+ * statements that drop them and, where applicable, add them again.
+ */
 export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, withInternals: boolean): string {
   const dropped = withInternals ? lastDrops(table) : new Map<string, DroppedColumn>()
   const singleKey = table.partitionKey.length === 1 && table.clustering.length === 0
   const definitions: string[] = []
   for (const listed of inTextOrder(table)) {
     const column = isStaticCompact(table) && listed.kind === "static" ? { ...listed, kind: "regular" as const } : listed
-    // A column that was dropped and added again is added again below.
+    // A column that was dropped and added again is declared in its dropped form below; `dropText` then re-adds it.
     if (!dropped.has(column.name))
       definitions.push(columnText(column) + (singleKey && column.kind === "partition_key" ? " PRIMARY KEY" : ""))
   }
@@ -44,7 +48,7 @@ export function createTableText(keyspace: KeyspaceSchema, table: TableSchema, wi
   return `/*\nWarning: Table ${tableName(table)} is a virtual table and cannot be recreated with CQL.\nStructure, for reference:\n${text}\n*/`
 }
 
-/** Of one kind, columns of several cells come last. */
+/** Returns the visible columns in printing order. Among both static and regular columns, multi-cell ones come last. */
 function inTextOrder(table: TableSchema): ColumnSchema[] {
   const [statics, regulars] = [table.statics, table.regulars].map((columns) => {
     return [
@@ -59,7 +63,7 @@ function shown(columns: readonly ColumnSchema[]): ColumnSchema[] {
   return columns.filter(({ hidden }) => hidden === null)
 }
 
-/** By name; of a name that was dropped several times the last. */
+/** Returns the dropped columns by name. If a name was dropped several times, the last drop is kept. */
 function lastDrops(table: TableSchema): Map<string, DroppedColumn> {
   return new Map(table.descriptor.droppedColumns.map((column) => [column.name, column]))
 }
@@ -81,7 +85,7 @@ function dropText(table: TableSchema, dropped: DroppedColumn): string {
   return again === undefined ? drop : `${drop}\nALTER TABLE ${tableName(table)} ADD ${columnText(again)};`
 }
 
-/** REQUIRES: `view` selects from `base`, a table or a view. */
+/** Returns the CREATE MATERIALIZED VIEW statement. REQUIRES: `base` is the table or view that `view` selects from. */
 export function createViewText(base: TableSchema, view: TableSchema, withInternals: boolean): string {
   const { groups, includeAllColumns, whereClause, written, join } = view.view as ViewDescriptor
   const shown = shownTable(view)

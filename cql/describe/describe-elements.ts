@@ -1,4 +1,4 @@
-// The elements of a schema that DESCRIBE lists and prints, in its order.
+// The schema elements that DESCRIBE lists and prints, and the order in which it does so.
 import type {
   AggregateDescriptor,
   FunctionDescriptor,
@@ -19,12 +19,12 @@ import { isHiddenView } from "../../data/shown-table.ts"
 export interface SchemaElement {
   readonly keyspace: string
   readonly type: "keyspace" | "type" | "function" | "aggregate" | "table" | "index" | "materialized_view"
-  /** As CQL writes it. */
+  /** The name as written in CQL, quoted if necessary. */
   readonly name: string
   text(withInternals: boolean): string
 }
 
-/** Sorted as Cassandra lists: without regard to case. */
+/** Sorts by name, ignoring case, as Cassandra's DESCRIBE does. */
 export function byName<T extends { readonly name: string }>(items: Iterable<T>): T[] {
   const folded = (item: T): string => item.name.toLowerCase()
   return [...items].sort((a, b) => (folded(a) < folded(b) || (folded(a) === folded(b) && a.name < b.name) ? -1 : 1))
@@ -95,7 +95,10 @@ export function indexElement(table: TableSchema, index: IndexSchema): SchemaElem
   }
 }
 
-/** The table, its indexes and its views; a view alone. `views`: those to describe. */
+/**
+ * Returns the elements for a table: the table, its indexes, and those of `views` that depend on it. For a view, the
+ * result is only the view itself.
+ */
 export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, views = table.views): SchemaElement[] {
   const indexes = byName(table.indexes).map((index) => indexElement(table, index))
   return [
@@ -105,7 +108,9 @@ export function tableElements(keyspace: KeyspaceSchema, table: TableSchema, view
   ]
 }
 
-/** Those of `views` that select from the table or view, each followed by those that select from it. */
+/**
+ * Returns those of `views` that select from the given table or view, each followed by the views that select from it.
+ */
 function viewsOn({ id }: TableSchema, views: readonly TableSchema[]): TableSchema[] {
   const direct = views.filter(({ view }) => !isHiddenView({ view }) && (view?.written?.from ?? view?.baseTable) === id)
   return byName(direct).flatMap((view) => [view, ...viewsOn(view, views)])
@@ -115,7 +120,10 @@ export function tablesOf(keyspace: KeyspaceSchema): TableSchema[] {
   return byName([...keyspace.tables.values()].filter((table) => table.view === null))
 }
 
-/** The keyspace, its types (each after those it is made of), functions and aggregates, each table with its views, and the joins. */
+/**
+ * Returns all elements of a keyspace, each after those it depends on: the keyspace, its types, functions and
+ * aggregates, each table with its indexes and views, and finally the views with JOIN.
+ */
 export function keyspaceElements(keyspace: KeyspaceSchema): SchemaElement[] {
   const joins = [...keyspace.tables.values()].filter((each) => each.view?.join !== undefined && !isHiddenView(each))
   return [

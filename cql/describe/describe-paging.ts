@@ -1,11 +1,11 @@
-// Where a DESCRIBE goes on after a page. Big-endian.
+// The paging state of DESCRIBE, which records where the next page starts. Integers are big-endian.
 //
 //   offset  field
 //   0       u8   version     1
 //   1       16   schema version, the bytes of its UUID
 //   17      u32  row         the first row of the next page
 //
-// Versions: 1 this one. What is bad about it: the statement is worked out again for every page.
+// Version 1 is the only version. Drawback: the whole result is computed again for every page.
 import type { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import { formatUuid, parseUuid } from "../../data/types/uuids.ts"
@@ -21,7 +21,10 @@ export function encodeDescribeState(row: number, schemaVersion: string): Buffer 
   return out.take()
 }
 
-/** The row to go on at. Throws InvalidRequestError. */
+/**
+ * Returns the index of the first row of the next page. Throws InvalidRequestError if the state is invalid or the schema
+ * has changed since the previous page.
+ */
 export function decodeDescribeState(state: Uint8Array, schemaVersion: string): number {
   try {
     const reader = new ByteReader(state)

@@ -1,5 +1,5 @@
-// DESCRIBE: lists of names, or CREATE statements, as rows. Pages are cut by row number; the paging state is bound to the
-// schema version, so that a schema that changes between two pages is noticed.
+// Server-side DESCRIBE, which returns lists of names or CREATE statements as rows. The result is paged by row number.
+// The paging state contains the schema version, so a schema change between two pages is detected.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -42,7 +42,7 @@ const OWNERSHIP_TYPE: CqlType = {
 const CLUSTER_METADATA = resultMetadata(CLUSTER_COLUMNS)
 const OWNERSHIP_METADATA = resultMetadata([...CLUSTER_COLUMNS, column("range_ownership", OWNERSHIP_TYPE)])
 
-/** What DESCRIBE SCHEMA leaves out unless it is FULL. */
+/** The keyspaces that DESCRIBE SCHEMA omits and DESCRIBE FULL SCHEMA includes. */
 const SYSTEM_KEYSPACES: ReadonlySet<string> = new Set([
   "system",
   "system_auth",
@@ -62,7 +62,10 @@ interface Rows {
   readonly rows: readonly (readonly Buffer[])[]
 }
 
-/** `keyspace`: the session's when the statement is compiled; the context's comes first. */
+/**
+ * Compiles a DESCRIBE statement. `keyspace` is the session's keyspace at compile time, and is used only if the context
+ * has none at execution time.
+ */
 export function compileDescribe(statement: DescribeStatement, keyspace: string | null): DescribePlan {
   return {
     kind: "describe",
@@ -131,7 +134,7 @@ function describe({ target, withInternals }: DescribeStatement, schema: Schema, 
   }
 }
 
-/** The session's keyspace, or all. */
+/** Returns the keyspaces that a listing covers: the session's keyspace, or all keyspaces if the session has none. */
 function listed(schema: Schema, context: DescribeContext): KeyspaceSchema[] {
   return context.keyspace === null ? byName(schema.keyspaces.values()) : [existing(schema, context.keyspace)]
 }
@@ -149,7 +152,7 @@ function sessionKeyspace(context: DescribeContext): string {
 
 type NamedTarget = Extract<DescribeTarget, { name: string }>
 
-/** The element, and the views of a table. */
+/** Returns the element that the statement names. A table is followed by its indexes and views. */
 function named({ kind, name }: NamedTarget, keyspace: KeyspaceSchema): SchemaElement[] {
   const stored = keyspace.tables.get(name)
   const table = stored !== undefined && isHiddenView(stored) ? undefined : stored
@@ -197,7 +200,10 @@ function found(elements: SchemaElement[], otherwise: string): SchemaElement[] {
   return elements
 }
 
-/** DESCRIBE name: a keyspace, else a table or view of the session's keyspace. */
+/**
+ * Resolves `DESCRIBE name`, which does not state the kind of element. An unqualified name is tried as a keyspace first,
+ * and then as a table, view or index in the session's keyspace.
+ */
 function anything(target: NamedTarget, schema: Schema, context: DescribeContext): SchemaElement[] {
   if (target.keyspace !== null) return named(target, existing(schema, target.keyspace))
   const keyspace = schema.keyspaces.get(target.name)

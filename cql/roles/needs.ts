@@ -1,4 +1,5 @@
-// What a statement on data takes a permission for: worked out when it is compiled, asked each time it is run.
+// Determines the permissions that a data statement requires. They are computed once, when the statement is compiled,
+// and checked each time it is executed.
 import type { Schema, TableSchema } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
 import type { Statement } from "../language/ast.ts"
@@ -10,10 +11,11 @@ import type { Needs, TableNeed } from "../permissions/need.ts"
 import { functionResource } from "../permissions/resources.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
-/** Drivers read these before they know anything; everybody who has logged in may. */
+/** Every authenticated user may read these keyspaces and `system` tables, because drivers query them on connecting. */
 const READABLE_KEYSPACES: ReadonlySet<string> = new Set(["system_schema", "system_traces", "system_virtual_schema"])
 const READABLE_TABLES: ReadonlySet<string> = new Set(["local", "peers", "peers_v2"])
 
+/** Returns the permissions on tables, masked columns and functions that executing the statement requires. */
 export function needsOf(
   statement: Statement,
   plan: Plan,
@@ -30,17 +32,18 @@ export function needsOf(
   }
 }
 
+/** Returns the masked columns that the statement tests, or null if no column masks are involved. */
 function maskedColumns(statement: Statement, plan: Plan, schema: Schema): readonly string[] | null {
   if (plan.kind !== "read" && plan.kind !== "cas") return null
   const masked = plan.table.columns.filter(({ mask }) => mask !== undefined).map(({ name }) => name)
-  // The key of a view may hold masked values in columns that it does not show.
+  // Check the base tables too, because a view's key may hold masked values in hidden columns.
   const hasMasks = ({ columns }: TableSchema): boolean => columns.some(({ mask }) => mask !== undefined)
   if (masked.length === 0 && !basesOf(plan.table, schema).some(hasMasks)) return null
   const asked = new Set(testedColumns(statement))
   return masked.filter((name) => asked.has(name))
 }
 
-/** Those about whose values the answer tells something, even when it does not show them. */
+/** Returns the columns whose values a client could infer from the response, even if they are not selected. */
 function testedColumns(statement: Statement): readonly string[] {
   if (statement.kind === "batch") return statement.statements.flatMap(testedColumns)
   if (statement.kind === "update" || statement.kind === "delete")
@@ -49,7 +52,7 @@ function testedColumns(statement: Statement): readonly string[] {
   const restricted = statement.where.flatMap((relation) =>
     "column" in relation ? [relation.column] : "columns" in relation ? relation.columns : [],
   )
-  // With floor(column, ...) the client chooses the boundaries of groups.
+  // GROUP BY floor(column, ...) reveals values too, because the client chooses the group boundaries.
   const bucketed = statement.groupBy.filter(({ kind }) => kind !== "column").flatMap(bareColumns)
   const ranked = statement.orderBy.filter(({ ann }) => ann !== null).map(({ column }) => column)
   return [...restricted, ...bucketed, ...ranked]
@@ -65,7 +68,7 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
     case "viewJob":
       return basesOf(plan.view, schema).flatMap((table) => {
         const isReading = plan.action === "wait" || plan.settings.isDryRun
-        // The counts that a job is answered with tell of the rows.
+        // The counts that a view job returns reveal information about the rows, including masked values.
         const unmask =
           table.columns.some(({ mask }) => mask !== undefined) && plan.action !== "wait"
             ? ["SELECT_MASKED" as const]
@@ -89,7 +92,9 @@ function tableNeeds(plan: Plan, schema: Schema): readonly TableNeed[] {
   }
 }
 
-/** A view shows what is in its tables: whoever may read them may read the view. */
+/**
+ * Returns the tables on which reading `table` requires permission: the table itself or, for a view, its base tables.
+ */
 function basesOf(table: TableSchema, schema: Schema): TableSchema[] {
   return table.view === null ? [table] : baseTablesOf(table.view).map((id) => schema.tableById(id) as TableSchema)
 }
@@ -97,14 +102,17 @@ function basesOf(table: TableSchema, schema: Schema): TableSchema[] {
 function writeNeeds(plan: WritePlan, schema: Schema): TableNeed[] {
   const { table } = plan
   const needs: TableNeed[] = [{ permission: "MODIFY", table }]
-  // IF tells what is there; and views are written with what was.
+  // SELECT is required because a conditional update returns existing values, and view updates read the existing row.
   const isConditional = plan instanceof ModificationPlan && (plan.definition.conditions ?? null) !== null
   if (isConditional || table.views.length > 0) needs.push({ permission: "SELECT", table })
   const views = table.views.map(({ id, view }) => schema.tableById(view?.partOf ?? id) as TableSchema)
   return [...needs, ...views.map((view): TableNeed => ({ permission: "MODIFY", table: view }))]
 }
 
-/** All of the name, and what aggregates call. */
+/**
+ * Returns the resources that calling `called` requires EXECUTE on: all overloads of that name, and the state and final
+ * functions of those that are aggregates.
+ */
 function functionsOf(schema: Schema, keyspaceName: string, called: string): string[] {
   const keyspace = schema.keyspaces.get(keyspaceName)
   if (keyspace === undefined) return []

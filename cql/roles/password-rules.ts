@@ -1,10 +1,13 @@
-// Which new passwords are accepted. Logins are not checked against these rules, so older passwords keep working.
+// The rules for new passwords. Logins are not checked against these rules, so existing passwords keep working.
 import { Buffer } from "../../runtime/pure.ts"
 
-/** bcrypt ignores the rest. */
+/** bcrypt ignores all bytes after this many. */
 const MAX_PASSWORD_BYTES = 72
 
-/** Why other passwords would match this one's hash; null: it is acceptable. Never quotes the password. */
+/**
+ * Returns the reason for rejecting a password, or null if it is acceptable. A password is rejected if other passwords
+ * would match its hash. The message never contains the password.
+ */
 export function passwordRefusal(password: string): string | null {
   if (Buffer.byteLength(password) > MAX_PASSWORD_BYTES) {
     return `Password must not be longer than ${MAX_PASSWORD_BYTES} bytes in UTF-8: bcrypt would ignore the rest`

@@ -1,15 +1,17 @@
-// Statements about roles, permissions and identities. Nobody logs in to this cluster: everything is allowed to everybody, as
-// with Cassandra's AllowAllAuthenticator and AllowAllAuthorizer, and roles are managed by nobody, since only somebody who
-// has logged in may. What is wrong with a statement is said first, in Cassandra's order: what it would take a superuser
-// for, options that nothing here supports, then that nobody is logged in.
+// Rejects statements about roles, permissions and identities in a cluster without authentication. As with Cassandra's
+// AllowAllAuthenticator and AllowAllAuthorizer, clients may run all other statements, but managing roles requires a
+// login.
+//
+// The errors are checked in Cassandra's order: first operations that require a superuser, then unsupported options, and
+// finally the missing login.
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { RoleOptions, RoleStatement } from "../language/ast-roles.ts"
 
 const MANAGER = "org.apache.cassandra.auth.CassandraRoleManager"
-/** The one role there is. */
+/** The only role that exists in a cluster without authentication. */
 const DEFAULT_SUPERUSER = "cassandra"
 
-/** Throws RequestErrors, always. */
+/** Throws the RequestError with which Cassandra rejects this statement from an anonymous client. */
 export function refuseRoleStatement(statement: RoleStatement): never {
   switch (statement.kind) {
     case "createRole":

@@ -1,4 +1,5 @@
-// From a resource as a statement names it to its name; and whether there is such a thing.
+// Converts the resource in a GRANT, REVOKE or LIST PERMISSIONS statement to its canonical name, and checks that it
+// exists.
 import type { CqlType } from "../../data/cql-type.ts"
 import { type RolesDescriptor, findRole } from "../../data/roles.ts"
 import type { Schema } from "../../data/schema.ts"
@@ -21,11 +22,14 @@ import {
 export interface ResourceContext {
   readonly roles: RolesDescriptor
   readonly schema: Schema
-  /** Of the session. */
+  /** The session's keyspace. */
   readonly keyspace: string | null
 }
 
-/** `missing` says what is told of one that does not exist. Throws RequestErrors. */
+/**
+ * Returns the canonical name of the resource. Throws a RequestError if it is invalid or does not exist; `missing`
+ * builds the message for the latter case.
+ */
 export function existingResource(named: Resource, context: ResourceContext, missing: (text: string) => string): string {
   const resource = resourceName(named, context)
   if (!exists(named, resource, context)) throw new InvalidRequestError(missing(resourceText(resource)))
@@ -97,7 +101,7 @@ function exists(named: Resource, resource: string, { roles, schema, keyspace: se
     case "role":
       return findRole(roles, named.role) !== null
     case "mbean":
-      // There is no Java here.
+      // Belvedere has no JMX, so no MBean exists.
       return false
     default:
       return true

@@ -1,5 +1,6 @@
-// CREATE, ALTER, DROP, GRANT and REVOKE of roles, permissions and identities: what they make of the roles. Pure: worked out again when
-// somebody else was faster. As in Cassandra a statement is refused first for what its user may not, then for what is wrong with it.
+// Applies CREATE, ALTER, DROP, GRANT and REVOKE statements for roles, permissions and identities to a roles descriptor.
+// The functions are pure, so the coordinator can run them again if a concurrent change was committed first. As in
+// Cassandra, authorization is checked before the statement is validated.
 import {
   type Permission,
   type RoleDescriptor,
@@ -41,27 +42,33 @@ export interface RoleContext {
   readonly user: KnownRole
   readonly roles: RolesDescriptor
   readonly schema: Schema
-  /** Of the session. */
+  /** The session's keyspace. */
   readonly keyspace: string | null
-  /** CassandraAuthorizer: permissions count. */
+  /** True if permissions are enforced (CassandraAuthorizer). */
   readonly hasPermissions: boolean
   readonly dataCenters: ReadonlySet<string>
-  /** Of PASSWORD, by bcrypt; null when the statement has none. */
+  /** The bcrypt hash of the statement's PASSWORD option, or null if it has none. */
   readonly saltedHash: string | null
-  /** For a new role's descriptor; absent while a node runs a release without that field. */
+  /** The value for a new role's `createdAfter`. It is absent while any node runs a release without that field. */
   readonly createdAfter?: number
-  /** What the client is warned of is added. */
+  /** An output parameter, to which warnings for the client are appended. */
   readonly warnings: string[]
 }
 
 const MANAGER = "org.apache.cassandra.auth.CassandraRoleManager"
-/** Of bcrypt. All logins of a node share one thread, which a hash of cost 30 would keep for a day. */
+/**
+ * The highest bcrypt cost that a non-superuser may set. All logins on a node share one thread, which a hash of cost 30
+ * would occupy for a day.
+ */
 const MAX_ORDINARY_COST = 12
-/** What a role may alter of itself. */
+/** The options that a non-superuser may alter on its own role. */
 const OWN_OPTIONS: ReadonlySet<string> = new Set(["password", "hashedPassword"])
 const OPTION_NAMES: Readonly<Record<string, string>> = { login: "LOGIN", options: "OPTIONS", superuser: "SUPERUSER" }
 
-/** Throws RequestErrors. The same object when there is nothing to do. */
+/**
+ * Returns the roles after the statement, or `context.roles` itself if there is nothing to do. Throws a RequestError if
+ * the statement is unauthorized or invalid.
+ */
 export function changeRoles(statement: RoleChange, context: RoleContext): RolesDescriptor {
   switch (statement.kind) {
     case "createRole":
@@ -106,7 +113,7 @@ function createRole({ role: name, ifNotExists, options }: CreateRoleStatement, c
   }
   const next = withRole(roles, role)
   if (!context.hasPermissions) return next
-  // Who makes a role may do everything with it.
+  // The creator of a role is granted all permissions on it.
   const creator = findRole(next, user.own.name)
   return creator === null
     ? next
@@ -179,7 +186,7 @@ function checkOptions(given: RoleOptions, context: RoleContext): void {
   }
 }
 
-/** As jBCrypt takes them: revision 2 or 2a, 2^4 to 2^30 rounds. */
+/** Returns true for a hash that jBCrypt accepts: revision 2 or 2a, with 2^4 to 2^30 rounds. */
 function isHash(text: string): boolean {
   const rounds = /^\$2a?\$(\d\d)\$[./A-Za-z0-9]{53}$/.exec(text)?.[1]
   return rounds !== undefined && Number(rounds) >= 4 && Number(rounds) <= 30
@@ -226,7 +233,10 @@ function existingRole(roles: RolesDescriptor, name: string): RoleDescriptor {
   return role
 }
 
-/** There are no circles: this is what refuses them. */
+/**
+ * Returns true if `role` is the role named `of`, or a direct or indirect member of it. GRANT uses this to reject
+ * cycles.
+ */
 function isMember(roles: RolesDescriptor, role: RoleDescriptor, of: string): boolean {
   return rolesOf(roles, role.name).some(({ name }) => name === of)
 }
@@ -244,7 +254,7 @@ function changePermissions(
   const asked = applicablePermissions(resource).filter(
     (permission) => permissions === null || permissions.includes(permission),
   )
-  // Nobody gives away what they do not have themselves.
+  // A user may grant or revoke only permissions that it holds itself.
   for (const permission of ["AUTHORIZE", ...asked] as const) {
     if (!user.may(permission, resource))
       throw unauthorized(

@@ -1,4 +1,4 @@
-// LIST ROLES, LIST USERS and LIST PERMISSIONS: rows as Cassandra gives them.
+// Executes LIST ROLES, LIST USERS and LIST PERMISSIONS, with the same result rows as Cassandra.
 import type { CqlType } from "../../data/cql-type.ts"
 import { PERMISSIONS, type RoleDescriptor, findRole, rolesOf } from "../../data/roles.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
@@ -32,7 +32,10 @@ function columns(table: string, types: Readonly<Record<string, CqlType>>): Resul
   return resultMetadata(Object.entries(types).map(([name, type]) => ({ keyspace: "system_auth", table, name, type })))
 }
 
-/** Null: nothing, which for permissions is no rows but an empty answer. Throws RequestErrors. */
+/**
+ * Returns the result rows, or null if LIST PERMISSIONS finds nothing, in which case the client gets a void result
+ * instead of zero rows. Throws a RequestError if the statement is unauthorized or invalid.
+ */
 export function listRoles(statement: RoleList, context: RoleContext): RoleRows | null {
   switch (statement.kind) {
     case "listRoles":
@@ -118,6 +121,7 @@ function listPermissions(
   return rows.length === 0 ? null : encodedRows(ROLE_PERMISSIONS, rows)
 }
 
+/** Returns the resource followed by all its ancestors. */
 function chainOf(resource: string): string[] {
   const parent = parentOf(resource)
   return parent === null ? [resource] : [resource, ...chainOf(parent)]

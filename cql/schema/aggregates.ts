@@ -1,4 +1,5 @@
-// CREATE and DROP AGGREGATE: a state function that is called for every row, and perhaps a final one.
+// CREATE AGGREGATE and DROP AGGREGATE. A user-defined aggregate consists of a state function, which is called for every
+// row, and an optional final function.
 import type { AggregateDescriptor, FunctionDescriptor, KeyspaceDescriptor, Schema } from "../../data/schema.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"

@@ -1,5 +1,8 @@
-// ALTER TABLE and DROP TABLE. Views follow their base: a new regular column is selected by views that select all columns
-// and otherwise, where the view has no key column of its own, watched as evidence of life; renamed key columns are renamed.
+// ALTER TABLE and DROP TABLE.
+//
+// Altering a base table also alters its views. A new regular column is added to each `SELECT *` view. Any other view
+// whose key has no regular base column gets a hidden virtual column for it, because any live cell keeps the view row
+// alive. Renamed key columns are renamed in the views too.
 import type {
   ColumnDescriptor,
   DroppedColumn,
@@ -49,7 +52,7 @@ import { withRenamedColumn } from "./view-renames.ts"
 type Transform = SchemaPlan["transform"]
 type Alteration<K extends TableAlteration["kind"]> = Extract<TableAlteration, { kind: K }>
 
-/** The table before, and the tables that change: the table itself and possibly its views. */
+/** The table that is being altered, with its keyspace and views, as they are before the change. */
 interface Alteree {
   readonly keyspace: KeyspaceDescriptor
   readonly table: TableDescriptor
@@ -110,7 +113,7 @@ function altered(alteration: TableAlteration, alteree: Alteree, nowMicros: numbe
   }
 }
 
-/** Views that have the column mask it, too. */
+/** Sets or drops a column mask, on the table and on the views that contain the column. */
 function alterMask(
   { mask, column: name, ifExists }: Alteration<"mask">,
   { table, views, masks }: Alteree,
@@ -144,12 +147,13 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
       throw new InvalidRequestError(`Column with name '${definition.name}' already exists`)
     }
     checkNoAlias(views, definition.name)
-    // A column that was dropped gets its id again, and with it what was written later than the drop. With views, or
-    // indexes of key columns, it does not: they have heard nothing of these cells, and would lack what the table shows.
+    // A re-added column gets its old id back, so cells written with a timestamp after the drop become visible again. If
+    // the table has views or an index on a key column, it gets a new id instead: they never received those cells, and
+    // would disagree with the table.
     const id = (comesBack ? facts.dropped.get(definition.name)?.id : undefined) ?? nextColumnId
     nextColumnId = Math.max(nextColumnId, id + 1)
     names.add(definition.name)
-    // Also where masks are switched off, as in Cassandra.
+    // As in Cassandra, ADD accepts a mask even if dynamic data masking is disabled.
     added.push(withMask({ id, ...newColumn(definition, table, keyspace, facts) }, definition.mask, masks))
   }
   const regulars = added.filter(({ kind }) => kind === "regular")
@@ -157,7 +161,7 @@ function addColumns(alteration: Alteration<"add">, { keyspace, table, views, mas
   return [next, ...views.map((view) => viewWithColumns(view, regulars))]
 }
 
-/** What each new column is checked against, worked out once for the statement. */
+/** The properties of the table that each new column is checked against, computed once per statement. */
 interface TableFacts {
   readonly hasClustering: boolean
   readonly hasCounters: boolean
@@ -185,7 +189,7 @@ function newColumn(
   return { name, type, kind, position: -1, reversed: false, hidden: null }
 }
 
-/** A table has counters only, or none, outside its key. */
+/** Checks that the non-key columns of the table remain either all counters or all non-counters. */
 function checkCounters(table: TableDescriptor, hasCounters: boolean, name: string, type: CqlType): void {
   const where = `${table.keyspace}.${table.name}`
   if (isCounter(type) && !hasCounters)
@@ -207,7 +211,7 @@ function checkReadded(dropped: DroppedColumn, added: Pick<ColumnDescriptor, "nam
   }
 }
 
-/** Could values of the old type that are still stored be read as values of the new one? */
+/** Returns true if stored values of the dropped column's type can be read as values of the re-added column's type. */
 function isReadableAs(old: CqlType, added: CqlType): boolean {
   if (typeName(old) === typeName(added)) return true
   return (
@@ -215,7 +219,7 @@ function isReadableAs(old: CqlType, added: CqlType): boolean {
   )
 }
 
-/** Bytes of every value, where Cassandra relies on it; 0: they differ, or might. */
+/** Returns the size of a value in bytes if Cassandra treats the type as fixed-length, and 0 otherwise. */
 function fixedSize(type: CqlType): number {
   if (type.kind === "vector") return type.dimension * fixedSize(type.element)
   return type.kind === "native" ? (FIXED_SIZES[type.name] ?? 0) : 0
@@ -233,7 +237,7 @@ const FIXED_SIZES: Readonly<Partial<Record<NativeTypeName, number>>> = {
   timeuuid: 16,
 }
 
-/** The view once its base has the regular columns `added`. */
+/** Returns the view, updated for the regular columns that were added to its base table. */
 function viewWithColumns(table: TableDescriptor, added: readonly ColumnDescriptor[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const { includeAllColumns } = view
@@ -302,11 +306,11 @@ function checkDroppable(
 
 function renameColumns(alteration: Alteration<"rename">, { keyspace, table, views }: Alteree): TableDescriptor[] {
   const byName = visibleByName(table)
-  // The table's own columns are renamed in `byName`, which saves a copy of all of them for each rename.
+  // Rename the table's own columns in `byName`, to avoid copying all of them for each rename.
   let tables: readonly TableDescriptor[] = [{ ...table, columns: [] }, ...dependentViews(keyspace, table)]
   for (const { from, to } of alteration.columns) {
     const column = byName.get(from)
-    // Also with IF EXISTS.
+    // An unknown column is an error even with IF EXISTS.
     if (column === undefined) throw undefinedColumn(from, table)
     if (!isKey(column)) throw new InvalidRequestError(`Cannot rename non PRIMARY KEY column ${quoteIdentifier(from)}`)
     const indexes = dependentIndexes(table, column)

@@ -1,15 +1,15 @@
-// What tables and views have in common when it comes to columns: their names and the order of the clustering.
+// Column checks that tables and views share: valid names, and the CLUSTERING ORDER BY clause.
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { ClusteringOrder } from "../language/ast-schema.ts"
 
-/** Begins the names of a view's hidden columns, so that no column of a user can have one of them. */
+/** The prefix of the names of a view's hidden columns. User columns cannot contain it, so the names never collide. */
 export const HIDDEN_NAME_PREFIX = "\u0000"
 
-/** What a [string] of the native protocol holds. */
+/** The maximum length of a [string] in the native protocol. */
 const MAX_NAME_BYTES = 0xffff
 
-/** Cassandra takes any quoted name; ours keeps NUL for itself. */
+/** Validates a column name. Cassandra accepts any quoted name, but Belvedere reserves NUL for hidden columns. */
 export function checkColumnName(name: string): void {
   if (name === "" || name.includes(HIDDEN_NAME_PREFIX)) {
     throw new InvalidRequestError(`Invalid column name '${name.replaceAll(HIDDEN_NAME_PREFIX, "\\0")}'`)
@@ -17,14 +17,17 @@ export function checkColumnName(name: string): void {
   checkNameSize("Column", name)
 }
 
-/** For names that may contain any character. */
+/** Checks the length of a name that may contain any character, so that it fits into native protocol messages. */
 export function checkNameSize(what: "Column" | "Type" | "Field" | "Function" | "Aggregate", name: string): void {
   const size = Buffer.byteLength(name)
   if (size <= MAX_NAME_BYTES) return
   throw new InvalidRequestError(`${what} name must not be more than ${MAX_NAME_BYTES} bytes long (got ${size} bytes)`)
 }
 
-/** Column to whether it descends, in the order of the directive. `where` says of what. */
+/**
+ * Rejects duplicates in CLUSTERING ORDER BY, and returns a map from column name to true for DESC, in the order of the
+ * clause. `where` names the table or view for the error message.
+ */
 export function checkClusteringOrder(order: readonly ClusteringOrder[], where: string): ReadonlyMap<string, boolean> {
   const descending = new Map<string, boolean>()
   for (const { column, descending: isDescending } of order) {

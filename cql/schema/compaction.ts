@@ -1,12 +1,13 @@
-// The compaction option of tables: strategy classes and their sub-options, each checked in Cassandra's words. What a strategy
-// does with them is not decided here.
+// Validates the `compaction` table option, that is, the strategy class and its sub-options, with Cassandra's error
+// messages. Several checks differ only in their message. The strategies themselves are implemented in
+// storage/compaction/.
 import { ConfigurationError } from "../errors.ts"
 import { type Options, type StoredOptions, classNameIn, sorted } from "./map-options.ts"
 import { formatDouble, parseJavaInteger } from "./properties.ts"
 
 export const COMPACTION_PACKAGE = "org.apache.cassandra.db.compaction."
 
-/** Throws ConfigurationError when the value of the sub-option is none. */
+/** Validates one sub-option. Throws ConfigurationError if the value is invalid. */
 type Check = (value: string, name: string) => void
 
 const anything: Check = () => undefined
@@ -21,7 +22,7 @@ function parsable(what: string, value: string, name: string): number {
   return number
 }
 
-/** Cassandra says int also where fractions are meant. */
+/** Parses a number that may have a fraction. The message says "int" anyway, because Cassandra's does. */
 function asNumber(value: string, name: string): number {
   const number = value.trim() === "" ? Number.NaN : Number(value)
   if (Number.isNaN(number)) throw new ConfigurationError(`${value} is not a parsable int (base10) for ${name}`)
@@ -55,7 +56,9 @@ const strictBoolean: Check = (value, name) => {
 const larger: Check = (value, name) => {
   if (parsable("int", value, name) < 1) throw new ConfigurationError(`${name} must be larger than 0, but was ${value}`)
 }
-/** Its message names the fan-out that would be taken instead. */
+/**
+ * Validates `fanout_size`. Like Cassandra's, the parse error quotes the fallback value 1 instead of the given value.
+ */
 const fanOut: Check = (value, name) => {
   if (parseJavaInteger(value) === null) throw new ConfigurationError(`1 is not a parsable int (base10) for ${name}`)
   larger(value, name)
@@ -109,7 +112,7 @@ function isBoolean(value: string): boolean {
 
 const UNITS = ["B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"]
 
-/** "1.5 GiB" as bytes; null when it is no size. */
+/** Converts a size such as "1.5 GiB" to bytes. Returns null if the text is not a valid size. */
 function bytesOf(text: string): number | null {
   const [, number, prefix] = /^(\d+(?:\.\d+)?)\s*([KMGTPE]i)?B$/.exec(text) ?? []
   return number === undefined ? null : Number(number) * 1024 ** UNITS.indexOf(`${prefix ?? ""}B`)
@@ -172,6 +175,7 @@ function minimumSize(value: string, name: string): void {
     throw new ConfigurationError(`${value} is not a valid size in bytes for ${name}`)
 }
 
+/** Validates the option and returns its stored form, with the full class name, default thresholds and sorted keys. */
 export function compactionOption(given: Options): StoredOptions {
   const options = new Map(given)
   const written = options.get("class")

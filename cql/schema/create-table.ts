@@ -1,7 +1,7 @@
 // CREATE TABLE.
 //
-// Columns get their ids here: partition key, clustering, then statics and regulars each sorted by name, so that ascending
-// ids are the order of SELECT *. No other column gets an id again; columns added later get higher ones.
+// Column ids are assigned in the order of SELECT *: partition key, clustering, then static and regular columns, each
+// sorted by name. An id is never given to a different column, and columns that are added later get higher ids.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnDescriptor, KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
@@ -93,7 +93,7 @@ function primaryKeyOf(statement: CreateTableStatement): PrimaryKeyDefinition {
   return key
 }
 
-/** What can be said without the schema. */
+/** Runs the checks on column declarations that do not depend on the schema. */
 function checkDeclarations(statement: CreateTableStatement, functions: FunctionContext): void {
   const names = new Set<string>()
   for (const { name, mask } of statement.columns) {
@@ -107,7 +107,7 @@ function checkDeclarations(statement: CreateTableStatement, functions: FunctionC
   }
 }
 
-/** Of a table with counters. */
+/** Rejects a default TTL. Call this only for counter tables. */
 export function refuseTimeToLive(options: Pick<TableDescriptor["options"], "defaultTimeToLive">): void {
   if (options.defaultTimeToLive > 0)
     throw new InvalidRequestError("Cannot set default_time_to_live on a table with counters")
@@ -168,7 +168,7 @@ export function refuseStatics(): never {
   )
 }
 
-/** A user type that is not frozen cannot hold another value of several cells. */
+/** Rejects a non-frozen user type with a multi-cell field. `where` is appended to the error message. */
 export function checkNestedCollections(type: CqlType, where: string): void {
   if (type.kind === "udt" && !type.frozen && type.fields.some((field) => isMultiCell(field.type))) {
     throw new InvalidRequestError(`Non-frozen UDTs with nested non-frozen collections are not supported${where}`)
@@ -202,7 +202,7 @@ function checkPrimaryKey(
   }
 }
 
-/** Clustering column to whether it descends. */
+/** Validates CLUSTERING ORDER BY against the primary key, and returns a map from column name to true for DESC. */
 function clusteringDirections(
   statement: CreateTableStatement,
   primaryKey: PrimaryKeyDefinition,

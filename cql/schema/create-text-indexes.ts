@@ -1,9 +1,9 @@
-// CREATE statements of indexes, formatted as DESCRIBE prints them.
+// Formats CREATE INDEX statements as DESCRIBE prints them.
 import type { IndexPart, IndexSchema, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { quoteString } from "../terms/term-text.ts"
 
-/** What an index is on, as system_schema.indexes and statements say it. */
+/** Formats an index target, such as `c` or `keys(c)`, as it appears in CREATE INDEX and in system_schema.indexes. */
 export function indexTargetText(column: string, part: IndexPart): string {
   const name = quoteIdentifier(column)
   return part === "simple" ? name : `${part}(${name})`

@@ -1,5 +1,5 @@
-// Small changes of schema descriptors, and the checks that every schema statement begins with. Nothing is changed in
-// place: each function gives a new descriptor that shares what stayed the same.
+// Helpers that edit schema descriptors, and the checks that all schema statements share. Descriptors are immutable:
+// each edit returns a new descriptor that shares the unchanged parts with the old one.
 import type {
   KeyspaceDescriptor,
   Schema,
@@ -15,14 +15,17 @@ import { type TypeScope, checkPartCount } from "../values/types.ts"
 
 const VALID_NAME = /^\w+$/
 const MAX_KEYSPACE_LENGTH = 48
-/** Cassandra's: what a file name leaves beside the table's id. */
+/** Cassandra's limit, which leaves room for the table id in a directory name. */
 const MAX_TABLE_LENGTH = 222
-/** A column goes by a number of 16 bits in every row, and numbers are not used again. */
+/** Rows identify columns by 16-bit ids, and the id of a dropped column is never given to another column. */
 const MOST_COLUMNS = 0xffff
-/** Keyspaces that Cassandra replicates: ALTER KEYSPACE may say how. What else would change them it refuses as to somebody without permission. */
+/**
+ * The system keyspaces that Cassandra replicates. ALTER KEYSPACE may change their replication. Any other change is
+ * rejected as unauthorized, as in Cassandra.
+ */
 const REPLICATED_SYSTEM: ReadonlySet<string> = new Set(["system_auth", "system_distributed", "system_traces"])
 
-/** The keyspace that a name is in. Throws when there is none. */
+/** Returns the keyspace of a table name, which defaults to the session's. Throws if neither specifies one. */
 export function keyspaceOf(name: TableName, session: string | null): string {
   const keyspace = name.keyspace ?? session
   if (keyspace === null) {
@@ -33,7 +36,7 @@ export function keyspaceOf(name: TableName, session: string | null): string {
   return keyspace
 }
 
-/** As messages name a table or view: as it was written. */
+/** Returns the name of a table or view as the statement wrote it, for error messages. */
 export function writtenName(name: TableName): string {
   return name.keyspace === null ? name.name : `${name.keyspace}.${name.name}`
 }
@@ -64,7 +67,10 @@ export function checkTableName(keyspace: string, name: string): void {
   }
 }
 
-/** Throws when the keyspace is one that every release brings along. `action`: what is denied, as in `DROP <table ks.t>`. */
+/**
+ * Throws if `name` is a built-in system keyspace. `action` describes the denied operation for the error message, such
+ * as `DROP <table ks.t>`.
+ */
 export function checkModifiable(schema: Schema, descriptor: SchemaDescriptor, name: string, action: string): void {
   if (!bringsAlong(schema, descriptor, name)) return
   throw new RequestError(
@@ -73,14 +79,17 @@ export function checkModifiable(schema: Schema, descriptor: SchemaDescriptor, na
   )
 }
 
-/** CREATE KEYSPACE has other words than the rest. */
+/** Like `checkModifiable`, for CREATE KEYSPACE, which has different error messages. */
 export function checkCreatable(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
   if (!bringsAlong(schema, descriptor, name)) return
   if (REPLICATED_SYSTEM.has(name)) throw new AlreadyExistsError(name, "", `Cannot add existing keyspace "${name}"`)
   throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
 }
 
-/** May ALTER KEYSPACE change a keyspace that every release brings along? */
+/**
+ * Returns true if `name` is a built-in replicated system keyspace, which ALTER KEYSPACE may change. Built-in tables are
+ * in `schema` but not in `descriptor`, which is how such a keyspace is recognized.
+ */
 export function isReplicatedSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): boolean {
   const isBrought =
     (schema.keyspaces.get(name)?.tables.size ?? 0) > (findKeyspace(descriptor, name)?.tables.length ?? 0)
@@ -102,7 +111,7 @@ export function findTable(keyspace: KeyspaceDescriptor | null, name: string): Ta
   return keyspace?.tables.find((table) => table.name === name) ?? null
 }
 
-/** The views of the table, by name. */
+/** Returns the views that have `table` as their base table, sorted by name. */
 export function viewsOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
   return keyspace.tables.filter(({ view }) => view?.baseTable === table.id).sort((a, b) => (a.name < b.name ? -1 : 1))
 }
@@ -111,7 +120,7 @@ export function typeScope(keyspace: KeyspaceDescriptor): TypeScope {
   return { keyspace: keyspace.name, types: new Map(keyspace.types.map((type) => [type.name, type])) }
 }
 
-/** Adds the keyspace, or replaces the one of its name. Keyspaces stay sorted by name. */
+/** Adds the keyspace, or replaces the one with the same name. Keyspaces stay sorted by name. */
 export function withKeyspace(descriptor: SchemaDescriptor, keyspace: KeyspaceDescriptor): SchemaDescriptor {
   return {
     ...descriptor,
@@ -123,7 +132,9 @@ export function withoutKeyspace(descriptor: SchemaDescriptor, dropped: string): 
   return { ...descriptor, keyspaces: descriptor.keyspaces.filter(({ name }) => name !== dropped) }
 }
 
-/** Adds tables, or replaces those of their names. Throws InvalidRequestError when one has had more columns than ids have room for. */
+/**
+ * Adds the tables, or replaces those with the same names. Throws InvalidRequestError if one has run out of column ids.
+ */
 export function withTables(
   keyspace: KeyspaceDescriptor,
   ...given: (TableDescriptor | TableDescriptor[])[]
@@ -152,11 +163,12 @@ function byName<T extends { readonly name: string }>(items: readonly T[]): T[] {
   return items.toSorted((a, b) => (a.name < b.name ? -1 : 1))
 }
 
-/** Nothing to do: IF [NOT] EXISTS. */
+/** Returns the outcome of a statement that changes nothing, for example because of IF [NOT] EXISTS. */
 export function unchanged(descriptor: SchemaDescriptor, warnings: readonly string[] = []): SchemaOutcome {
   return { next: descriptor, event: null, warnings }
 }
 
+/** Returns the outcome of a statement that changes the schema to `next`, with the schema change event for clients. */
 export function changed(
   next: SchemaDescriptor,
   change: SchemaEvent["change"],

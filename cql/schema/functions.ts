@@ -1,5 +1,5 @@
-// CREATE and DROP FUNCTION. Bodies are Java or JavaScript; they are loaded once before the function is made, so that one
-// that cannot be read is refused.
+// CREATE FUNCTION and DROP FUNCTION. Function bodies are written in Java or JavaScript. CREATE compiles the body once,
+// so that an invalid one is rejected before it enters the schema.
 import type {
   AggregateDescriptor,
   FunctionDescriptor,
@@ -53,7 +53,7 @@ export function createFunction(
     const keyspace = findKeyspace(descriptor, keyspaceName)
     if (keyspace === null) throw new InvalidRequestError(`Keyspace '${keyspaceName}' doesn't exist`)
     const created = described(statement, language, keyspace)
-    // Before anything is said of functions that are there, IF NOT EXISTS or not.
+    // Compile before looking for an existing function, so that an invalid body is an error even with IF NOT EXISTS.
     compile(functions.scripts, created)
     const existing = findFunction(keyspace.functions ?? [], name, created.argumentTypes)
     if (findFunction(keyspace.aggregates ?? [], name, created.argumentTypes) !== null)
@@ -203,7 +203,10 @@ interface Dropping {
   readonly argumentTypes: readonly TypeNode[] | null
 }
 
-/** Null: there is none, and IF EXISTS was said. */
+/**
+ * Finds the function or aggregate that a DROP statement refers to. If there is none, returns null with IF EXISTS and
+ * throws InvalidRequestError without.
+ */
 export function findDropped<T extends UserFunction>(
   kind: "FUNCTION" | "AGGREGATE",
   { name, ifExists, argumentTypes }: Dropping,
@@ -243,7 +246,7 @@ function onlyOne<T extends UserFunction>(
   )
 }
 
-/** Functions are in no keyspace that a release brings along. */
+/** Rejects the built-in system keyspaces, which cannot contain user-defined functions or aggregates. */
 export function refuseSystem(schema: Schema, descriptor: SchemaDescriptor, name: string): void {
   if (schema.keyspaces.has(name) && findKeyspace(descriptor, name) === null)
     throw new InvalidRequestError(`System keyspace '${name}' is not user-modifiable`)
@@ -260,7 +263,7 @@ export function functionChange(
   return { next, event: { change, target, keyspace, name, argumentTypes }, warnings: [] }
 }
 
-/** In the order in which system_schema lists them. */
+/** Sorts by name and then by argument types, which is the order in system_schema. */
 export function sorted<T extends UserFunction>(functions: readonly T[]): T[] {
   const key = (each: T): string => `${each.name}\0${each.argumentTypes.map(typeName).join("\0")}`
   return functions.toSorted((a, b) => (key(a) < key(b) ? -1 : 1))

@@ -1,5 +1,9 @@
-// CREATE MATERIALIZED VIEW with aggregates: a view of the rows that count, whose key begins with what is grouped by, and beside it
-// what readers see of each group. Nothing that is added up is ever replicated, so nothing can be wrong that the rows are not.
+// CREATE MATERIALIZED VIEW with aggregates.
+//
+// An aggregate view is stored as an ordinary view with one entry per matching base row, under a key that starts with
+// the GROUP BY expressions. `rowsOfGroups` defines that row-level view, and `withGroups` adds the columns that readers
+// see for each group. Aggregated values are never replicated, only derived from the rows, so they are correct whenever
+// the rows are.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnDescriptor, TableDescriptor, TableSchema, ViewDescriptor, ViewGroups } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -28,18 +32,24 @@ import { checkColumnName } from "./columns.ts"
 import type { WhereScope } from "./view-where.ts"
 
 interface Grouped {
-  /** What is grouped by, under the names that the view's key has for it. */
+  /** The GROUP BY expressions, keyed by their column names in the view. */
   readonly keys: ReadonlyMap<string, Selectable>
-  /** The other selectors. */
+  /** The remaining selectors, which compute the aggregates. */
   readonly computed: readonly Selector[]
 }
 
-/** With a PRIMARY KEY and nothing else that speaks of groups, an aggregate is a mistake in a plain view. */
+/**
+ * Returns true if the statement defines an aggregate view: it has GROUP BY, HAVING, or no PRIMARY KEY. Otherwise it
+ * defines a plain view, in which an aggregate function is an error.
+ */
 export function isGrouped({ groupBy, having, primaryKey }: CreateViewStatement): boolean {
   return groupBy.length > 0 || having !== undefined || primaryKey.partitionKey.length === 0
 }
 
-/** The statement that makes the view of the rows. Throws InvalidRequestError. */
+/**
+ * Rewrites the statement into one that creates the row-level view. Its key is the group key followed by the rest of the
+ * base table's primary key. Throws InvalidRequestError.
+ */
 export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const { keys, computed } = groupedOf(statement, from)
   const groupKey = keyOfGroups(statement, [...keys.keys()])
@@ -66,7 +76,10 @@ export function rowsOfGroups(statement: CreateViewStatement, from: TableSchema):
   }
 }
 
-/** `rows`: the view that `rowsOfGroups` makes. Throws InvalidRequestError. */
+/**
+ * Validates the aggregates and HAVING, and adds their definition to `rows`, the view created from the result of
+ * `rowsOfGroups`. Throws InvalidRequestError.
+ */
 export function withGroups(
   rows: TableDescriptor,
   statement: CreateViewStatement,
@@ -107,7 +120,7 @@ export function withGroups(
     checkColumnName(name)
     columns.push({ id: columns.length, name, type, kind: "regular", position: -1, reversed: false, hidden: null })
   }
-  // What every read would fail with is said now.
+  // Evaluate the constants once, so that an error in them fails this statement instead of every read.
   for (const filter of compileHaving(
     table,
     having,
@@ -125,12 +138,15 @@ export function withGroups(
   return { ...rows, view: { ...(rows.view as ViewDescriptor), groups } }
 }
 
-/** The expressions of GROUP BY, by their names in the view. Throws InvalidRequestError. */
+/** Returns the GROUP BY expressions, keyed by their column names in the view. Throws InvalidRequestError. */
 export function groupKeysOf(statement: CreateViewStatement, from: TableSchema): ReadonlyMap<string, Selectable> {
   return groupedOf(statement, from).keys
 }
 
-/** A name in GROUP BY is that of a selector without aggregates or, where there is none, of a column. */
+/**
+ * Splits the selectors into group keys and aggregates. A name in GROUP BY refers to the non-aggregate selector with
+ * that name if there is one, and otherwise to a column.
+ */
 function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: TableSchema): Grouped {
   if (selectors === null) {
     throw new InvalidRequestError(
@@ -139,7 +155,7 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
   }
   const keys = new Map<string, Selectable>()
   const plain = selectors.filter(({ selectable }) => !hasAggregate(selectable))
-  // Of several selectors with one name or text, the first counts.
+  // If several selectors have the same name or text, the first one wins.
   const byName = new Map(plain.toReversed().map((selector) => [selectorName(selector), selector]))
   const byText = new Map(plain.toReversed().map((selector) => [expressionCql(selector.selectable), selector]))
   const used = new Set<Selector>()
@@ -152,7 +168,7 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
     used.add(selector)
   }
   if (groupBy.length === 0) {
-    // Drivers take it that every view has a partition key.
+    // Drivers assume that every view has a partition key, so a view without GROUP BY gets a constant one.
     let name = "scope"
     const taken = new Set([...from.columnByName.keys(), ...selectors.map(selectorName)])
     while (taken.has(name)) name += "_"
@@ -161,7 +177,10 @@ function groupedOf({ groupBy, selectors, view }: CreateViewStatement, from: Tabl
   return { keys, computed: selectors.filter((selector) => !used.has(selector)) }
 }
 
-/** As PRIMARY KEY says, else the first name alone is the partition key. */
+/**
+ * Returns the primary key of the groups: the statement's PRIMARY KEY if it has one. Otherwise the first GROUP BY column
+ * is the partition key, and the others are clustering columns.
+ */
 function keyOfGroups(
   { groupBy, primaryKey, view }: CreateViewStatement,
   names: readonly string[],
@@ -187,7 +206,7 @@ function named(selectors: readonly Selector[]): Selector[] {
 
 function checkRepeatable(node: Selectable, userFunctions: readonly string[]): void {
   for (const each of nodesIn(node)) {
-    // Entries have the cells of the base, with their times.
+    // writetime() and ttl() are allowed here, because view entries keep the timestamps and TTLs of the base cells.
     const refusal =
       each.kind === "cellAttribute" ? null : refusalOf(each, `(got ${expressionCql(node)})`, userFunctions)
     if (refusal !== null) throw new InvalidRequestError(refusal)

@@ -1,15 +1,19 @@
-// Descriptors and the native protocol spell out a user type wherever it is used. Ten short statements, each a type of six fields of the
-// one before, would make a schema of gigabytes, which every node keeps and reads again at its start.
+// Limits how much one statement can grow the schema. Descriptors and the native protocol expand a user type in full
+// wherever it is used. Without a limit, ten short statements, each creating a type with six fields of the previous
+// type, would produce gigabytes of schema that every node stores and reloads at startup.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { KeyspaceDescriptor, SchemaDescriptor } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import { directParts } from "../values/types.ts"
 
 const MAX_NEW_PARTS = 70_000
-/** Types are walked recursively. The parser limits one type to this depth, but user types can nest without end. */
+/**
+ * The limit on type nesting, needed because types are traversed recursively. The parser applies it to a single type
+ * expression, but user types can be nested further over several statements.
+ */
 const MAX_TYPE_DEPTH = 200
 
-/** Throws InvalidRequestError when one change adds too many types, inner ones included, or nests too deep. */
+/** Throws InvalidRequestError if the change adds too many types, counting nested ones, or nests types too deeply. */
 export function checkGrowth(before: SchemaDescriptor, next: SchemaDescriptor): void {
   const counted = new Map<CqlType, number>()
   const count = (types: readonly CqlType[]): number =>
@@ -36,7 +40,7 @@ function depthOf(types: readonly CqlType[]): number {
   return depth
 }
 
-/** Of the keyspaces and tables that the other has not as the same objects. */
+/** Returns the types used by the keyspaces and tables of `one` that `other` does not share, by object identity. */
 function typesOnlyIn(one: SchemaDescriptor, other: SchemaDescriptor): CqlType[] {
   const shared = new Set(other.keyspaces.flatMap(({ tables }) => tables))
   const changed = one.keyspaces.filter((keyspace) => !other.keyspaces.includes(keyspace))

@@ -1,4 +1,4 @@
-// What a storage-attached index may be made on and with which options, in Cassandra's words.
+// Validates the target and options of a storage-attached index (SAI), with Cassandra's error messages.
 import type { CqlType } from "../../data/cql-type.ts"
 import { indexTermType, isStorageAttached } from "../../data/index-table.ts"
 import type { ColumnDescriptor, IndexPart, TableDescriptor } from "../../data/schema.ts"
@@ -49,7 +49,7 @@ export const VECTOR_INDEX_WARNING = [
   " * Filters on columns without a SAI index.",
 ].join("\n")
 
-/** Throws InvalidRequestError and ConfigurationError. */
+/** Validates a new storage-attached index. Throws InvalidRequestError or ConfigurationError. */
 export function checkStorageAttached(
   targets: readonly Target[],
   table: TableDescriptor,
@@ -110,7 +110,7 @@ function checkVectorOptions(type: CqlType, options: Readonly<Record<string, stri
   const given = VECTOR_OPTIONS.filter((key) => options[key] !== undefined)
   if (given.length === 0) return
   if (type.kind !== "vector") throw new InvalidRequestError(`CQL type ${typeName(type)} cannot have vector options`)
-  // The parameters of graphs are fixed: Cassandra refuses these too unless they are switched on.
+  // The parameters of the vector graph are fixed. Cassandra also rejects these two options by default.
   if (options["maximum_node_connections"] !== undefined) {
     throw new InvalidRequestError(
       "Maximum node connections cannot be set without enabling SAI_VECTOR_ALLOW_CUSTOM_PARAMETERS",
@@ -140,7 +140,7 @@ function checkType(type: CqlType, part: IndexPart): void {
     for (const element of type.elements) checkType(element, "simple")
     return
   }
-  // Everything that is one frozen value can be compared for equality.
+  // Any non-native type is indexed as one frozen value, which can be compared for equality.
   if (type.kind !== "native" || TYPES.has(type.name)) return
   throw new InvalidRequestError(`Unsupported type: ${typeName(type)}`)
 }

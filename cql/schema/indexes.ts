@@ -1,5 +1,6 @@
-// CREATE INDEX and DROP INDEX. An index belongs to its table's descriptor; its entries get a table id of their own. Checks
-// come in Cassandra's order. `USING` names a class: those of storage-attached indexes make a CUSTOM index.
+// CREATE INDEX and DROP INDEX. An index is part of its table's descriptor, and its entries are stored under a separate
+// table id. The checks run in Cassandra's order. `USING` with any class other than `legacy_local_table`, such as SAI,
+// creates a CUSTOM index.
 import { isStorageAttachedClass } from "../../data/index-table.ts"
 import type { ColumnDescriptor, IndexDescriptor, KeyspaceDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -27,7 +28,7 @@ type Transform = SchemaPlan["transform"]
 
 const LEGACY_CLASS = "legacy_local_table"
 const KNOWN_PROPERTIES = new Set(["options"])
-/** Of a column that has a custom index. */
+/** The maximum length of the name of a column with a custom index. */
 const LONGEST_NAME = 48
 
 export function createIndex(statement: CreateIndexStatement, session: string | null): Transform {
@@ -108,7 +109,7 @@ function checkSeveral(targets: readonly Target[], isCustom: boolean): void {
   }
 }
 
-/** Cassandra names files of custom indexes after their columns. */
+/** Restricts the name of a column with a custom index as Cassandra does, which uses it in file names. */
 function checkName(column: string): void {
   if (!/^\w+$/.test(column))
     throw new InvalidRequestError(`Column '${column}' contains non-alphanumeric-underscore characters`)
@@ -155,7 +156,7 @@ function checkCompactTarget({ kind }: Target["column"]): void {
     throw new InvalidRequestError(
       "Secondary indexes are not supported on PRIMARY KEY columns in COMPACT STORAGE tables",
     )
-  // Those of tables without clustering columns are kept as static ones.
+  // A compact table without clustering columns stores its non-key columns as static, so those can be indexed.
   if (kind === "regular")
     throw new InvalidRequestError(
       "Secondary indexes are not supported on compact value column of COMPACT STORAGE tables",
@@ -213,7 +214,7 @@ export function dropIndex(statement: DropIndexStatement, session: string | null)
     const table = keyspace?.tables.find(({ indexes = [] }) => indexes.some((index) => index.name === name))
     if (keyspace === null || table === undefined) {
       if (statement.ifExists) return unchanged(descriptor)
-      // The quotation mark at the end is Cassandra's.
+      // The stray quotation mark at the end is in Cassandra's message too.
       throw new InvalidRequestError(`Index '${keyspaceName}.${name}' doesn't exist'`)
     }
     const { indexes = [], ...rest } = table
@@ -223,7 +224,7 @@ export function dropIndex(statement: DropIndexStatement, session: string | null)
   }
 }
 
-/** Names of the indexes of a column, or null. */
+/** Returns the comma-separated names of the indexes on a column, or null if it has none. */
 export function dependentIndexes(table: TableDescriptor, column: ColumnDescriptor): string | null {
   const names = (table.indexes ?? []).filter((index) => index.column === column.id).map(({ name }) => name)
   return names.length === 0 ? null : names.join(", ")

@@ -1,7 +1,9 @@
-// The definition of a join, checked: what it selects, which columns are joined, and which side gives which column of the key.
+// Validates the definition of a view with JOIN, and resolves its selected columns, its join columns, and the side that
+// provides each key column.
 //
-// The key is: the joined columns as partition key, then columns of the left table, then columns of the right one. So the
-// rows of both sides lie on the same replicas, and a nested loop over them gives the joined rows in the view's order.
+// The view's partition key must be the join columns. Its clustering has columns of the left table first, then columns
+// of the right table. As a result, matching rows of both sides are on the same replicas, and a nested loop over them
+// produces the joined rows in the view's order.
 import type { JoinSide } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -12,7 +14,7 @@ import { columnNode, columnsIn, selectorName } from "../select/expression-tree.t
 import type { BySide, JoinColumn, JoinScope } from "./join-scope.ts"
 import { twoColumns } from "./view-selection.ts"
 
-/** A column of the view. Its expression has full names. */
+/** A column of the view. Its expression refers to columns by their full names, such as `o.id`. */
 export interface Output {
   readonly name: string
   readonly expression: Selectable
@@ -21,11 +23,11 @@ export interface Output {
 export interface JoinDefinition {
   readonly outputs: readonly Output[]
   readonly partitionKey: readonly (Output & BySide<JoinColumn>)[]
-  /** `descending` undefined: as in its table. */
+  /** The clustering columns. If `descending` is undefined, the column keeps the order that it has in its table. */
   readonly clustering: readonly (Output & { readonly side: JoinSide; readonly descending: boolean | undefined })[]
 }
 
-/** Throws InvalidRequestError. */
+/** Validates and resolves the select list, ON clause and primary key of a join. Throws InvalidRequestError. */
 export function joinDefinition(statement: CreateViewStatement, join: JoinClause, scope: JoinScope): JoinDefinition {
   const pairs = joinedPairs(join, scope)
   const pairOf = new Map(
@@ -102,11 +104,11 @@ function joinedPairs({ on }: JoinClause, scope: JoinScope): BySide<JoinColumn>[]
   })
 }
 
-/** What SELECT names, and the columns of the key that it leaves out. */
+/** The columns of the view: those in the select list, plus the key columns that the select list omits. */
 class Outputs {
   readonly all: Output[] = []
   readonly #byName = new Map<string, Output>()
-  /** The first output of each column, by the column's full name. */
+  /** The first output that selects each table column, keyed by the column's full name. */
   readonly #byColumn = new Map<string, Output>()
   readonly #view: string
   readonly #scope: JoinScope
@@ -122,7 +124,10 @@ class Outputs {
     }
   }
 
-  /** `written`: the name of a column of the view, or of one of the tables. */
+  /**
+   * Resolves a name in PRIMARY KEY, which refers to a column of the view or of one of the tables. A table column that
+   * is not selected yet is added to the outputs.
+   */
   inKey(written: string): Output {
     const own = this.#byName.get(written)
     if (own !== undefined) return own
@@ -144,7 +149,7 @@ class Outputs {
   }
 }
 
-/** The full name of the column that the output is. Empty if it is computed. */
+/** Returns the full name of the table column that the output selects, or an empty string if the output is computed. */
 function columnNameOf({ expression }: Output): string {
   return expression.kind === "column" ? expression.name : ""
 }

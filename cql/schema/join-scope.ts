@@ -1,4 +1,5 @@
-// The names in the definition of a join. Each column of the two tables gets one full name, `o.id`, however it was written.
+// Name resolution for the definition of a view with JOIN. Each column of the two tables has one canonical full name,
+// such as `o.id`, regardless of how the statement refers to it.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnSchema, JoinSide, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
@@ -8,7 +9,7 @@ import type { Selectable } from "../language/ast-terms.ts"
 import { columnNode, expressionCql, parseExpression, replaceColumns, replaceNodes } from "../select/expression-tree.ts"
 
 export interface JoinColumn {
-  /** As CQL. */
+  /** The alias and column name as CQL text, quoted if necessary. */
   readonly fullName: string
   readonly side: JoinSide
   readonly column: ColumnSchema
@@ -18,16 +19,20 @@ export type BySide<T> = Readonly<Record<JoinSide, T>>
 
 export const SIDES = ["left", "right"] as const
 
+/** The columns of the two joined tables, looked up by qualified or unqualified name. */
 export class JoinScope {
   readonly tables: BySide<TableSchema>
   readonly aliases: BySide<string>
   readonly columns: readonly JoinColumn[]
-  /** A table with the columns of both under their full names, to check expressions against. */
+  /** A synthetic table with the columns of both sides under their full names, used to type-check expressions. */
   readonly both: TableSchema
-  /** By each name that the parser may give for them: qualified, or not. */
+  /**
+   * The columns by both their qualified and unqualified names, in the parser's form. A name with two columns is
+   * ambiguous.
+   */
   readonly #byWritten = new Map<string, readonly JoinColumn[]>()
 
-  /** Throws InvalidRequestError. */
+  /** Throws InvalidRequestError if both tables have the same name or alias. */
   constructor(left: TableDescriptor, right: TableDescriptor, { leftAlias, rightAlias }: JoinClause) {
     this.tables = { left: resolveTable(left), right: resolveTable(right) }
     this.aliases = { left: leftAlias ?? left.name, right: rightAlias ?? right.name }
@@ -56,7 +61,9 @@ export class JoinScope {
     }
   }
 
-  /** `written`: a name as the parser gives it, qualified or not. Throws InvalidRequestError. */
+  /**
+   * Resolves a qualified or unqualified name from the parser. Throws InvalidRequestError if it is unknown or ambiguous.
+   */
   find(written: string): JoinColumn {
     const [found, other] = this.#byWritten.get(written) ?? []
     const text = written.split(QUALIFIER_MARK).map(quoteIdentifier).join(".")
@@ -71,12 +78,15 @@ export class JoinScope {
     return found
   }
 
-  /** REQUIRES: it is a full name. */
+  /** Returns the column with this full name. REQUIRES: the column exists. */
   named(fullName: string): JoinColumn {
     return this.columns[this.both.columnByName.get(fullName)?.id ?? -1] as JoinColumn
   }
 
-  /** The expression with full names. To the parser `o.id` is a field of a column `o`. Throws InvalidRequestError. */
+  /**
+   * Rewrites an expression to use full names. The parser reads `o.id` as the field `id` of a column `o`, so a field
+   * access on a table alias becomes a column. Throws InvalidRequestError.
+   */
   qualify(expression: Selectable): Selectable {
     return replaceNodes(expression, (node) => {
       if (node.kind === "column") return columnNode(this.find(node.name).fullName)
@@ -91,13 +101,15 @@ export class JoinScope {
     })
   }
 
-  /** An expression with full names of one table, as one over that table alone. */
+  /**
+   * Replaces full names with plain column names, so that an expression over one side can be evaluated on that table.
+   */
   unqualify(expression: Selectable): Selectable {
     return replaceColumns(expression, (name) => columnNode(this.named(name).column.name))
   }
 }
 
-/** An expression with full names as CQL. */
+/** Formats an expression that uses full names as CQL text. */
 export function qualifiedCql(expression: Selectable): string {
   return expressionCql(replaceColumns(expression, parseExpression))
 }

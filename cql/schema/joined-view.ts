@@ -1,7 +1,9 @@
-// CREATE MATERIALIZED VIEW ... JOIN: two ordinary views by the joined columns, and the columns that readers see of both.
+// CREATE MATERIALIZED VIEW ... JOIN. A join consists of two ordinary views, one per side, both partitioned by the join
+// columns, plus a description of the columns that readers see.
 //
-// The view's own table holds the left side. The right side is the right table itself where that has the key already, and
-// else a hidden view. No joined row is stored: join-read.ts makes them.
+// The view's own table stores the left side. The right side is the right table itself if that already has the required
+// key and no filter applies, and otherwise a hidden view. Joined rows are not stored: cql/select/join-read.ts produces
+// them at read time.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -33,11 +35,14 @@ export interface JoinInput extends BySide<TableDescriptor> {
   readonly statement: CreateViewStatement
   readonly join: JoinClause
   readonly schema: Schema
-  /** Makes an ordinary view of one of the tables. */
+  /** Creates the ordinary view that stores one side. */
   readonly buildSide: (statement: CreateViewStatement, side: JoinSide) => TableDescriptor
 }
 
-/** The view, and its hidden right side if it needs one. Masks are left to `withJoinMasks`. Throws InvalidRequestError. */
+/**
+ * Returns the view, followed by the hidden view for its right side if it needs one. The caller applies column masks
+ * with `withJoinMasks`. Throws InvalidRequestError.
+ */
 export function joinedView(input: JoinInput): TableDescriptor[] {
   const { statement, join } = input
   checkTables(input)
@@ -83,7 +88,7 @@ export function joinedView(input: JoinInput): TableDescriptor[] {
       apart,
     },
   }
-  // No name that a user can give has a dollar sign.
+  // User-defined table names cannot contain a dollar sign, so the hidden view's name cannot collide with one.
   return [
     { ...left, view },
     ...(isRightStored ? [{ ...right, name: `${left.name}$right`, view: { ...rightView, partOf: left.id } }] : []),
@@ -106,7 +111,10 @@ function checkTables({ statement, left, right }: JoinInput): void {
   }
 }
 
-/** The view of one side. Its columns are called by their expressions, `o.id`. */
+/**
+ * Returns the statement that creates the view for one side. Its columns are named after their expressions, such as
+ * `o.id`.
+ */
 function sideStatement(
   { statement, join }: JoinInput,
   scope: JoinScope,
@@ -146,7 +154,9 @@ function valuesOf({ outputs, partitionKey, clustering }: JoinDefinition): Output
   return outputs.filter(({ name }) => !key.has(name))
 }
 
-/** Whether the view would have all rows of its table, in the same places. */
+/**
+ * Returns true if the view has the same key as its table and no filters, so that the table can be read in its place.
+ */
 function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): boolean {
   const { filters, keyColumns } = view as ViewDescriptor
   return (
@@ -158,6 +168,7 @@ function repeatsTable({ view, columns }: TableDescriptor, table: TableSchema): b
   )
 }
 
+/** Builds the columns that readers of the join see, and records which side and column stores each of them. */
 function shownColumns(
   scope: JoinScope,
   definition: JoinDefinition,
@@ -189,7 +200,8 @@ function shownColumns(
       show(plain.side, plain.fullName, { name })
       continue
     }
-    // Also a column of a side's key, which has no cell to tell its write time.
+    // This column is computed at read time. That includes a column in one side's key, which has no cell and so no write
+    // time.
     const type = checkedType(expression, scope.both, userFunctions)
     const sources = columnsIn(expression).map((each) =>
       show(scope.named(each).side, each, { ...regular, name: hiddenName("source", each), hidden: "source" }),

@@ -1,7 +1,8 @@
-// GROUP BY and JOIN ... ON compare by value: 1.5 and 1.50 are one group, and they join (data/key-forms.ts).
+// Adjusts view descriptors so that GROUP BY and JOIN ... ON compare by value instead of by bytes: 1.5 and 1.50 fall
+// into one group, and they join (data/key-forms.ts).
 //
-// Clustering columns compare by value anyway. A column of the view's partition key is listed in `equalForms.joined`, so
-// that its key form names the partition.
+// Clustering columns are normally compared by value already. A column of the view's partition key must be listed in
+// `equalForms.joined`, so that its normalized form (key form) identifies the partition.
 import type {
   ColumnDescriptor,
   ColumnId,
@@ -13,7 +14,10 @@ import type {
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { hiddenName } from "./view-columns.ts"
 
-/** One side of a join: its rows by the joined columns, and the table that they come from. */
+/**
+ * One side of a join. `rows` is the view or table that holds its rows by the join columns, and `base` is their source
+ * table.
+ */
 export interface Side {
   readonly rows: TableDescriptor
   readonly base: TableDescriptor
@@ -22,10 +26,11 @@ export interface Side {
 const NO_FORMS: ViewEqualForms = { joined: [], apart: [] }
 
 /**
- * The view with all grouping columns compared by value. Returns the same object if they are already.
+ * Returns the view with all GROUP BY columns compared by value, or the same object if they already are.
  *
- * The partitions 1.5 and 1.50 of the base hold different rows, which need different entries within their common group.
- * So a grouping column from the base's partition key is repeated at the end of the clustering, where its bytes count.
+ * In the base table, the partitions 1.5 and 1.50 hold different rows, which need separate entries within their common
+ * group. A GROUP BY column from the base partition key is therefore repeated at the end of the clustering, where it is
+ * compared by bytes.
  */
 export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
@@ -47,8 +52,9 @@ export function withGroupsByValue(table: TableDescriptor, base: TableDescriptor)
 }
 
 /**
- * The joined columns whose type has several encodings of a value, as ids of both sides' rows. A column is joined by its
- * bytes if it is part of the partition key of either table, since that is how WHERE compares it there.
+ * Returns the join columns whose type has several encodings of one value, split by how they are compared. The ids are
+ * valid in the rows of both sides. A column is joined by bytes if it is in the partition key of either table, because
+ * WHERE compares it that way there.
  */
 export function joinedColumnsWithForms(left: Side, right: Side): { byValue: ColumnId[]; byBytes: ColumnId[] } {
   const ids = left.rows.columns
@@ -58,7 +64,7 @@ export function joinedColumnsWithForms(left: Side, right: Side): { byValue: Colu
   return { byValue: ids.filter((id) => !isByBytes(id)), byBytes: ids.filter(isByBytes) }
 }
 
-/** The view with these columns of its partition key compared by value. Returns the same object if they are already. */
+/** Returns the view with the given partition key columns compared by value, or the same object if they already are. */
 export function withJoined(table: TableDescriptor, ids: readonly ColumnId[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const { joined, apart } = view.equalForms ?? NO_FORMS
@@ -67,13 +73,19 @@ export function withJoined(table: TableDescriptor, ids: readonly ColumnId[]): Ta
   return { ...table, view: { ...view, equalForms: { joined: all, apart } } }
 }
 
-/** `id`: of a key column of the rows. The right side of a join may be its table, by its own partition key. */
+/**
+ * Returns true if the key column `id` of `rows` comes from the base table's partition key. That is always the case for
+ * a right side that is the table itself, since it is joined by its own partition key.
+ */
 function holdsPartitionKey({ rows, base }: Side, id: ColumnId): boolean {
   const held = rows.view?.keyColumns[id]
   return rows.view === null || base.columns.some((column) => column.id === held && column.kind === "partition_key")
 }
 
-/** The ids of key columns are their indexes in the key, so the ids of all other columns move up. */
+/**
+ * Appends copies of the `repeated` columns to the clustering. A key column's id is its index in the key, so the ids of
+ * all non-key columns are shifted up.
+ */
 function withRepeatedKeyColumns(table: TableDescriptor, repeated: readonly ColumnDescriptor[]): TableDescriptor {
   const view = table.view as ViewDescriptor
   const keyLength = view.keyColumns.length

@@ -48,7 +48,7 @@ export function createKeyspace(statement: CreateKeyspaceStatement): Transform {
   }
 }
 
-/** An empty map counts as not given when it comes to the class, as in Cassandra. */
+/** Returns the `replication` map, if given. As in Cassandra, an empty map passes the check for a missing class here. */
 function replicationOf(properties: Properties): ReadonlyMap<string, string> | undefined {
   const given = properties.map("replication")
   if (given !== undefined && given.size > 0 && !given.has("class"))
@@ -84,13 +84,16 @@ export function alterKeyspace(statement: AlterKeyspaceStatement): Transform {
   }
 }
 
-/** As the schema keeps it once it is altered: its tables are those of the release. */
+/**
+ * Returns the descriptor under which an altered system keyspace is stored. It has no tables, because those are built
+ * in.
+ */
 function systemKeyspace(schema: Schema, name: string): KeyspaceDescriptor {
   const { replication, durableWrites } = schema.keyspaces.get(name) as KeyspaceSchema
   return { name, durableWrites, replication, tables: [], types: [] }
 }
 
-/** In all data centres together. */
+/** Returns the sum of the replication factors of all data centres. */
 function copies({ class: _class, ...factors }: Readonly<Record<string, string>>): number {
   return Object.values(factors).reduce((sum, factor) => sum + Number.parseInt(factor, 10), 0)
 }

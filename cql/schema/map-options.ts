@@ -1,5 +1,6 @@
-// The table options whose values are maps: caching and compression here, compaction beside. Checked as Cassandra checks them
-// and brought into the form in which it keeps and prints them: full class names, defaults filled in, keys sorted.
+// Validates the map-valued table options `caching` and `compression` (`compaction` is in compaction.ts) as Cassandra
+// does. It also normalizes them to the form that Cassandra stores and prints: full class names, defaults filled in, and
+// sorted keys.
 import { ConfigurationError } from "../errors.ts"
 import { parseJavaInteger } from "./properties.ts"
 

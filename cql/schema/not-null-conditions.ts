@@ -1,11 +1,12 @@
-// IS NOT NULL on a column outside a view's key. Cassandra accepts such a condition and ignores it. So does a view that
-// Cassandra would accept; every other view applies it.
+// Handles IS NOT NULL on a column outside a view's key. Cassandra accepts such a condition and ignores it. For
+// compatibility, a view that Cassandra would accept ignores it too; every other view applies it as a filter.
 //
-// A view with aliases or expressions, a join and a view on a view get their own conditions as filters when their WHERE
-// clause is compiled. For the others the answer depends on the whole definition, options included, so it is given here
+// For views with aliases or expressions, joins, and views on views, the conditions become filters when the WHERE clause
+// is compiled. For other views, the decision depends on the whole definition, including its options, so it is made here
 // from the finished descriptor.
 //
-// No view can apply a condition on a static column. CREATE refuses it; a stored view keeps it in its text.
+// No view can apply a condition on a static column. CREATE rejects it where it would have to be applied, and an
+// existing view keeps it only in its WHERE text.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -19,7 +20,7 @@ import { whereConditions } from "./where-text.ts"
 import { tableWithId } from "./view-dependencies.ts"
 import { notNull } from "./view-source.ts"
 
-/** Whether the view uses none of the extensions. */
+/** Returns true if Cassandra would accept the view, that is, it uses none of Belvedere's view extensions. */
 export function isCassandraView({ view, columns }: TableDescriptor, base: TableDescriptor): boolean {
   const { written, groups, join, partOf, maintenance, newKeyColumns, filters, whereClause } = view as ViewDescriptor
   if ((written ?? groups ?? join ?? partOf ?? maintenance) !== undefined || newKeyColumns.length > 1) return false
@@ -29,14 +30,14 @@ export function isCassandraView({ view, columns }: TableDescriptor, base: TableD
   return columns.filter(isInKey).every(({ name }) => restricted.has(name))
 }
 
-/** The columns of the base that the view's own WHERE clause requires to be non-null, without any effect so far. */
+/** Returns the base columns on which the view's own WHERE clause has an IS NOT NULL that the view does not apply. */
 export function ignoredColumns(table: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
   return unfiltered(table, requiredColumns(table, base))
 }
 
 /**
- * The view with a filter for each IS NOT NULL that it has to apply, in its own WHERE clause or in that of the view it
- * selects from. Returns the same object if there is nothing to change. REQUIRES: the view has no join.
+ * Returns the view with a filter for each IS NOT NULL that it must apply, whether from its own WHERE clause or from
+ * that of the view it selects from. Returns the same object if nothing is missing. REQUIRES: the view has no join.
  */
 export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
@@ -69,14 +70,14 @@ export function withNotNullFilters(keyspace: KeyspaceDescriptor, table: TableDes
   }
 }
 
-/** Whether the view has IS NOT NULL on a non-frozen column as a filter, which earlier releases cannot read. */
+/** Returns true if the view filters by IS NOT NULL on a non-frozen column. Earlier releases cannot read such a view. */
 export function hasNonFrozenFilter(keyspace: KeyspaceDescriptor, { view }: TableDescriptor): boolean {
   const filtered = new Set(view?.filters.map(({ column }) => column))
   const { columns } = tableWithId(keyspace, (view as ViewDescriptor).baseTable)
   return filtered.size > 0 && columns.some(({ id, type }) => filtered.has(id) && isMultiCell(type))
 }
 
-/** The view at the bottom of a chain of views on views: the one that selects from the base table. */
+/** Follows a chain of views on views, and returns the view that selects directly from the base table. */
 function rootOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor {
   let root = table
   while (root.view?.written !== undefined && root.view.written.from !== root.view.baseTable) {
@@ -85,7 +86,10 @@ function rootOf(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDesc
   return root
 }
 
-/** Empty for a view with a written definition, whose conditions are all filters and may name aliases. */
+/**
+ * Returns the non-key base columns that have IS NOT NULL in the view's WHERE clause. The result is empty for a view
+ * with a `written` definition, whose conditions are all filters already and may refer to aliases.
+ */
 function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): ColumnDescriptor[] {
   if (view === null || view.written !== undefined) return []
   const conditions = whereConditions(view.whereClause)
@@ -93,7 +97,10 @@ function requiredColumns({ view }: TableDescriptor, base: TableDescriptor): Colu
   return base.columns.filter((column) => !isInKey(column) && names.has(column.name))
 }
 
-/** A view has no row whose context lacks a cell, so context columns need no further filter. */
+/**
+ * Returns those of `columns` that the view does not yet require to be non-null. Context columns need no filter, because
+ * a view row is visible only while all its context cells are live.
+ */
 function unfiltered({ view }: TableDescriptor, columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
   const { context, filters } = view as ViewDescriptor
   const applied = new Set([...context.map(({ base }) => base), ...filters.map(({ column }) => column)])

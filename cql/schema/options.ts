@@ -1,4 +1,4 @@
-// The options of CREATE and ALTER for tables and views: WITH a = b AND ..., checked in Cassandra's words.
+// Parses and validates the WITH options of CREATE and ALTER for tables and views, with Cassandra's error messages.
 import type { TableOptions } from "../../data/schema.ts"
 import { DEFAULT_TABLE_OPTIONS } from "../../data/table-options.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -31,18 +31,18 @@ const KNOWN: ReadonlySet<string> = new Set([
   "speculative_retry",
 ])
 
-/** The smallest false positive chance that a Bloom filter of at most 20 bits a key gives. */
+/** The lowest false positive chance that a Bloom filter can reach with at most 20 bits per key. */
 const MIN_BLOOM_FILTER_FP_CHANCE = 6.71e-5
 export const MAX_TIME_TO_LIVE_SECONDS = 20 * 365 * 24 * 60 * 60
 const LEVELED_FP_CHANCE = 0.1
 
 export interface GivenOptions {
   readonly options: TableOptions
-  /** WITH ID = ...; null when it is not given. */
+  /** The table id from `WITH ID = ...`, or null if it is not given. */
   readonly uuid: string | null
 }
 
-/** The options of a new table or view. */
+/** Returns the validated options of a new table or view, with defaults filled in. */
 export function newOptions(properties: readonly Property[]): GivenOptions {
   const given = new Properties(properties, KNOWN)
   const options = applied(DEFAULT_TABLE_OPTIONS, given)
@@ -114,13 +114,16 @@ function readRepairOption(given: Properties): string | undefined {
   return strategy
 }
 
-/** Replicas of a view get entries, which are not changes of what readers see. */
+/**
+ * Rejects `cdc` on a view. View replicas receive internal view entries, which do not correspond to the changes that
+ * readers see.
+ */
 export function refuseCdcOfView({ cdc }: TableOptions): void {
   if (cdc)
     throw new InvalidRequestError("Cannot set cdc for a materialized view: capture the changes of its base table")
 }
 
-/** Values are blobs and kept as 0x text. */
+/** Validates the `extensions` option. Its values are blobs, which are stored as hexadecimal text with the prefix 0x. */
 function extensionsOption(options: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
   for (const [name, value] of options) {
     if (!/^0x([0-9a-f]{2})*$/i.test(value))

@@ -1,4 +1,4 @@
-// The properties of a WITH clause, read by name: each is taken once, and what nobody takes is unknown.
+// Typed access to the properties of a WITH clause. The constructor rejects names that are not in `known`.
 import { SyntaxError } from "../errors.ts"
 import type { Property } from "../language/ast-schema.ts"
 
@@ -16,7 +16,10 @@ export class Properties {
     return this.#byName.has(name)
   }
 
-  /** Undefined when it is not given. All of these throw SyntaxError when the value is of another shape. */
+  /**
+   * Like the other getters, returns undefined if the property is absent, and throws SyntaxError if its value has the
+   * wrong type.
+   */
   text(name: string): string | undefined {
     const value = this.#byName.get(name)?.value
     if (value === undefined) return undefined
@@ -58,14 +61,17 @@ export class Properties {
   }
 }
 
-/** A 32-bit integer, or null. */
+/** Parses a signed 32-bit integer. Returns null if the text is invalid or out of range. */
 export function parseJavaInteger(text: string): number | null {
   if (!/^[+-]?\d{1,10}$/.test(text)) return null
   const value = Number(text)
   return value >= -0x80000000 && value <= 0x7fffffff ? value : null
 }
 
-/** A double as messages and DESCRIBE print it: with a fraction, and an exponent outside 1e-3 to 1e7. */
+/**
+ * Formats a double like Java, for messages and DESCRIBE: always with a decimal point, and with an exponent if the
+ * magnitude is outside 1e-3 to 1e7.
+ */
 export function formatDouble(value: number): string {
   const size = Math.abs(value)
   if (value === 0 || (size >= 1e-3 && size < 1e7)) return Number.isInteger(value) ? value.toFixed(1) : String(value)

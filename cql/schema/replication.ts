@@ -1,4 +1,4 @@
-// The replication option of keyspaces: strategy classes, factors, and what is odd about them in this cluster.
+// Validates and normalizes the `replication` option of keyspaces, and warns about factors that do not suit the cluster.
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
 import type { ClusterShape } from "../plan.ts"
 
@@ -9,8 +9,9 @@ const FACTOR = "replication_factor"
 const DEFAULT_FACTOR = "1"
 
 /**
- * The stored form: the full class name, then the factors. `previous` is what an altered keyspace has.
- * NetworkTopologyStrategy's replication_factor becomes a factor for each data centre of the cluster. Throws ConfigurationError.
+ * Validates the option and returns its stored form: the full class name, then the factors. `previous` is the current
+ * replication for ALTER KEYSPACE, and null for CREATE. For NetworkTopologyStrategy, `replication_factor` is expanded to
+ * a factor for each data centre of the cluster. Throws ConfigurationError.
  */
 export function replicationOption(
   keyspace: string,
@@ -60,7 +61,8 @@ function networkOptions(
   const everywhere = options.get(FACTOR) ?? (options.size === 0 ? (previous?.[FACTOR] ?? DEFAULT_FACTOR) : undefined)
   options.delete(FACTOR)
   if (everywhere !== undefined) {
-    // An altered keyspace keeps the factors that it has: only data centres that are new to it get this one.
+    // On ALTER, existing data centres keep their factors. `replication_factor` applies only to those new to the
+    // keyspace.
     for (const [name, factor] of Object.entries(previous ?? {})) {
       if (name !== "class" && name !== FACTOR && !options.has(name)) options.set(name, factor)
     }
@@ -90,7 +92,10 @@ function checkedFactor(text: string): string {
   return String(factor)
 }
 
-/** Factors that this cluster cannot satisfy, or only with several replicas on one machine (racks tell machines apart). */
+/**
+ * Returns a warning for each factor that exceeds the number of nodes or racks. Racks identify machines, so too few
+ * racks means several replicas on one machine.
+ */
 export function replicationWarnings(
   keyspace: string,
   replication: Replication,

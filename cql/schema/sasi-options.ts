@@ -1,4 +1,4 @@
-// What a SASI index may be made on and with which options, in Cassandra's words and order.
+// Validates the target and options of a SASI index, with Cassandra's error messages and order of checks.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { SASI_ANALYZERS, type SasiOptions, isAnalyzed, isTrue } from "../../data/sasi-analyzers.ts"
 import { sasiIndex, sasiMode } from "../../data/sasi-index.ts"
@@ -11,7 +11,7 @@ export const SASI_WARNING = "SASI indexes are experimental and are not recommend
 
 const ONE_CASE = "Options to normalize terms cannot be both uppercase and lowercase at the same time"
 
-/** Throws ConfigurationError. */
+/** Validates a new SASI index. Throws ConfigurationError. */
 export function checkSasi(targets: readonly Target[], options: SasiOptions): void {
   const [target] = targets
   if (target === undefined || targets.length > 1) {

@@ -1,4 +1,5 @@
-// What a schema statement takes a permission for, by the schema of the moment: asked whenever the statement is worked out.
+// Determines the permissions that a schema statement requires. They depend on the current schema, so they are computed
+// on every attempt to execute the statement.
 import type { Permission } from "../../data/roles.ts"
 import type { AggregateDescriptor, FunctionDescriptor, Schema, SchemaDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -19,11 +20,14 @@ import { baseTablesOf } from "../../data/view-shape.ts"
 interface Site {
   readonly schema: Schema
   readonly descriptor: SchemaDescriptor
-  /** Of the session. */
+  /** The session's keyspace. */
   readonly keyspace: string | null
 }
 
-/** Nothing for what the statement is refused for anyway: a keyspace that is not there, or one that no statement changes. */
+/**
+ * Returns the required permissions. The list is empty if the keyspace does not exist or is not user-modifiable, because
+ * the statement then fails anyway.
+ */
 export function schemaNeeds(statement: SchemaStatement, site: Site): readonly SchemaNeed[] {
   if (statement.kind === "createKeyspace") return [{ permission: "CREATE", resource: ALL_KEYSPACES }]
   const keyspace = keyspaceOf(statement) ?? site.keyspace
@@ -80,7 +84,7 @@ export function schemaNeeds(statement: SchemaStatement, site: Site): readonly Sc
     case "createTrigger":
       return [{ superuserFor: "Only superusers are allowed to perform CREATE TRIGGER queries" }]
     case "dropTrigger":
-      // The spelling is Cassandra's.
+      // The typo is in Cassandra's message too.
       return [{ superuserFor: "Only superusers are allowed to perfrom DROP TRIGGER queries" }]
   }
 }
@@ -119,7 +123,7 @@ function indexedTable(schema: Schema, keyspace: string, index: string): string |
   )
 }
 
-/** Null: there is no such view. */
+/** Returns the names of the view's base tables, or null if there is no such view. */
 function baseTables(schema: Schema, keyspace: string, view: string): string[] | null {
   const found = schema.table(keyspace, view)?.view ?? null
   return found === null ? null : baseTablesOf(found).flatMap((id) => schema.tableById(id)?.name ?? [])

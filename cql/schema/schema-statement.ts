@@ -1,5 +1,5 @@
-// Compiles a schema statement: what can be checked without a schema is checked at once, the rest in `transform`, which
-// sees the schema of the moment and may be run again against a newer one.
+// Compiles a schema statement into a plan. Checks that do not depend on the schema run at compile time. The others run
+// in `transform`, which gets the current schema and may be retried against a newer one.
 import { schemaVersion } from "../../data/resolve-schema.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -18,7 +18,10 @@ import { alterType, createType, dropType } from "./user-types.ts"
 import { createTrigger, dropTrigger } from "./triggers.ts"
 import { createView } from "./view.ts"
 
-/** `keyspace`: the session's; `functions`: what runs the bodies of functions. Throws RequestErrors. */
+/**
+ * Compiles any DDL statement. `keyspace` is the session's keyspace, and `functions` provides the runtime for
+ * user-defined functions. Throws a RequestError if the statement is invalid.
+ */
 export function compileSchemaStatement(
   statement: SchemaStatement,
   keyspace: string | null,
@@ -48,7 +51,7 @@ function withoutProperties(statement: SchemaStatement, names: readonly string[])
   return kind === "createTable" || kind === "createView" || kind === "alterView" ? without(statement) : statement
 }
 
-/** What alters nothing is no event. */
+/** Turns an update that leaves the schema as it was into an outcome without a schema change event. */
 function withoutNothing(outcome: SchemaOutcome, before: SchemaDescriptor): SchemaOutcome {
   if (
     outcome.event?.change !== "UPDATED" ||

@@ -1,11 +1,12 @@
-// speculative_retry and additional_write_policy: 99p, 99PERCENTILE, 50ms, ALWAYS, NEVER, NONE, MIN(99p,50ms), MAX(...).
+// Parses the values of `speculative_retry` and `additional_write_policy`: 99p, 99PERCENTILE, 50ms, ALWAYS, NEVER, NONE,
+// MIN(99p,50ms) and MAX(...).
 import { ConfigurationError } from "../errors.ts"
 
 const PERCENTILE = /^(\d+(?:\.\d+)?|\.\d+)(?:p|percentile)$/i
 const FIXED = /^(\d+(?:\.\d+)?|\.\d+)ms$/i
 const HYBRID = /^(min|max)\(([^,()]+),([^,()]+)\)$/i
 
-/** The policy in the form in which Cassandra prints it; undefined stays undefined. Throws ConfigurationError. */
+/** Normalizes a policy to the form that Cassandra prints, and passes undefined through. Throws ConfigurationError. */
 export function speculationOption(text: string | undefined): string | undefined {
   if (text === undefined) return undefined
   const simple = simplePolicy(text)

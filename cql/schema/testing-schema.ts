@@ -1,4 +1,4 @@
-// A schema that statements are run against one after the other, without a cluster: for tests.
+// A test helper that applies schema statements one at a time to an in-memory schema, without a cluster.
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { Schema, SchemaDescriptor, TableDescriptor } from "../../data/schema.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -24,7 +24,7 @@ export class SchemaSandbox {
     return resolveSchema(this.descriptor, [])
   }
 
-  /** Parses, compiles and applies one schema statement. Throws RequestErrors, and then nothing has changed. */
+  /** Parses, compiles and applies one schema statement. If it throws a RequestError, the schema is unchanged. */
   run(text: string): SchemaOutcome {
     const plan = compileSchemaStatement(parseStatement(text) as SchemaStatement, this.keyspace, this.functions)
     const newUuid = (): string => `00000000-0000-4000-8000-${String(++this.#uuids).padStart(12, "0")}`

@@ -1,4 +1,5 @@
-// CREATE and DROP TRIGGER. Triggers are Java classes, and there is no Java here: a class is never found.
+// CREATE TRIGGER and DROP TRIGGER. Triggers are Java classes, which Belvedere cannot load. After Cassandra's other
+// checks, CREATE therefore always fails as it would for a missing class, and DROP never finds a trigger.
 import { InvalidRequestError } from "../errors.ts"
 import type { CreateTriggerStatement, DropTriggerStatement } from "../language/ast-schema.ts"
 import type { SchemaPlan } from "../plan.ts"

@@ -1,11 +1,15 @@
-// Records in a table's descriptor that it may hold values which releases before the feature level `viewRules` would
-// treat otherwise. A table gets such a mark only while it cannot have rows that were stored the earlier way.
+// Sets the descriptor flags `keepsVectors` and `longKeys`, which mark tables whose values are handled differently from
+// releases before the feature level `viewRules`. A table gets such a flag only while it cannot contain rows that were
+// stored the earlier way.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { SchemaDescriptor, TableDescriptor, TableId } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
 import { directParts } from "../values/types.ts"
 
-/** `next` with the marks that its changes from `before` allow. REQUIRES: every node is upgraded. */
+/**
+ * Returns `next` with the flags that the change from `before` allows: `longKeys` on new views, and `keepsVectors` on
+ * tables that get their first vector of sets or maps. REQUIRES: every node is upgraded.
+ */
 export function withUpgradedTables(before: SchemaDescriptor, next: SchemaDescriptor): SchemaDescriptor {
   const earlier = new Map(before.keyspaces.flatMap(({ tables }) => tables).map((table) => [table.id, table]))
   const keyspaces = next.keyspaces.map((keyspace) => {
@@ -19,14 +23,20 @@ export function withUpgradedTables(before: SchemaDescriptor, next: SchemaDescrip
   return { ...next, keyspaces }
 }
 
-/** The schema of a release that never sorted sets inside vectors, with the marks that say so. Null: it needs none. */
+/**
+ * Sets `keepsVectors` on the affected tables of a schema from a release that never sorted sets inside vectors. Returns
+ * null if no table is affected.
+ */
 export function withVectorsKept(schema: SchemaDescriptor): SchemaDescriptor | null {
   if (!schema.keyspaces.some(({ tables }) => tables.some(isAffected))) return null
   const keyspaces = schema.keyspaces.map((each) => ({ ...each, tables: markVectors(each.tables, isAffected) }))
   return { ...schema, keyspaces }
 }
 
-/** For views that are yet to be built, by nodes of which some do not know the mark. */
+/**
+ * Removes `longKeys` from all views. A restore uses this, before it builds the views, if some nodes do not know the
+ * flag.
+ */
 export function withoutLongKeys(schema: SchemaDescriptor): SchemaDescriptor {
   const unmarked = (table: TableDescriptor): TableDescriptor => {
     if (table.view === null) return table
@@ -36,7 +46,10 @@ export function withoutLongKeys(schema: SchemaDescriptor): SchemaDescriptor {
   return { ...schema, keyspaces: schema.keyspaces.map((each) => ({ ...each, tables: each.tables.map(unmarked) })) }
 }
 
-/** Marks the tables for which `keeps` holds, and their views, which are searched for the values of their tables. */
+/**
+ * Sets `keepsVectors` on the tables for which `keeps` holds. Their views get it too, because they are queried with the
+ * same values.
+ */
 function markVectors(
   tables: readonly TableDescriptor[],
   keeps: (table: TableDescriptor) => boolean,

@@ -1,5 +1,5 @@
-// CREATE, ALTER and DROP TYPE. Descriptors hold user types in full wherever they are used, so that a change of one is a
-// change of every table and type that uses it.
+// CREATE, ALTER and DROP TYPE. Descriptors embed the full definition of a user type wherever it is used, so altering a
+// type rewrites every table, type and function that uses it.
 import type { CqlType } from "../../data/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -137,7 +137,7 @@ function fieldsWith(
   return [...type.fields, added]
 }
 
-/** The type as written, with its user types' keyspace. */
+/** Qualifies each user type in a parsed type with its keyspace, for error messages. */
 function qualified(node: TypeNode, keyspace: string): TypeNode {
   switch (node.kind) {
     case "user":
@@ -157,7 +157,7 @@ function qualified(node: TypeNode, keyspace: string): TypeNode {
   }
 }
 
-/** What is in a tuple is frozen without saying so. */
+/** Wraps a user type in `frozen<>`, because the elements of a tuple are implicitly frozen. */
 function inTuple(node: TypeNode): TypeNode {
   return node.kind === "user" ? { kind: "frozen", type: node } : node
 }
@@ -175,14 +175,14 @@ function renamedFields(
   keyspace: string,
 ): readonly Field[] {
   const fields = [...type.fields]
-  // Two fields may share a name between renames; the first of them is meant.
+  // Two fields may temporarily share a name between renames. A rename then applies to the first of them.
   const indexes = new Map(fields.map(({ name }, index) => [name, [index]]))
   for (const { from, to } of renames) {
     checkNameSize("Field", to)
     const index = indexes.get(from)?.shift()
     if (index === undefined) {
       if (ifExists) continue
-      // Cassandra's spelling.
+      // The typo is in Cassandra's message too.
       throw new InvalidRequestError(`Unkown field ${from} in user type ${keyspace}.${type.name}`)
     }
     fields[index] = { ...(fields[index] as Field), name: to }
@@ -199,12 +199,14 @@ function renamedFields(
   return fields
 }
 
-/** The keyspace with the type in its new form, in every type and table. */
+/**
+ * Returns the keyspace with the new definition of the type substituted in all types, tables, functions and aggregates.
+ */
 function withChangedType(keyspace: KeyspaceDescriptor, changedType: TypeDescriptor): KeyspaceDescriptor {
   const types = keyspace.types.map((type) =>
     type.name === changedType.name ? changedType : withFields(type, keyspace.name, changedType),
   )
-  // Types may hold other types that hold the changed one: what a table holds is replaced from the innermost outwards.
+  // The changed type may be nested inside other types, so the replacement recurses, from the innermost type outwards.
   const replace = (type: CqlType): CqlType => replaceUserType(type, keyspace.name, changedType)
   const tables = keyspace.tables.map((table) => {
     const typesOf = ({ type, mask }: ColumnDescriptor): readonly CqlType[] => [type, ...(mask?.argumentTypes ?? [])]

@@ -1,10 +1,14 @@
-// The columns of a new view, and how they hold the base's.
+// Lays out the columns of a new view, and maps base columns to them.
 //
-// Ids like those of any table: key columns in key order, then the selected others by name; behind them the hidden columns
-// in which the engine keeps its evidence (views.md): a context column for each new key column and filter column, when
-// there is no new key column a virtual column for each regular column that is not selected, and the witness.
-// A non-frozen column with IS NOT NULL is not context: unless it is selected, it gets a virtual column.
-// A computed value has no cells: its sources are stored instead, in hidden columns unless the view has them already.
+// As in any table, ids go first to the key columns in key order, then to the other selected columns by name. They are
+// followed by the hidden columns that view maintenance needs (docs/internals/views.md):
+//
+// - a context column for each regular base column in the view's key or filters;
+// - if the key has no regular base column, a virtual column for each unselected regular column;
+// - the witness.
+//
+// A non-frozen column with IS NOT NULL is not part of the context. Unless it is selected, it gets a virtual column. A
+// computed column stores no cells. Its sources are stored instead, in hidden columns unless the view already has them.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { viewEqualForms } from "../../data/key-forms.ts"
 import type { ColumnDescriptor, ColumnId, ColumnSchema, HiddenRole, ViewDescriptor } from "../../data/schema.ts"
@@ -17,7 +21,7 @@ import type { ViewWhere } from "./view-where.ts"
 
 type Pair = ViewDescriptor["selected"][number]
 
-/** Collects the view's columns; ids count up. REQUIRES: every key column before `finish`. */
+/** Builds the column list of a view, assigning ascending ids. REQUIRES: all key columns are added before `finish`. */
 export class ViewColumns {
   readonly columns: ColumnDescriptor[] = []
   readonly #source: ViewSource
@@ -29,15 +33,16 @@ export class ViewColumns {
     this.#selection = selection
   }
 
-  /** `descending` undefined: as in the base. */
+  /** Adds a key column. If `descending` is undefined, the column keeps the order that it has in the base table. */
   key(name: string, kind: "partition_key" | "clustering", position: number, descending: boolean | undefined): void {
     const base = this.#selection.columns.get(name) as ColumnSchema
-    // In the partition key it tells the order of the keys of IN, as in Cassandra.
+    // For a partition key column, `reversed` determines the order of the keys of an IN query, as in Cassandra.
     const reversed = kind === "clustering" ? (descending ?? base.reversed) : base.reversed
     this.#key.push(base)
     this.columns.push({ id: this.columns.length, name, type: base.type, kind, position, reversed, hidden: null })
   }
 
+  /** Adds the non-key and hidden columns, and returns the view's descriptor. */
   finish(statement: CreateViewStatement, where: ViewWhere): ViewDescriptor {
     const source = this.#source
     const { base } = source
@@ -93,7 +98,7 @@ export class ViewColumns {
     }
   }
 
-  /** Adds a column for the cells of one of the base. */
+  /** Adds a view column that stores the cells of a base column, and returns the pair of their ids. */
   #hold({ id, name, type }: ColumnSchema, hidden: ColumnDescriptor["hidden"]): Pair {
     return { base: id, view: this.#add({ name: hidden === null ? name : hiddenName(hidden, name), type, hidden }) }
   }

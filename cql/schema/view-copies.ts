@@ -1,9 +1,10 @@
-// The hidden copies of a view that exist while it is rebuilt, as edits of a keyspace's descriptor.
+// Edits a keyspace descriptor to manage the hidden copies of a view that exist while the view is rebuilt.
 //
-// The successor `NAME$new` follows the current rules and is built beside the view. Then it takes the view's name, and
-// the view stays for a while as the predecessor `NAME$old`. A copy is `partOf` the view that clients see, so that it is
-// hidden, dropped and authorized with it. A join with a stored right side has a copy of each part, the left one first.
-// Copies have table ids of their own, but share the view's UUID, which is all that clients know of its identity.
+// The successor `NAME$new` follows the current view rules (view-rules.ts) and is built alongside the view. It then
+// takes over the view's name, and the old view is kept for a while as the predecessor `NAME$old`. A copy is `partOf`
+// the view that clients see, so it is hidden, and is dropped and authorized together with that view. A join with a
+// stored right side has a copy of each part, the left one first. Copies have their own table ids but share the view's
+// UUID, which is the only identity that clients see.
 import type {
   KeyspaceDescriptor,
   SchemaDescriptor,
@@ -16,6 +17,7 @@ import { isHiddenView } from "../../data/shown-table.ts"
 import { storedParts } from "./view-dependencies.ts"
 import { withCurrentRules } from "./view-rules.ts"
 
+/** The tables that store one view: the view itself and, for some joins, the hidden right side. */
 export type Parts = readonly TableDescriptor[]
 
 const SUFFIXES: Readonly<Record<ViewCopy, string>> = { successor: "$new", predecessor: "$old" }
@@ -24,13 +26,16 @@ export function visibleViews({ tables }: KeyspaceDescriptor): TableDescriptor[] 
   return tables.filter((table) => table.view !== null && !isHiddenView(table))
 }
 
-/** Empty if the view has no such copy. */
+/** Returns the parts of the view's successor or predecessor, or an empty array if it has no such copy. */
 export function copyOf(keyspace: KeyspaceDescriptor, { name }: TableDescriptor, copy: ViewCopy): TableDescriptor[] {
   const left = keyspace.tables.find((table) => table.name === name + SUFFIXES[copy])
   return left === undefined ? [] : storedParts(keyspace, left)
 }
 
-/** The parts as a hidden copy of the view `owner`. A copy answers no query in its table's place. */
+/**
+ * Turns the parts into a hidden copy of the view `owner`. `query_rewrite` is turned off, so that a copy never serves
+ * queries on the base table.
+ */
 export function asCopy(parts: Parts, owner: TableId, copy: ViewCopy): TableDescriptor[] {
   return parts.map((part) => {
     const { maintenance, ...view } = part.view as ViewDescriptor
@@ -41,7 +46,7 @@ export function asCopy(parts: Parts, owner: TableId, copy: ViewCopy): TableDescr
   })
 }
 
-/** The parts of a visible view under other ids. */
+/** Returns the parts of a visible view with the given table ids, and updates the references between the parts. */
 export function renumbered(parts: Parts, ids: readonly TableId[]): TableDescriptor[] {
   const [left, right] = ids as [TableId, TableId | undefined]
   return parts.map((part, index) => {
@@ -58,7 +63,10 @@ export function withReplaced(keyspace: KeyspaceDescriptor, removed: Parts, added
   return { ...keyspace, tables: tables.toSorted((a, b) => (a.name < b.name ? -1 : 1)) }
 }
 
-/** The keyspace in which `next`, which has the ids of a copy, is the visible view and `current` its predecessor. */
+/**
+ * Returns the keyspace in which `next`, which has the ids of a copy, is the visible view and `current` is its
+ * predecessor. Views that select from `current` are redirected to `next`.
+ */
 export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, next: Parts): KeyspaceDescriptor {
   const [from, to] = [current[0]?.id, next[0]?.id] as [TableId, TableId]
   const added = [...next, ...asCopy(current, to, "predecessor")]
@@ -70,7 +78,10 @@ export function withSwitchedView(keyspace: KeyspaceDescriptor, current: Parts, n
   return { ...keyspace, tables }
 }
 
-/** The keyspace as a statement has to see it in order to read the copy `left` by the name of the visible view. */
+/**
+ * Returns the keyspace with the copy `left` in place of the visible view, so that a statement that names the view can
+ * be compiled to read the copy.
+ */
 export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescriptor): KeyspaceDescriptor {
   const owner = keyspace.tables.find(({ id }) => id === left.view?.partOf) as TableDescriptor
   const current = storedParts(keyspace, owner)
@@ -90,7 +101,9 @@ export function withCopyShown(keyspace: KeyspaceDescriptor, left: TableDescripto
   )
 }
 
-/** For a schema whose views have no rows yet: all of them under the current rules, and without copies. */
+/**
+ * Converts all views to the current rules and removes their copies. This is valid only if the views have no rows yet.
+ */
 export function withAllViewsCurrent(schema: SchemaDescriptor): SchemaDescriptor {
   const keyspaces = schema.keyspaces.map((keyspace) => {
     const views = keyspace.tables.filter(({ view }) => view !== null)

@@ -1,4 +1,4 @@
-// What a refused CREATE MATERIALIZED VIEW may have meant.
+// Suggests a corrected statement for the error message of a rejected CREATE MATERIALIZED VIEW.
 import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
@@ -6,7 +6,10 @@ import type { CreateViewStatement, PrimaryKeyDefinition } from "../language/ast-
 import { columnNode, columnsIn, selectorName, selectorOf } from "../select/expression-tree.ts"
 import { rowKeyOf } from "./view-source.ts"
 
-/** The same view with the whole key of its base in its key, each column once, the key selected, and no static columns. It may be wrong in other ways. */
+/**
+ * Returns the statement with common mistakes fixed: the view's key contains the whole base key and no duplicates, all
+ * key columns are selected, and no static column is. The result may still be invalid for other reasons.
+ */
 export function correctedView(statement: CreateViewStatement, from: TableSchema): CreateViewStatement {
   const plain = (name: string): Selector => selectorOf(columnNode(name), name)
   const given = statement.selectors ?? from.columns.map(({ name }) => plain(name))
@@ -42,7 +45,7 @@ function correctedKey(
   return { partitionKey: [...partition], clustering: others }
 }
 
-/** The statement, without its options. */
+/** Formats the statement as CQL, without its options. */
 export function viewText(
   { view, selectors, baseTable, primaryKey }: CreateViewStatement,
   { whereClause }: ViewDescriptor,

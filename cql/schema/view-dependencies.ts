@@ -1,4 +1,5 @@
-// What ALTER and DROP must see to because a view with a written definition stands on what they change.
+// Finds the views that depend on a table, column, view or user type, and rejects ALTER and DROP statements that would
+// break them.
 import type {
   ColumnDescriptor,
   Computation,
@@ -16,14 +17,17 @@ import { TokenStream } from "../language/token-stream.ts"
 import { referencesUserType } from "../values/types.ts"
 import { nodesIn, parseExpression } from "../select/expression-tree.ts"
 
-/** The views that read the table, joins by their own descriptors and not by their hidden sides. `column`: only those that read it. */
+/**
+ * Returns the views that read the table or, if `column` is given, that column. A hidden view, such as the right side of
+ * a join, is reported as the visible view that it belongs to.
+ */
 export function dependentViews(
   keyspace: KeyspaceDescriptor,
   table: TableDescriptor,
   column?: ColumnDescriptor,
 ): TableDescriptor[] {
   const reads = (view: ViewDescriptor): boolean => {
-    // Selected, compared, or watched: a row may be in the view because of this column alone.
+    // Virtual columns count like selected and context columns, because one of them alone can keep a view row alive.
     const held = view.baseTable === table.id ? [...view.selected, ...view.context, ...view.virtual] : null
     const joined = view.join?.right === table.id ? view.join.origins.filter(({ side }) => side === "right") : null
     if (column === undefined) return held !== null || joined !== null
@@ -37,25 +41,27 @@ export function dependentViews(
 
 const tablesById = new WeakMap<KeyspaceDescriptor, ReadonlyMap<TableId, TableDescriptor>>()
 
-/** REQUIRES: the keyspace has the table. */
+/** Looks up a table or view by id. REQUIRES: the keyspace contains it. */
 export function tableWithId(keyspace: KeyspaceDescriptor, id: TableId): TableDescriptor {
   const tables = tablesById.get(keyspace) ?? new Map(keyspace.tables.map((table) => [table.id, table]))
   tablesById.set(keyspace, tables)
   return tables.get(id) as TableDescriptor
 }
 
-/** The view, then the hidden side of its join if it has one. */
+/** Returns the view, followed by the hidden right side of its join if it has one. */
 export function storedParts(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
   const join = table.view?.join
   return join === undefined || join.right === join.rightTable ? [table] : [table, tableWithId(keyspace, join.right)]
 }
 
-/** The view with all hidden views that belong to it: the side of a join, and the copies of a rebuild. */
+/**
+ * Returns the view and all hidden views that belong to it: the right side of a join, and the copies made by a rebuild.
+ */
 export function partsOf(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): TableDescriptor[] {
   return keyspace.tables.filter((table) => (table.view?.partOf ?? table.id) === id)
 }
 
-/** Before a view is dropped. Throws InvalidRequestError. */
+/** Throws InvalidRequestError if other views select from this view, which therefore cannot be dropped. */
 export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescriptor): void {
   const names = keyspace.tables
     .filter(({ view }) => view?.written?.from === id && view.copy === undefined)
@@ -66,7 +72,10 @@ export function checkNoViewsOn(keyspace: KeyspaceDescriptor, { id }: TableDescri
   )
 }
 
-/** Before a table gets a column of this name, which would take the place of an alias in a WHERE clause. Throws InvalidRequestError. */
+/**
+ * Throws InvalidRequestError if a new or renamed table column called `column` would shadow an alias in a view's WHERE
+ * clause.
+ */
 export function checkNoAlias(views: readonly TableDescriptor[], column: string): void {
   const isFollowing = (id: number): boolean => views.find((each) => each.id === id)?.view?.written === undefined
   for (const { name, view } of views) {
@@ -89,7 +98,10 @@ export function checkNoAlias(views: readonly TableDescriptor[], column: string):
   }
 }
 
-/** Before a user type gets these fields: no computation may lose a field, and no stored key may change. Throws InvalidRequestError. */
+/**
+ * Throws InvalidRequestError if changing the user type to `fields` would rename a field that a view's expression uses,
+ * or would change a computed key that is already stored.
+ */
 export function checkTypeChange(
   keyspace: KeyspaceDescriptor,
   type: TypeDescriptor,
@@ -107,7 +119,7 @@ export function checkTypeChange(
     const keys = view.computed ?? []
     const ofKeys = keys.flatMap((computed) => nodesOver(base.columns, computed))
     const ofValues = columns.flatMap(({ computed }) => (computed === undefined ? [] : nodesOver(columns, computed)))
-    // A literal of the type names fields as well; in a selector it is parsed as a map.
+    // A literal of the type also names fields. In a selector, such a literal is parsed as a map.
     const losesField = [...ofKeys, ...ofValues].some((node) =>
       node.kind === "field"
         ? renamed.includes(node.field)

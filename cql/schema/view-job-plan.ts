@@ -21,7 +21,7 @@ const JOB_TIMEOUT_MS = 3_600_000
 const MAX_TIMEOUT_MS = 86_400_000
 const MAX_CONCURRENCY = 1024
 const MAX_RATE = 0x7fffffff
-/** The scope of a job stands in the metadata log: this is room for some 600 keys. */
+/** The size limit of a job's scope, which is stored in the metadata log. It allows about 600 keys. */
 const MAX_SCOPE_BYTES = 64 * 1024
 
 const RESULT_TYPES = {
@@ -36,7 +36,9 @@ const RESULT_TYPES = {
   unsettled: "bigint",
 } as const
 
-/** Of the row that a job is answered with: some columns of system_views.view_jobs. */
+/**
+ * The metadata of the row that a job statement returns, which has a subset of the columns of system_views.view_jobs.
+ */
 export const JOB_RESULT = resultMetadata(
   Object.entries(RESULT_TYPES).map(([name, type]) => ({
     keyspace: "system_views",
@@ -46,7 +48,7 @@ export const JOB_RESULT = resultMetadata(
   })),
 )
 
-/** Throws InvalidRequestError. */
+/** Compiles a view job statement. Throws InvalidRequestError. */
 export function compileViewJob(statement: ViewJobStatement, context: CompileContext): ViewJobPlan {
   const { action, limits, where, isDryRun, isComplete } = statement
   const view = findTable(statement.view, context)
@@ -79,7 +81,10 @@ function positive(name: string, text: string, most: number): number {
   return value
 }
 
-/** The conditions are on the key of the view if they name its partition key, else on that of the base table. */
+/**
+ * Compiles the WHERE clause into a function that returns the job's scope. The conditions apply to the view's key,
+ * unless they name the partition key of the base table and not that of the view.
+ */
 function compileScope(
   view: TableSchema,
   base: TableSchema,
@@ -95,7 +100,7 @@ function compileScope(
   const isJoin = view.view?.join !== undefined
   const table = isJoin ? shownTable(view) : !isKeyed(view) && isKeyed(base) ? base : view
   const where = compileWhere(table, relations, { allowFiltering: true }, { ...context, table })
-  // The two sides have nothing else in common.
+  // A join can be scoped only by its partition key, because that is all that its two sides share.
   if (isJoin && where.clustering.length + where.filters.length + where.conditions.length > 0) {
     throw new InvalidRequestError(`WHERE must give the partition key or a token range of ${view.name}`)
   }

@@ -1,5 +1,5 @@
-// The options of a view that say when it is brought up to date: synchronous_updates, refresh, max_staleness and build; and whether
-// queries may rely on that: query_rewrite.
+// The view options that Cassandra lacks. `synchronous_updates`, `refresh`, `max_staleness` and `build` control when a
+// view is updated, and `query_rewrite` controls whether it may serve queries on its base table.
 import type { TableDescriptor, ViewDescriptor, ViewMaintenance } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
 import { ConfigurationError } from "../errors.ts"
@@ -21,7 +21,10 @@ const UNITS = [
   ["m", 60],
 ] as const
 
-/** The statement without these options. With Cassandra's rules they stay in it, to be refused as unknown. */
+/**
+ * Returns the statement without the maintenance options. If view extensions are disabled, they are left in, so that
+ * they are rejected as unknown properties.
+ */
 export function withoutMaintenance<T extends { readonly properties: readonly Property[] }>(
   statement: T,
   functions: FunctionContext,
@@ -30,7 +33,7 @@ export function withoutMaintenance<T extends { readonly properties: readonly Pro
   return { ...statement, properties: statement.properties.filter(({ name }) => !NAMES.has(name)) }
 }
 
-/** The view with those of these options that `properties` has. Throws ConfigurationError, SyntaxError. */
+/** Returns the view with the maintenance options in `properties` applied. Throws ConfigurationError or SyntaxError. */
 export function withMaintenance(
   table: TableDescriptor,
   properties: readonly Property[],
@@ -69,9 +72,12 @@ export function withMaintenance(
   return { ...table, view: { ...table.view, maintenance } }
 }
 
-/** No query on the base table could be known to ask for just the rows of such a view. */
+/**
+ * Rejects `query_rewrite` for a view with JOIN, HAVING, or computed keys or conditions, because no query on the base
+ * table can be shown to ask for exactly its rows.
+ */
 function checkRewritable({ join, groups, computed = [] }: ViewDescriptor): void {
-  // The key of a view of the whole table is a constant.
+  // An aggregate view without GROUP BY may have one computed column: its constant partition key.
   if (join === undefined && groups?.having === undefined && computed.length <= (groups?.isWhole === true ? 1 : 0))
     return
   throw new ConfigurationError(
@@ -79,7 +85,7 @@ function checkRewritable({ join, groups, computed = [] }: ViewDescriptor): void 
   )
 }
 
-/** The options that differ from their defaults, as DESCRIBE prints them. */
+/** Returns the options that differ from their defaults, as DESCRIBE prints them. */
 export function maintenanceTexts({
   refresh,
   isSynchronous,
@@ -97,7 +103,7 @@ export function maintenanceTexts({
   return texts
 }
 
-/** A duration in the largest unit that divides it. */
+/** Formats a number of seconds in the largest unit that divides it, such as `2h`. */
 export function secondsText(total: number): string {
   const [unit, size] = UNITS.find(([, each]) => total % each === 0) ?? ["s", 1]
   return `${total / size}${unit}`

@@ -1,5 +1,6 @@
-// Masks of the columns of views follow those of their tables. What is computed from a masked column is masked by
-// mask_null: it may be of another type, and would give the value away.
+// Propagates column masks (dynamic data masking) from base tables to their views. A column that is computed from a
+// masked column is masked with `mask_null`: unmasked, it would reveal the value, and the original mask may not fit its
+// type.
 import type {
   ColumnDescriptor,
   ColumnId,
@@ -14,7 +15,7 @@ const MASK_NULL: MaskDescriptor = { keyspace: "system", name: "mask_null", argum
 
 type MaskOf = (id: ColumnId) => MaskDescriptor | undefined
 
-/** The view with the masks that `base` has now. */
+/** Returns the view with the current column masks of `base`. */
 export function withMasksOf(base: TableDescriptor, table: TableDescriptor): TableDescriptor {
   const view = table.view as ViewDescriptor
   const ofBase = masksIn(base)
@@ -27,7 +28,10 @@ export function withMasksOf(base: TableDescriptor, table: TableDescriptor): Tabl
   return { ...table, columns }
 }
 
-/** The keyspace with the masks of its joins as their sides have them now. A joined column is masked when it is on either side. */
+/**
+ * Returns the keyspace with the column masks of each join updated from its two sides. A join column is masked if it is
+ * masked on either side.
+ */
 export function withJoinMasks(keyspace: KeyspaceDescriptor): KeyspaceDescriptor {
   const tables = keyspace.tables.map((table) => {
     if (table.view?.join === undefined) return table
@@ -67,7 +71,9 @@ function maskOfComputed(sources: readonly ColumnId[], maskOf: MaskOf): MaskDescr
   return sources.some((id) => maskOf(id) !== undefined) ? MASK_NULL : undefined
 }
 
-/** `maskOf`: of the columns that are stored. */
+/**
+ * Sets the mask of each visible column. `maskOf` returns the mask of a stored column; computed columns derive theirs.
+ */
 function masked(columns: readonly ColumnDescriptor[], maskOf: MaskOf): ColumnDescriptor[] {
   return columns.map(({ mask: _, ...column }) => {
     if (column.hidden !== null) return column

@@ -1,7 +1,9 @@
-// ALTER TABLE ... RENAME in the views of the table. Entries go by ids, so only names and texts change.
+// Applies ALTER TABLE ... RENAME to the table's views. View entries refer to columns by id, so only names and CQL texts
+// change.
 //
-// A view that Cassandra could have renames its column too, and so does one with groups. Any other keeps the names of its
-// columns, on which further views may stand: `id` becomes `key AS id`.
+// A view that selects table columns under their own names, as in Cassandra, has its column renamed too, and so does an
+// aggregate view. Any other view keeps its column names, because further views may select from it: after renaming `id`
+// to `key`, the selector `id` becomes `key AS id`.
 import type { TableDescriptor, ViewDescriptor, ViewGroups, ViewJoin, WrittenView } from "../../data/schema.ts"
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -13,7 +15,10 @@ interface Rename {
   readonly to: string
 }
 
-/** `tables`: the table, then the views that depend on it. Throws InvalidRequestError. */
+/**
+ * Returns `tables`, which are the table followed by its dependent views, with the column renamed. Throws
+ * InvalidRequestError.
+ */
 export function withRenamedColumn(tables: readonly TableDescriptor[], rename: Rename): TableDescriptor[] {
   const following = tables.filter(({ view }) => view?.written === undefined).map(({ id }) => id)
   return tables.map((table) => {

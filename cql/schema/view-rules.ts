@@ -1,7 +1,9 @@
-// The version of the rules by which a view's rows are derived (ViewDescriptor.rules).
+// Brings views up to the current version of the rules by which their rows are derived (`ViewDescriptor.rules`). Version
+// 2 applies IS NOT NULL outside the key (not-null-conditions.ts), and groups and joins by value (keys-by-value.ts).
 //
-// The current rules are expressed as a change of a finished descriptor. CREATE, the rebuild of a stored view and the
-// restore of a backup all apply the same change, and a view is affected exactly if the change does something.
+// The current rules are expressed as a transformation of a finished descriptor. CREATE, the rebuild of an existing view
+// and the restore of a backup all apply the same transformation. A view is affected by the rules exactly if the
+// transformation changes it.
 import type { KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import { refuseStaticCondition } from "./view-where.ts"
@@ -9,11 +11,11 @@ import { type Side, joinedColumnsWithForms, withGroupsByValue, withJoined } from
 import { hasNonFrozenFilter, ignoredColumns, isCassandraView, withNotNullFilters } from "./not-null-conditions.ts"
 import { storedParts, tableWithId } from "./view-dependencies.ts"
 
-/** Only NaN and booleans above 1 have other encodings in these types, which is not worth a warning. */
+/** In these types, only NaN and boolean bytes above 1 have alternative encodings, which is too rare for a warning. */
 const PRACTICALLY_UNIQUE: ReadonlySet<string> = new Set(["boolean", "float", "double"])
 
 /**
- * The view's stored parts under the current rules. Parts that need no change are returned as the same objects.
+ * Returns the view's stored parts under the current rules. Parts that need no change are returned as the same objects.
  * REQUIRES: the keyspace contains the view.
  */
 export function withCurrentRules(keyspace: KeyspaceDescriptor, table: TableDescriptor): TableDescriptor[] {
@@ -51,7 +53,10 @@ export function checkRules(keyspace: KeyspaceDescriptor, table: TableDescriptor)
   ]
 }
 
-/** The warnings for an ALTER that gives a view its first option that Cassandra lacks. Throws InvalidRequestError. */
+/**
+ * Returns the warnings for an ALTER that gives a view its first option that Cassandra lacks, and so activates IS NOT
+ * NULL conditions that were ignored. Throws InvalidRequestError if one of them is on a static column.
+ */
 export function checkAlteredRules(
   keyspace: KeyspaceDescriptor,
   before: TableDescriptor,
@@ -67,7 +72,10 @@ export function checkAlteredRules(
   ]
 }
 
-/** For the log: what a stored view says in its definition and cannot apply. Null: nothing. */
+/**
+ * Returns a log message about the conditions in an existing view's definition that cannot be applied, or null if there
+ * are none.
+ */
 export function unappliedConditions(keyspace: KeyspaceDescriptor, table: TableDescriptor): string | null {
   const base = tableWithId(keyspace, (table.view as ViewDescriptor).baseTable)
   const statics = ignoredColumns(table, base).filter(({ kind }) => kind === "static")

@@ -1,4 +1,5 @@
-// The SELECT clause of CREATE MATERIALIZED VIEW: the names that the view's columns get, and what they are in the base.
+// Resolves the SELECT clause of CREATE MATERIALIZED VIEW: the names of the view's columns, and the base columns or
+// computations that they stand for.
 import type { ColumnSchema, TableSchema, WrittenView } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Selector } from "../language/ast-dml.ts"
@@ -8,13 +9,15 @@ import { columnNode, expressionCql, selectorName, selectorOf } from "../select/e
 import type { ViewSource } from "./view-source.ts"
 
 export interface ViewSelection {
-  /** By the view's name for it: a column of the base, or a computed one. No column of the base is in it twice. */
+  /** The base column or computed column for each view column name. No base column appears twice. */
   readonly columns: ReadonlyMap<string, ColumnSchema>
-  /** Null: columns of a table under their own names, as in Cassandra. */
+  /**
+   * The select list as written, or null if the view only selects table columns under their own names, as in Cassandra.
+   */
   readonly written: WrittenView | null
 }
 
-/** Throws InvalidRequestError. */
+/** Resolves the select list. Aliases and expressions require `isExtended`. Throws InvalidRequestError. */
 export function viewSelection(statement: CreateViewStatement, source: ViewSource, isExtended: boolean): ViewSelection {
   const { from } = source
   const view = statement.view.name
@@ -32,7 +35,8 @@ export function viewSelection(statement: CreateViewStatement, source: ViewSource
   const used = source.base.statics.find((column) => sources.has(column))
   if (used !== undefined)
     throw new InvalidRequestError(`Cannot include static column '${used.name}' in materialized view '${view}'`)
-  // Of a column that is selected under several names, the one in the key is stored.
+  // A base column that is selected under several names is stored once, preferably under its name in the key. The other
+  // names become computed copies.
   const stored = new Set<number>()
   for (const name of new Set([
     ...statement.primaryKey.partitionKey,

@@ -1,7 +1,8 @@
-// What a new view selects FROM, a table or another view, in terms of the base table.
+// Resolves the FROM of a new view, which is a table or another view, in terms of the base table.
 //
-// Every expression resolves to a column of the base, or to a computed one with an id from FIRST_COMPUTED_ID on. A view on a
-// view takes over the expressions and conditions of its parent, so the base table feeds both and neither waits for the other.
+// Every expression resolves either to a base column or to a computed column with an id of at least FIRST_COMPUTED_ID. A
+// view on a view inherits the expressions and conditions of its parent, so the base table updates both directly and
+// neither waits for the other.
 import { isMultiCell } from "../../data/cql-type.ts"
 import type {
   ColumnId,
@@ -25,17 +26,20 @@ export class ViewSource {
   readonly base: TableSchema
   readonly #userFunctions: readonly string[]
   readonly #computed: ComputedColumn[] = []
-  /** By sources and text. */
+  /** The computed columns, keyed by their sources and text, so that equal expressions share one. */
   readonly #known = new Map<string, ComputedColumn>()
 
-  /** REQUIRES: `from` is a table of the schema, or a view without groups and joins. */
+  /** REQUIRES: `from` is a table in `schema`, or a view without aggregates or a join. */
   constructor(from: TableSchema, schema: Schema) {
     this.from = from
     this.base = from.view === null ? from : (schema.tableById(from.view.baseTable) as TableSchema)
     this.#userFunctions = userFunctionNames(schema, from.keyspace)
   }
 
-  /** `node` names columns of FROM. The result is called `name`. Throws InvalidRequestError. */
+  /**
+   * Resolves an expression over the columns of FROM to a base or computed column called `name`. Throws
+   * InvalidRequestError.
+   */
   resolve(node: Selectable, name: string): ColumnSchema {
     const named = this.from.columnByName
     if (node.kind !== "column" || !named.has(node.name)) checkedType(node, this.from, this.#userFunctions)
@@ -44,23 +48,26 @@ export class ViewSource {
     return { ...column, name, reversed: inner?.reversed ?? false }
   }
 
-  /** A column with the same values that is computed. A view stores each column of the base once. */
+  /** Returns a computed column with the same values as `column`, because a view stores each base column only once. */
   copyOf(column: ColumnSchema): ColumnSchema {
     if (column.id >= FIRST_COMPUTED_ID) return column
     return { ...this.#compute(baseNode(this.base, column.id)), name: column.name, reversed: column.reversed }
   }
 
-  /** Null for a column of the base. */
+  /** Returns the computed column with this id, or null if the id is that of a base column. */
   computation(id: ColumnId): ComputedColumn | null {
     return this.#computed[id - FIRST_COMPUTED_ID] ?? null
   }
 
-  /** The columns of the base that a column is, or is computed from. */
+  /** Returns the base columns that a computed column is computed from. For a base column, returns that column. */
   sourcesOf(id: ColumnId): ColumnSchema[] {
     return (this.computation(id)?.sources ?? [id]).map((source) => this.base.columnById[source] as ColumnSchema)
   }
 
-  /** The regular ones among the sources, each once: their cells are the evidence for these keys or conditions. */
+  /**
+   * Returns the distinct regular base columns behind the given key or filter columns. A view entry carries their cells
+   * as its context. Throws InvalidRequestError if one of them is non-frozen.
+   */
   evidenceOf(ids: readonly ColumnId[]): ColumnSchema[] {
     const sources = [...new Set(ids.flatMap((id) => this.sourcesOf(id)))].filter(({ kind }) => kind === "regular")
     const many = sources.find(({ type }) => isMultiCell(type))
@@ -71,7 +78,9 @@ export class ViewSource {
     )
   }
 
-  /** What a base row must satisfy to be in FROM. */
+  /**
+   * Returns the filters that a base row must pass to appear in the parent view. The list is empty if FROM is a table.
+   */
   inheritedFilters(): ViewFilter[] {
     const { view } = this.from
     if (view === null) return []
@@ -90,7 +99,8 @@ export class ViewSource {
     const name = `${computation.sources.join()} ${computation.text}`
     let computed = this.#known.get(name)
     if (computed === undefined) {
-      // By way of its text, which is what nodes will run: the parser has limits.
+      // Type-check the expression as parsed back from its text. Nodes evaluate that text, so it must fit the parser's
+      // limits.
       const type = checkedType(parseExpression(expressionCql(node)), this.base, [])
       computed = {
         id: FIRST_COMPUTED_ID + this.#computed.length,
@@ -112,7 +122,7 @@ export class ViewSource {
   }
 }
 
-/** Names of the columns of a table or view that hold the primary key of the base table. */
+/** Returns the names of the columns of a table or view that hold the primary key of the base table. */
 export function rowKeyOf({ partitionKey, clustering, view }: TableSchema): string[] {
   const isAdded = (held: ColumnId): boolean => held >= FIRST_COMPUTED_ID || view?.newKeyColumns.includes(held) === true
   return [...partitionKey, ...clustering]
@@ -129,7 +139,7 @@ export function userFunctionNames(schema: Schema, keyspace: string): string[] {
   return [...(found?.functions ?? []), ...(found?.aggregates ?? [])].map(({ name }) => name)
 }
 
-/** An expression over the columns of `from`, as one over those of its base. */
+/** Rewrites an expression over the columns of `from` into one over the columns of its base table. */
 export function overBase(node: Selectable, from: TableSchema, base: TableSchema): Selectable {
   const { view } = from
   if (view === null) return node
@@ -142,7 +152,7 @@ export function overBase(node: Selectable, from: TableSchema, base: TableSchema)
   })
 }
 
-/** `id`: as in the view's `keyColumns` and `filters`. */
+/** Returns the expression over base columns that defines `id`, an id from the view's `keyColumns` or `filters`. */
 function definedAs(view: ViewDescriptor, base: TableSchema, id: ColumnId): Selectable {
   const computed = view.computed?.find((each) => each.id === id)
   return computed === undefined ? baseNode(base, id) : expressionOf(computed, (source) => baseNode(base, source))

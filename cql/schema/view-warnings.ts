@@ -1,5 +1,5 @@
-// Warnings of CREATE MATERIALIZED VIEW: where a view would silently differ from the same query in SQL, and what to
-// write instead.
+// The warnings of CREATE MATERIALIZED VIEW. Each names a case in which the view would silently differ from the same
+// query in SQL, and suggests what to write instead.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnSchema, Schema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
@@ -20,15 +20,18 @@ const NARROW_INTEGERS: ReadonlySet<string> = new Set(["tinyint", "smallint", "in
 /** A new view with aggregates. */
 interface GroupedView {
   readonly statement: CreateViewStatement
-  /** The table or view behind FROM. */
+  /** The table or view in the FROM clause. */
   readonly from: TableSchema
-  /** The expressions of GROUP BY, by their names in the view. */
+  /** The GROUP BY expressions, keyed by their column names in the view. */
   readonly keys: ReadonlyMap<string, Selectable>
   readonly view: TableSchema
   readonly schema: Schema
 }
 
-/** `from`: the table or view behind FROM. REQUIRES: `view` was made of the statement. */
+/**
+ * Returns the warnings for a new view. `from` is the table or view in the FROM clause. REQUIRES: `view` was created
+ * from `statement`.
+ */
 export function viewWarnings(
   statement: CreateViewStatement,
   from: TableDescriptor,
@@ -46,7 +49,10 @@ export function viewWarnings(
   return [...new Set([...nullGroupWarnings(grouped), ...floorWarnings(grouped), ...sumWarnings(grouped)])]
 }
 
-/** A joined column is the partition key of both sides, so a row that has no value in it is stored in neither. */
+/**
+ * Warns about nullable join columns. They form the partition key of both sides, so a row with a null there is not
+ * stored.
+ */
 function joinWarnings({ view, where }: CreateViewStatement, join: JoinClause, scope: JoinScope): string[] {
   const restricted = new Set(where.flatMap((relation) => ("column" in relation ? [scope.find(relation.column)] : [])))
   const nullable = join.on
@@ -66,7 +72,7 @@ function nullGroupWarnings({ statement, from, keys }: GroupedView): string[] {
     .map((name) => nullWarning(statement.view.name, quoteIdentifier(name), ": null forms no group"))
 }
 
-/** A view has a value in each column that its own WHERE restricts. */
+/** Returns true if the column can be null. A view's column cannot be null if that view's WHERE clause restricts it. */
 function mayBeNull({ kind, id }: ColumnSchema, { view }: TableSchema): boolean {
   if (kind !== "regular") return false
   return view === null || !view.filters.some(({ column }) => column === baseColumnOf(view, id))
@@ -79,7 +85,10 @@ function nullWarning(view: string, column: string, detail: string): string {
   )
 }
 
-/** Without a third argument, floor() counts from 1970 and fails for earlier times. Dates are often earlier. */
+/**
+ * Warns about floor() of a date without a third argument. It counts from 1970 and fails for earlier values, which are
+ * common among dates.
+ */
 function floorWarnings({ statement, from, keys, schema }: GroupedView): string[] {
   return [...keys.values()].flatMap(nodesIn).flatMap((node) => {
     if (node.kind !== "function" || node.name.name !== "floor" || node.arguments.length !== 2) return []
@@ -99,7 +108,7 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
     const argument = node.arguments[0] as Selectable
     const type = typeOf(node, view, schema)
     if (type !== "bigint" && !NARROW_INTEGERS.has(type)) return []
-    // A bigint holds the sum of four billion ints.
+    // A bigint can hold the sum of four billion ints, so no warning is needed.
     if (type === "bigint" && argument.kind === "cast" && isNarrow(argument.operand)) return []
     const isUntyped = columnsIn(argument).length === 0 && argument.kind !== "typeHint"
     const typed = isUntyped ? withTypeHint(argument, type) : argument
@@ -111,7 +120,7 @@ function sumWarnings({ view, schema }: GroupedView): string[] {
   })
 }
 
-/** CAST takes a constant only if its type is given. */
+/** Adds a type hint, because CAST accepts a constant only if its type is explicit. */
 function withTypeHint(term: Selectable, type: string): Selectable {
   const text = expressionCql(term)
   return parseExpression(`(${type}) ${term.kind === "constant" ? text : `(${text})`}`)
@@ -128,7 +137,7 @@ function widened(node: Selectable, type: string): Selectable {
     return { ...node, left: operand(node.left), right: operand(node.right) }
   }
   if (node.kind === "negation") return { ...node, operand: widened(node.operand, type) }
-  // Parentheses are a tuple of one element.
+  // The parser represents parentheses as a tuple of one element.
   if (node.kind === "tuple") return { ...node, elements: node.elements.map((each) => widened(each, type)) }
   return parseExpression(`CAST(${expressionCql(node)} AS ${type})`)
 }

@@ -1,6 +1,9 @@
-// The WHERE clause of CREATE MATERIALIZED VIEW: every column of the view's key must be restricted, other columns only by
-// IS NOT NULL. What goes beyond IS NOT NULL becomes a filter of the view. With materialized_view_extensions_enabled any column may have
-// such conditions, and columns of the key that have none are not null.
+// Compiles the WHERE clause of CREATE MATERIALIZED VIEW into normalized text and filters.
+//
+// Under Cassandra's rules, every column of the view's key must be restricted, and columns outside the base table's
+// primary key may only have IS NOT NULL. With `materialized_view_extensions_enabled`, regular columns may have
+// comparisons too, and IS NOT NULL is implied for unrestricted key columns. Every comparison becomes a filter of the
+// view.
 import type { ColumnDescriptor, ColumnId, ColumnSchema, Schema, TableSchema, ViewFilter } from "../../data/schema.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -26,14 +29,17 @@ export interface ViewWhere {
   readonly filters: readonly ViewFilter[]
 }
 
-/** What values are worked out with. */
+/** The context in which the constants in the WHERE clause are evaluated. */
 export interface WhereScope {
   readonly schema: Schema
   readonly nowMicros: number
   readonly functions: FunctionContext
 }
 
-/** A name is that of a column of FROM or, where there is none, an alias. Throws InvalidRequestError. */
+/**
+ * Validates and compiles the WHERE clause. A name refers to the column of FROM with that name if there is one, and
+ * otherwise to an alias. Throws InvalidRequestError.
+ */
 export function viewWhere(
   statement: CreateViewStatement,
   source: ViewSource,
@@ -57,7 +63,8 @@ export function viewWhere(
     restricted.add(column.name)
     if (relation.kind === "isNotNull") {
       texts.push(`${quoteIdentifier(column.name)} IS NOT NULL`)
-      // Whether it applies outside the key depends on the whole definition (not-null-conditions.ts).
+      // For a view without a `written` definition, not-null-conditions.ts decides from the whole definition whether the
+      // condition applies outside the key.
       if (selection.written === null) continue
       refuseStaticCondition(column)
       filters.push(notNull(column.id))
@@ -71,7 +78,7 @@ export function viewWhere(
     }
     if (isEqual) compared.add(column.name)
     if (isExtended) checkFilterColumn(column, isEqual)
-    // Also a column of the view's key: Cassandra compares with keys of the base alone.
+    // Cassandra allows comparisons only on the base table's key, so this includes a regular column in the view's key.
     else if (column.position < 0) illegal.add(column.name)
     filtered.add(column.name)
     const { filter, text } = viewFilter(relation, from, column, scope)
@@ -96,8 +103,9 @@ export function viewWhere(
 }
 
 /**
- * Cassandra refuses a view with unrestricted key columns, so such a view applies IS NOT NULL outside its key. With
- * conditions added for the key, its text would define a view that ignores it.
+ * Returns true if the implied IS NOT NULL conditions on key columns must be left out of the stored text. Cassandra
+ * rejects a view with unrestricted key columns, so such a view applies IS NOT NULL outside its key. With the conditions
+ * added, its text would define a Cassandra-compatible view, which ignores that condition.
  */
 function mustStayOpen(
   relations: readonly ViewRelation[],
@@ -118,7 +126,10 @@ function underOwnNames({ written }: ViewSelection, names: readonly string[]): re
   return names.filter((name) => own.has(name))
 }
 
-/** With IS NOT NULL for the sources of computed columns, and without it wherever the key or another filter implies it. */
+/**
+ * Returns the filters to store. IS NOT NULL is added for the sources of computed columns, and removed wherever the key
+ * or another filter implies it.
+ */
 function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[], source: ViewSource): ViewFilter[] {
   const evidenceOf = (ids: readonly ColumnId[]): ColumnId[] => source.evidenceOf(ids).map(({ id }) => id)
   const comparisons = filters.filter(({ operator }) => operator !== "IS NOT NULL")
@@ -130,7 +141,10 @@ function neededFilters(filters: readonly ViewFilter[], key: readonly ColumnId[],
   return [...comparisons, ...[...required].filter((id) => !implied.has(id)).map(notNull)]
 }
 
-/** A write to a static column would add or remove the entries of all rows of its partition. */
+/**
+ * Rejects a condition on a static column, because one write to it would add or remove the view entries of all rows in
+ * the partition.
+ */
 export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
   if (kind !== "static") return
   throw new InvalidRequestError(
@@ -138,7 +152,7 @@ export function refuseStaticCondition({ name, kind }: ColumnDescriptor): void {
   )
 }
 
-/** A comparison is judged by one cell of the row. */
+/** Checks that a column can have a comparison, which must be decidable from a single cell of the row. */
 export function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): void {
   const { name, type } = column
   refuseStaticCondition(column)
@@ -150,7 +164,7 @@ export function checkFilterColumn(column: ColumnDescriptor, isEqual: boolean): v
     throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
 }
 
-/** Throws InvalidRequestError for a relation that no view can have. */
+/** Returns the relation if views support its kind, and throws InvalidRequestError otherwise. */
 export function checkedRelation(
   statement: CreateViewStatement,
   relation: CreateViewStatement["where"][number],
@@ -177,7 +191,7 @@ export function checkedRelation(
   }
 }
 
-/** The filter, and the relation as the view keeps it. */
+/** Compiles a comparison or IN relation into a filter and the normalized text that the view stores. */
 function viewFilter(
   relation: Extract<ViewRelation, { kind: "comparison" | "in" }>,
   base: TableSchema,
@@ -210,7 +224,10 @@ function bindVariables(): InvalidRequestError {
   return new InvalidRequestError("Bind variables are not allowed in CREATE MATERIALIZED VIEW statements")
 }
 
-/** What is computed is computed here, once: a view must not change because a function has. */
+/**
+ * Evaluates a term to a constant. Functions and arithmetic are evaluated once, here, and stored as a literal, so that a
+ * later change to a function cannot change the view.
+ */
 function constantOf(
   value: Term,
   base: TableSchema,

@@ -1,9 +1,10 @@
-// CREATE MATERIALIZED VIEW: a table whose primary key columns are base columns in another order.
+// CREATE MATERIALIZED VIEW. A view is a table with the rows of its base table under a different primary key.
 //
-// Where materialized_view_extensions_enabled is on, the key may have several columns that are in no key of the base, any column may have conditions, IS NOT
-// NULL goes without saying, and a refusal says what would do. Where it is off the rules are Cassandra's.
+// With `materialized_view_extensions_enabled`, the key may contain several regular base columns, regular columns may
+// have conditions, IS NOT NULL is implied for key columns, and an error suggests a corrected statement. Without it,
+// Cassandra's rules apply.
 //
-// Cassandra's warning that views are experimental is left out on purpose: ours are not.
+// Cassandra's warning that views are experimental is omitted on purpose, because Belvedere's views are not.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { ColumnId, KeyspaceDescriptor, TableDescriptor, ViewDescriptor } from "../../data/schema.ts"
@@ -40,14 +41,14 @@ import { correctedView, viewText } from "./view-correction.ts"
 import { type WhereScope, viewWhere } from "./view-where.ts"
 import { withMaintenance, withoutMaintenance } from "./view-maintenance.ts"
 
-/** A write may have to tell two to the power of so many keys. */
+/** The maximum number of regular base columns in a view's key. With N of them, one write may update 2^N view keys. */
 const MAX_NEW_KEY_COLUMNS = 4
 
 const NEW_RULES =
   "A materialized view with IS NOT NULL outside its key, or that groups or joins by a type " +
   "with several encodings of a value,"
 
-/** Why views want a grace period. */
+/** The end of Cassandra's error messages that explain why views need a non-zero gc_grace_seconds. */
 export const LOW_GC_GRACE =
   "since this value is used to TTL undelivered updates. Setting gc_grace_seconds too low might cause undelivered updates to expire before being replayed."
 
@@ -106,7 +107,10 @@ export function createView(
   }
 }
 
-/** A table, or a view that has a row for each of some rows of one. */
+/**
+ * Looks up the table or view to select from. A view qualifies only if each of its rows corresponds to one base row,
+ * that is, it has no aggregates or join.
+ */
 function selectedFrom(
   keyspace: KeyspaceDescriptor,
   name: string,
@@ -125,7 +129,7 @@ function selectedFrom(
 
 interface ViewInput {
   readonly statement: CreateViewStatement
-  /** Behind FROM: a table or a view. */
+  /** The table or view in the FROM clause. */
   readonly base: TableDescriptor
   readonly scope: WhereScope
   readonly id: number
@@ -157,7 +161,10 @@ function buildJoin(input: ViewInput, join: JoinClause, keyspace: KeyspaceDescrip
   })
 }
 
-/** A refusal ends with a statement that is not refused, where there is one that is nearly the same. */
+/**
+ * Builds the view. If the statement is rejected and a corrected version of it is valid, the error message suggests that
+ * version.
+ */
 function buildOrCorrect(input: ViewInput): TableDescriptor {
   try {
     return buildView(input)
@@ -169,7 +176,7 @@ function buildOrCorrect(input: ViewInput): TableDescriptor {
   }
 }
 
-/** Null: it is refused, too. */
+/** Returns the view's descriptor, or null if the statement is rejected. */
 function worksAsView(input: ViewInput): ViewDescriptor | null {
   try {
     return buildView(input).view
@@ -222,7 +229,7 @@ function checkBase(base: TableDescriptor, view: string): void {
   }
 }
 
-/** What its columns are in the base. */
+/** Validates the view's primary key, and returns the id of the base or computed column behind each key column. */
 function checkedPrimaryKey(statement: CreateViewStatement, { columns }: ViewSelection): ColumnId[] {
   const view = statement.view.name
   const { partitionKey, clustering } = statement.primaryKey
@@ -252,7 +259,9 @@ function checkedPrimaryKey(statement: CreateViewStatement, { columns }: ViewSele
   })
 }
 
-/** Clustering column to whether it descends; empty when nothing is said. */
+/**
+ * Validates CLUSTERING ORDER BY, and returns a map from column name to true for DESC. It is empty without the clause.
+ */
 function viewDirections(statement: CreateViewStatement): ReadonlyMap<string, boolean> {
   const order = checkClusteringOrder(statement.clusteringOrder, `view '${writtenName(statement.view)}'`)
   const named = [...order.keys()]
@@ -266,6 +275,7 @@ function viewDirections(statement: CreateViewStatement): ReadonlyMap<string, boo
   return order
 }
 
+/** Checks that the view's key contains the whole base key, and uses at most `maxAdded` regular base columns. */
 function checkCoverage(view: string, key: readonly ColumnId[], source: ViewSource, maxAdded: number): void {
   const { base } = source
   const inKey = new Set(key)

@@ -1,8 +1,8 @@
-// The WHERE clause of a view as text.
+// Splits and edits the normalized text of a view's WHERE clause.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Relation } from "../language/ast-relations.ts"
 
-/** The relations that a view may have; others are refused before their text is wanted. */
+/** The kinds of relation that a view supports. `checkedRelation` rejects all others. */
 export type ViewRelation = Extract<Relation, { kind: "comparison" | "isNotNull" | "in" }>
 
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|[A-Za-z0-9_]+|[^]/g
@@ -13,7 +13,10 @@ export interface WhereCondition {
   readonly text: string
 }
 
-/** The conditions that AND joins. REQUIRES: a normalised clause whose columns are not qualified. */
+/**
+ * Splits a clause into the conditions between its ANDs. REQUIRES: the clause is normalized, with unqualified column
+ * names.
+ */
 export function whereConditions(whereClause: string): WhereCondition[] {
   const conditions: string[][] = [[]]
   for (const token of whereClause.match(TOKEN) ?? []) {
@@ -29,7 +32,7 @@ export function whereConditions(whereClause: string): WhereCondition[] {
   })
 }
 
-/** The text with the column's name changed. Strings are left alone; so are words that stand for a function. */
+/** Renames a column in a clause. String literals and function names are left unchanged. */
 export function renameInWhereClause(whereClause: string, from: string, to: string): string {
   const old = quoteIdentifier(from)
   return whereClause.replace(TOKEN, (token: string, at: number) =>
@@ -37,7 +40,10 @@ export function renameInWhereClause(whereClause: string, from: string, to: strin
   )
 }
 
-/** The same where all columns are written `table.column`; `tables` are the names that the column's table goes by. */
+/**
+ * Like `renameInWhereClause`, for a text in which all columns are written as `table.column`. `tables` lists the names
+ * or aliases of the column's table.
+ */
 export function renameQualified(text: string, tables: readonly string[], from: string, to: string): string {
   const tokens = text.match(TOKEN) ?? []
   const isOfTable = (at: number): boolean =>

@@ -1,4 +1,5 @@
-// BEGIN BATCH ... APPLY BATCH: its statements compiled one by one, with one set of bind variables and one timestamp.
+// Compiles BEGIN BATCH ... APPLY BATCH. The statements are compiled individually, and share one set of bind variables
+// and one default timestamp.
 import { isCounterTable } from "../../data/counters.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -53,7 +54,10 @@ export function compileBatch(statement: BatchStatement, context: CompileContext)
   return new Batch(type, plans, timestamp, context.variables.specifications())
 }
 
-/** Counters and other tables do not mix, and counters are not logged. Throws InvalidRequestError. */
+/**
+ * Throws InvalidRequestError if a batch mixes counter and non-counter tables, or if its type does not suit its tables:
+ * counters cannot be in a logged batch, and a counter batch can contain nothing else.
+ */
 export function checkBatchTables(
   type: BatchPlan["type"],
   statements: readonly { readonly table: TableSchema }[],
@@ -77,7 +81,7 @@ function compileTimestamp(term: Term, context: CompileContext): CompiledTerm {
   return compileTerm(term, receiver, { ...context, table: null })
 }
 
-/** What each statement of a batch reads first. */
+/** The read-before-write results of a batch, with one part per statement. */
 class BatchPriorRows implements PriorRows {
   readonly parts: readonly PriorRows[]
 
@@ -130,7 +134,7 @@ class Batch implements BatchPlan {
       })
       return count
     } catch (error) {
-      // Nothing of a batch is written when one of its statements is refused.
+      // If one statement is rejected, discard the mutations that the earlier ones have already encoded.
       context.writer.out.length = start
       throw error
     }

@@ -1,9 +1,10 @@
-// Things by the clustering of their row. Clusterings that compare equal name one row, whatever their bytes: 1.0 and 1.00.
+// A sorted map keyed by encoded clustering. Clusterings that compare equal are the same key even if their bytes differ,
+// like the decimals 1.0 and 1.00.
 import type { TableSchema } from "../../data/schema.ts"
 
 export class ByClustering<Thing> {
   readonly #compare: TableSchema["compareClustering"]
-  /** Ascending; `#things` in the same order. */
+  /** The keys in ascending order. `#values` is a parallel array. */
   readonly #clusterings: Uint8Array[] = []
   readonly #things: Thing[] = []
 
@@ -20,7 +21,7 @@ export class ByClustering<Thing> {
     return this.#isAt(at, clustering) ? (this.#things[at] as Thing) : null
   }
 
-  /** Cheap when they come in order. */
+  /** Inserts or replaces a value. This takes constant time if keys are inserted in ascending order. */
   set(clustering: Uint8Array, thing: Thing): void {
     const at = this.#firstFrom(clustering)
     if (at === this.#things.length) {
@@ -37,7 +38,7 @@ export class ByClustering<Thing> {
     return at < this.#clusterings.length && this.#order(at, clustering) === 0
   }
 
-  /** The first that is not before the clustering. */
+  /** Returns the index of the first key that is greater than or equal to `clustering`. */
   #firstFrom(clustering: Uint8Array): number {
     let low = 0
     let high = this.#clusterings.length

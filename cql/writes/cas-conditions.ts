@@ -1,7 +1,8 @@
-// The IF clause of INSERT, UPDATE and DELETE: compiled once, bound per request, tested against the row as it is.
+// The IF clause of lightweight transactions (conditional INSERT, UPDATE and DELETE). It is compiled once, bound for
+// each request, and tested against the existing row.
 //
-// A null is a value here: `IF c = null` holds when there is none. Collections and user types that are not frozen compare as
-// whole values, and no element is the same as null.
+// Unlike in SQL, null can be compared: `IF c = null` holds if the column has no value. Non-frozen collections and user
+// types are compared as whole values, and one without elements equals null.
 import { type Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { isCounterColumn, isCounterTable } from "../../data/counters.ts"
@@ -24,14 +25,17 @@ type RowTest = (row: ExistingRow | null) => boolean
 
 export interface ColumnCondition {
   readonly column: ColumnSchema
-  /** Throws InvalidRequestError. The values must stay as they are while the test is used. */
+  /**
+   * Binds the condition and returns its test. The values must not change while the test is in use. Throws
+   * InvalidRequestError.
+   */
   bind(values: BoundValues): RowTest
 }
 
 export type Conditions =
   | { readonly kind: "exists" }
   | { readonly kind: "notExists" }
-  /** In the order written. */
+  /** Conditions on columns, each list in the order of the statement. */
   | {
       readonly kind: "columns"
       readonly regulars: readonly ColumnCondition[]
@@ -40,7 +44,7 @@ export type Conditions =
 
 type Operator = ComparisonOperator | "IN" | "CONTAINS" | "CONTAINS KEY"
 
-/** Null: the statement has no IF. */
+/** Compiles the IF clause of an UPDATE or DELETE. Returns null if the statement has none. */
 export function compileConditions(
   table: TableSchema,
   ifExists: boolean,
@@ -72,7 +76,7 @@ function refuseTimestamp(hasTimestamp: boolean): void {
   if (hasTimestamp) throw new InvalidRequestError("Cannot provide custom timestamp for conditional updates")
 }
 
-/** Whether the conditions, and all that the statement writes, are about static columns. */
+/** Returns true if no condition is on a regular column. */
 export function onlyStaticConditions(conditions: Conditions | null): boolean {
   return conditions === null || conditions.kind !== "columns" || conditions.regulars.length === 0
 }
@@ -117,7 +121,7 @@ function containsTest(column: ColumnSchema, operator: "CONTAINS" | "CONTAINS KEY
   }
 }
 
-/** Where a condition's left side comes from. */
+/** The left side of a condition: a column, a collection element or a field of a user type. */
 interface Source {
   readonly type: CqlType
   readonly receiver: ColumnSpecification
@@ -219,7 +223,7 @@ function compileValue(
   }
 }
 
-/** Unset members of a list are left out. */
+/** Compiles the operands of IN. Unset variables in a list of values are skipped. */
 function compileInValues(
   given: InValues,
   column: ColumnSchema,
@@ -249,7 +253,8 @@ function holds(operator: ComparisonOperator, type: CqlType, value: Buffer | null
   const isOrder = operator !== "=" && operator !== "!="
   if (isOrder && isMultiCell(type) && type.kind !== "udt" && operand.readInt32BE(0) === 0)
     throw new InvalidRequestError(`Invalid comparison with an empty ${type.kind} for operator "${operator}"`)
-  // A collection that is not frozen has no null: without elements it is empty. But it is not less than others then.
+  // For = and !=, a missing non-frozen collection counts as empty. For <, <=, > and >= it stays null, so the test
+  // fails.
   const left = value ?? (!isOrder && isMultiCell(type) && type.kind !== "udt" ? packCollection(0, []) : null)
   if (left === null) return operator === "!="
   const order = compareValues(type)(left, 0, left.length, operand, 0, operand.length)

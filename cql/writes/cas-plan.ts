@@ -1,4 +1,5 @@
-// Plans of conditional statements: one statement with IF, a BATCH with one, or the statements of a BATCH message.
+// Plans for lightweight transactions: a single statement with IF, a CQL BATCH that contains one, or the statements of a
+// native protocol BATCH message.
 import type { TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { CasPlan, CasRequest, WritePlan } from "../plan.ts"
@@ -19,7 +20,7 @@ export class ConditionalPlan implements CasPlan {
     checkOneTable(statements)
   }
 
-  /** The statements share one set of markers. */
+  /** Binds all statements to one copy of the values, because they share one set of bind markers. */
   bind(values: BoundValues, nowSeconds: number): CasRequest {
     const own = this.statements[0]?.ownValues(values) ?? values
     return new BoundCas(
@@ -36,13 +37,16 @@ function checkOneTable(statements: readonly ModificationPlan[]): void {
     throw new InvalidRequestError("Batch with conditions cannot span multiple tables")
 }
 
-/** One entry of a BATCH message: a statement, conditional or not, with values of its own. */
+/** One entry of a BATCH message: a statement, conditional or not, with its own bound values. */
 export interface ConditionalEntry {
   readonly plan: WritePlan | CasPlan
   readonly values: BoundValues
 }
 
-/** REQUIRES: one of the entries is conditional. Copies the values. Throws InvalidRequestError. */
+/**
+ * Binds the entries of a BATCH message as one conditional update, copying their values. Throws InvalidRequestError.
+ * REQUIRES: at least one entry is conditional.
+ */
 export function bindConditionalBatch(entries: readonly ConditionalEntry[], nowSeconds: number): CasRequest {
   const members = entries.map(({ plan, values }) => {
     const statement = plan instanceof ConditionalPlan && plan.statements.length === 1 ? plan.statements[0] : plan

@@ -1,9 +1,11 @@
-// A conditional statement, or a batch with one, bound to its values: all of one partition.
+// A conditional statement or batch, bound to its values. All its statements must be on one partition. The Paxos
+// coordinator drives it through these steps:
 //
-// 1. Each statement adds its conditions (for its row, or for the static row) and its change.
-// 2. The rows of all conditions, and of operations that need them, are read in one command.
-// 3. When every condition holds, the changes are encoded as one mutation at the ballot's time.
-// 4. Otherwise the result shows the rows of the conditions: all columns, or those that conditions are about.
+// 1. The constructor collects each statement's conditions, on its row or on the static row.
+// 2. One read command fetches the rows that conditions and list operations need.
+// 3. If every condition holds, the changes are encoded as one mutation with the ballot's timestamp.
+// 4. Otherwise the result shows the rows that the conditions refer to: all columns for IF [NOT] EXISTS, or else the
+//    columns in the conditions.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -30,20 +32,20 @@ import { restrictedColumns } from "./write-where.ts"
 
 export interface CasMember {
   readonly plan: ModificationPlan
-  /** In the order of the plan's markers. Kept. */
+  /** The bound values, in the order of the plan's markers. The request retains them. */
   readonly values: BoundValues
 }
 
 type RowTest = (row: ExistingRow | null) => boolean
 
-/** What must be true of one row. */
+/** The conditions on one row. `clustering` is null for the static row. */
 interface RowConditions {
   readonly clustering: Uint8Array | null
   readonly kind: Conditions["kind"]
   readonly tests: RowTest[]
 }
 
-/** The value of `[applied]`, with its size. */
+/** The encoded values of the `[applied]` column, with their length prefix. */
 const APPLIED = Buffer.from([0, 0, 0, 1, 1])
 const NOT_APPLIED = Buffer.from([0, 0, 0, 1, 0])
 
@@ -55,15 +57,15 @@ export class BoundCas implements CasRequest {
   readonly #nowSeconds: number
   #statics: RowConditions | null = null
   readonly #rows: ByClustering<RowConditions>
-  /** Clusterings that are read beyond those of conditions. */
+  /** The clusterings that list operations must read, in addition to those with conditions. */
   readonly #alsoRead: Uint8Array[] = []
-  /** Columns that conditions are about, in the order of the result; null: all columns are shown. */
+  /** The columns in the conditions, in result order, or null if the result shows all columns. */
   #conditionColumns: Set<ColumnSchema> | null = new Set()
-  /** The same, also where all are shown. */
+  /** The columns in the conditions, even if the result shows all columns. */
   readonly #read = new Set<ColumnSchema>()
   #existing: ExistingRows
 
-  /** Throws InvalidRequestError. REQUIRES: one of the statements has conditions; all are on one table. */
+  /** Throws InvalidRequestError. REQUIRES: at least one statement has conditions, and all are on the same table. */
   constructor(members: readonly CasMember[], isBatch: boolean, nowSeconds: number) {
     const first = members[0]
     assert(first !== undefined, "a conditional update has a statement")
@@ -151,7 +153,7 @@ export class BoundCas implements CasRequest {
     const what = isDelete ? "deletions" : "updates"
     const isIn = target.keys.some(({ kind }) => kind === "in")
     if (isIn && this.#isBatch) {
-      // Cassandra does not expect its own refusal.
+      // Cassandra reports this as an unexpected server error instead of an invalid request.
       throw new RequestError(
         ERROR_CODE.server,
         "java.lang.IllegalArgumentException: Batch with conditions cannot span multiple partitions (you cannot use IN on the partition key)",
@@ -196,7 +198,7 @@ export class BoundCas implements CasRequest {
     }
   }
 
-  /** `clustering` null: the static row. */
+  /** Returns the conditions on a row, or on the static row if `clustering` is null. */
   #conditionsAt(clustering: Uint8Array | null): RowConditions | null {
     return clustering === null ? this.#statics : this.#rows.get(clustering)
   }
@@ -226,13 +228,17 @@ export class BoundCas implements CasRequest {
       known = { clustering, kind: "columns", tests: [] }
       this.#setConditions(known)
     }
-    // Those of collections last: one may be refused for its value, which does not matter when another does not hold.
+    // Test multi-cell columns last. Their tests can throw on an invalid operand, which must not happen if another
+    // condition already fails.
     const isLast = ({ column }: ColumnCondition): number => Number(isMultiCell(column.type))
     for (const condition of conditions.toSorted((a, b) => isLast(a) - isLast(b)))
       known.tests.push(condition.bind(values))
   }
 
-  /** Static columns are looked at when a statement with conditions writes one, or a condition names it; regular ones when any statement has a row. */
+  /**
+   * Returns true if the column counts as read for the result. A column in a condition always does. Static columns do if
+   * a conditional statement writes one, and regular columns do if any statement addresses a row.
+   */
   #isRead(column: ColumnSchema): boolean {
     if (this.#read.has(column)) return true
     const { clustering } = this.table
@@ -252,10 +258,13 @@ export class BoundCas implements CasRequest {
       : [...columns]
   }
 
-  /** Null stands for a partition that has only a static row. */
+  /**
+   * Returns the rows for the result of an update that was not applied. Null stands for a result with only the static
+   * row.
+   */
   #shownRows(): readonly (ExistingRow | null)[] {
     const { rows, statics } = this.#existing
-    // When only static columns are looked at a row is there by its marker, and by nothing else.
+    // If only static columns are read, a row counts as existing only if it has a live row marker.
     const isThere = this.table.regulars.some((column) => this.#isRead(column))
       ? (): boolean => true
       : (row: ExistingRow): boolean => row.hasMarker
@@ -284,10 +293,13 @@ export class BoundCas implements CasRequest {
   }
 }
 
-/** Hashing and encoding it for each answer took a twentieth of an update on one node. */
+/**
+ * The cached `[applied]` metadata of each table. Hashing and encoding it for every response would cost 5% of a
+ * conditional update on a single node.
+ */
 const flags = new WeakMap<TableSchema, ResultMetadata>()
 
-/** Of a result that has only `[applied]`. */
+/** Returns the metadata of a result that has only the `[applied]` column. */
 function flagMetadata(table: TableSchema): ResultMetadata {
   const known = flags.get(table)
   if (known !== undefined) return known
@@ -313,7 +325,10 @@ function writeValue(out: ByteWriter, value: Buffer | null): void {
   if (value !== null) out.bytes(value)
 }
 
-/** Refuses what a DELETE with IF may not leave open. */
+/**
+ * Rejects a conditional DELETE that does not restrict the whole primary key, unless it deletes and tests only static
+ * columns.
+ */
 export function checkConditionalDelete(plan: ModificationPlan): void {
   const { table, definition } = plan
   const { conditions = null, target, operations } = definition

@@ -1,12 +1,13 @@
-// COMPACT STORAGE: tables as Cassandra had them before CQL. Rows have no marker: a row is there while a column of it has a
-// value. There are three forms.
+// COMPACT STORAGE, Cassandra's table layout from before CQL. Rows have no row marker, so a row exists only while one of
+// its columns has a value. There are three forms:
 //
-// - without clustering columns: the columns are kept as static ones, beside a hidden clustering column and a hidden
-//   regular one that hold nothing, as Cassandra keeps them; DROP COMPACT STORAGE shows these two;
-// - with clustering columns and one more: that column must be in every INSERT;
-// - with clustering columns only: an ordinary table, as rows go.
+// - Without clustering columns ("static compact"): as in Cassandra, the non-key columns are stored as static columns,
+//   next to an unused hidden clustering column and an unused hidden regular column. DROP COMPACT STORAGE reveals both.
+// - With clustering columns and one non-key column: every INSERT must include that column.
+// - With clustering columns and no non-key column: rows behave as in an ordinary table, and do have a marker.
 //
-// With several clustering columns rows may lack the last ones: they stand before those that have them (data/comparator.ts).
+// With several clustering columns, a row may omit the trailing ones. It then sorts before the rows that have them
+// (data/comparator.ts).
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnDescriptor, ColumnSchema, TableDescriptor, TableSchema } from "../../data/schema.ts"
 import { EMPTY_CLASS, nativeType } from "../../data/types/type-name.ts"
@@ -14,7 +15,7 @@ import { InvalidRequestError } from "../errors.ts"
 
 const EMPTY: CqlType = { kind: "native", name: "blob", custom: { className: EMPTY_CLASS } }
 
-/** The columns of a compact table, given those that were declared. Throws InvalidRequestError. */
+/** Validates the declared columns of a compact table, and returns the columns to store. Throws InvalidRequestError. */
 export function compactColumns(columns: readonly ColumnDescriptor[]): ColumnDescriptor[] {
   const others = columns.filter(({ position }) => position < 0)
   if (others.some(({ type }) => isMultiCell(type)))
@@ -49,14 +50,17 @@ function freeName(taken: ReadonlySet<string>, base: string, from: number): strin
   }
 }
 
-/** What Cassandra has beside a key that stands alone: system tables show it, and everybody sees it after DROP COMPACT STORAGE. Null: there are other columns. */
+/**
+ * Returns the value column of empty type that Cassandra adds to a compact table with only key columns, or null for any
+ * other table. The schema tables list this column, and DROP COMPACT STORAGE makes it an ordinary one.
+ */
 export function columnOfNothing({ compact, columns, nextColumnId }: TableDescriptor): ColumnDescriptor | null {
   if (compact !== true || columns.some(({ position }) => position < 0)) return null
   const name = freeName(new Set(columns.map((column) => column.name)), "value", 0)
   return { id: nextColumnId, name, type: EMPTY, kind: "regular", position: -1, reversed: false, hidden: null }
 }
 
-/** DROP COMPACT STORAGE. */
+/** Returns the table after ALTER TABLE ... DROP COMPACT STORAGE, which makes its hidden columns visible. */
 export function dropCompactStorage(table: TableDescriptor): TableDescriptor {
   const { compact, ...rest } = table
   if (compact !== true) throw new InvalidRequestError("Cannot DROP COMPACT STORAGE on table without COMPACT STORAGE")
@@ -67,7 +71,7 @@ export function dropCompactStorage(table: TableDescriptor): TableDescriptor {
     : { ...rest, nextColumnId: table.nextColumnId + 1, columns: [...columns, nothing] }
 }
 
-/** What system_schema.tables says of the form. */
+/** Returns the `flags` of the table for system_schema.tables. */
 export function storageFlags(table: TableSchema): string[] {
   if (table.descriptor.compact !== true) return ["compound"]
   if (isStaticCompact(table)) return []
@@ -78,12 +82,16 @@ export function isStaticCompact(table: TableSchema): boolean {
   return table.descriptor.compact === true && table.clustering.some(({ hidden }) => hidden !== null)
 }
 
-/** May rows be written that lack their last clustering columns? Those that are there stay when DROP COMPACT STORAGE ends it. */
+/**
+ * Returns true if new rows may omit trailing clustering columns. Existing rows that do so survive DROP COMPACT STORAGE.
+ */
 export function mayLackClusterings(table: TableSchema): boolean {
   return table.descriptor.compact === true && table.clustering.length > 1
 }
 
-/** The one clustering column that may not be empty; null: there is none. */
+/**
+ * Returns the only clustering column of a compact table, whose value must not be empty, or null for any other table.
+ */
 export function neverEmptyClustering(table: TableSchema): ColumnSchema | null {
   const [only] = table.clustering
   return table.descriptor.compact === true && table.clustering.length === 1 && only?.hidden === null ? only : null
@@ -93,12 +101,14 @@ export function emptyClustering(column: ColumnSchema): InvalidRequestError {
   return new InvalidRequestError(`Invalid empty or null value for column ${column.name}`)
 }
 
-/** Does an INSERT leave a marker, so that its row is there without any value? */
+/** Returns true if INSERT writes a row marker, which keeps the row alive without any non-key value. */
 export function insertMarksRows(table: TableSchema): boolean {
   return table.descriptor.compact !== true || table.regulars.length === 0
 }
 
-/** Of an INSERT; `isGiven`: whether it has the column. */
+/**
+ * Checks that an INSERT into a compact table sets the value column. `isGiven` returns true for the statement's columns.
+ */
 export function checkCompactInsert(table: TableSchema, isGiven: (column: ColumnSchema) => boolean): void {
   const missing = table.descriptor.compact === true ? table.regulars.find((column) => !isGiven(column)) : undefined
   if (missing !== undefined)

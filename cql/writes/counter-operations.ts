@@ -1,4 +1,5 @@
-// `c = c + n` and `c = c - n`: what is to be added goes to the leader, which knows the shard.
+// The counter operations `c = c + n` and `c = c - n`. The mutation carries only the delta. The counter leader, the
+// replica that owns the shard, adds it to the shard's value.
 import { countBytes, countOf } from "../../data/counters.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"

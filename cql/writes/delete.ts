@@ -47,7 +47,9 @@ export function compileDelete(statement: DeleteStatement, compileContext: Compil
   return plan
 }
 
-/** Columns are deleted of single rows only. */
+/**
+ * Checks the clustering restrictions of a DELETE of specific columns, which must address single rows instead of ranges.
+ */
 function checkClustering(
   table: TableSchema,
   target: WriteTarget,

@@ -1,5 +1,5 @@
-// The row that an operation on a list sees: the existing row after the earlier operations of the same statement.
-// In `l = [0] + l, l[1] = 9` the index counts the 0.
+// The state of a row as a list operation sees it: the existing row with the earlier operations of the same statement
+// applied. In `l = [0] + l, l[1] = 9`, index 1 refers to the list after the 0 was prepended.
 import { compareDeletions, strongerDeletion } from "../../data/range-tombstones.ts"
 import { compareCells, complexDeletionOf, isLiveCell, removes } from "../../data/reconcile.ts"
 import type { Cell, ComplexDeletion, Deletion } from "../../data/row.ts"
@@ -29,8 +29,9 @@ export function applyOperations(
 }
 
 /**
- * Follows the draft cell by cell, because a merge for each of N operations on a list of N elements would be quadratic.
- * REQUIRES: each list cell of the draft has a new path or that of a live element, so dead elements can be forgotten.
+ * Tracks the lists of a row while operations add to the draft. It applies the draft's cells incrementally, because
+ * merging again for each of N operations on a list of N elements would be quadratic. REQUIRES: each list cell in the
+ * draft has either a new path or the path of a live element, so that dead elements can be forgotten.
  */
 class DraftedRow implements ExistingCells {
   readonly #draft: RowDraft
@@ -70,15 +71,18 @@ class DraftedRow implements ExistingCells {
 }
 
 class DraftedList {
-  /** Live, in the order of the list. */
+  /** The live elements, in list order. */
   cells: readonly Cell[]
-  /** `cells`, once they are a copy: the statements of a batch share the existing row. */
+  /**
+   * The same array as `cells` once that has been copied for writing. The statements of a batch share the existing row,
+   * so its cells must not be modified.
+   */
   #own: Cell[] | null = null
   /** The strongest deletion of the row or the list. It also removes new cells with an older timestamp. */
   #deletion: Deletion | null
   readonly #existing: ExistingRow | null
   readonly #column: ColumnSchema
-  /** What the statement has written, except what `takeEqual` has returned. */
+  /** The cells that the statement has written, by value, except those that `takeEqual` has returned. */
   readonly #written: CellsByValue = new Map()
   /** The values whose existing cells `takeEqual` has returned. */
   readonly #taken = new Set<string>()

@@ -1,5 +1,5 @@
-// Rows of one partition as they are before a write: what conditions look at, and what operations on lists by index or by
-// value start from. Filled as the sink of a read.
+// The rows of one partition as read before a write. IF conditions are tested against them, and list operations by index
+// or by value look up elements in them. `ExistingRows` collects them as the sink of a read.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -19,15 +19,17 @@ import { assembleCollection, sortByPath } from "../select/select-collections.ts"
 import { ByClustering } from "./by-clustering.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
 
-/** The lists that an operation starts from. */
+/** The current contents of the lists that an operation reads. */
 export interface ExistingCells {
-  /** The live elements in order, valid until the next call. */
+  /** Returns the live elements in list order. The array is valid until the next call. */
   cells(column: ColumnSchema): readonly Cell[]
-  /** The live elements with this value. REQUIRES: the caller deletes them, so later calls may leave them out. */
+  /**
+   * Returns the live elements with this value. REQUIRES: the caller deletes them, because later calls may omit them.
+   */
   takeEqual(column: ColumnSchema, value: Buffer): readonly Cell[]
 }
 
-/** Cells by their values' bytes, as Latin-1. */
+/** Cells keyed by the bytes of their value, decoded as Latin-1. */
 export type CellsByValue = Map<string, Cell[]>
 
 export function addByValue(byValue: CellsByValue, cell: Cell): void {
@@ -37,13 +39,13 @@ export function addByValue(byValue: CellsByValue, cell: Cell): void {
   else known.push(cell)
 }
 
-/** One row, or the static row, that has something alive. */
+/** A live row or static row. */
 export class ExistingRow {
   readonly clustering: Uint8Array
-  /** Merged, but not without what is dead in it. */
+  /** The row as merged from the replicas. It may still contain tombstones and expired cells. */
   readonly row: Row
   readonly #nowSeconds: number
-  // By column id. A statement may have thousands of operations or conditions on one large collection.
+  // Caches by column id, because a statement may have thousands of operations or conditions on one large collection.
   #collections: Map<number, readonly Cell[]> | null = null
   #parts: Map<number, ValueParts | null> | null = null
   #byValue: Map<number, CellsByValue> | null = null
@@ -59,7 +61,7 @@ export class ExistingRow {
     return marker !== null && (marker.expiresAt === 0 || marker.expiresAt > this.#nowSeconds)
   }
 
-  /** The live cells of a static or regular column; those of a list in its order. */
+  /** Returns the live cells of a static or regular column. The cells of a list are in list order. */
   cells(column: ColumnSchema): readonly Cell[] {
     if (!isMultiCell(column.type)) return this.#liveCells(column.id)
     const known = (this.#collections ??= new Map()).get(column.id)
@@ -70,7 +72,7 @@ export class ExistingRow {
     return cells
   }
 
-  /** The live cells of a list. */
+  /** Returns the live cells of a list, keyed by value. */
   byValue(column: ColumnSchema): CellsByValue {
     const known = (this.#byValue ??= new Map()).get(column.id)
     if (known !== undefined) return known
@@ -80,7 +82,7 @@ export class ExistingRow {
     return byValue
   }
 
-  /** The parts of a collection or user type, or null. */
+  /** Returns the elements of a collection or the fields of a user type, or null if the column has no value. */
   parts(column: ColumnSchema): ValueParts | null {
     this.#parts ??= new Map()
     const known = this.#parts.get(column.id)
@@ -107,7 +109,7 @@ export class ExistingRow {
     return live
   }
 
-  /** The serialised value; null when there is none. */
+  /** Returns the column's serialized value, or null if it has none. */
   value(column: ColumnSchema): Buffer | null {
     const cells = this.cells(column)
     const first = cells[0]
@@ -117,9 +119,12 @@ export class ExistingRow {
 }
 
 export class ExistingRows implements RowSink {
-  /** Null: no static column has a value. */
+  /** The static row, or null if no static column has a value. */
   statics: ExistingRow | null = null
-  /** Of everything that was read, deletions and what they have removed included; 0: nothing was. */
+  /**
+   * The highest timestamp in everything that was read, including tombstones and shadowed cells, or 0 if nothing was
+   * read.
+   */
   newestMicros = 0
   readonly #rows: ByClustering<ExistingRow>
   readonly #nowSeconds: number
@@ -154,21 +159,21 @@ export class ExistingRows implements RowSink {
       this.newestMicros = Math.max(this.newestMicros, toNumber(written.timestampHigh, written.timestampLow))
   }
 
-  /** Live rows in clustering order. */
+  /** The live rows, in clustering order. */
   get rows(): readonly ExistingRow[] {
     return this.#rows.things
   }
 
-  /** The live row at an encoded clustering. */
+  /** Returns the live row with this encoded clustering, or null if there is none. */
   at(clustering: Uint8Array): ExistingRow | null {
     return this.#rows.get(clustering)
   }
 }
 
-/** The read of a statement that starts from existing rows. */
+/** The read-before-write of one statement on one partition. */
 export class ExistingRead implements PriorRead {
   readonly command: ReadCommand
-  /** Equal for reads of the same rows. */
+  /** A key that is equal for reads of the same rows, used to deduplicate them. */
   readonly identity: string
   sink: ExistingRows
 
@@ -176,13 +181,16 @@ export class ExistingRead implements PriorRead {
   constructor(key: Buffer, command: ReadCommand, sink: ExistingRows) {
     this.command = command
     this.sink = sink
-    // Encoded clusterings carry their own lengths.
+    // Concatenation is unambiguous, because encoded clusterings contain their own lengths.
     const bytes = Buffer.concat([key, ...(command.slices ?? []).map(({ start }) => start)])
     this.identity = `${command.table.id} ${key.length} ${bytes.toString("latin1")}`
   }
 }
 
-/** The reads that must run. A read of the same rows as an earlier one is left out, and gets that one's sink. */
+/**
+ * Returns the reads that must be executed. A read of the same rows as an earlier one is omitted, and shares that one's
+ * sink.
+ */
 export function distinctReads(reads: readonly PriorRead[]): PriorRead[] {
   const sinks = new Map<string, ExistingRows>()
   return reads.filter((read) => {
@@ -195,8 +203,8 @@ export function distinctReads(reads: readonly PriorRead[]): PriorRead[] {
 }
 
 /**
- * Reads the rows at `clusterings` (encoded, in any order) of one partition, and its static row; without clusterings the first
- * live row, which tells whether the partition is there at all.
+ * Returns the command that reads the static row of a partition and its rows at `clusterings` (encoded, in any order).
+ * Without clusterings it reads the first live row, which shows whether the partition exists.
  */
 export function rowsCommand(
   table: TableSchema,

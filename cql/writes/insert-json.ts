@@ -1,5 +1,5 @@
-// INSERT JSON: an INSERT of all columns of the table, whose values are looked up in one JSON object when it is bound.
-// Columns that the object does not name become null, or are left alone with DEFAULT UNSET.
+// INSERT JSON. It is compiled as an INSERT of all columns of the table, whose values are looked up in the JSON object
+// at bind time. Columns that the object omits are set to null, or left unchanged with DEFAULT UNSET.
 import type { Buffer } from "../../runtime/pure.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -62,8 +62,9 @@ export function compileInsertJson(statement: InsertJsonStatement, compileContext
 }
 
 /**
- * The object of the request at hand: its values, by column name. Keeps the last one, since every column asks for it.
- * All are encoded at once: a value that is none is refused also where a condition keeps the statement from writing it.
+ * Parses a request's JSON object into serialized values by column name. It caches the last object, because each column
+ * looks up its value separately. All values are encoded up front, so an invalid one is rejected even if a condition
+ * prevents the write.
  */
 class JsonSource {
   readonly #term: CompiledTerm
@@ -71,7 +72,7 @@ class JsonSource {
   readonly #functions: FunctionContext
   #text = ""
   #columns: ReadonlyMap<string, Buffer | null> | null = null
-  /** One of the values is the time at which it was read. */
+  /** True if a value depends on the current time ('now'), in which case the cached object cannot be reused. */
   #hasMoment = false
 
   constructor(table: TableSchema, term: CompiledTerm, functions: FunctionContext) {
@@ -80,12 +81,12 @@ class JsonSource {
     this.#functions = functions
   }
 
-  /** Of literals, before there are any values. */
+  /** Validates a JSON literal at compile time. Does nothing for a bind marker. */
   check(): void {
     if (this.#term.constant !== undefined) this.#columnsOf(this.#term.constant)
   }
 
-  /** Undefined: the object does not name it. */
+  /** Returns the column's value, or undefined if the object omits the column. */
   value(column: ColumnSchema, values: BoundValues): Buffer | null | undefined {
     const value = this.#columnsOf(this.#term.value(values)).get(column.name)
     return this.#hasMoment && value !== undefined ? drawnOnce(values, column, () => value) : value
@@ -129,7 +130,7 @@ class JsonSource {
     try {
       return encodeJson(column.type, json, nowMicros)
     } catch (error) {
-      // Durations are refused by what reads them, without the column.
+      // Errors from the duration parser are passed on as they are, without the column's name.
       if (!(error instanceof InvalidRequestError) || /^Unable to convert '.*' to a duration$/s.test(error.message))
         throw error
       throw new InvalidRequestError(`Error decoding JSON value for ${column.name}: ${error.message}`)

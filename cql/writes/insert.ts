@@ -48,7 +48,10 @@ export function compileInsert(statement: InsertStatement, compileContext: Compil
   )
 }
 
-/** All key columns are given; of the clustering columns none may be, when only static columns are written, and the last may be missing in compact tables. */
+/**
+ * Checks that the INSERT gives all primary key columns. It may omit all clustering columns if it writes only static
+ * columns, and trailing clustering columns in a compact table.
+ */
 function checkKeyColumns(table: TableSchema, given: ReadonlyMap<ColumnSchema, Term>): void {
   const missing = (columns: readonly ColumnSchema[]): ColumnSchema[] => columns.filter((column) => !given.has(column))
   const names = (columns: readonly ColumnSchema[]): string => columns.map(({ name }) => name).join(", ")
@@ -65,7 +68,7 @@ function checkKeyColumns(table: TableSchema, given: ReadonlyMap<ColumnSchema, Te
   if (!onlyStatics) throw new InvalidRequestError(`Some clustering keys are missing: ${names(clustering)}`)
 }
 
-/** Behind a missing column there may be none. */
+/** Rejects a clustering column that is given although an earlier one is missing. */
 function checkGap(table: TableSchema, missing: readonly ColumnSchema[]): void {
   const [first] = missing as [ColumnSchema, ...ColumnSchema[]]
   const behind = table.clustering.slice(first.position).find((column) => !missing.includes(column))

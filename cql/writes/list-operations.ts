@@ -1,5 +1,6 @@
-// The operations on lists that start from the list as it is: setting and deleting an element by its index, and removing
-// values. The elements' cells are found by reading, and only their paths are written.
+// The list operations that require a read before the write: setting or deleting an element by index, and removing
+// elements by value. The read finds the cell paths of the affected elements, and the mutation writes only to those
+// paths.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { Cell } from "../../data/row.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
@@ -13,7 +14,7 @@ import type { ExistingCells } from "./existing-rows.ts"
 import { type CompiledTerm, type TermContext, UNSET, pseudoReceiver } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
 
-/** `list[index] = value`. */
+/** Compiles `list[index] = value`. */
 export function compileSetListElement(
   column: ColumnSchema,
   index: Term,
@@ -41,7 +42,7 @@ export function compileSetListElement(
   }
 }
 
-/** `DELETE list[index]`. */
+/** Compiles `DELETE list[index]`. */
 export function compileListElementDeletion(
   column: ColumnSchema,
   index: Term,
@@ -65,7 +66,7 @@ export function compileListElementDeletion(
   }
 }
 
-/** `list = list - values`. */
+/** Compiles `list = list - values`. */
 export function compileListSubtraction(column: ColumnSchema, term: CompiledTerm): Operation {
   return {
     column,

@@ -1,8 +1,9 @@
-// Where the elements of a list are: each cell's path is a timeuuid, and the list is in the order of their times. Appended
-// elements get times that rise, from now; prepended ones times that fall, mirrored at a date before all appends.
+// Generates the cell paths of list elements. Each path is a timeuuid, and a list is ordered by their times. Appended
+// elements get increasing times, starting from the current time. Prepended elements get decreasing times: the current
+// time mirrored around a fixed date that precedes all appends.
 //
-// Conditional updates happen one after the other, whatever the clocks of their nodes say. So their elements get the time of their
-// ballot, and stand in the order in which they were decided.
+// Conditional updates are serialized by Paxos regardless of their coordinators' clocks. Their elements therefore get
+// the time of the ballot, and appear in the order in which the updates were decided.
 import { MAX_CLOCK_STEP_BACK_MICROS } from "../../data/timestamp.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import type { FunctionContext } from "../functions/context.ts"
@@ -10,13 +11,17 @@ import type { ListPaths } from "../plan.ts"
 import { writeTimeUuidTime } from "../functions/time-functions.ts"
 
 const STEPS_PER_MS = 10_000
-/** 2010-01-01. Times of prepended elements are as long before it as now is after it. */
+/** 2010-01-01. The time of a prepended element is as far before this date as the current time is after it. */
 const MIRROR_MS = 1_262_304_000_000
 const MAX_NUMBER = 2 ** 28 - 1
 
+/** Generates paths from the node's clock, for unconditional writes. */
 class ClockPaths implements ListPaths {
   readonly #context: FunctionContext
-  /** The last time given, in milliseconds since 1970 and steps of 100 ns; no time is given twice. */
+  /**
+   * The last time issued, as milliseconds since 1970 and steps of 100 ns. Times increase strictly, unless the clock is
+   * set back by more than MAX_CLOCK_STEP_BACK_MICROS.
+   */
   #lastMs = 0
   #lastStep = 0
 
@@ -52,7 +57,7 @@ class ClockPaths implements ListPaths {
   #path(ms: number, step: number): Buffer {
     const path = Buffer.allocUnsafe(16)
     writeTimeUuidTime(path, 0, ms, step)
-    // The rest tells nodes apart that write in the same instant.
+    // Random bytes distinguish the paths of nodes that write at the same instant.
     this.#context.randomBytes(8).copy(path, 8)
     path[8] = ((path[8] as number) & 0x3f) | 0x80
     path[10] = (path[10] as number) | 0x01
@@ -60,7 +65,10 @@ class ClockPaths implements ListPaths {
   }
 }
 
-/** All at one time, which no other write of the list has; told apart by a number at the end. */
+/**
+ * Generates paths for a conditional update. They all have the ballot's time, which no other write to the list has, and
+ * differ by a sequence number at the end.
+ */
 export class BallotPaths implements ListPaths {
   readonly #ms: number
   readonly #step: number
@@ -83,7 +91,7 @@ export class BallotPaths implements ListPaths {
     writeTimeUuidTime(path, 0, ms, step)
     path[8] = 0x80
     path[10] = 0x01
-    // Bytes behind the time are compared as signed ones: seven bits of each are in order.
+    // The bytes after the time are compared as signed, so use only seven bits of each to keep the numbers in order.
     for (let index = 0; index < 4; index++) path[15 - index] = (number >>> (7 * index)) & 0x7f
     return path
   }
@@ -91,7 +99,10 @@ export class BallotPaths implements ListPaths {
 
 const known = new WeakMap<FunctionContext, ListPaths>()
 
-/** The paths of this context: one series for all statements that share it, so that later statements' elements come later. */
+/**
+ * Returns the path generator for a function context. All statements with that context share it, so the elements of
+ * later statements get later times.
+ */
 export function listPathsOf(context: FunctionContext): ListPaths {
   let paths = known.get(context)
   if (paths === undefined) {

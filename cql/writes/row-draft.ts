@@ -1,5 +1,5 @@
-// What a statement writes into a row (or a static row), collected operation by operation: cells and complex deletions,
-// without the clustering, because the same content may go to several rows.
+// Collects the cells and complex deletions (collection tombstones) that a statement's operations write to a row or
+// static row. A draft has no clustering, because with IN the same content goes to several rows.
 import { Buffer } from "../../runtime/pure.ts"
 import { countBytes, countOf } from "../../data/counters.ts"
 import { compareCellPlaces, compareCells, complexDeletionOf, removes } from "../../data/reconcile.ts"
@@ -21,16 +21,16 @@ export class RowDraft {
     return this.#cells.length === 0 && this.#complexDeletions.length === 0
   }
 
-  /** In the order written. */
+  /** The cells, in the order in which they were written. */
   get cells(): readonly Cell[] {
     return this.#cells
   }
-  /** In the order written. */
+  /** The complex deletions, in the order in which they were written. */
   get complexDeletions(): readonly ComplexDeletion[] {
     return this.#complexDeletions
   }
 
-  /** A value, which expires when the statement has a TTL. */
+  /** Writes a cell, which expires if the statement has a TTL. */
   put(column: number, path: Uint8Array | null, value: Uint8Array): void {
     const { timestampHigh, timestampLow, ttlSeconds, nowSeconds } = this.time
     const kind = ttlSeconds === 0 ? CELL_KIND.plain : CELL_KIND.expiring
@@ -46,7 +46,7 @@ export class RowDraft {
     })
   }
 
-  /** Adds to a counter: to what the statement adds to it already. */
+  /** Adds a delta to a counter, summing it with any earlier delta for that column in this draft. */
   add(column: number, count: Uint8Array): void {
     const known = this.#cells.findIndex((cell) => cell.column === column && cell.path === null)
     const before = known < 0 ? null : this.#cells.splice(known, 1)[0]
@@ -59,7 +59,7 @@ export class RowDraft {
     )
   }
 
-  /** A tombstone. */
+  /** Writes a cell tombstone. */
   remove(column: number, path: Uint8Array | null): void {
     const { timestampHigh, timestampLow, nowSeconds } = this.time
     this.#cells.push({
@@ -78,7 +78,9 @@ export class RowDraft {
   clear(column: number): void {
     this.#complexDeletions.push({ column, deletion: this.deletion() })
   }
-  /** As `clear`, but a microsecond earlier: what this statement writes into the column stays. */
+  /**
+   * Like `clear`, but one microsecond earlier, so that the elements that this statement writes to the column survive.
+   */
   clearBefore(column: number): void {
     this.#complexDeletions.push({ column, deletion: deletionBefore(this.time) })
   }
@@ -96,7 +98,7 @@ export class RowDraft {
     return { timestampHigh, timestampLow, ttlSeconds, expiresAt: ttlSeconds === 0 ? 0 : nowSeconds + ttlSeconds }
   }
 
-  /** The canonical row of no clustering. */
+  /** Returns the draft as a row in canonical form, with sorted and reconciled cells. Its clustering is empty. */
   build(isStatic: boolean, marker: Marker | null): Row {
     const complexDeletions = this.#complexDeletions
       .toSorted((a, b) => a.column - b.column)
@@ -113,7 +115,7 @@ export class RowDraft {
   }
 }
 
-/** A microsecond before the statement's own time. */
+/** Returns a deletion whose timestamp is one microsecond before the statement's. */
 export function deletionBefore({ timestampHigh, timestampLow, nowSeconds }: WriteTime): Deletion {
   const borrows = timestampLow === 0
   return {

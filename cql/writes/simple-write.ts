@@ -1,9 +1,9 @@
-// The hot path of writes: an INSERT or UPDATE of one row whose columns are single cells, without a TTL and with the
-// request's own timestamp, when every value is a constant or a bound value that is neither null nor unset. Each value
-// is copied once, from the client's frame to the mutation, and nothing is allocated.
+// The fast path for writes. It handles an INSERT or UPDATE of one row that sets only single-cell columns, has no TTL,
+// uses the request's timestamp, and whose values are constants or bound values that are neither null nor unset. Each
+// value is copied once, from the client's frame to the mutation, and nothing is allocated.
 //
-// The row has the SIMPLE form of row-format.ts. Its columns header is made here once; values are written in the order of
-// their column ids. Static columns are an item of their own, before the row.
+// The row is encoded in the SIMPLE form of data/row-format.ts. Its columns header is precomputed, and values are
+// written in the order of their column ids. Static columns are a separate item that precedes the row.
 import { Buffer } from "../../runtime/pure.ts"
 import type { MutationWriter } from "../../data/mutation.ts"
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
@@ -21,25 +21,28 @@ import type { CompiledTerm } from "../terms/term.ts"
 import type { Operation } from "./write-operation.ts"
 import type { WriteTarget } from "./write-where.ts"
 
-/** A value that is copied as it is: a bound variable (`marker` >= 0) or a constant. */
+/** A value that is copied verbatim: a bound variable if `marker` >= 0, and otherwise `constant`. */
 interface Source {
   readonly marker: number
   readonly constant: Buffer
 }
 
-/** A bound variable and how its type checks it. */
+/** A bound variable, with the functions that validate it for its type. */
 interface Check {
   readonly marker: number
   readonly operations: TypeOperations
-  /** Null: valid bytes are in their one form. */
+  /** Converts a value to its canonical form. It is null if every valid value of the type is already canonical. */
   readonly form: ToCanonicalForm | null
 }
 
-/** The columns of one item, ids ascending. */
+/** The columns of the row or of the static row, in ascending order of id. */
 interface Columns {
   readonly header: Buffer
   readonly sources: readonly Source[]
-  /** Of the first source when the sources are one bound variable after the other: then they may lie together in the frame. Else -1. */
+  /**
+   * The marker of the first source if the sources are consecutive bound variables, and -1 otherwise. Consecutive values
+   * may be contiguous in the frame, and can then be copied at once.
+   */
   readonly firstMarker: number
 }
 
@@ -50,13 +53,13 @@ export class SimpleWrite {
   readonly #marksRow: boolean
   readonly #key: readonly Source[]
   readonly #clustering: readonly Source[]
-  /** Null: no static columns are written. */
+  /** The static columns, or null if none are written. */
   readonly #statics: Columns | null
-  /** Null: only static columns are written. */
+  /** The regular columns, or null if only static columns are written. */
   readonly #regulars: Columns | null
   readonly #checks: readonly Check[]
   readonly #neverEmpty: ColumnSchema | null
-  /** Where keys of several columns are put together. */
+  /** A scratch buffer for assembling composite partition keys. */
   #keyBuffer = NOTHING
 
   private constructor(
@@ -86,7 +89,10 @@ export class SimpleWrite {
       }))
   }
 
-  /** Null when the statement has not the simple form. REQUIRES: the timestamp is the request's and nothing expires. */
+  /**
+   * Returns null if the statement does not qualify for the fast path. REQUIRES: it uses the request's timestamp and has
+   * no TTL.
+   */
   static of(
     table: TableSchema,
     target: WriteTarget,
@@ -99,13 +105,16 @@ export class SimpleWrite {
     )
     const content = simpleTerms(operations.map(({ simple }) => simple))
     if (key === null || clustering === null || content === null) return null
-    // Of a compact table, without its last columns.
+    // A row of a compact table that omits trailing clustering columns takes the general path.
     if (clustering.length > 0 && clustering.length < table.clustering.length) return null
     const ids = new Set(operations.map(({ column }) => column.id))
     return ids.size === operations.length ? new SimpleWrite(table, marksRow, key, clustering, operations) : null
   }
 
-  /** True when every value is there, and may be copied as it is. Throws InvalidRequestError when one is not of its type. */
+  /**
+   * Returns true if no bound value is null or unset and all can be copied verbatim. Throws InvalidRequestError if one
+   * is invalid for its type.
+   */
   isComplete(values: BoundValues): boolean {
     const { offsets, lengths, buffer } = values
     const checks = this.#checks
@@ -121,7 +130,7 @@ export class SimpleWrite {
     return true
   }
 
-  /** Writes one mutation; returns 1. REQUIRES: isComplete. */
+  /** Writes one mutation and returns 1. REQUIRES: `isComplete` returned true for the values. */
   encode(values: BoundValues, context: EncodeContext): number {
     this.#checkClustering(values)
     const writer = context.writer
@@ -189,12 +198,14 @@ export class SimpleWrite {
   }
 }
 
-/** A set or map that the client has put in order, as most do. */
+/**
+ * Returns true if the value is already canonical, such as a set or map that the client has sorted, as most clients do.
+ */
 function isFormed(form: ToCanonicalForm, bytes: Buffer): boolean {
   return form(bytes) === bytes
 }
 
-/** Null when one is missing, is null, or is known only when it is asked. */
+/** Returns the terms if each is a bind marker or a non-null constant, and null otherwise. */
 function simpleTerms(terms: readonly (CompiledTerm | null)[]): readonly CompiledTerm[] | null {
   const simple = terms.filter(
     (term) => term !== null && (term.marker >= 0 || (term.constant !== undefined && term.constant !== null)),
@@ -226,7 +237,7 @@ function writeColumns(writer: MutationWriter, columns: Columns, values: BoundVal
   writer.simpleHeader(context.timestampHigh, context.timestampLow, columns.header)
   const first = columns.firstMarker
   const last = first + columns.sources.length - 1
-  // A row's values have the form they have in the frame. One copy of five values costs 0.3 us less than five copies.
+  // A row encodes values as the frame does, so contiguous ones are copied at once. For five values this saves 0.3 us.
   if (first >= 0 && lieTogether(values, first, last)) {
     writer.values(
       values.buffer,
@@ -237,7 +248,10 @@ function writeColumns(writer: MutationWriter, columns: Columns, values: BoundVal
   writer.endRow()
 }
 
-/** The values follow each other with nothing but their lengths between them. Values sent by name may not. REQUIRES: none is null. */
+/**
+ * Returns true if the values are adjacent in the frame, separated only by their length prefixes. Values that were bound
+ * by name may not be. REQUIRES: none is null.
+ */
 function lieTogether(values: BoundValues, first: number, last: number): boolean {
   const { offsets, lengths } = values
   for (let marker = first; marker < last; marker++) {

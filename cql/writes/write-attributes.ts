@@ -1,4 +1,5 @@
-// USING TIMESTAMP and USING TTL of one statement: constants or bound values, with the table's default time to live.
+// The USING TIMESTAMP and USING TTL of a statement. Each is a constant or a bound value, and defaults to the request's
+// timestamp or the table's default TTL.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { isCounterTable } from "../../data/counters.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -14,14 +15,17 @@ import { type CompiledTerm, type TermContext, UNSET } from "../terms/term.ts"
 /** 20 years. */
 const MAX_TTL_SECONDS = 630_720_000
 
-/** When and for how long a statement writes. */
+/** The resolved timestamp and TTL of one execution of a statement. */
 export interface WriteTime {
   readonly timestampHigh: number
   readonly timestampLow: number
-  /** 0: does not expire. */
+  /** The TTL, or 0 if the data does not expire. */
   readonly ttlSeconds: number
   readonly nowSeconds: number
-  /** As in EncodeContext. */
+  /**
+   * The path generator from `EncodeContext.listPaths`, which conditional updates set. If null, the node's clock is
+   * used.
+   */
   readonly listPaths: ListPaths | null
 }
 
@@ -48,16 +52,16 @@ export class WriteAttributes {
     this.#defaultTtlSeconds = table.options.defaultTimeToLive
   }
 
-  /** The statement says USING TIMESTAMP. */
+  /** True if the statement has USING TIMESTAMP. */
   get hasTimestamp(): boolean {
     return this.#timestamp !== null
   }
-  /** Nothing that this statement writes expires, and its timestamp is the request's. */
+  /** True if the statement uses the request's timestamp, and neither it nor the table specifies a TTL. */
   get areDefaults(): boolean {
     return this.#timestamp === null && this.#timeToLive === null && this.#defaultTtlSeconds === 0
   }
 
-  /** Throws InvalidRequestError. */
+  /** Resolves the timestamp and TTL from the bound values. Throws InvalidRequestError. */
   resolve(values: BoundValues, context: EncodeContext): WriteTime {
     const timestamp = this.#boundTimestamp(values)
     return {
@@ -69,7 +73,7 @@ export class WriteAttributes {
     }
   }
 
-  /** Null: the request's. */
+  /** Returns the value of USING TIMESTAMP, or null if the request's timestamp applies. */
   #boundTimestamp(values: BoundValues): Buffer | null {
     if (this.#timestamp === null) return null
     const bytes = this.#timestamp.value(values)

@@ -4,13 +4,16 @@ import type { ExistingCells } from "./existing-rows.ts"
 import type { RowDraft } from "./row-draft.ts"
 import type { CompiledTerm } from "../terms/term.ts"
 
-/** What one assignment, or one deletion of a column, does to a row. */
+/** A compiled assignment or column deletion, which applies its change to a row draft. */
 export interface Operation {
   readonly column: ColumnSchema
-  /** Non-null: the operation puts this term's value into the column, which is stored as one cell. */
+  /** The value's term if the operation simply assigns it to a single-cell column, and null otherwise. */
   readonly simple: CompiledTerm | null
-  /** `apply` looks at the existing row, and only overwrites or deletes list elements that it finds there. */
+  /** True if `apply` reads the existing row. It then only overwrites or deletes list elements that it finds there. */
   readonly needsRead?: boolean
-  /** Throws InvalidRequestError. `existing`: the row (or static row) before the write; null when there is none, or none is needed. */
+  /**
+   * Adds the change to `row`. `existing` is the row or static row as it is before this operation, and may be null
+   * unless `needsRead` is set. Throws InvalidRequestError.
+   */
   apply(row: RowDraft, values: BoundValues, existing: ExistingCells | null): void
 }

@@ -1,5 +1,5 @@
-// What an assignment or a deletion of a column does to a row: one Operation each, applied to a RowDraft when values are
-// bound. Operations on lists by index or by value need the row as it is before the write: the coordinator reads it first.
+// Compiles each assignment and column deletion into an Operation, which is applied to a RowDraft once values are bound.
+// List operations by index or by value need the existing row, which the coordinator reads first.
 import { Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import { isCounterType } from "../../data/counters.ts"
@@ -42,7 +42,7 @@ export function compileAssignment(assignment: Assignment, table: TableSchema, co
   }
 }
 
-/** `column = value`. */
+/** Compiles `column = value`. */
 export function compileSet(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   return setOperation(column, compileTerm(value, columnReceiver(table, column), context), context)
 }
@@ -68,7 +68,7 @@ export function setOperation(column: ColumnSchema, term: CompiledTerm, context: 
 
 type Change = (row: RowDraft, bytes: Buffer | null) => void
 
-/** An unset variable changes nothing. */
+/** Wraps a change so that it is skipped if the bound variable is unset. */
 function whenSet(term: CompiledTerm, change: Change): Operation["apply"] {
   return (row, values) => {
     const bytes = term.value(values)
@@ -80,7 +80,7 @@ function operation(column: ColumnSchema, simple: CompiledTerm, change: Change): 
   return { column, simple, apply: whenSet(simple, change) }
 }
 
-/** One cell for each element of a whole value. */
+/** Writes one cell for each element of a serialized collection, or for each non-null field of a user type. */
 function putElements(row: RowDraft, column: number, type: CqlType, bytes: Buffer, paths: ListPaths): void {
   switch (type.kind) {
     case "list":
@@ -114,7 +114,7 @@ function fieldPath(index: number): Buffer {
   return path
 }
 
-/** `column = column + value`. */
+/** Compiles `column = column + value`. */
 function compileAdd(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   const { id, type } = column
   if (isCounterType(type))
@@ -131,7 +131,7 @@ function compileAdd(column: ColumnSchema, value: Term, table: TableSchema, conte
   }
 }
 
-/** `column = column - value`: elements of a set, keys of a map. */
+/** Compiles `column = column - value`, which decrements a counter, or removes list or set elements or map keys. */
 function compileSubtract(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
   const { id, type } = column
   const text = `${column.name} = ${column.name} - ${termText(value)}`
@@ -168,9 +168,9 @@ function isEmptyBraces(value: Term): boolean {
   return value.kind === "map" && value.entries.length === 0
 }
 
-/** `column = value + column`, for lists. */
+/** Compiles `column = value + column`, which prepends to a list. */
 function compilePrepend(column: ColumnSchema, value: Term, table: TableSchema, context: TermContext): Operation {
-  // Cassandra writes a minus here.
+  // Cassandra's error message has a minus sign here, although the operation is an addition.
   const text = `${column.name} = ${termText(value)} - ${column.name}`
   if (column.type.kind !== "list")
     throw new InvalidRequestError(`Invalid operation (${text}) for non list column ${column.name}`)
@@ -183,14 +183,14 @@ function compilePrepend(column: ColumnSchema, value: Term, table: TableSchema, c
     simple: null,
     apply: whenSet(term, (row, bytes) => {
       if (bytes === null) return
-      // The last element gets its place first: the one before it goes in front of it.
+      // Each prepended path sorts before the previous one, so prepend the elements in reverse order.
       for (const element of unpackCollection(bytes).reverse())
         row.put(column.id, (row.time.listPaths ?? paths).prepend(), element)
     }),
   }
 }
 
-/** `column[key] = value`. */
+/** Compiles `column[key] = value`. */
 function compileSetElement(
   column: ColumnSchema,
   key: Term,
@@ -226,7 +226,7 @@ function mapKey(term: CompiledTerm, values: BoundValues, noun = "map key"): Buff
   return key
 }
 
-/** `column.field = value`. */
+/** Compiles `column.field = value`. */
 function compileSetField(
   column: ColumnSchema,
   field: string,
@@ -262,7 +262,10 @@ function fieldPosition(column: ColumnSchema, type: UdtType, field: string): numb
   return index
 }
 
-/** `wanted` is what the column should have been, when it is no collection. */
+/**
+ * Throws unless the column is a non-frozen collection. `wanted` is the expected kind of column that the error message
+ * names if it is not a collection at all.
+ */
 function requireCollection(column: ColumnSchema, text: string, wanted: "counter" | "collection"): void {
   const { type } = column
   const isCollection = type.kind === "list" || type.kind === "set" || type.kind === "map"
@@ -275,7 +278,7 @@ function requireCollection(column: ColumnSchema, text: string, wanted: "counter"
     throw new InvalidRequestError(`Invalid operation (${text}) for frozen collection column ${column.name}`)
 }
 
-/** DELETE of a column, an element or a field. */
+/** Compiles the deletion of a column, a collection element or a field of a user type. */
 export function compileDeletion(target: DeleteTarget, table: TableSchema, context: TermContext): Operation {
   const column = findColumn(table, target.column)
   switch (target.kind) {

@@ -1,11 +1,11 @@
-// A compiled INSERT, UPDATE or DELETE.
+// The plan of a compiled INSERT, UPDATE or DELETE, which turns bound values into mutations.
 //
-// The general way: work out the time, the keys, the rows or ranges, and the content (RowDraft), all before anything is
-// written; then one mutation for each key. A statement of the common simple form (simple-write.ts) whose values are all
-// there skips all that.
+// The general path first resolves the timestamp and TTL, the partition keys, the rows or ranges, and the content
+// (RowDraft), so that an error leaves nothing written. It then encodes one mutation per partition key. A statement that
+// qualifies for the fast path (simple-write.ts), with no null or unset values, skips these steps.
 //
-// Operations on lists may need the rows as they are: then `readsFirst` is set, the coordinator runs the reads of `prior`,
-// and hands them to `encode`.
+// Some list operations need the existing rows. In that case `readsFirst` is set, and the coordinator runs the reads
+// that `prior` returns and passes the result to `encode`.
 import { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import type { ReadCommand } from "../../data/read-command.ts"
@@ -39,19 +39,19 @@ export interface WriteDefinition {
   readonly target: WriteTarget
   readonly attributes: WriteAttributes
   readonly operations: readonly Operation[]
-  /** INSERT: rows get a marker. */
+  /** True if rows get a row marker, as they do from INSERT. */
   readonly marksRows: boolean
-  /** DELETE of whole rows, ranges or partitions: there are no operations. */
+  /** True for a DELETE of whole rows, ranges or partitions, which has no operations. */
   readonly deletes: boolean
-  /** Any DELETE. */
+  /** True for any DELETE, including one of specific columns. */
   readonly isDelete?: boolean
-  /** Null: the statement has not the simple form. */
+  /** The fast path, or null if the statement does not qualify for it. */
   readonly simple: SimpleWrite | null
-  /** The IF clause; null or left out: none. */
+  /** The IF clause. It is null or absent if the statement has none. */
   readonly conditions?: Conditions | null
 }
 
-/** The rows that one statement starts from, by partition key. */
+/** The read-before-write results of one statement, by partition key. */
 class StatementPriorRows implements PriorRows {
   readonly reads: PriorRead[] = []
   readonly #byKey = new Map<string, ExistingRead>()
@@ -66,14 +66,16 @@ class StatementPriorRows implements PriorRows {
   }
 }
 
-/** Gives the rows of a partition as they are before the write; null: not read. */
+/** Returns the existing rows of a partition, or null if they were not read. */
 export type ExistingSource = (key: Buffer) => ExistingRows | null
 
 const NOTHING_READ: ExistingSource = () => null
 
-/** Of one column without a byte. */
+/** The encoded size of a clustering that consists of one empty value. */
 const EMPTY_CLUSTERING_SIZE = 4
-/** Up to here nobody needs to look. */
+/**
+ * A clustering of at most this many encoded bytes is always within the size limit, and need not be decoded to check it.
+ */
 const SHORT_CLUSTERING = 0xffff
 
 export class ModificationPlan implements WritePlan {
@@ -94,7 +96,7 @@ export class ModificationPlan implements WritePlan {
     return this.priorOrdered(orderValues(values, this.#variables), nowSeconds)
   }
 
-  /** As `prior`, for values that are in the order of the markers already. */
+  /** Like `prior`, for values that are already in the order of the bind markers. */
   priorOrdered(values: BoundValues, nowSeconds: number): PriorRows {
     const prior = new StatementPriorRows()
     if (!this.readsFirst) return prior
@@ -105,7 +107,10 @@ export class ModificationPlan implements WritePlan {
     return prior
   }
 
-  /** A copy of the values, in the order of the markers: they outlive the request's frame. */
+  /**
+   * Returns a copy of the values, in the order of the bind markers, that stays valid after the request's frame is
+   * reused.
+   */
   ownValues(values: BoundValues): BoundValues {
     return ownValues(orderValues(values, this.#variables))
   }
@@ -114,14 +119,14 @@ export class ModificationPlan implements WritePlan {
     return this.encodeOrdered(orderValues(values, this.#variables), context, prior)
   }
 
-  /** As `encode`, for values that are in the order of the markers already. */
+  /** Like `encode`, for values that are already in the order of the bind markers. */
   encodeOrdered(values: BoundValues, context: EncodeContext, prior?: PriorRows): number {
     const simple = this.definition.simple
     if (simple !== null && simple.isComplete(values)) return simple.encode(values, context)
     return this.encodeFrom(values, context, prior instanceof StatementPriorRows ? (key) => prior.of(key) : NOTHING_READ)
   }
 
-  /** As `encodeOrdered`, with existing rows from elsewhere. */
+  /** Like `encodeOrdered`, but always takes the general path, and gets the existing rows from `existing`. */
   encodeFrom(values: BoundValues, context: EncodeContext, existing: ExistingSource): number {
     const { table, attributes, deletes } = this.definition
     const time = attributes.resolve(values, context)
@@ -156,7 +161,10 @@ export class ModificationPlan implements WritePlan {
     return keys
   }
 
-  /** The rows that the operations change in one of `partitions`; null when they change nothing. */
+  /**
+   * Returns a function that writes the changed rows of one partition, or null if nothing changes. `partitions` is the
+   * number of partitions that the statement writes, for the size check.
+   */
   #rows(
     values: BoundValues,
     time: WriteTime,
@@ -186,14 +194,17 @@ export class ModificationPlan implements WritePlan {
     }
   }
 
-  /** Static columns are written once for each row that the statement names: `s = s + [1] ... c IN (1, 2)` adds two elements. */
+  /**
+   * Applies the static operations once for each row that the statement addresses, so `s = s + [1] ... c IN (1, 2)`
+   * appends two elements.
+   */
   #staticDraft(values: BoundValues, time: WriteTime, existing: ExistingRow | null): RowDraft {
     const draft = new RowDraft(time)
     const operations = this.definition.operations.filter(({ column }) => column.kind === "static")
     if (operations.length === 0) return draft
     const times = this.definition.target.clustering.length === 0 ? 1 : this.clusterings(values).length
     if (times > 0) applyOperations(operations, draft, values, existing)
-    // What starts from the row as it was does the same each time.
+    // Operations that read the existing row would give the same result each time, so they are not repeated.
     const repeated = operations.filter(({ needsRead }) => needsRead !== true)
     for (let count = 1; count < times; count++) applyOperations(repeated, draft, values, existing)
     return draft
@@ -203,7 +214,7 @@ export class ModificationPlan implements WritePlan {
     return this.definition.marksRows ? this.namesRows : regulars.length > 0
   }
 
-  /** The same content at each clustering; none when nothing is changed. */
+  /** Returns a row with the same content at each clustering, or no rows if the operations change nothing. */
   #regularRows(
     operations: readonly Operation[],
     clusterings: readonly Uint8Array[],
@@ -218,14 +229,20 @@ export class ModificationPlan implements WritePlan {
     return rowsAt(clusterings, draft.build(false, marksRows ? draft.marker() : null))
   }
 
-  /** Not so: an INSERT without clustering columns, which writes only static ones, and a DELETE of ranges. */
+  /**
+   * True if the statement addresses individual rows. It is false for a write of only static columns without clustering
+   * columns, and for a range deletion.
+   */
   get namesRows(): boolean {
     const { deletes, target } = this.definition
-    // What a deletion leaves open it deletes whatever it is.
+    // In a DELETE, omitted clustering columns always mean a range, even in a compact table.
     return deletes ? restrictedColumns(target) === this.table.clustering.length : namesRows(this.table, target)
   }
 
-  /** Encoded clusterings in order, without duplicates. REQUIRES: = or IN on each clustering column, or on none. */
+  /**
+   * Returns the encoded clusterings, sorted and without duplicates. REQUIRES: each clustering column is restricted by =
+   * or IN, or none is restricted.
+   */
   clusterings(values: BoundValues): readonly Uint8Array[] {
     const { table, target } = this.definition
     if (target.clustering.length === 0) return [Buffer.alloc(0)]
@@ -237,10 +254,11 @@ export class ModificationPlan implements WritePlan {
     })
   }
 
-  /** Null when no row can match. */
+  /** Returns a function that writes the partition, row or range tombstones, or null if no row can match. */
   #deletion(values: BoundValues, time: WriteTime): ((context: EncodeContext) => void) | null {
     const { table, target } = this.definition
-    // What another statement of a conditional batch writes there stays, whichever comes first. Not so where the row is named.
+    // In a conditional update (`listPaths` is set), partition and range deletions get an earlier timestamp, so that the
+    // other writes of the batch survive regardless of their order. Row deletions keep the batch's timestamp.
     const isEarlier = time.listPaths !== null && !(this.namesRows && target.clustering.length > 0)
     const deletion = isEarlier ? deletionBefore(time) : new RowDraft(time).deletion()
     if (target.clustering.length === 0) return ({ writer }) => writer.partitionDeletion(deletion)
@@ -273,7 +291,10 @@ export class ModificationPlan implements WritePlan {
   }
 }
 
-/** IN writes the same cells many times, and all of them are encoded before any size is known. */
+/**
+ * Limits the total size of a row's copies. With IN, the same cells are written to many rows, and all of them are
+ * encoded in memory before the size of the mutations is known.
+ */
 function checkCopies(row: Row | null, copies: number): void {
   if (row === null || copies < 2) return
   const bytes =

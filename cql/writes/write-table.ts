@@ -1,4 +1,4 @@
-// Finds the table that a statement writes to, and refuses those that clients may not write.
+// Looks up the table that a statement writes to, and rejects tables that clients may not write.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "../errors.ts"
 import type { TableName } from "../language/ast-dml.ts"
@@ -6,16 +6,17 @@ import { findTable, undefinedColumn } from "../terms/find-table.ts"
 import type { CompileContext } from "../terms/term.ts"
 import { baseTablesOf } from "../../data/view-shape.ts"
 
-/** Keyspaces that only the node itself writes. */
+/** The keyspaces that only the node itself writes to. */
 const READ_ONLY_KEYSPACES: ReadonlySet<string> = new Set(["system", "system_schema"])
 
-/** As findTable; refuses views, virtual tables and the system's own. */
+/** Like `findTable`, but rejects views, virtual tables and tables in read-only system keyspaces. */
 export function findWritableTable(name: TableName, context: CompileContext): TableSchema {
   const table = findTable(name, context)
   if (table.view !== null) {
     const { written, groups } = table.view
     const bases = baseTablesOf(table.view).map((id) => context.schema.tableById(id)?.name)
-    // Views that Cassandra could have are refused in its words.
+    // Add the advice only for views with expressions, aggregates, a join or a parent view. Others get Cassandra's exact
+    // message.
     const advice = written === undefined && groups === undefined ? "" : `: write to table ${bases.join(" or ")}`
     throw new InvalidRequestError(`Cannot directly modify a materialized view${advice}`)
   }
@@ -30,7 +31,7 @@ export function refuseReadOnly(table: TableSchema, what: "Modification" | "Trunc
     throw new InvalidRequestError(`${what} is not supported by table ${table.keyspace}.${table.name}`)
 }
 
-/** The column of that name. */
+/** Looks up a column by name. Throws InvalidRequestError if the table has no such column. */
 export function findColumn(table: TableSchema, name: string): ColumnSchema {
   const column = table.columnByName.get(name)
   if (column === undefined) throw undefinedColumn(name, table)

@@ -1,4 +1,5 @@
-// The WHERE clause of UPDATE and DELETE: whole partition keys by = or IN, and a prefix of the clustering columns.
+// Compiles the WHERE clause of UPDATE and DELETE. It must restrict the whole partition key with = or IN, and may
+// restrict a prefix of the clustering columns.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { Relation } from "../language/ast-relations.ts"
@@ -7,33 +8,39 @@ import { mayLackClusterings } from "./compact.ts"
 import { compileWhere } from "../select/select-where.ts"
 import type { CompiledTerm, TermContext } from "../terms/term.ts"
 
-/** Which rows a statement writes. */
+/** The rows that a statement writes. */
 export interface WriteTarget {
   /** One restriction (= or IN) for each column of the partition key, in key order. */
   readonly keys: readonly KeyRestriction[]
-  /** In clustering order; the last may be a slice (DELETE only). */
+  /** The clustering restrictions, in clustering order. In a DELETE, the last one may be a slice. */
   readonly clustering: readonly KeyRestriction[]
 }
 
-/** The target as an INSERT says it: one value for each column. */
+/** Returns the restriction `column = term`, which is how an INSERT identifies its row. */
 export function equalTo(column: ColumnSchema, term: CompiledTerm): KeyRestriction {
   return { kind: "eq", columns: [column], tuple: (values) => [requiredValue(term, column.name, values)], term }
 }
 
-/** How many clustering columns are restricted, by = or IN only? */
+/** Returns the number of clustering columns that are restricted by = or IN. */
 export function restrictedColumns(target: WriteTarget): number {
   let count = 0
   for (const restriction of target.clustering) if (restriction.kind !== "slice") count += restriction.columns.length
   return count
 }
 
-/** Does the target name single rows? In compact tables the last clustering columns may be left out. REQUIRES: = or IN only. */
+/**
+ * Returns true if the target addresses individual rows. In compact tables, trailing clustering columns may be omitted.
+ * REQUIRES: all restrictions are = or IN.
+ */
 export function namesRows(table: TableSchema, target: WriteTarget): boolean {
   const restricted = restrictedColumns(target)
   return restricted === table.clustering.length || (restricted > 0 && mayLackClusterings(table))
 }
 
-/** `statement` is UPDATE or DELETE, for messages. Throws InvalidRequestError. */
+/**
+ * Validates and compiles the WHERE clause. `statement` is "UPDATE" or "DELETE", for error messages. Throws
+ * InvalidRequestError.
+ */
 export function compileWriteWhere(
   table: TableSchema,
   relations: readonly Relation[],
@@ -43,7 +50,7 @@ export function compileWriteWhere(
   const contains = relations.find((relation) => relation.kind === "contains")
   if (contains !== undefined)
     throw new InvalidRequestError(`Cannot use ${statement} with ${contains.key ? "CONTAINS KEY" : "CONTAINS"}`)
-  // Filtering is allowed here so that it is told apart below in the words that belong to writes.
+  // Allow filtering here, so that the checks below can reject it with the error messages that are specific to writes.
   const where = compileWhere(table, relations, { allowFiltering: true, forWrite: true }, context)
   if (where.token !== null)
     throw new InvalidRequestError(`The token function cannot be used in WHERE clauses for ${statement} statements`)
