@@ -1,4 +1,4 @@
-// From text to a plan: parses, then hands the tree to whoever compiles statements of its kind.
+// Compiles CQL text into a plan: parses it, then passes the syntax tree to the compiler for that kind of statement.
 import { assert, md5 } from "../runtime/pure.ts"
 import type { Schema } from "../data/schema.ts"
 import { InvalidRequestError } from "./errors.ts"
@@ -23,8 +23,12 @@ import type { ModificationPlan } from "./writes/write-plan.ts"
 import { refuseReadOnly } from "./writes/write-table.ts"
 
 /**
- * Compiles one statement against a schema. `keyspace`: the session's. `functions`: what now() and its like ask; one
- * object for the life of the node. `hidesMasked`: for clients that see masks instead of masked columns. Throws SyntaxError, InvalidRequestError and the other RequestErrors.
+ * Compiles one statement against a schema. Throws SyntaxError, InvalidRequestError or another RequestError.
+ *
+ * - `keyspace` is the session's current keyspace.
+ * - `functions` supplies the clock and randomness for functions such as now(). It is one object for the life of the
+ *   node.
+ * - `hidesMasked` compiles the plan for clients that see masked values instead of the real values of masked columns.
  */
 export function compileStatement(
   text: string,
@@ -115,7 +119,10 @@ function compileTruncate(statement: TruncateStatement, context: CompileContext):
   return { kind: "truncate", table }
 }
 
-/** Of statements on one table; of a batch when all its statements are on one. */
+/**
+ * Returns the indexes of the bind variables that make up the partition key, for token-aware routing. A batch has them
+ * only if all its statements write to the same table.
+ */
 function keyIndexes(plan: Plan, variables: BindVariables): readonly number[] {
   if (plan.kind === "read" || plan.kind === "write" || plan.kind === "cas")
     return variables.partitionKeyIndexes(plan.table)

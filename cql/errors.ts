@@ -1,5 +1,5 @@
-// Every error a client can get, as the native protocol defines it (native_protocol_v5.spec, section 9). One class per
-// body layout; the text is Cassandra's.
+// The errors that a client can receive, as defined by the native protocol (native_protocol_v5.spec, section 9). There
+// is one class for each body layout, and the messages are Cassandra's.
 
 export const ERROR_CODE = {
   server: 0x0000,
@@ -42,7 +42,10 @@ export const CONSISTENCY = {
 } as const
 export type Consistency = (typeof CONSISTENCY)[keyof typeof CONSISTENCY]
 
-/** Codes without further fields: server, protocol, overloaded, truncate, syntax, invalid, config, ... */
+/**
+ * The base class of all errors sent to clients. It is sufficient for the codes whose body has only a message, such as
+ * server, protocol, overloaded, truncate, syntax, invalid and config.
+ */
 export class RequestError extends Error {
   override readonly name: string = "RequestError"
   readonly code: ErrorCode
@@ -78,7 +81,7 @@ export class ProtocolError extends RequestError {
   }
 }
 
-/** Nothing was done, and another node may have time for it. */
+/** The node rejected the request without executing it. The client can retry on another node. */
 export class OverloadedError extends RequestError {
   constructor(message: string) {
     super(ERROR_CODE.overloaded, message)
@@ -102,7 +105,7 @@ export class WriteTimeoutError extends RequestError {
   readonly received: number
   readonly required: number
   readonly writeType: WriteType
-  /** How often a conditional update lost to another; told for writeType CAS (v5). */
+  /** The number of times a conditional update lost to a competing one. Sent only for write type CAS, in protocol v5. */
   readonly contentions: number
   constructor(
     consistency: Consistency,
@@ -131,7 +134,9 @@ export function casTimeout(
   return new WriteTimeoutError(consistency, received, required, "CAS", contentions, message)
 }
 
-/** A proposal that some replicas accepted, but no quorum that is known: it may yet be applied. */
+/**
+ * A Paxos proposal was accepted by some replicas, but is not known to have reached a quorum. It may still be applied.
+ */
 export class CasWriteUnknownError extends RequestError {
   readonly consistency: Consistency
   readonly received: number
@@ -167,7 +172,7 @@ export class ReadTimeoutError extends RequestError {
   }
 }
 
-/** Why a replica failed, by its address (v5; v3 and v4 carry only the count). */
+/** A failed replica's address and failure reason. Protocol v5 sends these; v3 and v4 send only their count. */
 export interface ReplicaFailure {
   readonly address: string
   readonly code: number
@@ -217,7 +222,7 @@ export class ReadFailureError extends RequestError {
   }
 }
 
-/** A function or operation that failed on the values it was called with. */
+/** A function or operator failed on the arguments that it was called with. */
 export class FunctionFailureError extends RequestError {
   readonly keyspace: string
   readonly functionName: string
@@ -230,7 +235,7 @@ export class FunctionFailureError extends RequestError {
   }
 }
 
-/** `table` is empty for a keyspace. */
+/** The object to be created already exists. `table` is empty if the object is a keyspace. */
 export class AlreadyExistsError extends RequestError {
   readonly keyspace: string
   readonly table: string

@@ -10,16 +10,16 @@ export interface ColumnSpecification {
 
 export interface ResultMetadata {
   readonly columns: readonly ColumnSpecification[]
-  /** 16 bytes, a digest of the columns (v5 result metadata id). */
+  /** The result metadata id of protocol v5: a 16-byte digest of the columns. */
   readonly id: Buffer
 }
 
-/** What a PREPARE is answered with. */
+/** The contents of the response to a PREPARE request. */
 export interface PreparedDescription {
-  /** md5 of keyspace and text: the same on every node and after every restart. */
+  /** The MD5 of keyspace and query text, so it is the same on every node and after a restart. */
   readonly id: Buffer
   readonly bindVariables: readonly ColumnSpecification[]
-  /** For each component of the partition key the index of its bind variable; empty when not all are bound. */
+  /** The bind variable index of each partition key component. Empty unless all components are bind variables. */
   readonly partitionKeyIndexes: readonly number[]
   /** Null for statements that return no rows. */
   readonly resultMetadata: ResultMetadata | null

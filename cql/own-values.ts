@@ -1,11 +1,11 @@
-// Bound values that outlive the frame of their request.
+// Copies bound values that must outlive their request's frame.
 import { copyOf } from "../data/bytes.ts"
 import type { BoundValues } from "./request.ts"
 
-/** The values as they are now: those of a request go away with its frame. */
+/** Returns a copy of the values that stays valid after the request's frame buffer has been reused. */
 export function ownValues({ buffer, count, offsets, lengths, names }: BoundValues): BoundValues {
-  // The buffer may hold many requests: only what is between the first value and the last is copied.
-  // The length before the first belongs to it: rows take values with their lengths (cql/writes/simple-write.ts).
+  // The buffer may hold many requests, so copy only the range from the first value to the last. Include the first
+  // value's length prefix, because cql/writes/simple-write.ts copies values into rows together with their lengths.
   let from = buffer.length
   let to = 0
   for (let index = 0; index < count; index++) {

@@ -1,4 +1,5 @@
-// A statement compiled against one schema: what the coordinator runs. Compiling is cold, binding is hot.
+// The interfaces of plans. A plan is a statement compiled against one schema version, ready for the coordinator to
+// execute. Compiling is a cold path; binding values is a hot path.
 import type { ByteWriter } from "../data/bytes.ts"
 import type { DirectRead, DirectSink } from "../data/direct-read.ts"
 import type { MutationWriter } from "../data/mutation.ts"
@@ -15,16 +16,19 @@ import type { BatchType, BoundValues, QueryOptions, SchemaEvent } from "./reques
 /** A compiled statement, whether it came by PREPARE or QUERY. */
 export interface Prepared extends PreparedDescription {
   readonly text: string
-  /** Of the text: what the plan takes in memory goes by it. */
+  /** The number of lexical tokens in the text, used to estimate the plan's memory footprint. */
   readonly tokenCount: number
-  /** The keyspace the session had. */
+  /** The session's keyspace when the statement was compiled. */
   readonly keyspace: string | null
   readonly plan: Plan
-  /** The schema it was compiled against; compiled again when `Schema.version` differs. */
+  /** The schema version that the statement was compiled against. It is recompiled when `Schema.version` differs. */
   readonly schemaVersion: string
-  /** A constant is the time of compiling ('now'): a text that comes again must be compiled again. */
+  /**
+   * True if the literal 'now' was evaluated at compile time. The same text must then be recompiled when it is sent
+   * again.
+   */
   readonly hasMoment: boolean
-  /** The user-defined functions and aggregates that it calls. */
+  /** The user-defined functions and aggregates that the statement calls. */
   readonly userFunctions: readonly { readonly keyspace: string; readonly name: string }[]
   readonly warnings: readonly string[]
   readonly needs: Needs
@@ -42,32 +46,32 @@ export type Plan =
   | RolePlan
   | ViewJobPlan
 
-/** Gives elements of lists their places. */
+/** Generates the cell paths that determine the position of new list elements. */
 export interface ListPaths {
-  /** Later than all before. */
+  /** Returns a path that sorts after all previous ones. */
   append(): Buffer
-  /** Earlier than all before. */
+  /** Returns a path that sorts before all previous ones. */
   prepend(): Buffer
 }
 
 export interface EncodeContext {
-  /** Where mutations are written, one behind the other; not reset by the plan. */
+  /** The writer that mutations are appended to. The plan does not reset it. */
   readonly writer: MutationWriter
-  /** The request's timestamp unless the statement says USING TIMESTAMP. */
+  /** The request's write timestamp, which applies unless the statement has USING TIMESTAMP. */
   readonly timestampHigh: number
   readonly timestampLow: number
   readonly nowSeconds: number
-  /** Where elements of lists go; left out: where the node's clock says. */
+  /** The source of cell paths for list elements. If absent, they are generated from the node's clock. */
   readonly listPaths?: ListPaths
 }
 
-/** A read that a write needs first. */
+/** A read that must be done before a write can be encoded (read-before-write). */
 export interface PriorRead {
   readonly command: ReadCommand
   readonly sink: RowSink
 }
 
-/** What a write must know of the rows it changes: run all reads, then encode with it. */
+/** The existing data that a write depends on. The caller runs all the reads, then passes this object to `encode`. */
 export interface PriorRows {
   readonly reads: readonly PriorRead[]
 }
@@ -75,13 +79,16 @@ export interface PriorRows {
 export interface WritePlan {
   readonly kind: "write"
   readonly table: TableSchema
-  /** Operations on lists that start from the list as it is: `encode` needs what `prior` asks for. */
+  /**
+   * True if the statement has list operations that depend on the current list. `encode` then requires the reads from
+   * `prior`.
+   */
   readonly readsFirst: boolean
-  /** Throws InvalidRequestError. Keeps no reference to the values. */
+  /** Returns the reads that must precede `encode`. Keeps no reference to the values. Throws InvalidRequestError. */
   prior(values: BoundValues, nowSeconds: number): PriorRows
   /**
-   * Writes the statement's mutations (one per partition key) and returns how many. Throws InvalidRequestError before anything
-   * is written. REQUIRES: `prior`, read, when `readsFirst`.
+   * Writes the statement's mutations, one for each partition key, and returns their number. Throws InvalidRequestError
+   * before anything is written. REQUIRES: if `readsFirst`, the reads of `prior` have completed.
    */
   encode(values: BoundValues, context: EncodeContext, prior?: PriorRows): number
 }
@@ -92,11 +99,14 @@ export interface BatchPlan {
   readonly statements: readonly WritePlan[]
   readonly readsFirst: boolean
   prior(values: BoundValues, nowSeconds: number): PriorRows
-  /** As WritePlan.encode, all statements' values in sequence; several mutations may have the same key: the coordinator combines them. */
+  /**
+   * Like WritePlan.encode, with the values of all statements in sequence. Several mutations may have the same partition
+   * key; the coordinator combines them.
+   */
   encode(values: BoundValues, context: EncodeContext, prior?: PriorRows): number
 }
 
-/** A statement with IF, or a batch that has one. */
+/** A lightweight transaction: a statement with IF, or a batch that contains one. */
 export interface CasPlan {
   readonly kind: "cas"
   readonly table: TableSchema
@@ -104,19 +114,28 @@ export interface CasPlan {
   bind(values: BoundValues, nowSeconds: number): CasRequest
 }
 
-/** One conditional update of one partition. `read`, `applies` and `encode` may be run again and again, in this order. */
+/**
+ * One conditional update of one partition. `read`, `applies` and `encode` are called in this order, and again for each
+ * retry.
+ */
 export interface CasRequest {
   readonly table: TableSchema
   readonly key: Buffer
-  /** What to read for the conditions and for operations that need it. Forgets an earlier read. */
+  /**
+   * Returns the read needed by the conditions and by read-before-write operations. Discards the result of any earlier
+   * read.
+   */
   read(): PriorRead
-  /** The latest timestamp of what was read, deletions included; 0: there was nothing. */
+  /** Returns the highest timestamp in the data read, including deletions, or 0 if there was no data. */
   newestMicros(): number
-  /** Whether the conditions hold for what was read. Throws InvalidRequestError. */
+  /** Returns true if the conditions hold for the data read. Throws InvalidRequestError. */
   applies(): boolean
-  /** Writes at most one mutation, of this partition; returns how many. REQUIRES: the conditions hold. */
+  /** Writes at most one mutation for this partition and returns the number written. REQUIRES: the conditions hold. */
   encode(context: EncodeContext): number
-  /** `[applied]`, and what was read when it was not. `hidesMasked`: masked columns are null. */
+  /**
+   * Returns the client's result: `[applied]`, plus the current values if the update was not applied. With
+   * `hidesMasked`, masked columns are returned as null.
+   */
   result(
     applied: boolean,
     hidesMasked?: boolean,
@@ -126,55 +145,75 @@ export interface CasRequest {
 export interface ReadPlan {
   readonly kind: "read"
   readonly table: TableSchema
-  /** Set when views may answer in the table's place. REQUIRES then: the plan itself is run only if there is no refusal. */
+  /**
+   * Set if the query can be rewritten to read a view. If `rewriting.rejection` is not null, this plan itself must not
+   * be run.
+   */
   readonly rewriting?: Rewriting | undefined
-  /** WITH CHECK: the base table that rows of the view are compared with. */
+  /** For SELECT ... WITH CHECK, the base table that the view's rows are compared with. */
   readonly checkedAgainst?: TableSchema | undefined
-  /** The short way, for statements that have one. */
+  /** The fast path, or null if the statement does not qualify for it. */
   readonly direct: DirectSelect | null
-  /** What a refusal is sent with as well; an answer has them in its result. */
+  /** Warnings to send with an error response. A successful Select includes them in its result. */
   readonly warnings: readonly string[]
-  /** Throws InvalidRequestError. Keeps no reference to the options or values. */
+  /** Starts the execution of one page. Keeps no reference to the options or values. Throws InvalidRequestError. */
   bind(options: QueryOptions, nowSeconds: number): Select
 }
 
 export interface Rewriting {
-  /** The best first. */
+  /** The candidate views, best first. */
   readonly rewrites: readonly ViewRewrite[]
-  /** Why the table itself cannot answer; null: it can. */
+  /** The error message if the query cannot run on the base table, or null if it can. */
   readonly refusal: string | null
 }
 
 export interface ViewRewrite {
-  /** Reads the view; takes the same values and gives the same columns. */
+  /** A plan that reads the view. It has the same bind variables and result columns as the original query. */
   readonly plan: ReadPlan
-  /** Whether the view has the rows that these values ask for. Throws InvalidRequestError. */
+  /**
+   * Returns true if the view contains all rows that the query selects with these values. Throws InvalidRequestError.
+   */
   readonly covers: (values: BoundValues) => boolean
-  /** The table's own plan is better. This one serves the later pages of a query that an older release began on it. */
+  /**
+   * True if new queries use the base table's plan instead. This rewrite then only serves later pages of a query that an
+   * older release started on the view.
+   */
   readonly onlyResumes: boolean
 }
 
-/** A SELECT that may be answered without a Select: what the store finds goes into the answer row by row. One request at a time. */
+/**
+ * The fast path of a SELECT: rows go from storage straight into the response frame, without a Select object. It serves
+ * one request at a time.
+ */
 export interface DirectSelect extends DirectRead, DirectSink {
   readonly metadata: ResultMetadata
-  /** Takes on a request; false: it has to go the long way. Throws InvalidRequestError, ProtocolError. */
+  /**
+   * Binds a request. Returns false if the request must take the general path. Throws InvalidRequestError or
+   * ProtocolError.
+   */
   bind(options: QueryOptions, nowSeconds: number): boolean
-  /** Rows are appended to `out` from now on. */
+  /** Sets the writer that result rows are appended to. */
   start(out: ByteWriter): void
-  /** Rows appended. */
+  /** The number of rows appended so far. */
   readonly count: number
-  /** Ends the request: where the next page begins; null: no more pages. REQUIRES: the rows are valid still. */
+  /**
+   * Ends the request and returns the paging state, or null if there are no more pages. REQUIRES: the buffers of the
+   * rows read are still valid.
+   */
   pagingState(): Buffer | null
 }
 
 /**
- * One page of one SELECT. The coordinator calls `next`, runs the command it returns with the Select as the sink (rows
- * arrive merged; the Select drops what is not live or filtered out, projects, aggregates), and again until `next` is
- * null; then `result`.
+ * The execution of one page of a SELECT. The coordinator calls `next` and runs the returned command with this object as
+ * the row sink, repeats until `next` returns null, and then calls `result`. Rows arrive already merged; the Select
+ * drops dead and filtered rows, projects and aggregates.
  */
 export interface Select extends RowSink {
   next(): ReadCommand | null
-  /** Rows as [bytes] values, valid until the next bind of the same plan. `pagingState` null: no more pages. */
+  /**
+   * Returns the page. The rows are [bytes] values, valid until the next `bind` of the same plan. `pagingState` is null
+   * if there are no more pages.
+   */
   result(): {
     readonly metadata: ResultMetadata
     readonly count: number
@@ -184,27 +223,34 @@ export interface Select extends RowSink {
   }
 }
 
-/** What a schema statement wants to be; `event` null when there is nothing to do (IF NOT EXISTS). */
+/** The schema that results from a schema statement. `event` is null if nothing changes, as with IF NOT EXISTS. */
 export interface SchemaOutcome {
   readonly next: SchemaDescriptor
   readonly event: SchemaEvent | null
   readonly warnings: readonly string[]
-  /** What in `next` requires FEATURE_LEVEL.viewRules of every node, as the subject of the refusal. Absent: nothing. */
+  /**
+   * If `next` requires FEATURE_LEVEL.viewRules on every node, the name of the feature responsible, for the error
+   * message.
+   */
   readonly needsUpgradeFor?: string
 }
 
-/** What keyspace statements look at in the cluster: nodes that own tokens, and their racks, by data centre. */
+/** The topology that keyspace statements need: the number of token-owning nodes and of their racks, by data centre. */
 export interface ClusterShape {
   readonly dataCenters: ReadonlyMap<string, { readonly nodes: number; readonly racks: number }>
 }
 
 export interface SchemaPlan {
   readonly kind: "schema"
-  /** Permissions, by the schema that `transform` gets as well. Throws RequestErrors. */
+  /**
+   * Returns the permissions required to run the statement on this schema, which `transform` also gets. Throws
+   * RequestErrors.
+   */
   needs(schema: Schema, descriptor: SchemaDescriptor): readonly SchemaNeed[]
   /**
-   * Pure: run again against a newer schema when somebody else was faster. `newUuid` gives UUID texts for tables. Throws
-   * RequestErrors. Without `cluster` data centres are neither checked nor filled in, and no factor is warned about.
+   * Applies the statement to a schema. It is pure, so it can be retried on a newer schema if a concurrent change
+   * commits first. `newUuid` generates table UUIDs as text. Without `cluster`, data centres are neither validated nor
+   * filled in, and there are no replication factor warnings. Throws RequestErrors.
    */
   transform(
     schema: Schema,
@@ -213,7 +259,7 @@ export interface SchemaPlan {
     newUuid: () => string,
     cluster?: ClusterShape,
   ): SchemaOutcome
-  /** The plan of the same statement with these options of tables and views left out. */
+  /** Returns a plan for the same statement without the given table or view options. */
   withoutProperties(names: readonly string[]): SchemaPlan
 }
 
@@ -231,7 +277,7 @@ export interface ViewJobPlan {
   readonly kind: "viewJob"
   readonly action: ViewJobStatement["action"]
   readonly view: TableSchema
-  /** How long the statement waits; a job goes on afterwards. */
+  /** How long the statement waits for the job. The job keeps running after the timeout. */
   readonly timeoutMs: number
   readonly settings: {
     readonly isDryRun: boolean
@@ -239,32 +285,35 @@ export interface ViewJobPlan {
     readonly concurrency?: number
     readonly rowsPerSecond?: number
   }
-  /** Null: the whole view. Throws InvalidRequestError. */
+  /** Returns the part of the view that the job covers, or null for the whole view. Throws InvalidRequestError. */
   scope(values: BoundValues): ViewScope | null
 }
 
-/** A statement about roles and permissions: everything about it is decided when it is run, by who runs it. */
+/**
+ * A statement about roles or permissions. It is validated only at execution time, because the outcome depends on who
+ * runs it.
+ */
 export interface RolePlan {
   readonly kind: "role"
   readonly statement: RoleStatement
-  /** Of the session. */
+  /** The session's keyspace. */
   readonly keyspace: string | null
 }
 
-/** What DESCRIBE needs to know beyond the schema. */
+/** The information that DESCRIBE needs besides the schema. */
 export interface DescribeContext {
   readonly clusterName: string
   readonly partitioner: string
   readonly snitch: string
-  /** Keyspace of the session. */
+  /** The session's keyspace. */
   readonly keyspace: string | null
-  /** Token (decimal text) to the addresses of its replicas in the keyspace. */
+  /** Returns a map from each token, as decimal text, to the addresses of its replicas in the keyspace. */
   rangeOwnership(keyspace: string): ReadonlyMap<string, readonly string[]>
 }
 
 export interface DescribePlan {
   readonly kind: "describe"
-  /** Rows as [bytes] values; paged by the options. */
+  /** Returns one page of the result, as selected by `options`. The rows are [bytes] values. */
   run(
     schema: Schema,
     context: DescribeContext,

@@ -1,22 +1,25 @@
-// What the protocol hands to whoever runs statements, and what comes back: the seam between `cql/protocol` and
-// `coordinator/statements/execute.ts`.
+// The interface between the native protocol server (`cql/protocol`) and statement execution
+// (`coordinator/statements/execute.ts`): the requests that go in and the responses that come back.
 import type { ByteWriter } from "../data/bytes.ts"
 import type { Consistency, RequestError } from "./errors.ts"
 import type { KnownRole } from "./permissions/known-roles.ts"
 import type { PreparedDescription, ResultMetadata } from "./metadata.ts"
 
 /**
- * Bound values as they lie in the client's frame: nothing is copied or decoded until a plan asks.
- * Value i is `buffer[offsets[i], offsets[i] + lengths[i])`; a length of -1 is null, -2 is unset.
+ * Bound values, in place in the client's frame. Nothing is copied or decoded until a plan needs it. Value i is
+ * `buffer[offsets[i], offsets[i] + lengths[i])`. A length of -1 means null, and -2 means unset.
  */
 export interface BoundValues {
   readonly buffer: Buffer
   readonly count: number
   readonly offsets: Int32Array
   readonly lengths: Int32Array
-  /** Non-null: the values were sent by name. */
+  /** The names of the values if the client sent them by name, otherwise null. */
   readonly names: readonly string[] | null
-  /** What functions that never give the same twice have given for this execution, by the call; absent or null: nothing yet. See `drawnOnce`. */
+  /**
+   * The results of non-deterministic function calls in this execution, keyed by call, so that each is evaluated once.
+   * Absent or null until the first such call. See `drawnOnce`.
+   */
   drawn?: Map<object, Buffer | null> | null
 }
 
@@ -25,61 +28,78 @@ export interface QueryOptions {
   readonly serialConsistency: Consistency
   readonly values: BoundValues
   readonly skipMetadata: boolean
-  /** Rows per page; 0: no paging. */
+  /** The number of rows per page, or 0 for no paging. */
   readonly pageSize: number
   readonly pagingState: Buffer | null
-  /** The client's default timestamp in microseconds; `hasTimestamp` false: the server's clock. */
+  /**
+   * True if the client sent a default timestamp (the next two fields, in microseconds). Otherwise the server's clock is
+   * used.
+   */
   readonly hasTimestamp: boolean
   readonly timestampHigh: number
   readonly timestampLow: number
-  /** v5: keyspace for this request. */
+  /** The keyspace for this request (protocol v5). */
   readonly keyspace: string | null
-  /** v5: the client's idea of now; -1: the server's. */
+  /** The current time according to the client (protocol v5), or -1 to use the server's clock. */
   readonly nowSeconds: number
 }
 
-/** What a client knows of a prepared statement that has been redefined: see coordinator/statements/prepared-statements.ts. */
+/**
+ * Tracks whether a client connection has seen the current definition of a prepared statement whose bind variables or
+ * result columns have changed. See coordinator/statements/prepared-statements.ts.
+ */
 export interface KnownDefinition {
-  /** The last change that it has heard of. */
+  /** The number of the latest change that the client knows about. */
   readonly change: number
-  /** The last change for which it was refused, and when that was for the first time. */
+  /**
+   * The number of the latest change for which the client got an UNPREPARED error, and the time of the first such error.
+   */
   readonly refused: number
   readonly refusedMs: number
 }
 
-/** What the server remembers of one client connection. */
+/** The server's state for one client connection. */
 export interface ClientState {
-  /** "address:port". */
+  /** The client's address, as "address:port". */
   readonly remote: string
   readonly version: number
   keyspace: string | null
-  /** The role that has logged in; null: nobody, where nobody has to. */
+  /** The role that logged in, or null if authentication is disabled. */
   readonly role: string | null
-  /** The role as it was when the client last asked for something; see coordinator/statements/access.ts. */
+  /** The role's permissions as of the client's last request. See coordinator/statements/access.ts. */
   knownRole?: KnownRole | null
-  /** The metadata epoch at which the password was checked. A role that is created later is another role. */
+  /**
+   * The metadata epoch at which the password was checked. A role of the same name that is created later counts as a
+   * different role.
+   */
   loginEpoch?: number | null
   readonly driverName: string
   readonly driverVersion: string
-  /** False: its connection has ended, or so much waits for it that large answers are refused. */
+  /** False if the connection has closed, or has so much unsent data that requests with large responses are rejected. */
   readonly takesAnswers: boolean
-  /** By id; absent: none. */
+  /** The client's knowledge of redefined prepared statements, by statement id. Absent if there are none. */
   definitions?: Map<string, KnownDefinition>
 }
 
-/** One request's answer: exactly one of the methods that answer is called, now or later. */
+/**
+ * Sends the response to one request. The handler must call exactly one of the responding methods, synchronously or
+ * later.
+ */
 export interface Reply {
   readonly client: ClientState
-  /** Set before answering: sent with the answer (v4 on). */
+  /** Warnings to send with the response (protocol v4 and later). Set them before responding. */
   warnings: string[] | null
-  /** Set when it is known: what is being run, for the log if it fails in a way that nobody expected. */
+  /** The text of the statement or batch being executed, once known. It is logged if execution fails unexpectedly. */
   statement: string | readonly string[] | null
   /** True when the client asked for tracing. */
   readonly traced: boolean
-  /** Set before answering a traced request: 16 bytes. */
+  /** The 16-byte tracing session id. Set it before responding to a traced request. */
   tracingId: Buffer | null
   void(): void
-  /** `rows` holds `count` rows of [bytes] values and is copied. `metadata` is left out when the client asked so and its id is the current one. */
+  /**
+   * Responds with rows. `rows` holds `count` rows of [bytes] values and is copied. `metadata` is omitted if the client
+   * asked to skip it and has the current metadata id.
+   */
   rows(
     metadata: ResultMetadata,
     skipMetadata: boolean,
@@ -89,8 +109,9 @@ export interface Reply {
     rows: Buffer,
   ): void
   /**
-   * `rows` in parts: the metadata now, then whoever is asked appends rows to what this returns, then `endRows` with their number
-   * and the paging state, or `dropRows` as if this had never been called. REQUIRES: nothing else is answered in between.
+   * An incremental form of `rows`. It writes the metadata and returns a writer to which the caller appends rows. The
+   * caller then calls either `endRows` with the paging state and row count, or `dropRows` to undo this call. REQUIRES:
+   * no other response is written in between.
    */
   beginRows(metadata: ResultMetadata, skipMetadata: boolean, metadataChanged: boolean): ByteWriter
   endRows(pagingState: Buffer | null, count: number): void
@@ -101,7 +122,7 @@ export interface Reply {
   error(error: RequestError): void
 }
 
-/** SCHEMA_CHANGE, as result and as event. `target` TABLE is also a view's. */
+/** A SCHEMA_CHANGE result or event. Views use the target TABLE. */
 export interface SchemaEvent {
   readonly change: "CREATED" | "UPDATED" | "DROPPED"
   readonly target: "KEYSPACE" | "TABLE" | "TYPE" | "FUNCTION" | "AGGREGATE"
@@ -125,7 +146,10 @@ export interface TopologyEvent {
 
 export type BatchType = "LOGGED" | "UNLOGGED" | "COUNTER"
 
-/** One statement of a BATCH message: a query text or the id of a prepared statement (latin1), with its values. */
+/**
+ * One statement of a BATCH message with its values. It has either a query text or a prepared statement id (a latin1
+ * string).
+ */
 export interface BatchEntry {
   readonly query: string | null
   readonly preparedId: string | null
@@ -133,16 +157,23 @@ export interface BatchEntry {
 }
 
 /**
- * Runs requests. Options, values and buffers are valid during the call only. Errors thrown from these methods are sent
- * as the answer: a RequestError as it is, anything else as a ServerError, and it is reported. Only what ends the process goes on up.
+ * Executes client requests. Options, values and buffers are valid only during the call. An error thrown by one of these
+ * methods becomes the response: a RequestError is sent as it is, and any other error is reported and sent as a
+ * ServerError. Only errors that are fatal to the process propagate.
  */
 export interface RequestHandler {
-  /** The requests until `readEnds` came in one read from a socket, after which nothing else came in: they may share the time. */
+  /**
+   * Called before the requests that arrived in one socket read; `readEnds` is called after them. No other input is
+   * received in between, so these requests can share one reading of the clock.
+   */
   readBegins?(): void
   readEnds?(): void
   query(text: string, options: QueryOptions, reply: Reply): void
   prepare(text: string, keyspace: string | null, reply: Reply): void
-  /** `id`: the 16 bytes as a latin1 string. `resultMetadataId`: what the client knows (v5), latin1, or null. */
+  /**
+   * Executes a prepared statement. `id` is its 16-byte id and `resultMetadataId` is the client's result metadata id
+   * (protocol v5, otherwise null), both as latin1 strings.
+   */
   execute(id: string, resultMetadataId: string | null, options: QueryOptions, reply: Reply): void
   batch(type: BatchType, entries: readonly BatchEntry[], options: QueryOptions, reply: Reply): void
 }

@@ -1,9 +1,12 @@
-// What a client is told of an error, whatever it is.
+// Converts arbitrary errors into errors that can be sent to a client.
 import { TooLargeError } from "../data/bytes.ts"
 import { kindOfError } from "../runtime/bugs.ts"
 import { ERROR_CODE, InvalidRequestError, RequestError } from "./errors.ts"
 
-/** Nobody expected `cause`; whoever answers the client reports it. The message is Cassandra's way of saying so: the name and the text. */
+/**
+ * A ServerError that wraps an unexpected error. The code that responds to the client reports `cause`. As in Cassandra,
+ * the message is the cause's name and text.
+ */
 export class UnexpectedError extends RequestError {
   override readonly cause: unknown
   constructor(cause: unknown) {
@@ -12,7 +15,10 @@ export class UnexpectedError extends RequestError {
   }
 }
 
-/** Null: an operating error of this node, which callers tell as a failed replica. Throws on what ends the process. */
+/**
+ * Returns the error to send to the client, or null for an operational error of this node, which callers report as a
+ * replica failure. Rethrows errors that are fatal to the process.
+ */
 export function requestErrorOf(error: unknown): RequestError | null {
   if (error instanceof RequestError) return error
   const kind = kindOfError(error)
@@ -21,7 +27,10 @@ export function requestErrorOf(error: unknown): RequestError | null {
   return error instanceof TooLargeError ? new InvalidRequestError(error.message) : null
 }
 
-/** For who has no other answer: an operating error here is as unexpected as a bug. */
+/**
+ * Like `requestErrorOf`, for callers that cannot report a replica failure. An operational error becomes an
+ * UnexpectedError, as a bug does.
+ */
 export function clientErrorOf(error: unknown): RequestError {
   return requestErrorOf(error) ?? new UnexpectedError(error)
 }

@@ -1,5 +1,5 @@
-// Tables without storage: system.local, system_schema.*, system_views.*. The coordinator reads them on the node it runs
-// on, whatever the consistency level; `node/` fills them in.
+// Virtual tables, which have no storage: system.local, system_schema.* and system_views.*. The coordinator reads them
+// locally, whatever the consistency level. `node/` implements them.
 import type { Maybe } from "../runtime/pure.ts"
 import type { RowSink } from "../data/local-store.ts"
 import type { ReadCommand } from "../data/read-command.ts"
@@ -7,6 +7,9 @@ import type { TableSchema } from "../data/schema.ts"
 
 export interface VirtualTable {
   readonly schema: TableSchema
-  /** As LocalStore.read: partitions in token order, rows in clustering order, limits and slices respected. */
+  /**
+   * Behaves like LocalStore.read: returns partitions in token order and rows in clustering order, and applies limits
+   * and slices.
+   */
   read(command: ReadCommand, sink: RowSink): Maybe<void>
 }

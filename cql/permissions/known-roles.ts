@@ -1,4 +1,5 @@
-// Roles as requests ask them: with what they have from the roles granted to them. Made again when anything about roles has changed.
+// A cache of roles for permission checks, each with the permissions that it inherits from the roles granted to it. The
+// cache is rebuilt whenever any role or grant changes.
 import type { Permission, RoleDescriptor, RolesDescriptor } from "../../data/roles.ts"
 import { rolesOf } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -12,7 +13,7 @@ export class KnownRoles {
     this.descriptor = descriptor
   }
 
-  /** Null: there is no such role. */
+  /** Returns the role, or null if it does not exist. */
   get(name: string): KnownRole | null {
     const known = this.#roles.get(name)
     if (known !== undefined) return known
@@ -24,13 +25,14 @@ export class KnownRoles {
   }
 }
 
+/** A role with its effective permissions, including inherited ones. */
 export class KnownRole {
-  /** It counts as long as these are the roles. */
+  /** The version of the roles that this object was computed from. It is valid only while that version is current. */
   readonly roles: RolesDescriptor
   readonly own: RoleDescriptor
-  /** It, or a role granted to it, is a superuser. */
+  /** True if this role, or any role granted to it, is a superuser. */
   readonly isSuper: boolean
-  /** Itself and all it has been granted. */
+  /** The names of this role and of all roles granted to it, directly or indirectly. */
   readonly names: ReadonlySet<string>
   readonly #grants = new Map<string, Set<Permission>>()
 
@@ -47,7 +49,7 @@ export class KnownRole {
     }
   }
 
-  /** On the resource, or on anything above it. */
+  /** Returns true if the role has the permission on the resource or on any of its ancestors. */
   may(permission: Permission, resource: string): boolean {
     if (this.isSuper) return true
     for (let at: string | null = resource; at !== null; at = parentOf(at)) {

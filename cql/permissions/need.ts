@@ -1,4 +1,5 @@
-// What a statement takes a permission for. Of data it is known when the statement is compiled, of the schema only when it is run.
+// The permissions that a statement requires. For data statements they are known at compile time, for schema statements
+// only at execution time.
 import type { Permission } from "../../data/roles.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import type { KnownRole } from "./known-roles.ts"
@@ -8,14 +9,23 @@ export interface TableNeed {
   readonly table: TableSchema
 }
 
-/** In the order in which they are asked for: the first that is missing is told. */
+/**
+ * The permissions that a data statement requires, in the order in which they are checked. The client's error names the
+ * first one that is missing.
+ */
 export interface Needs {
   readonly tables: readonly TableNeed[]
-  /** To EXECUTE: names of resources. */
+  /** The resource names of the functions on which the statement requires EXECUTE. */
   readonly functions: readonly string[]
-  /** Of a SELECT or conditional update of a table with masked columns: those that its WHERE or IF looks at. Null: nothing is masked. */
+  /**
+   * For a SELECT or conditional update on a table with masked columns, the masked columns that its WHERE or IF clause
+   * refers to. Null if nothing is masked.
+   */
   readonly masked: readonly string[] | null
-  /** Who was last found to have all of it. Changed roles are other objects: so this never has to be taken back. */
+  /**
+   * The role that last passed the check, which can skip it next time. This never needs invalidating, because a change
+   * to the roles creates new KnownRole objects.
+   */
   metBy: KnownRole | null
 }
 

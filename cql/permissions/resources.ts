@@ -1,10 +1,11 @@
-// What permissions are granted on, by Cassandra's names:
+// The resources that permissions are granted on, named as in Cassandra:
 //
-//   data   data/ks   data/ks/*   data/ks/t          keyspaces and tables; the star: all tables of the keyspace
+//   data   data/ks   data/ks/*   data/ks/t          keyspaces and tables; * is all tables of the keyspace
 //   functions   functions/ks   functions/ks/f[int^text]
 //   roles   roles/r        mbean   mbean/a:b=c
 //
-// A permission on a resource holds for everything below it. Cassandra writes types in functions as its classes, we as CQL.
+// A permission on a resource applies to everything below it. Argument types of functions are written as CQL types,
+// whereas Cassandra uses Java class names.
 import {
   type Permission,
   type RolesDescriptor,
@@ -41,7 +42,10 @@ export function roleResource(role: string): string {
   return `roles/${role}`
 }
 
-/** Kind, and what stands behind its first and second slash. Names of roles and MBeans may hold slashes, types in functions as well. */
+/**
+ * Splits a resource name into its kind and the parts after the first and second slash. It cannot split at every slash,
+ * because role names, MBean names and the argument types of functions may contain slashes.
+ */
 function partsOf(resource: string): readonly [kind: string, first: string | null, second: string | null] {
   const slash = resource.indexOf("/")
   if (slash < 0) return [resource, null, null]
@@ -51,7 +55,7 @@ function partsOf(resource: string): readonly [kind: string, first: string | null
   return next < 0 ? [kind, rest, null] : [kind, rest.slice(0, next), rest.slice(next + 1)]
 }
 
-/** Where a permission is looked for next; null: nowhere. */
+/** Returns the parent in the resource hierarchy, or null for a root resource. */
 export function parentOf(resource: string): string | null {
   const [kind, first, second] = partsOf(resource)
   if (first === null) return null
@@ -77,7 +81,7 @@ export function applicablePermissions(resource: string): readonly Permission[] {
   return APPLICABLE_PERMISSIONS[kindOf(resource)][1]
 }
 
-/** As messages and LIST PERMISSIONS name it. */
+/** Formats a resource as it appears in error messages and in LIST PERMISSIONS. */
 export function resourceText(resource: string): string {
   const [, first, second] = partsOf(resource)
   switch (kindOf(resource)) {
@@ -105,8 +109,8 @@ export function resourceText(resource: string): string {
 }
 
 /**
- * What a schema has that permissions are granted on; true: whoever makes it may do everything with it. Views, indexes and types go by their
- * table and keyspace.
+ * Returns all resources of a schema. A resource maps to true if its creator is automatically granted all permissions on
+ * it. Access to views, indexes and types is governed by their table and keyspace.
  */
 export function schemaResources({ keyspaces }: SchemaDescriptor): Map<string, boolean> {
   const resources = new Map<string, boolean>()
@@ -122,7 +126,10 @@ export function schemaResources({ keyspaces }: SchemaDescriptor): Map<string, bo
   return resources
 }
 
-/** The roles after a schema change: nobody has a permission on what is gone, and `owner` has all on what is new. */
+/**
+ * Returns the roles after a schema change: permissions on dropped resources are revoked, and `owner` is granted all
+ * permissions on new ones.
+ */
 export function rolesAfterSchema(
   roles: RolesDescriptor,
   before: SchemaDescriptor,

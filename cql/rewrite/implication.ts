@@ -1,4 +1,5 @@
-// Whether the conditions of a query stay within those of a view. Asked for each request, since values may be bound.
+// Decides whether a query's conditions imply a view's filters, so that the view holds all the rows that the query
+// selects. This runs for each request, because the conditions may contain bind variables.
 import type { ColumnSchema, TableSchema, ViewFilter } from "../../data/schema.ts"
 import { unpackCollection } from "../../data/types/collections.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
@@ -8,14 +9,14 @@ import type { BoundValues } from "../request.ts"
 import { compileTerm } from "../terms/compile-term.ts"
 import { type CompileContext, type TermValue, columnReceiver } from "../terms/term.ts"
 
-/** A column compared with a value; with = it is equal to any of several. */
+/** A comparison of a column with a value. With the operator `=` there may be several values, as in IN. */
 export interface Comparison {
   readonly column: ColumnSchema
   readonly operator: string
   readonly values: readonly Buffer[]
 }
 
-/** The view's filters that compare. REQUIRES: none is of a computed column. */
+/** Returns the view's filters, except IS NOT NULL, as comparisons. REQUIRES: no filter is on a computed column. */
 export function filterComparisons(base: TableSchema, filters: readonly ViewFilter[]): Comparison[] {
   return filters
     .filter(({ operator }) => operator !== "IS NOT NULL")
@@ -28,8 +29,9 @@ export function filterComparisons(base: TableSchema, filters: readonly ViewFilte
 }
 
 /**
- * The comparisons among the relations, with a request's values. Null when one is null, unset or empty: keys and filters
- * treat those differently. Both steps throw InvalidRequestError.
+ * Compiles the comparisons and INs among `relations` into a function of the bound values. That function returns null if
+ * any value is null, unset or empty, because key lookups and filters treat such values differently. Both compiling and
+ * binding can throw InvalidRequestError.
  */
 export function compileComparisons(
   table: TableSchema,
@@ -66,7 +68,10 @@ function isPresent(value: TermValue): value is Buffer {
   return Buffer.isBuffer(value) && value.length > 0
 }
 
-/** True only if a row that satisfies all of `given` satisfies all of `wanted`. It does not know that `> 1` is `>= 2` among integers. */
+/**
+ * Returns true only if every row that satisfies all of `given` also satisfies all of `wanted`. The check is
+ * conservative: it does not know that `> 1` implies `>= 2` for integers.
+ */
 export function impliesAll(given: readonly Comparison[], wanted: readonly Comparison[]): boolean {
   return wanted.every((one) => given.some((other) => other.column === one.column && implies(other, one)))
 }

@@ -1,4 +1,5 @@
-// A SELECT on a table as the SELECT on one of its views that has the same rows, as far as the text of both can tell.
+// Translates a SELECT on a base table into an equivalent SELECT on one of its views. This file makes the checks that
+// need only the query and the view definition; checks on bound values are in implication.ts.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnId, ColumnSchema, TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
@@ -14,7 +15,7 @@ import { overBase } from "../schema/view-source.ts"
 
 type ColumnRelation = Extract<Relation, { readonly column: string }>
 
-/** A SELECT with its selectors spelled out and aliased, and relations of single columns only. */
+/** A normalized SELECT: all selectors are explicit and aliased, and every relation is on a single column. */
 export interface Query extends SelectStatement {
   readonly selectors: readonly Selector[]
   readonly where: readonly ColumnRelation[]
@@ -22,13 +23,19 @@ export interface Query extends SelectStatement {
 
 export interface QueryOnView {
   readonly statement: Query
-  /** Columns of the table whose conditions are left out, since the view does not show them. Its own must say the same. */
+  /**
+   * The base columns whose conditions were dropped because the view does not expose them. The caller must check that
+   * the view's filters imply those conditions.
+   */
   readonly unseen: ReadonlySet<string>
-  /** The view has null where an expression of the query would fail on the table. */
+  /** True if the view may return null where an expression of the query would fail on the base table. */
   readonly hidesFailures: boolean
 }
 
-/** Null: the view lacks rows or columns, or no partition of it is named. The result may yet fail to compile. */
+/**
+ * Translates the query, or returns null if the view lacks required rows or columns, or the query does not restrict the
+ * view's partition key. The translated statement may still fail to compile.
+ */
 export function queryOnView(query: Query, base: TableSchema, view: TableSchema): QueryOnView | null {
   const { groups, filters } = view.view as ViewDescriptor
   if (!hasAllRows(query, base, view)) return null
@@ -74,15 +81,18 @@ export function isAggregating({ selectors, groupBy }: Query): boolean {
   return groupBy.length > 0 || selectors.some(({ selectable }) => hasAggregate(selectable))
 }
 
-/** Every column that the view needs a value of has one by the query's conditions, and its keys compare as they would. */
+/**
+ * Returns true if the view cannot be missing a matching row: the query's conditions guarantee a value for every column
+ * that the view requires to be non-null, and key lookups in the view match the same values as the query does.
+ */
 function hasAllRows({ where }: Query, base: TableSchema, view: TableSchema): boolean {
   if (viewShape(view).nonEmpty.length > 0) return false
   const { context, keyColumns } = view.view as ViewDescriptor
   const compared = where.filter(isComparison).map(({ column }) => base.columnByName.get(column) as ColumnSchema)
   const isCompared = (id: ColumnId): boolean => compared.some((column) => column.id === id)
-  // A partition with nothing but static cells counts as a row of the table.
+  // A partition with only static cells yields a result row on the base table, but has no row in the view.
   if (base.statics.length > 0 && compared.every(({ kind }) => kind === "partition_key")) return false
-  // A filter finds 1.50 by 1.5; a partition key, here or in the table, does not.
+  // A filter for 1.5 matches 1.50, but partition keys, in the view or in the table, are compared by bytes.
   const goesByBytes = ({ id, kind, type }: ColumnSchema): boolean =>
     hasEqualForms(type) && (kind === "partition_key" || keyColumns.slice(0, view.partitionKey.length).includes(id))
   return context.every((pair) => isCompared(pair.base)) && !compared.some(goesByBytes)
@@ -93,13 +103,19 @@ export function hasEqualForms(type: CqlType): boolean {
   return keyFormOf(type) !== null && typeName(type) !== "boolean"
 }
 
-/** A column of the view, and whether it comes from a computed column, which is null where its expression fails. */
+/**
+ * A column of the view. `hidesFailures` is true if it derives from a computed column, which is null when its expression
+ * fails.
+ */
 interface ShownColumn {
   readonly name: string
   readonly hidesFailures: boolean
 }
 
-/** The view's columns by what they are of the table, as CQL. Computed columns themselves are not among them. */
+/**
+ * Maps CQL expressions over the base table to the view columns that expose them. Computed columns themselves are
+ * excluded.
+ */
 function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, ShownColumn> {
   const selectors = view.view?.groups?.selectors
   const isComputed = (name: string): boolean => view.columnByName.get(name)?.computed !== undefined
@@ -114,14 +130,20 @@ function shownAs(base: TableSchema, view: TableSchema): ReadonlyMap<string, Show
   )
 }
 
-/** A column beside an aggregate shows the first row, which is another one in the view. */
+/**
+ * Finishes the translation for a view without GROUP BY. A plain column selected next to an aggregate shows the first
+ * row's value, and the view has a different first row, so such a query is not rewritten.
+ */
 function ofRows(query: Query): Query | null {
   const dependsOnOrder =
     isAggregating(query) && query.selectors.some(({ selectable }) => bareColumns(selectable).length > 0)
   return query.groupBy.length > 0 || dependsOnOrder ? null : query
 }
 
-/** The query must have the view's groups: each column of their key is grouped by, or has one value. */
+/**
+ * Finishes the translation for a view with GROUP BY. The query must have the same groups as the view: each of the
+ * view's key columns is either grouped by or restricted to one value.
+ */
 function ofGroups(query: Query, view: TableSchema): Query | null {
   const { partitionKey, clustering } = shownTable(view)
   const key = view.view?.groups?.isWhole === true ? [] : [...partitionKey, ...clustering].map(({ name }) => name)

@@ -1,9 +1,11 @@
-// Query rewrite: a SELECT on a table that would filter or aggregate is answered from a view with query_rewrite = true.
+// Query rewrite: a SELECT that would filter or aggregate a base table is served from a view that has query_rewrite =
+// true.
 //
-// 1. When it is compiled, it gets a plan for each view that could answer it. Variables and result columns stay the table's.
-//    A query that the table can answer itself begins only on the plans that rewrite-safety.ts accepts.
-// 2. Each request takes the first of them that its values, its consistency level and the view's state allow.
-// 3. Else it runs on the table, or is refused as it would be without views.
+// 1. At compile time, the query gets a plan for each view that could serve it. Bind variables and result columns remain
+//    those of the base table. If the base table can also serve the query, a new query uses only the plans that
+//    rewrite-safety.ts accepts.
+// 2. Each request uses the first plan that its values, its consistency level and the view's state allow.
+// 3. If there is none, the query runs on the base table, or is rejected as it would be without views.
 import { MAX_KEY_SIZE } from "../../data/partition-key.ts"
 import type { TableSchema, ViewDescriptor } from "../../data/schema.ts"
 import { maintenanceOf } from "../../data/view-maintenance.ts"
@@ -23,34 +25,38 @@ import { type Comparison, compileComparisons, filterComparisons, impliesAll } fr
 import { type Query, isAggregating, queryOnView } from "./query-on-view.ts"
 import { callsToken, isSafeRewrite } from "./rewrite-safety.ts"
 
-/** Several INs are lookups of all their combinations in a view, where the table would test each row once. */
+/**
+ * Limits the product of IN lists. A view looks up every combination of their values, whereas a filter tests each row
+ * once.
+ */
 const MAX_KEY_COMBINATIONS = 1024
-/** Bytes that a key needs for each value besides the value. */
+/** The bytes that each component adds to a key, besides its value. */
 const KEY_PART_OVERHEAD_BYTES = 4
 
-/** A SELECT on a table, with what the table makes of it. */
+/** The original SELECT and the result of compiling it for the base table. */
 interface Original {
   readonly query: Query
-  /** Has the variables and the result columns. If `isAccepted`, it is the table's plan. */
+  /** The plan that defines the bind variables and result columns. If `isAccepted`, it is also the base table's plan. */
   readonly described: SelectPlan
-  /** False: only a view can answer. */
+  /** True if the query is valid on the base table. If false, only a view can serve it. */
   readonly isAccepted: boolean
 }
 
-/** As `compileSelect`, with the views that may answer in the table's place. */
+/** Like `compileSelect`, but adds plans for the views that can serve the query instead of the base table. */
 export function compileWithRewrites(statement: SelectStatement, context: CompileContext): SelectPlan {
   const table = findTable(statement.table, context)
   const views = table.views.filter((view) => maintenanceOf(view).rewritesQueries === true)
   if (views.length === 0 || !isRewritable(statement, table)) return compileSelect(statement, context)
   const own = attempt(statement, context)
-  // What only a view can do is left out, to learn the variables and result columns.
+  // If the base table rejects the query, compile a relaxed form of it to determine the bind variables and result
+  // columns.
   const described =
     own instanceof SelectPlan ? own : attempt({ ...statement, allowFiltering: true, groupBy: [], orderBy: [] }, context)
   if (!(described instanceof SelectPlan)) throw own
   const query = spelledOut(statement, table, context)
   const needsHelp = !(attempt({ ...statement, allowFiltering: false }, aside(context)) instanceof SelectPlan)
   const hasGroups = ({ view }: TableSchema): boolean => view?.groups !== undefined
-  // An aggregate of a user may depend on the order of rows.
+  // A user-defined aggregate may depend on the order of rows, which differs in a view.
   const dependsOnOrder =
     described.definition.selection.aggregates.length > 0 && context.variables.userFunctions.length > 0
   const useful = [
@@ -65,7 +71,10 @@ export function compileWithRewrites(statement: SelectStatement, context: Compile
   return described
 }
 
-/** Not what speaks of the table's partitions or of the order of its rows; nor what an index compares, perhaps in its own way. */
+/**
+ * Returns false for queries that depend on the base table's partitions or row order, and for queries that restrict an
+ * indexed column, because an index may compare values differently.
+ */
 function isRewritable(
   { distinct, perPartitionLimit, limit, orderBy, having, where }: SelectStatement,
   table: TableSchema,
@@ -77,7 +86,9 @@ function isRewritable(
   )
 }
 
-/** Aliases keep the keys of SELECT JSON what they are on the table. */
+/**
+ * Makes all selectors explicit and aliases them, so that SELECT JSON has the same keys on a view as on the base table.
+ */
 function spelledOut(statement: SelectStatement, table: TableSchema, context: CompileContext): Query {
   const { columns } = compileSelection(table, { ...statement, json: false }, { ...aside(context), table })
   const selectors = columns.map(({ name }, index) => ({
@@ -95,7 +106,8 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   if (found === null) return null
   const { statement, unseen, hidesFailures } = found
   const ofView = filterComparisons(base, descriptor.filters)
-  // Conditions on what the view's own WHERE compares need no ALLOW FILTERING: the query has to repeat them.
+  // Conditions on columns that the view itself filters on do not need ALLOW FILTERING, because the query has to repeat
+  // them.
   const repeated = view.regulars.filter(({ id }) =>
     ofView.some(({ column }) => column.id === baseColumnOf(descriptor, id)),
   )
@@ -104,10 +116,10 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
     attempt(select, { ...aside(context), tokenTable: base })
   const plan = onView({ ...statement, allowFiltering: true })
   if (!(plan instanceof SelectPlan) || !(onView({ ...statement, where: others }) instanceof SelectPlan)) return null
-  // The query speaks of rows: an aggregate or an order that is left over must not be applied to groups.
+  // The query is about base rows, so a remaining aggregate or ORDER BY must not be applied across the view's groups.
   if (plan.definition.across !== null) return null
   const pair = { query, onTable: described.definition, onView: plan.definition }
-  // The totals that replicas keep were computed with the view's own token().
+  // The replicas' cached partial aggregates were computed with the view's token(), not the base table's.
   const figureIndexes = callsToken(query) ? null : plan.definition.figureIndexes
   const comparisonsOf = compileComparisons(base, query.where, aside(context))
   const covers = (values: BoundValues): boolean => {
@@ -128,7 +140,10 @@ function rewriteTo(view: TableSchema, original: Original, context: CompileContex
   }
 }
 
-/** Whether the values make keys of the view that are neither too long nor too many. A filter has no such limits. */
+/**
+ * Returns true if the values produce view keys that are neither too long nor too many. A filter on the base table has
+ * no such limits.
+ */
 function fitsKeys(comparisons: readonly Comparison[], { keyColumns }: ViewDescriptor): boolean {
   let combinations = 1
   let keyBytes = 0
@@ -140,7 +155,10 @@ function fitsKeys(comparisons: readonly Comparison[], { keyColumns }: ViewDescri
   return combinations <= MAX_KEY_COMBINATIONS && keyBytes <= MAX_KEY_SIZE
 }
 
-/** Leaves invalid values to the table's plan, which decides which of several errors is reported. */
+/**
+ * Makes `covers` return false for invalid values, so that the base table's plan decides which of several errors is
+ * reported.
+ */
 function unlessInvalid(covers: ViewRewrite["covers"]): ViewRewrite["covers"] {
   return (values) => {
     try {
@@ -161,7 +179,7 @@ function attempt(statement: SelectStatement, context: CompileContext): SelectPla
   }
 }
 
-/** For compiling something whose names the client is not told. */
+/** Returns a context for a trial compilation, whose bind variables do not affect the metadata sent to the client. */
 function aside(context: CompileContext): CompileContext {
   return { ...context, variables: new BindVariables() }
 }

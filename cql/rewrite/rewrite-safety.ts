@@ -1,9 +1,9 @@
-// When a view may answer a query that its table can answer too. The caller has established that the view holds the
-// rows. The checks here compare the two compiled plans: the view's must give the same values in the same order, and
-// read no more.
+// Decides whether a view may serve a query that its base table can serve too. The caller has already established that
+// the view holds the rows. The checks here compare the two compiled plans: the view's plan must return the same values
+// in the same order, and must not read more.
 //
-// CQL defines the order of rows within a partition, and of the partitions that a query names. It does not define the
-// order of the partitions of a scan, so that order may change, unless the query asks for tokens.
+// CQL defines the order of rows within a partition, and the order of the partitions that a query names. It does not
+// define the order of partitions in a scan, so that order may change, unless the query uses token().
 import type { ColumnId, ColumnSchema, ViewDescriptor } from "../../data/schema.ts"
 import { keyFormOf } from "../../data/types/key-form.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -42,15 +42,15 @@ interface KeyPart {
   readonly inTable: ColumnSchema
 }
 
-/** Whether the view's plan gives the table's answer at no higher cost. */
+/** Returns true if the view's plan returns the same result as the base table's, at no higher cost. */
 export function isSafeRewrite(pair: PlanPair): boolean {
-  // A client that reads tokens may continue from the last one, which needs the order of the ring.
+  // A client that reads tokens may resume from the last one, which requires the base table's token order.
   if (callsToken(pair.query)) return false
   return keepsOrder(pair) && keepsKeyBytes(pair) && holdsLongValues(pair) && readsNoMore(pair)
 }
 
 export function callsToken({ selectors, where, limit }: Query): boolean {
-  // The walk visits the terms of relations as it does those of expressions.
+  // `nodesIn` walks any syntax tree, so it also finds function calls in relations and in LIMIT.
   const nodes = [selectors, where, limit].flatMap((clause) => nodesIn(clause as unknown as Selectable))
   return nodes.some((node) => node.kind === "function" && node.name.name === "token")
 }
@@ -62,7 +62,7 @@ function keepsOrder(pair: PlanPair): boolean {
   if (onTable.selection.aggregates.length > 0 && onTable.grouping === null) return true
   if (onTable.where.keys !== null && !namesSamePartitions(pair)) return false
 
-  // Columns that have one value take no part in the order.
+  // Columns restricted to one value do not affect the order.
   const { table, grouping } = onTable
   const partition = table.partitionKey.filter((column) => varies(query, column))
   const clustering = table.clustering.slice(0, grouping?.clusteringColumns).filter((column) => varies(query, column))
@@ -89,17 +89,24 @@ function namesSamePartitions(pair: PlanPair): boolean {
   return ofTable.length === ofView.length && ofTable.every((column, index) => column === ofView[index]?.inTable)
 }
 
-/** Keys such as 1.5 and 1.50 are equal, and the view may show, sort or group another of them than the table. */
+/**
+ * Returns false if a key column has equal values with different bytes, such as 1.5 and 1.50. The view could then show,
+ * sort or group by a different encoding than the base table.
+ */
 function keepsKeyBytes(pair: PlanPair): boolean {
   const hasGroups = pair.onView.table.view?.groups !== undefined
   return keyParts(pair).every(({ inView, inTable }) => {
-    // A regular column keeps its bytes in the clustering of a view of rows, where it is compared by value.
+    // A regular column keeps its bytes as a clustering column of a view without GROUP BY, where it is compared by
+    // value.
     const isKept = inTable.kind === "regular" && inView.kind === "clustering" && !hasGroups
     return isKept || keyFormOf(inTable.type) === null
   })
 }
 
-/** The view lacks a row whose value is too long for a key. A range could match such a row; a short value cannot. */
+/**
+ * Returns true if the query cannot match a row that the view omits because its value is too long for a key. A range
+ * could match such a row; = or IN with a value short enough for a key cannot.
+ */
 function holdsLongValues(pair: PlanPair): boolean {
   const isListed = ({ name }: ColumnSchema): boolean =>
     pair.query.where.some((relation) => relation.column === name && (relation.kind === "in" || isEquality(relation)))
@@ -108,7 +115,10 @@ function holdsLongValues(pair: PlanPair): boolean {
   )
 }
 
-/** Whether the view's plan reads a subset of the rows that the table's would. Nothing beats a lookup of single rows. */
+/**
+ * Returns true if the view's plan reads a subset of the rows that the base table's plan reads. A lookup by full primary
+ * key is never rewritten, because no view is faster.
+ */
 function readsNoMore(pair: PlanPair): boolean {
   const { table, where } = pair.onTable
   if (where.keys !== null) {
@@ -127,7 +137,7 @@ function soughtColumns({ where }: SelectDefinition): ColumnSchema[] {
   return [...(where.keys ?? []), ...where.clustering].flatMap(({ columns }) => columns)
 }
 
-/** In key order. The constant key of a view of the whole table is left out. */
+/** Returns the view's key columns in key order, without the constant key of a view that aggregates the whole table. */
 function keyParts({ onTable, onView }: PlanPair): KeyPart[] {
   const view = onView.table
   const { keyColumns } = view.view as ViewDescriptor

@@ -1,7 +1,7 @@
-// Bounds and slices of clusterings, for turning restrictions into the slices of a ReadCommand.
+// Clustering bounds and slices, used to turn restrictions into the slices of a ReadCommand.
 //
-// A bound is a place between rows: before or after all rows that start with a prefix. With it a slice is simply
-// (from, to), inclusive and exclusive are gone, and slices can be intersected, sorted and merged by comparing bounds.
+// A bound is a position between rows: before or after all rows that start with a prefix. A slice is then just (from,
+// to), with no inclusive or exclusive flags, and slices can be intersected, sorted and merged by comparing bounds.
 import { Buffer } from "../../runtime/pure.ts"
 import { componentCount } from "../../data/comparator.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
@@ -24,7 +24,7 @@ export const BOTTOM: Bound = { prefix: NO_PREFIX, side: -1 }
 export const TOP: Bound = { prefix: NO_PREFIX, side: 1 }
 export const EVERYTHING: Slice = { from: BOTTOM, to: TOP }
 
-/** All rows that start with these values. */
+/** Returns the slice of all rows whose clustering starts with these values. */
 export function prefixSlice(values: readonly Uint8Array[]): Slice {
   const prefix = encodeClustering(values)
   return { from: { prefix, side: -1 }, to: { prefix, side: 1 } }
@@ -36,11 +36,11 @@ export function compareBounds(table: TableSchema, a: Bound, b: Bound): number {
   const aSize = componentCount(a.prefix, 0, a.prefix.length)
   const bSize = componentCount(b.prefix, 0, b.prefix.length)
   if (aSize === bSize) return a.side - b.side
-  // The shorter prefix covers the other bound's rows: it lies before or after all of them.
+  // The shorter prefix includes the other bound's rows, so its bound lies before or after all of them.
   return aSize < bSize ? a.side : -b.side
 }
 
-/** What lies in both lists. REQUIRES: each is sorted and disjoint. */
+/** Returns the intersection of two lists of slices. REQUIRES: each list is sorted and disjoint. */
 export function intersectSlices(table: TableSchema, a: readonly Slice[], b: readonly Slice[]): Slice[] {
   const result: Slice[] = []
   for (const x of a) {
@@ -53,7 +53,10 @@ export function intersectSlices(table: TableSchema, a: readonly Slice[], b: read
   return result
 }
 
-/** Sorted and disjoint: what a ReadCommand wants. Empty slices are dropped, those that touch are joined. */
+/**
+ * Makes slices sorted and disjoint, as a ReadCommand requires. Empty slices are dropped, and overlapping or adjacent
+ * ones are merged.
+ */
 export function normalizeSlices(table: TableSchema, slices: readonly Slice[]): Slice[] {
   const sorted = slices
     .filter((slice) => compareBounds(table, slice.from, slice.to) < 0)
@@ -77,9 +80,9 @@ export function toClusteringSlice(slice: Slice): ClusteringSlice {
 }
 
 /**
- * The slices in which `columns`, which follow `prefix`, are on the wanted side of `values`, compared as CQL compares
- * tuples: value by value, ignoring CLUSTERING ORDER. Ascending and descending columns may be mixed: then there is a
- * slice for each column on which the comparison can be decided.
+ * Returns the slices in which the clustering columns after `prefix` are greater (or less) than `values`. The comparison
+ * is CQL's tuple comparison: value by value, ignoring CLUSTERING ORDER. Ascending and descending columns may be mixed,
+ * so there is one slice for each column that can decide the comparison.
  */
 export function comparisonSlices(
   table: TableSchema,

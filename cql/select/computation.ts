@@ -1,7 +1,8 @@
-// What a view computes of one row, as it is kept in the schema and as it is run.
+// Computations: the expressions behind a view's computed columns. This file validates them, converts them to and from
+// the form stored in the schema, and evaluates them.
 //
-// A computation depends on its source values alone. It is compiled without a schema, a clock or randomness, so that every
-// node gets the same bytes from it at every time.
+// A computation depends only on its source values. It is compiled without access to a schema, a clock or randomness, so
+// that it produces the same bytes on every node at any time.
 import type { CqlType } from "../../data/cql-type.ts"
 import { resolveSchema } from "../../data/resolve-schema.ts"
 import type { ColumnId, ColumnSchema, Computation, Evaluator, TableSchema } from "../../data/schema.ts"
@@ -16,15 +17,20 @@ import { BindVariables, NO_VALUES } from "../terms/bind-variables.ts"
 import type { TermContext } from "../terms/term.ts"
 import { columnNode, columnsIn, expressionCql, nodesIn, parseExpression, replaceColumns } from "./expression-tree.ts"
 
-/** Characters. Each view on a view may double an expression. */
+/** The limit on an expression's length in characters. Each level of views on views can double the length. */
 const MAX_TEXT_LENGTH = 10_000
-/** A time of day with a zone whose rules are not fixed. */
+/** Matches a timestamp literal with a named time zone, whose rules can change. */
 const NAMED_ZONE = /^\d{4}-\d+-\d+[\d T:.]*(?![\d T:.]|Z$|UTC|GMT)[A-Z]/
 
-/** For what must give the same on every node at every time. */
+/**
+ * A function context that rejects any use of the clock or of randomness, for expressions that must be deterministic.
+ */
 export const TIMELESS: TermContext["functions"] = { nowMicros: notConstant, randomBytes: notConstant }
 
-/** `node` names columns of `table`. Throws InvalidRequestError. */
+/**
+ * Converts an expression over the columns of `table` to its stored form, in which the source columns are named s0, s1
+ * and so on. Throws InvalidRequestError.
+ */
 export function computationOf(node: Selectable, table: TableSchema): Computation {
   const names = columnsIn(node)
   const text = expressionCql(replaceColumns(node, (name) => columnNode(`s${names.indexOf(name)}`)))
@@ -36,12 +42,17 @@ export function computationOf(node: Selectable, table: TableSchema): Computation
   return { text, sources: names.map((name) => (table.columnByName.get(name) as ColumnSchema).id) }
 }
 
-/** The inverse of `computationOf`: the tree, with what `source` gives in the place of each source column. */
+/**
+ * The inverse of `computationOf`: returns the syntax tree, with each source column replaced by the result of `source`.
+ */
 export function expressionOf({ text, sources }: Computation, source: (id: ColumnId) => Selectable): Selectable {
   return replaceColumns(parseExpression(text), (name) => source(sources[Number(name.slice(1))] as ColumnId))
 }
 
-/** The type of an expression over `table`. Throws InvalidRequestError, with what to do instead, unless a view can keep it. */
+/**
+ * Returns the type of an expression over `table`. If a view cannot store the expression, throws an InvalidRequestError
+ * that suggests an alternative.
+ */
 export function checkedType(node: Selectable, table: TableSchema, userFunctions: readonly string[]): CqlType {
   const got = `(got ${expressionCql(node)})`
   for (const each of nodesIn(node)) {
@@ -57,7 +68,7 @@ export function checkedType(node: Selectable, table: TableSchema, userFunctions:
   return expression.type
 }
 
-/** Why a view cannot have this node; null: it can. */
+/** Returns the reason why this syntax node is not allowed in a view definition, or null if it is allowed. */
 export function refusalOf(node: Selectable, got: string, userFunctions: readonly string[]): string | null {
   const store = "store the value in a column of the table, or compute it when the view is read"
   if (node.kind === "marker") return "Bind variables are not allowed in CREATE MATERIALIZED VIEW statements"
@@ -80,14 +91,14 @@ const evaluators = new WeakMap<TableSchema, WeakMap<Computation, Evaluator>>()
 let failures = 0
 
 /**
- * How many computations have failed in this process. Compare it before and after synchronous work to learn of its
- * failures.
+ * Returns the number of computations that have failed in this process. To detect failures in synchronous work, compare
+ * the value before and after it.
  */
 export function failedComputations(): number {
   return failures
 }
 
-/** REQUIRES: the sources are columns of `table`. */
+/** Returns the cached evaluator of a computation. REQUIRES: its sources are columns of `table`. */
 export function evaluatorOf(table: TableSchema, computation: Computation): Evaluator {
   let known = evaluators.get(table)
   if (known === undefined) evaluators.set(table, (known = new WeakMap()))
@@ -107,7 +118,7 @@ function newEvaluator(table: TableSchema, { text, sources }: Computation): Evalu
       const value = expression.evaluate({ row, terms, aggregates: [], nowSeconds: 0 })
       return value === null ? null : Buffer.from(value)
     } catch (error) {
-      // A division by zero must fail neither the write nor the reads of other rows.
+      // An error such as division by zero yields null, so that it fails neither the write nor reads of other rows.
       if (!isEvaluationFailure(error)) throw error
       failures++
       return null

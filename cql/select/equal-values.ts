@@ -1,5 +1,5 @@
-// The values of columns that are all restricted by =, put together to a key or a clustering: the path of nearly every
-// request, so that values go from the client's frame to the key in one copy, without an object for each.
+// Serializes a partition key or clustering whose columns are all restricted by `=`. Nearly every request takes this
+// path, so values go from the client's frame into the key in one copy, without allocating an object for each.
 import { Buffer } from "../../runtime/pure.ts"
 import type { ColumnSchema } from "../../data/schema.ts"
 import { canonicalFormOf } from "../../data/types/canonical-form.ts"
@@ -11,15 +11,18 @@ import { type Restriction, requiredValue } from "./select-restriction.ts"
 import type { CompiledTerm } from "../terms/term.ts"
 
 const MAX_SIZE = 0xffff
-/** Around each component of a key of several columns: u16 size, u8 0. */
+/** The overhead of each component of a composite key: a u16 size before it and a zero byte after it. */
 const KEY_OVERHEAD = 3
 const LARGEST_SIZED = 64
 
-/** A buffer of each small size: values that one request needs while it runs take no memory of their own (100 ns each). */
+/**
+ * Keeps one reusable buffer of each small size, which saves a request an allocation (about 100 ns) for each temporary
+ * key.
+ */
 export class SizedBuffers {
   readonly #buffers = new Array<Buffer | null>(LARGEST_SIZED + 1).fill(null)
 
-  /** Overwritten by the next of this size. */
+  /** Returns a buffer that the next call with the same size may reuse. */
   get(size: number): Buffer {
     if (size > LARGEST_SIZED) return Buffer.allocUnsafe(size)
     return (this.#buffers[size] ??= Buffer.allocUnsafeSlow(size))
@@ -29,9 +32,12 @@ export class SizedBuffers {
 export class EqualValues {
   readonly #columns: readonly ColumnSchema[]
   readonly #terms: readonly CompiledTerm[]
-  /** How the bytes of a bound variable are checked; null: the term says what they become. */
+  /**
+   * For each column, the operations that validate a bind variable's bytes in place, or null if the term must be
+   * evaluated.
+   */
   readonly #operations: readonly (TypeOperations | null)[]
-  // Where the values of the request at hand lie.
+  // The location of each value of the current request.
   readonly #sources: Buffer[]
   readonly #starts: Int32Array
   readonly #lengths: Int32Array
@@ -47,7 +53,7 @@ export class EqualValues {
     this.#lengths = new Int32Array(columns.length)
   }
 
-  /** Null when some restriction is not one column = one term. */
+  /** Returns null unless every restriction has the form `column = term`. */
   static of(restrictions: readonly Restriction[]): EqualValues | null {
     const columns: ColumnSchema[] = []
     const terms: CompiledTerm[] = []
@@ -59,7 +65,10 @@ export class EqualValues {
     return new EqualValues(columns, terms)
   }
 
-  /** The values as a partition key: a new buffer, or one of `buffers`. Throws InvalidRequestError. */
+  /**
+   * Serializes the values as a partition key, into one of `buffers` if given, otherwise into a new buffer. Throws
+   * InvalidRequestError.
+   */
   key(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
     const count = this.#columns.length
@@ -80,7 +89,10 @@ export class EqualValues {
     return key
   }
 
-  /** The values as a clustering or a prefix of one: a new buffer, or one of `buffers`. Throws InvalidRequestError. */
+  /**
+   * Serializes the values as a clustering or clustering prefix, into one of `buffers` if given, otherwise into a new
+   * buffer. Throws InvalidRequestError.
+   */
   clustering(values: BoundValues, buffers: SizedBuffers | null = null): Buffer {
     const size = this.#locate(values)
     const count = this.#columns.length
@@ -94,7 +106,7 @@ export class EqualValues {
     return clustering
   }
 
-  /** Finds and checks every value; returns the sum of their sizes. */
+  /** Locates and validates every value, and returns the sum of their sizes. */
   #locate(values: BoundValues): number {
     let size = 0
     for (let index = 0; index < this.#terms.length; index++) {
@@ -125,21 +137,27 @@ export class EqualValues {
     const start = this.#starts[index] as number
     const length = this.#lengths[index] as number
     const source = this.#sources[index] as Buffer
-    // A loop beats copy() for a few bytes.
+    // For a few bytes, a loop is faster than copy().
     if (length > 32) source.copy(into, at, start, start + length)
     else for (let offset = 0; offset < length; offset++) into[at + offset] = source[start + offset] as number
     return at + length
   }
 }
 
-/** `total`: of the key as it would be stored. When the values alone are too long, Cassandra counts them alone. */
+/**
+ * Returns the error for an oversized partition key. `total` is the serialized size. Like Cassandra, it reports the sum
+ * of the value lengths instead if that alone exceeds the limit.
+ */
 export function keyTooLong(total: number, lengths: Iterable<number>): InvalidRequestError {
   let sum = 0
   for (const length of lengths) sum += length
   return new InvalidRequestError(`Key length of ${sum > MAX_SIZE ? sum : total} is longer than maximum of ${MAX_SIZE}`)
 }
 
-/** `size`: of an encoded clustering with `columns` values. As in Cassandra, their four-byte lengths do not count. */
+/**
+ * Throws if a clustering is too long. `size` is the encoded size of its `columns` values. As in Cassandra, their
+ * four-byte length prefixes do not count.
+ */
 export function checkClusteringSize(size: number, columns: number): void {
   const values = size - 4 * columns
   if (values > MAX_SIZE) throw new InvalidRequestError(`Key length of ${values} is longer than maximum of ${MAX_SIZE}`)

@@ -1,4 +1,4 @@
-// The expressions of view definitions as trees: walked, changed, printed and parsed again.
+// Utilities for the syntax trees of expressions in view definitions: parsing, traversal, substitution and printing.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Selector } from "../language/ast-dml.ts"
 import type { Selectable } from "../language/ast-terms.ts"
@@ -19,7 +19,7 @@ export function columnNode(name: string): Selectable {
   return { kind: "column", name }
 }
 
-/** `node AS name`; without the alias where it is the column of that name. */
+/** Returns the selector `node AS name`. The alias is omitted if the node is already the column of that name. */
 export function selectorOf(node: Selectable, name: string): Selector {
   return {
     selectable: node,
@@ -28,13 +28,16 @@ export function selectorOf(node: Selectable, name: string): Selector {
   }
 }
 
-/** A copy of the tree. From the top down, a node for which `replacement` gives another is replaced, and not looked into. */
+/**
+ * Copies the tree from the top down. A node for which `replacement` returns another node is replaced, and its children
+ * are not visited.
+ */
 export function replaceNodes(node: Selectable, replacement: (node: Selectable) => Selectable | null): Selectable {
   const copy = (value: unknown): unknown => {
     if (Array.isArray(value)) return value.map(copy)
     if (typeof value !== "object" || value === null) return value
     const replaced = "kind" in value ? replacement(value as Selectable) : null
-    // Types have kinds too, and are no expressions.
+    // Type nodes also have a `kind` but are not expressions, so they are skipped.
     return (
       replaced ??
       Object.fromEntries(Object.entries(value).map(([key, part]) => [key, key === "type" ? part : copy(part)]))
@@ -47,7 +50,7 @@ export function replaceColumns(node: Selectable, replacement: (name: string) => 
   return replaceNodes(node, (each) => (each.kind === "column" ? replacement(each.name) : null))
 }
 
-/** The node and all within it. */
+/** Returns the node and all its descendants. */
 export function nodesIn(node: Selectable): Selectable[] {
   const nodes: Selectable[] = []
   replaceNodes(node, (each) => {
@@ -57,12 +60,15 @@ export function nodesIn(node: Selectable): Selectable[] {
   return nodes
 }
 
-/** Names, each once, from left to right. */
+/** Returns the distinct column names in the expression, from left to right. */
 export function columnsIn(node: Selectable): string[] {
   return [...new Set(nodesIn(node).flatMap((each) => (each.kind === "column" ? [each.name] : [])))]
 }
 
-/** As CQL that reads back as the same tree. Parentheses are in the tree already, as tuples of one element. */
+/**
+ * Prints the expression as CQL that parses back to the same tree. No parentheses are added, because the tree already
+ * has them as one-element tuples.
+ */
 export function expressionCql(node: Selectable): string {
   const list = (nodes: readonly Selectable[]): string => nodes.map(expressionCql).join(", ")
   switch (node.kind) {
@@ -106,7 +112,10 @@ export function expressionCql(node: Selectable): string {
   }
 }
 
-/** The alias, else the column's name, else one made of the text: count(*) is `count`, lower(email) is `lower_email`. */
+/**
+ * Returns a selector's column name: its alias, the selected column's name, or a name derived from its text. For
+ * example, count(*) becomes `count` and lower(email) becomes `lower_email`.
+ */
 export function selectorName({ selectable, alias, text }: Selector): string {
   if (alias !== null) return alias
   if (selectable.kind === "column") return selectable.name

@@ -1,14 +1,17 @@
-// An expression in the definition of a view gives null where it fails, so that one row or group does not fail every
-// read of the view. An expression of a query fails the query, as in Cassandra.
+// An expression in a view definition yields null when it fails, so that one row or group does not fail every read of
+// the view. An expression in a query fails the query, as in Cassandra.
 import { RequestError } from "../errors.ts"
 import type { Expression } from "./select-expression.ts"
 
-/** Whether evaluation failed because of its values, such as a zero divisor. RangeError: a number beyond BigInt. */
+/**
+ * Returns true if evaluation failed because of its input values, such as a zero divisor. A RangeError means that a
+ * number exceeded the limits of BigInt.
+ */
 export function isEvaluationFailure(error: unknown): boolean {
   return error instanceof RequestError || error instanceof RangeError
 }
 
-/** The same expression, with null in the place of a failure. */
+/** Wraps an expression so that it yields null instead of failing. */
 export function nullOnFailure(expression: Expression): Expression {
   return {
     ...expression,

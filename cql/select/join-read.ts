@@ -1,8 +1,8 @@
-// Reads of a joined view. The SELECT runs as if the joined rows were stored; each of its commands is answered here, by reads
-// of the two sides and a nested loop over their rows.
+// Reads a joined view. The SELECT runs as if the joined rows were stored. Each of its read commands is served here by
+// reading the two sides and joining their rows in a nested loop.
 //
-// The coordinator merges the replicas' answers for each side first. A replica could not join: one may have only the order,
-// another only the customer. At most one page of each side is in memory.
+// The coordinator first merges the replicas' responses for each side. Replicas cannot do the join, because one may have
+// only the order and another only the customer. At most one page of each side is in memory.
 import { ByteReader, ByteWriter } from "../../data/bytes.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -25,14 +25,14 @@ interface SideRow {
   readonly row: Row
 }
 
-/** The live rows of one read of a side. */
+/** The live rows returned by one read of one side of the join. */
 interface SidePage {
   readonly rows: readonly SideRow[]
-  /** The read was stopped at `joinCommandBytes`: more rows may follow, although these are fewer than its limit. */
+  /** True if the read stopped at `joinCommandBytes`, so more rows may follow although the row limit was not reached. */
   readonly isCut: boolean
 }
 
-/** Yields reads, and is resumed with their rows. */
+/** A coroutine that yields read commands and is resumed with their results. */
 type Reads = Generator<ReadCommand, void, SidePage>
 
 export class JoinedSelect implements Select {
@@ -44,7 +44,7 @@ export class JoinedSelect implements Select {
   #bytes = 0
   readonly #maxBytes: number
 
-  /** `select`: of the view as readers see it. */
+  /** `select` is the query on the view as clients see it, with the joined columns. */
   constructor(tables: JoinTables, select: Select, sizes: InternalSizes) {
     this.#select = select
     this.#maxBytes = sizes.joinCommandBytes
@@ -84,18 +84,21 @@ function* readsFor(tables: JoinTables, select: Select, maxRows: number): Reads {
   }
 }
 
-/** Answers one command: the sink gets as many rows as its limit, or all there are. */
+/**
+ * Serves one read command on the joined view. It passes joined rows to the sink until the command's limit is reached or
+ * there are no more.
+ */
 class NestedLoop {
   readonly #tables: JoinTables
   readonly #command: ReadCommand
   readonly #sink: RowSink
   readonly #maxRows: number
   readonly #out = new ByteWriter(256)
-  /** Rows that the sink still takes, in all and of the partition at hand. */
+  /** The number of rows that the sink still accepts, in total and from the current partition. */
   #wanted: number
   #wantedOfPartition = 0
   #partition: Partition | null = null
-  /** All right rows of the partition at hand, once they have come in one page. */
+  /** All right rows of the current partition, cached if they fit in one page. */
   #allRight: readonly SideRow[] | null = null
 
   constructor(tables: JoinTables, command: ReadCommand, sink: RowSink, maxRows: number) {
@@ -113,12 +116,12 @@ class NestedLoop {
     let { after } = this.#command
     if (after !== null && after.clustering !== null) {
       const [ofLeft, rest] = splitClustering(left, after.clustering)
-      // The written form of the partition key may follow the columns (key-forms.ts).
+      // The clustering may end with an extra component, the partition key as written (data/key-forms.ts). Drop it.
       const [ofRight] = splitClustering(this.#tables.right, rest)
       if (ofRight.length > 0) yield* this.#resume({ token: after.token, key: Buffer.from(after.key) }, ofLeft, ofRight)
       after = { ...after, clustering: ofLeft.length === 0 ? null : ofLeft }
     }
-    // Pages grow, since left rows may find no partner.
+    // The page size grows with each read, because left rows may have no matching right row.
     const maxRows = this.#maxRows
     for (let limit = Math.min(this.#wanted, maxRows); this.#wanted > 0; limit = Math.min(4 * limit, maxRows)) {
       if (target.kind === "partition" && after?.clustering === null) break
@@ -132,7 +135,7 @@ class NestedLoop {
     if (this.#partition !== null) this.#sink.partitionEnd()
   }
 
-  /** The page before ended among the right rows of this left row. */
+  /** Resumes a left row whose right rows were only partly returned by the previous page. */
   *#resume(partition: Partition, ofLeft: Uint8Array, ofRight: Uint8Array): Reads {
     const slices =
       ofLeft.length === 0 ? null : [{ start: ofLeft, startInclusive: true, end: ofLeft, endInclusive: true }]
@@ -143,7 +146,7 @@ class NestedLoop {
     if (row !== undefined) yield* this.#join(row, ofRight)
   }
 
-  /** Joins a left row to the right rows behind `from`; null: to all. */
+  /** Joins a left row with the right rows after the clustering `from`, or with all of them if `from` is null. */
   *#join({ partition, row: left }: SideRow, from: Uint8Array | null): Reads {
     const { join, right: table } = this.#tables
     this.#enter(partition)

@@ -1,4 +1,5 @@
-// Slices of a joined view as slices of its two sides. A clustering of the view is that of a left row, then that of a right one.
+// Translates slices of a joined view into slices of its two sides. The view's clustering is the left row's clustering
+// followed by the right row's.
 import { componentEnd } from "../../data/comparator.ts"
 import type { ClusteringSlice } from "../../data/read-command.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -7,14 +8,14 @@ type Slices = readonly ClusteringSlice[] | null
 
 const OPEN = new Uint8Array(0)
 
-/** A clustering or prefix of the view: the part of the left side, and the rest. */
+/** Splits a clustering or prefix of the view into the left side's part and the remainder. */
 export function splitClustering(left: TableSchema, bytes: Uint8Array): [Uint8Array, Uint8Array] {
   let at = 0
   for (let count = 0; count < left.clustering.length && at < bytes.length; count++) at = componentEnd(bytes, at)
   return [bytes.subarray(0, at), bytes.subarray(at)]
 }
 
-/** The left rows that joined rows within `slices` may have. Null: all. */
+/** Returns the slices of the left rows that can contribute to joined rows within `slices`. Null means all rows. */
 export function leftSlices(left: TableSchema, slices: Slices): Slices {
   if (slices === null || left.clustering.length === 0) return null
   const found: ClusteringSlice[] = []
@@ -28,7 +29,7 @@ export function leftSlices(left: TableSchema, slices: Slices): Slices {
       endInclusive: slice.endInclusive || endRest.length > 0,
     }
     const last = found.at(-1)
-    // Slices that were apart by their right columns alone have a left row in common.
+    // Slices that differ only in their right columns have a left row in common, so they are merged.
     const overlaps =
       last !== undefined && startRest.length > 0 && last.endInclusive && order(left, last.end, start) === 0
     if (overlaps) found[found.length - 1] = { ...last, end, endInclusive: next.endInclusive }
@@ -37,10 +38,14 @@ export function leftSlices(left: TableSchema, slices: Slices): Slices {
   return found
 }
 
-/** The right rows that are within `slices` when they are joined to the left row with this clustering. Null: all. */
+/**
+ * Returns the slices of the right rows that fall within `slices` when joined with the left row that has this
+ * clustering. Null means all rows.
+ */
 export function rightSlices(left: TableSchema, slices: Slices, clustering: Uint8Array): Slices {
   if (slices === null) return null
-  // Null: the left row lies beyond the bound. `sign` is 1 for a start, -1 for an end.
+  // Returns the right side's part of a bound, or null if the left row is outside the bound. `sign` is 1 for a start
+  // bound and -1 for an end bound.
   const restOf = (bound: Uint8Array, isInclusive: boolean, sign: number): Uint8Array | null => {
     const [own, rest] = splitClustering(left, bound)
     const inside = bound.length === 0 ? 1 : sign * order(left, clustering, own)

@@ -1,4 +1,5 @@
-// A row of a joined view, made of a row of each side. It keeps their cells, so TTLs, write times and collections work as in a table.
+// Builds a row of a joined view from one row of each side. Their cells are preserved, so TTLs, write times and
+// collections behave as in a table.
 import { writtenPartitionKey } from "../../data/key-forms.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
@@ -7,14 +8,14 @@ import type { ColumnSchema, Schema, TableSchema, ViewJoin } from "../../data/sch
 import { Buffer } from "../../runtime/pure.ts"
 import { splitClustering } from "./join-slices.ts"
 
-/** A join with the tables that hold its sides. */
+/** A join definition and the tables that store its two sides. */
 export interface JoinTables {
   readonly join: ViewJoin
   readonly left: TableSchema
   readonly right: TableSchema
 }
 
-/** Null: the table is no view with a join. */
+/** Returns the tables of a joined view, or null if `left` is not a joined view. */
 export function joinTables(left: TableSchema, schema: Schema): JoinTables | null {
   const join = left.view?.join
   return join === undefined ? null : { join, left, right: schema.tableById(join.right) as TableSchema }
@@ -22,7 +23,10 @@ export function joinTables(left: TableSchema, schema: Schema): JoinTables | null
 
 const TIMELESS = { timestampHigh: 0, timestampLow: 0, ttlSeconds: 0, expiresAt: 0 }
 
-/** `right` null: a LEFT JOIN has found none. REQUIRES: merged, live rows of the partition `key`. */
+/**
+ * Builds the joined row. `right` is null if a LEFT JOIN found no match. REQUIRES: the rows are merged, live and from
+ * the partition `key`.
+ */
 export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row | null): Row {
   const { columns, origins } = tables.join
   const cells: Cell[] = []
@@ -44,7 +48,10 @@ export function joinedRow(tables: JoinTables, key: Buffer, left: Row, right: Row
   return { isStatic: false, clustering, marker: TIMELESS, deletion: null, complexDeletions: [], cells }
 }
 
-/** The written form of the left row's partition key, if it has one, goes behind the columns of both sides. */
+/**
+ * Concatenates the two clusterings. If the left one ends with the partition key as written (data/key-forms.ts), that
+ * component moves to the very end.
+ */
 function joinedClustering(tables: JoinTables, left: Uint8Array, right: Uint8Array | null): Uint8Array {
   if (right === null) return left
   if (tables.left.keyForms.partition === null) return Buffer.concat([left, right])

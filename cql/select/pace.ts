@@ -1,9 +1,13 @@
-// How many rows a SELECT reads at once when each may take long: those that call user-defined functions, or look at every text
-// with an analyzer. Between two commands others are served, so a command is to take some milliseconds. It begins with few rows
-// and asks for more as long as they come fast. A command whose rows turn slow is cut short.
+// Adapts the number of rows per read command for a SELECT whose rows are expensive, because it calls user-defined
+// functions or runs an analyzer on every text. Other requests are served only between commands, so a command should
+// take just a few milliseconds. The batch starts small and grows while rows are processed quickly. A command that runs
+// too long is cut short.
 import type { FunctionContext } from "../functions/context.ts"
 
-/** What makes rows slow, and how many of them are tried first. */
+/**
+ * Settings for a query with expensive rows. `functions` provides the clock and the execution budget of user-defined
+ * functions, and `first` is the initial batch size.
+ */
 export interface SlowRows {
   readonly functions: FunctionContext
   readonly first: number
@@ -14,18 +18,18 @@ const LONG_MICROS = 20_000
 const GROWTH = 4
 
 export class Pace {
-  /** Of the next command at most. */
+  /** The row limit of the next command. */
   rows = 1
   readonly #slow: SlowRows
   #begunMicros = 0
-  /** Of the command at hand. */
+  /** The number of rows processed by the current command. */
   #rowsDone = 0
 
   constructor(slow: SlowRows) {
     this.#slow = slow
   }
 
-  /** A page begins. Functions among its bound values have their own budget. */
+  /** Starts a page. Function calls that are evaluated while binding get a fresh execution budget. */
   start(): void {
     this.rows = this.#slow.first
     this.#begunMicros = 0
@@ -33,7 +37,7 @@ export class Pace {
     this.#slow.functions.scripts?.begin()
   }
 
-  /** Before a row is worked on. */
+  /** Called before each row is processed. Each row gets a fresh execution budget. */
   row(): void {
     const { functions } = this.#slow
     if (this.#begunMicros === 0) this.#begunMicros = functions.nowMicros()
@@ -41,12 +45,15 @@ export class Pace {
     functions.scripts?.begin()
   }
 
-  /** The command has taken so long that its remaining rows should be left to the next. */
+  /** True if the command has run so long that its remaining rows should be left to the next command. */
   get isOverdue(): boolean {
     return this.#elapsedMicros() > LONG_MICROS
   }
 
-  /** The command is done. Final functions of aggregates, which may follow, have their own budget. */
+  /**
+   * Ends a command and adjusts the batch size. The final functions of aggregates, which may run next, get a fresh
+   * execution budget.
+   */
   next(): void {
     const micros = this.#elapsedMicros()
     const done = this.#rowsDone

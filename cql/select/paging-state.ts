@@ -1,17 +1,17 @@
-// Where a SELECT goes on after a page. It holds everything the next page needs beside the statement and its values, so
+// The paging state of a SELECT. It holds all that the next page needs besides the statement and its values, so
 // that any node can resume. Big-endian.
 //
 //   offset  field
 //   0       u8   version       1
 //   1       u32  crc           CRC-32 of what follows
 //   5       u32  tableId
-//   9       u32  limit         rows (groups) that LIMIT still allows
-//   13      u32  taken         rows (groups) of the partition that were returned
+//   9       u32  limit         rows (or groups) that LIMIT still allows
+//   13      u32  taken         rows (or groups) already returned from the partition
 //   17      u8   inside        1: the clustering follows the key; 0: the partition is finished
 //   18      u16  keySize, key
-//           clustering         the rest, when inside
+//           clustering         the remaining bytes, if inside is 1
 //
-// Versions: 1 this one. What is bad about it: nothing ties it to the statement but the table.
+// Version 1 is the only version. Drawback: only the table id ties a paging state to its statement.
 import { Buffer, crc32 } from "../../runtime/pure.ts"
 import { ByteReader, ByteWriter, CorruptionError } from "../../data/bytes.ts"
 import type { TableId } from "../../data/schema.ts"
@@ -21,7 +21,7 @@ export interface PagingState {
   readonly limit: number
   readonly taken: number
   readonly key: Buffer
-  /** Null: the partition is finished. */
+  /** The clustering to resume after, or null if the partition is finished. */
   readonly clustering: Buffer | null
 }
 
@@ -43,7 +43,10 @@ export function encodePagingState(table: TableId, state: PagingState): Buffer {
   return out.take()
 }
 
-/** Copies what it returns. Throws ProtocolError when the bytes are no paging state of this table. */
+/**
+ * Decodes a paging state into newly allocated buffers. Throws ProtocolError if the bytes are not a valid paging state
+ * for this table.
+ */
 export function decodePagingState(table: TableId, bytes: Uint8Array): PagingState {
   try {
     return read(table, new ByteReader(Buffer.from(bytes)))
@@ -53,7 +56,7 @@ export function decodePagingState(table: TableId, bytes: Uint8Array): PagingStat
   }
 }
 
-/** Whose it claims to be; null: it is too short. */
+/** Returns the table id in a paging state without validating it, or null if the bytes are too short. */
 export function tableOfPagingState(bytes: Uint8Array): TableId | null {
   return bytes.length < CHECKED_FROM + 4 ? null : Buffer.from(bytes).readUInt32BE(CHECKED_FROM)
 }

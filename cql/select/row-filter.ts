@@ -1,4 +1,5 @@
-// What ALLOW FILTERING filters by: conditions on the values of a row, tested after the merge. A null satisfies nothing.
+// The row filters of ALLOW FILTERING. They are evaluated after the replicas' responses have been merged. A null value
+// satisfies no condition.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { analyze } from "../../data/index-analyzer.ts"
 import type { ColumnSchema, IndexSchema } from "../../data/schema.ts"
@@ -13,19 +14,19 @@ import { likeTest } from "./select-like.ts"
 import { SortedTuples } from "./sorted-tuples.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** Values by slot, wherever they lie: a RowReader, say. */
+/** Access to a row's values by slot (the index assigned to a column). RowReader is one implementation. */
 export interface SlotValues {
   value(slot: number): Buffer | null
-  /** -1: null. */
+  /** Returns the value's length, or -1 if it is null. */
   length(slot: number): number
   start(slot: number): number
   source(slot: number): Uint8Array
 }
 
-/** One bound condition. */
+/** A condition with its values bound. */
 export type RowPredicate = (row: SlotValues) => boolean
 
-/** A condition compiled for the slots of a reader; bound once a request. */
+/** A compiled condition. It is called once per request to bind its values. */
 export type FilterSource = (values: BoundValues) => RowPredicate
 
 interface Operand {
@@ -33,7 +34,10 @@ interface Operand {
   readonly compare: ValueComparator
 }
 
-/** `slotOf` gives the reader's slot of a column. `analyzer`: the index that says what is equal, or null. */
+/**
+ * Compiles a restriction into a filter. `slotOf` returns the reader's slot for a column. `analyzer` is the index whose
+ * analyzer defines equality, or null.
+ */
 export function compileFilter(
   restriction: Restriction,
   slotOf: (column: ColumnSchema) => number,
@@ -84,7 +88,7 @@ function compileAnalyzed(
   const compare = compareValues(analyzer.column.type)
   return (values) => {
     const wanted = Buffer.from(analyze(analyzer, restriction.tuple(values, true)[0] as Buffer))
-    // Empty values are in no SASI index.
+    // SASI indexes do not contain empty values, so an empty value matches nothing.
     if (analyzer.sasi !== null && wanted.length === 0) return () => false
     return (row) => {
       const value = row.value(slot)
@@ -104,7 +108,7 @@ function bindLimit(limit: Limit | null, values: BoundValues): BoundLimit | null 
   return limit === null ? null : { inclusive: limit.inclusive, tuple: own(limit.tuple(values, true)) }
 }
 
-/** Bound values go away with the request's buffer; a filter lives as long as its pages are read. */
+/** Copies bound values, because the filter outlives the request's buffer. */
 function own(tuple: readonly Buffer[]): readonly Buffer[] {
   return tuple.map((value) => Buffer.from(value))
 }
@@ -116,7 +120,7 @@ function withinLimit(row: SlotValues, operands: readonly Operand[], limit: Bound
   return order === 0 ? limit.inclusive : order * sign > 0
 }
 
-/** The row's values against the tuple's, column by column; null when one is null. */
+/** Compares the row's values with the tuple, column by column. Returns null if it reaches a null value. */
 function compareRow(row: SlotValues, operands: readonly Operand[], tuple: readonly Buffer[]): number | null {
   for (const [index, wanted] of tuple.entries()) {
     const { slot, compare } = operands[index] as Operand
@@ -130,8 +134,8 @@ function compareRow(row: SlotValues, operands: readonly Operand[], tuple: readon
 }
 
 /**
- * CONTAINS, CONTAINS KEY and `m[k] = v`. Conditions of one kind on one column are tested together, in one pass over the
- * collection. `analyzerOf` gives the index that says what is equal, or null.
+ * Compiles CONTAINS, CONTAINS KEY and `m[k] = v` conditions. Conditions of the same kind on the same column are tested
+ * together, in one pass over the collection. `analyzerOf` returns the index whose analyzer defines equality, or null.
  */
 export function compileConditions(
   conditions: readonly CollectionCondition[],
@@ -159,7 +163,7 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
   const type = column.type
   assert(type.kind === "list" || type.kind === "set" || type.kind === "map", "a collection")
   const stride = type.kind === "map" ? 2 : 1
-  // A condition is the tuple (element) or, of a map's entry, (value, key).
+  // Each condition is represented as the tuple (element), or as (value, key) for a map entry.
   const types = type.kind !== "map" ? [type.element] : kind === "containsKey" ? [type.key] : [type.value, type.key]
   const comparators = types.map((each) => compareValues(each))
   return (values) => {
@@ -184,7 +188,10 @@ function compileGroup(group: readonly CollectionCondition[], slot: number, analy
   }
 }
 
-/** A copy. `what`: of a map's entry, before the word `value`. Throws InvalidRequestError for null and unset. */
+/**
+ * Returns a copy of the term's value. Throws InvalidRequestError for null and unset; `what` names the value in that
+ * message.
+ */
 export function filterValue(term: CompiledTerm, column: ColumnSchema, values: BoundValues, what = "value "): Buffer {
   const value = term.value(values)
   if (value === null) throw new InvalidRequestError(`Unsupported null ${what}for column ${column.name}`)

@@ -1,30 +1,30 @@
-// Turns the rows of a read into result rows: the [bytes] values of the selected columns, in their order, appended to one
-// writer. Null is the length -1.
+// Converts stored rows into result rows: appends the selected columns, in order, to a writer as [bytes] values. Null is
+// written as length -1.
 //
-// 1. A SIMPLE row is copied in pieces, as row-shape.ts says for rows with its columns. Most statements meet rows of one shape
-//    or a few; the one met last is tried first.
-// 2. For any other row the row reader says where each value lies, and they are copied one by one.
+// 1. A SIMPLE row (plain cells with one timestamp, see data/row-format.ts) is copied in contiguous pieces, following a
+//    RowShape for its set of columns. Most queries encounter only a few shapes, and the most recent one is tried first.
+// 2. For any other row, the RowReader locates each value, and the values are copied one by one.
 import { FLAG, itemFlags } from "../../data/row-format.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { RowShape } from "./row-shape.ts"
 import { RowReader } from "./select-row-reader.ts"
 
-/** Shapes that are remembered. */
+/** The number of shapes that are cached. */
 const MAX_SHAPES = 16
 
 export class RowProjector {
   readonly reader: RowReader
   readonly #table: TableSchema
   readonly #columns: readonly ColumnSchema[]
-  /** False where a row says what its partition key is: only the reader sees to that. */
+  /** False if rows carry their partition key as written (data/key-forms.ts), which only the RowReader handles. */
   readonly #hasShapes: boolean
   #shape: RowShape | null = null
   readonly #shapes: RowShape[] = []
-  /** The one that makes room for a new one. */
+  /** The index of the next shape to evict. */
   #oldest = 0
 
-  /** `columns` in the order of the result; none of them hidden, each at most once. */
+  /** `columns` are in result order. REQUIRES: none is hidden, and none appears twice. */
   constructor(table: TableSchema, columns: readonly ColumnSchema[]) {
     this.reader = new RowReader(table, columns, false)
     this.#table = table
@@ -49,7 +49,7 @@ export class RowProjector {
     this.reader.append(0, this.#columns.length, out)
   }
 
-  /** The row is SIMPLE and has all regular columns of the selection. */
+  /** Returns true if the row is SIMPLE and has a value for every selected regular column. */
   isWhole(bytes: Buffer, from: number): boolean {
     return (itemFlags(bytes, from) & FLAG.simple) !== 0 && this.#shapeOf(bytes, from).isWhole
   }

@@ -1,6 +1,6 @@
-// How SIMPLE rows that have the same columns become result rows: worked out once for these columns, then done for row after
-// row by copying pieces. What lies together in the row and stands together in the result is one piece: all of it, when
-// columns are selected as they are stored.
+// A precomputed copy plan that turns SIMPLE rows (data/row-format.ts) with one particular set of columns into result
+// rows. The plan is a list of pieces. Values that are adjacent in both the stored row and the result form one piece, so
+// a query that selects columns in stored order copies all values at once.
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, readInt32, readUint16 } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
@@ -8,26 +8,28 @@ import { clusteringEnd, clusteringStart, itemSize, simpleColumnsAt } from "../..
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import type { RowReader } from "./select-row-reader.ts"
 
-/** A piece: `kind`, then what it says. */
+/** The kinds of pieces. Each piece is three integers: its kind, a and b. */
 const PIECE = {
-  /** Slots [a, b) of the partition: key and static columns. */
+  /** The reader's slots [a, b), which hold partition key and static columns. */
   slots: 0,
   /** Clustering values [a, b). */
   clustering: 1,
-  /** Values [a, b) of the row. */
+  /** The row's regular values [a, b). */
   values: 2,
-  /** A column that these rows lack. */
+  /** A column that rows of this shape do not have. It is written as null. */
   missing: 3,
 } as const
 const PIECE_INTS = 3
 
 export class RowShape {
-  /** Every regular column of the result is there. */
+  /** True if rows of this shape have every selected regular column. */
   readonly isWhole: boolean
-  /** The columns header of these rows. */
+  /** The column count and column ids that identify rows of this shape. */
   readonly #header: Buffer
   readonly #pieces: Int32Array
-  /** How many values to walk over to know where the pieces are: 0 when they are all values of the row. */
+  /**
+   * The number of values to scan to find the offsets of all pieces. It is 0 if one piece covers all values of the row.
+   */
   readonly #walked: number
   readonly #starts: Int32Array
   readonly #clusteringColumns: number
@@ -39,7 +41,7 @@ export class RowShape {
     for (let at = 0; at < pieces.length; at += PIECE_INTS) {
       if (pieces[at] === PIECE.missing) isWhole = false
       if (pieces[at] !== PIECE.values) continue
-      // A piece that begins with the first value or ends with the last needs no walk for that end.
+      // The start of the first value and the end of the last are known without scanning.
       const [from, to] = [pieces[at + 1] as number, pieces[at + 2] as number]
       walked = Math.max(walked, to < columns ? to : from)
     }
@@ -51,7 +53,7 @@ export class RowShape {
     this.#clusteringColumns = clusteringColumns
   }
 
-  /** For rows with the columns of the SIMPLE row `bytes[from, …)`; `columns` are those of the result. */
+  /** Builds the shape of the SIMPLE row at `from`. `columns` are the result columns. */
   static of(bytes: Buffer, from: number, table: TableSchema, columns: readonly ColumnSchema[]): RowShape {
     const at = simpleColumnsAt(bytes, from)
     const header = bytes.subarray(at, at + 2 + 2 * readUint16(bytes, at))
@@ -67,16 +69,16 @@ export class RowShape {
     return new RowShape(Buffer.from(header), pieces, table.clustering.length)
   }
 
-  /** Whether the SIMPLE row has these columns. */
+  /** Returns true if the SIMPLE row at `from` has this shape. */
   fits(bytes: Buffer, from: number): boolean {
     const header = this.#header
     const at = simpleColumnsAt(bytes, from)
-    // A loop beats compare() for a few bytes.
+    // For a few bytes, a loop is faster than compare().
     for (let index = 0; index < header.length; index++) if (bytes[at + index] !== header[index]) return false
     return true
   }
 
-  /** Appends the row's result row. REQUIRES: it fits; `reader` has its partition. */
+  /** Appends the result row. REQUIRES: the row has this shape, and `reader` is positioned on its partition. */
   append(bytes: Buffer, from: number, reader: RowReader, out: ByteWriter): void {
     const pieces = this.#pieces
     const starts = this.#starts
@@ -118,7 +120,7 @@ export class RowShape {
   }
 }
 
-/** The piece of one thing, or one more of the piece before. */
+/** Adds one item to the plan, extending the previous piece if the two are adjacent. */
 function addPiece(pieces: number[], kind: number, index: number): void {
   const last = pieces.length - PIECE_INTS
   if (last >= 0 && pieces[last] === kind && pieces[last + 2] === index) pieces[last + 2] = index + 1

@@ -1,5 +1,6 @@
-// What a SELECT makes of all groups of a view together: their totals (`sum(revenue)`), or the first in an order that they are not
-// stored in (`ORDER BY revenue DESC LIMIT 3`). The coordinator passes each complete group through here, and answers with one page.
+// Queries across all groups of a view with GROUP BY: totals, such as `sum(revenue)`, and rankings in an order other
+// than the stored one, such as `ORDER BY revenue DESC LIMIT 3`. The coordinator passes each completed group to a
+// collector and returns the result as a single page.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
@@ -14,32 +15,32 @@ import { writeRow } from "./select-output.ts"
 import { columnNamed } from "./select-restriction.ts"
 import { type Selection, bindTerms, compileSelection } from "./selection.ts"
 
-/** The largest LIMIT of a ranking. Twice as many groups are held at most. */
+/** The largest LIMIT of a ranking. At most twice as many groups are held in memory. */
 const MOST_RANKED = 10_000
 
-/** The values of `AcrossGroups.columns`. */
+/** One group's values for `AcrossGroups.columns`. */
 type Group = readonly (Buffer | null)[]
 type GroupOrder = (a: Group, b: Group) => number
 
 export interface AcrossGroups {
-  /** What is needed of each group; begins with what `selection` fetches. */
+  /** The columns needed from each group: those that `selection` fetches, then the ORDER BY columns. */
   readonly columns: readonly ColumnSchema[]
-  /** The reader's, with groups as its rows. */
+  /** The client's selection, compiled with the groups as its rows. */
   readonly selection: Selection
-  /** The first that tells two groups apart decides. Empty: totals. */
+  /** The ORDER BY comparators, most significant first. Empty if the query computes totals. */
   readonly orders: readonly GroupOrder[]
 }
 
 export interface GroupCollector {
-  /** May keep the values. */
+  /** Adds a group. The collector may keep a reference to it. */
   add(group: Group): void
-  /** Appends the result rows, and returns how many. */
+  /** Appends the result rows and returns their number. */
   finish(out: ByteWriter): number
 }
 
-/** `shown`: the view as readers see it. Throws InvalidRequestError. */
+/** Compiles a total or a ranking. `shown` is the view's schema as clients see it. Throws InvalidRequestError. */
 export function compileAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): AcrossGroups {
-  // Groups come with their masks applied.
+  // Column masks have already been applied to the groups, so they must not be applied again.
   const selection = compileSelection(shown, asked, { ...context, table: shown, hidesMasked: false })
   const isTotals = selection.aggregates.length > 0
   const refuse = (clause: string): never => {
@@ -61,7 +62,7 @@ export function compileAcrossGroups(asked: SelectStatement, shown: TableSchema, 
   return { columns, selection, orders }
 }
 
-/** Nulls come last in both directions. */
+/** Returns a comparator for one column. Nulls sort last in both directions. */
 function orderBy({ type }: ColumnSchema, slot: number, descending: boolean): GroupOrder {
   const compare = compareValues(type)
   return (first, second) => {
@@ -72,7 +73,7 @@ function orderBy({ type }: ColumnSchema, slot: number, descending: boolean): Gro
   }
 }
 
-/** For one request. Throws InvalidRequestError. */
+/** Creates the collector for one request. Throws InvalidRequestError. */
 export function groupCollector(
   across: AcrossGroups,
   values: BoundValues,

@@ -1,8 +1,8 @@
-// ORDER BY column ANN OF vector LIMIT n: the n rows whose vectors are nearest, by the similarity that the column's index
-// names. Every row that comes is compared, at the consistency level asked for. Without a WHERE clause only rows come that the replicas
-// have named (coordinator/indexes/nearest-reads.ts).
+// Vector search: `ORDER BY column ANN OF vector LIMIT n` returns the n rows with the nearest vectors, by the similarity
+// function of the column's index. Every row read is compared, at the requested consistency level. Without a WHERE
+// clause, only the candidates that the replicas report are read (coordinator/indexes/nearest-reads.ts).
 //
-// What is bad about it: with a WHERE clause every row that it leaves is read.
+// Drawback: with a WHERE clause, every row that matches it is read.
 import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import type { ColumnSchema, IndexSchema, TableSchema } from "../../data/schema.ts"
@@ -26,7 +26,7 @@ export interface AnnOrder {
   readonly vector: CompiledTerm
 }
 
-/** Null when ORDER BY does not say ANN OF. Throws InvalidRequestError. */
+/** Compiles the ANN OF ordering, or returns null if there is none. Throws InvalidRequestError. */
 export function compileAnn(table: TableSchema, orderBy: readonly Ordering[], context: TermContext): AnnOrder | null {
   const found = orderBy.flatMap(({ column: name, ann, descending }) => {
     if (ann === null) return []
@@ -51,7 +51,7 @@ export function checkTopK(statement: SelectStatement, aggregates: boolean): void
     throw new InvalidRequestError("Top-K queries do not support per-partition limits")
 }
 
-/** Checks LIMIT; returns what the client is warned of. `pageSize` 0: none. */
+/** Validates the LIMIT of an ANN query and returns warnings for the client. A `pageSize` of 0 means no paging. */
 export function topKWarnings(limit: number, pageSize: number): readonly string[] {
   if (limit === NO_LIMIT)
     throw new InvalidRequestError(
@@ -74,13 +74,16 @@ interface NearRow {
   readonly to: number
 }
 
-/** Keeps the rows nearest to a vector. Their bytes lie in a writer that is rewritten when twice as many as needed are in it. */
+/**
+ * Collects the top-k rows nearest to a vector. Their bytes are stored in `out`, which is compacted whenever it holds
+ * twice as many rows as needed.
+ */
 export class NearestRows {
   out = new ByteWriter(1024, MOST_ANSWER_BYTES)
   readonly #max: number
   readonly wanted: WantedVector
   #rows: NearRow[] = []
-  /** Of the last row kept when there are `max`. */
+  /** The similarity of the farthest row kept, once `max` rows have been kept. */
   #worst = Number.NEGATIVE_INFINITY
   #found = 0
 
@@ -89,7 +92,10 @@ export class NearestRows {
     this.wanted = wanted
   }
 
-  /** Whether a row with this vector is to be written to `out` now: then `add` it. Rows that come first stand before equal ones. */
+  /**
+   * Returns true if a row with this vector is a candidate. The caller then writes the row to `out` and calls `add`. On
+   * a tie, the earlier row wins.
+   */
   isNear(vector: Buffer | null): boolean {
     const similarity = vector === null ? null : this.wanted.to(vector)
     if (similarity === null || similarity <= this.#worst) return false
@@ -102,7 +108,7 @@ export class NearestRows {
     if (this.#rows.length >= 2 * this.#max) this.#prune()
   }
 
-  /** Sorts; returns the number of rows in `out`. */
+  /** Sorts the rows, nearest first, and returns the number of rows in `out`. */
   finish(): number {
     this.#prune()
     return this.#rows.length
@@ -121,7 +127,7 @@ export class NearestRows {
   }
 }
 
-/** The vector asked for. Throws InvalidRequestError. */
+/** Binds the query vector. Throws InvalidRequestError. */
 export function wantedVector({ index, column, vector }: AnnOrder, values: BoundValues): WantedVector {
   assert(column.type.kind === "vector", "a vector column")
   const similarity = (index.descriptor.options["similarity_function"] ?? "cosine").toLowerCase() as Similarity

@@ -1,4 +1,4 @@
-// Puts the cells of a collection or user type that is not frozen together to the value that clients get.
+// Assembles the cells of a non-frozen collection or UDT into the serialized value that clients receive.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
@@ -7,7 +7,10 @@ import { packTuple } from "../../data/types/tuples.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 
-/** `cells` are live, of one column and not empty. A new buffer. */
+/**
+ * Returns the serialized value in a new buffer. REQUIRES: there is at least one cell, and all are live and of the same
+ * column.
+ */
 export function assembleCollection(type: CqlType, cells: readonly Cell[]): Buffer {
   switch (type.kind) {
     case "list":
@@ -35,7 +38,10 @@ export function assembleCollection(type: CqlType, cells: readonly Cell[]): Buffe
   }
 }
 
-/** Cells are stored in the order of their paths' bytes; clients get them in the order of the type. */
+/**
+ * Sorts cells by comparing their paths as `type`, which is the order that clients expect. Storage orders them by path
+ * bytes.
+ */
 export function sortByPath(type: CqlType, cells: readonly Cell[]): readonly Cell[] {
   if (cells.length === 1) return cells
   const compare = compareValues(type)

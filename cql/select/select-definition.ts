@@ -1,4 +1,4 @@
-// What a SELECT is once it is compiled: plain data that its runs share.
+// The compiled form of a SELECT: immutable data that all its executions share.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -14,52 +14,64 @@ import type { Selection } from "./selection.ts"
 import type { CompiledTerm } from "../terms/term.ts"
 import type { JoinTables } from "./joined-row.ts"
 
-/** What GROUP BY groups by: the partition key and this many clustering columns, the last perhaps by what a function makes of it. */
+/**
+ * The GROUP BY key: the partition key plus the first `clusteringColumns` clustering columns. If set, `last` is a
+ * function to apply to the last of them.
+ */
 export interface Grouping {
   readonly clusteringColumns: number
   readonly last: ((value: Buffer) => Uint8Array | null) | null
 }
 
-/** Conditions on what is computed of a group. */
+/** Conditions on a group's computed values, such as HAVING. */
 export interface GroupFilter {
-  /** Their values, by the slots that the filters know. */
+  /** The expressions that the filters test, indexed by slot. */
   readonly expressions: readonly Expression[]
   readonly filters: readonly FilterSource[]
 }
 
 export interface SelectDefinition {
   readonly table: TableSchema
-  /** Set when the rows of `table` are not stored, but joined from these. */
+  /** Set if `table` is a joined view, whose rows are not stored but joined from these tables. */
   readonly join: JoinTables | null
   readonly where: WhereClause
-  /** Set when the partition key is restricted by = alone: one partition. */
+  /** Set if the partition key is restricted only by `=`, so that one partition is read. */
   readonly equalKey: EqualValues | null
-  /** Set when clustering columns are restricted by = alone: one slice. */
+  /** Set if the clustering columns are restricted only by `=`, so that one slice is read. */
   readonly equalClustering: EqualValues | null
   readonly selection: Selection
   readonly metadata: ResultMetadata
   readonly distinct: boolean
   readonly reversed: boolean
-  /** ORDER BY with IN on the partition key: after all partitions are read, rows are sorted by so many clustering columns. 0: not. */
+  /**
+   * For ORDER BY with IN on the partition key, the number of clustering columns to sort by after all partitions have
+   * been read. Otherwise 0.
+   */
   readonly sortColumns: number
-  /** ORDER BY ... ANN OF: rows with the nearest vectors come first; null: not asked for. */
+  /** The ORDER BY ... ANN OF clause, or null. */
   readonly ann: AnnOrder | null
   readonly grouping: Grouping | null
-  /** Null: every group is shown. */
+  /** The conditions on groups, or null if all groups are returned. */
   readonly groupFilter: GroupFilter | null
-  /** Of a view with groups: where each aggregate is among the figures that replicas keep. Null: rows are read. */
+  /**
+   * For a view with GROUP BY, the index of each selected aggregate among the partial aggregates that replicas cache.
+   * Null if the aggregates must be computed from rows.
+   */
   readonly figureIndexes: readonly number[] | null
-  /** Set when the groups of a view are ranked or added up: then `selection` gives what that needs, not the result. */
+  /**
+   * Set if the query ranks or totals the groups of a view. `selection` then produces the input of that step rather than
+   * the result.
+   */
   readonly across: AcrossGroups | null
   readonly limit: CompiledTerm | null
   readonly perPartitionLimit: CompiledTerm | null
-  /** Filters, and the columns that they need. */
+  /** The row filters, and the columns that they read. */
   readonly filters: readonly FilterSource[]
   readonly filterColumns: readonly ColumnSchema[]
-  /** A partition with only a static row gives a result row. */
+  /** True if a partition that has only a static row produces a result row. */
   readonly showsStaticOnly: boolean
   readonly warnings: readonly string[]
-  /** Null: rows take no time worth counting. */
+  /** Set if rows are expensive to process, so that they are read in adaptively sized batches. */
   readonly slowRows: SlowRows | null
   readonly sizes: InternalSizes
 }

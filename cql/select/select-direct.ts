@@ -1,8 +1,9 @@
-// A SELECT by partition key of columns as they are, the short way: what the store finds goes row by row into the frame that
-// answers the client (data/direct-read.ts). Nothing here is made per request; one request is served at a time.
+// The fast path for a single-partition SELECT of plain columns. Rows go from storage straight into the client's
+// response frame (data/direct-read.ts). One object is reused for all requests, one at a time, so nothing is allocated
+// per request.
 //
-// It gives what SelectRun gives, or says that it cannot (`bind`, or the store), and then SelectRun does: collections of keys,
-// filters, aggregates, DISTINCT, paging states of other partitions.
+// The result is identical to SelectRun's. SelectRun takes over if `of`, `bind` or the store declines, for example for
+// multiple partition keys, filters, aggregates, DISTINCT or a paging state from another partition.
 import { Buffer } from "../../runtime/pure.ts"
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { DirectRead, DirectSink } from "../../data/direct-read.ts"
@@ -46,7 +47,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   readonly #visibility: ViewVisibility | null
   readonly #keys = new SizedBuffers()
   readonly #clusterings = new SizedBuffers()
-  /** The slice of a clustering that is given by = alone. */
+  /** The reusable slice for clustering columns that are restricted only by `=`. */
   readonly #equalSlice = {
     start: NO_BYTES as Buffer,
     startInclusive: true,
@@ -55,7 +56,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
   }
   readonly #equalSlices: readonly ClusteringSlice[] = [this.#equalSlice]
   #out: ByteWriter | null = null
-  /** Rows that the answer may have, and that LIMIT and PER PARTITION LIMIT allow. */
+  /** The maximum number of rows in this response, given the page size, LIMIT and PER PARTITION LIMIT. */
   #most = 0
   #limit = NO_LIMIT
   #perPartitionLimit = NO_LIMIT
@@ -82,7 +83,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     this.#visibility = table.kind === "view" ? new ViewVisibility(table) : null
   }
 
-  /** Null when the statement is not of this kind. */
+  /** Returns null if the statement does not qualify for the fast path. */
   static of(definition: SelectDefinition, variables: BindVariables): DirectRun | null {
     const { table, equalKey, selection, filters, grouping, distinct, sortColumns } = definition
     if (table.kind === "virtual" || equalKey === null || selection.plain === null) return null
@@ -99,7 +100,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     return new DirectRun(definition, variables, equalKey, new RowProjector(table, selection.plain))
   }
 
-  /** False: this request goes the long way. Throws InvalidRequestError, ProtocolError. */
+  /** Returns false if this request must take the general path. Throws InvalidRequestError or ProtocolError. */
   bind(options: QueryOptions, nowSeconds: number): boolean {
     const definition = this.#definition
     const values = orderValues(options.values, this.#variables.specifications())
@@ -141,7 +142,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     return this.#equalSlices
   }
 
-  /** Where the rows go. */
+  /** Sets the writer that result rows are appended to. */
   start(out: ByteWriter): void {
     this.#out = out
     this.#projector.partition(this.key)
@@ -159,7 +160,7 @@ export class DirectRun implements DirectSelect, DirectRead, DirectSink {
     return this.#visibility === null && this.#projector.isWhole(bytes, at)
   }
 
-  /** Where the next page begins; null when nothing can follow. As SelectRun has it. */
+  /** Returns the same paging state as SelectRun would, or null if no more rows can follow. */
   pagingState(): Buffer | null {
     const { count } = this
     const bytes = this.#lastBytes

@@ -1,18 +1,18 @@
-// What a selector computes from a row. Expressions are shared by all runs of a plan; what changes from run to run and from
-// row to row is in the scope they are evaluated in.
+// Compiled selector expressions. They are shared by all executions of a plan, so everything that varies by execution or
+// by row is in the Scope that they are evaluated in.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Cell } from "../../data/row.ts"
 import type { AggregateFunction, AggregateState } from "../functions/function.ts"
 import type { Selectable } from "../language/ast-terms.ts"
 import type { ValueParts } from "../../data/types/value-parts.ts"
 
-/** The values of the row at hand by slot: a RowReader, or what was kept of a group's first row. */
+/** The current row's values, by slot. This is either a RowReader or the saved copy of a group's first row. */
 export interface RowValues {
-  /** Valid as long as the row is. */
+  /** Returns the value, which is valid only as long as the row is. */
   value(slot: number): Buffer | null
-  /** Live cells in path order; only when the selection asked for cells. */
+  /** Returns the live cells in path order. Available only if the selection has `needsCells`. */
   cells(slot: number): readonly Cell[]
-  /** Large values that selectors have unpacked, by their offset in memory. Reset when the row changes. */
+  /** A cache of large values that selectors have unpacked, keyed by byte offset. It is reset when the row changes. */
   unpacked?: Map<number, UnpackedValue> | undefined
 }
 
@@ -24,25 +24,25 @@ export interface UnpackedValue {
 
 export interface Scope {
   row: RowValues
-  /** Bound values of the selectors' terms. */
+  /** The bound values of the selectors' terms. */
   terms: readonly (Buffer | null)[]
-  /** One for each aggregate of the selection. */
+  /** The running state of each aggregate in the selection. */
   aggregates: readonly AggregateState[]
   nowSeconds: number
 }
 
 export interface Expression {
   readonly type: CqlType
-  /** The type in the result's metadata, where that is not `type`. */
+  /** The type to report in the result metadata, if it differs from `type`. */
   readonly shownType?: CqlType | undefined
-  /** As the result's metadata names the column. */
+  /** The column name in the result metadata. */
   readonly name: string
   evaluate(scope: Scope): Uint8Array | null
-  /** Its index in the scope's terms, when it is one: known before the first row. */
+  /** Set if the expression is a term, whose value is known before the first row. It is the index into `Scope.terms`. */
   readonly term?: number
 }
 
-/** A call of an aggregate somewhere in the selection. */
+/** A call to an aggregate function anywhere in the selection. */
 export interface AggregateCall {
   readonly node: Selectable
   readonly function: AggregateFunction

@@ -1,10 +1,12 @@
-// When a SELECT from a view with groups asks for the figures of a group instead of its rows.
+// Decides when a SELECT on a view with GROUP BY requests a group's aggregates, which the replicas cache as partial
+// aggregates, instead of reading the group's rows.
 //
-// A statement that names its groups asks at once. Any other has to find them: it reads a few rows, takes the figures of the group in
-// which these end, and goes on behind that group. While groups turn out small it reads more rows at a time, which saves round trips.
+// A query that names its groups requests their aggregates immediately. Any other query has to discover the groups: it
+// reads a few rows, requests the aggregates of the group in which they end, and resumes after that group. While groups
+// turn out to be small, it reads more rows at a time, which saves round trips.
 //
-// A group shows its key as its first row in clustering order has it. A reversed read skips that row, so where 1.5 and
-// 1.50 could differ, it fetches the row before it asks for the figures.
+// A group shows its key as written in its first row in clustering order. A reversed read would skip that row, so if
+// equal keys can differ in bytes (1.5 and 1.50), it fetches the row before it requests the aggregates.
 import { componentCount } from "../../data/comparator.ts"
 import { type ClusteringSlice, NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
 import { clusteringEnd, clusteringStart, rowBytes } from "../../data/row-format.ts"
@@ -16,27 +18,27 @@ import { Buffer } from "../../runtime/pure.ts"
 import { prefixOf } from "./select-groups.ts"
 import type { GroupFigures } from "./view-aggregates.ts"
 
-/** Reading so many rows costs about as much as the two round trips that skip them. */
+/** Reading this many rows costs about as much as the two round trips needed to skip them. */
 const LARGE_GROUP_ROWS = 200
 
 interface Group {
   readonly token: Token
   readonly key: Buffer
-  /** The clustering values that its rows share. */
+  /** The clustering prefix that the group's rows share. */
   readonly prefix: Buffer
 }
 
-/** Of one page. */
+/** Chooses between reading rows and requesting a group's aggregates, for one page of a query. */
 export class FigureChoice {
-  /** The limit of the next command for rows. */
+  /** The row limit of the next command that reads rows. */
   rows: number
-  /** The current command is for the first row of the group, not for its figures. */
+  /** True if the current command reads the group's first row rather than its aggregates. */
   isSeekingFirstRow = false
   readonly #needsFirstRow: boolean
   #firstClustering: Buffer | null = null
   readonly #firstRows: number
   readonly #view: TableSchema
-  /** Of the only group that is wanted of each partition; null: there may be several. */
+  /** The clustering prefix if the query selects exactly one group in each partition, otherwise null. */
   readonly #prefix: Buffer | null
   #isWithinGroup = false
   #asked: Group | null = null
@@ -53,12 +55,15 @@ export class FigureChoice {
     return this.#prefix !== null
   }
 
-  /** A command has brought as many rows as it was allowed. */
+  /** Called when a command has reached its row limit, possibly in the middle of a group. */
   rowsRanOut(): void {
     this.#isWithinGroup = true
   }
 
-  /** The group to ask for now; null: rows are read. `key`: of the partition to read, null for a range. */
+  /**
+   * Returns the group to request next, or null if rows should be read. `key` is the partition to read, or null for a
+   * token range.
+   */
   next(key: Buffer | null, after: ReadCommand["after"]): Group | null {
     if (this.isSeekingFirstRow) {
       this.isSeekingFirstRow = false
@@ -70,7 +75,7 @@ export class FigureChoice {
       const prefix = prefixOf(Buffer.from(after.clustering), 0, groupDepth(this.#view))
       this.#asked = { token: after.token, key: Buffer.from(after.key), prefix }
     } else if (key !== null && after === null && this.#prefix !== null && !showsWrittenKey(this.#view)) {
-      // Where 1.5 also finds 1.50, a row has to tell how the key was written.
+      // If equal keys can differ in bytes (1.5 and 1.50), a row must be read first to learn how the key was written.
       this.#asked = { token: tokenOf(key), key, prefix: this.#prefix }
     }
     this.#isWithinGroup = false
@@ -78,7 +83,7 @@ export class FigureChoice {
     return this.#asked
   }
 
-  /** The command for the group that `next` returned. */
+  /** Returns the read command for the group that `next` returned. */
   command(group: Group, nowSeconds: number): ReadCommand {
     const command = figuresCommand(this.#view, group, nowSeconds)
     return this.isSeekingFirstRow ? { ...command, limit: 1, figures: undefined } : command
@@ -88,12 +93,12 @@ export class FigureChoice {
     this.#firstClustering ??= Buffer.from(bytes.subarray(clusteringStart(from), clusteringEnd(bytes, from)))
   }
 
-  /** The row that names the group whose figures were asked for. */
+  /** Returns a row that holds only the clustering of the requested group. */
   groupRow(): Buffer {
     return rowOfGroup(this.#firstClustering ?? (this.#asked as Group).prefix)
   }
 
-  /** Returns the group that the figures are of. */
+  /** Adjusts the row limit to the size of the group whose aggregates have arrived, and returns that group. */
   answered({ rows }: GroupFigures): Group {
     this.rows = rows >= LARGE_GROUP_ROWS ? this.#firstRows : Math.min(2 * this.rows, NO_LIMIT)
     return this.#asked as Group
@@ -114,7 +119,7 @@ export function figuresCommand(table: TableSchema, { token, key, prefix }: Group
   }
 }
 
-/** A row with nothing but the clustering values of a group. */
+/** Returns an encoded row that has only a group's clustering values. */
 export function rowOfGroup(prefix: Buffer): Buffer {
   return rowBytes({
     isStatic: false,

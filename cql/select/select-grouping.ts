@@ -1,5 +1,5 @@
-// GROUP BY: columns of the primary key in their order, those restricted by = left out at will, and as the last a function
-// of a clustering column that keeps its order, so that groups stay together.
+// Compiles GROUP BY. It takes primary key columns in key order; columns restricted by `=` may be omitted. The last
+// element may be a monotonic function of a clustering column, which keeps the rows of a group adjacent.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -19,7 +19,7 @@ import { type TermContext, columnReceiver } from "../terms/term.ts"
 import { testType } from "../terms/value-compatibility.ts"
 
 const ORDER = "Group by currently only support groups of columns following their declared order in the PRIMARY KEY"
-/** Equal or greater arguments give equal or greater results. */
+/** The functions that preserve the order of their argument. */
 const MONOTONIC = new Set([
   "floor",
   "to_date",
@@ -34,7 +34,7 @@ const MONOTONIC = new Set([
   "maxtimeuuid",
 ])
 
-/** Null without GROUP BY. Throws InvalidRequestError. */
+/** Returns null if there is no GROUP BY. Throws InvalidRequestError. */
 export function compileGrouping(
   table: TableSchema,
   groupBy: readonly Selectable[],
@@ -81,7 +81,7 @@ function groupedColumn(table: TableSchema, selectable: Selectable): ColumnSchema
   return column
 }
 
-/** REQUIRES: one argument is the column. */
+/** Compiles a GROUP BY function into a function of the column's value. REQUIRES: exactly one argument is the column. */
 function compileFunction(
   table: TableSchema,
   node: FunctionNode<Selectable>,
@@ -108,7 +108,7 @@ function compileFunction(
     )
 }
 
-/** Arguments that are no column are constants. */
+/** Formats the function's signature for an error message, marking the constant arguments. */
 function signature(found: CqlFunction, node: FunctionNode<Selectable>): string {
   const types = found.argumentTypes.map(
     (type, index) => typeName(type) + (isTerm(node.arguments[index] as Selectable) ? "(constant)" : ""),

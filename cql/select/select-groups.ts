@@ -1,8 +1,8 @@
-// Aggregates and GROUP BY: rows are added to the group at hand; a group is written when a row of another one comes, or at
-// the end. Without GROUP BY everything is one group, which is written even when there was no row.
+// Evaluates aggregates and GROUP BY. Rows are added to the current group, which is written when a row of another group
+// arrives or the input ends. Without GROUP BY all rows form one group, which is written even if it is empty.
 //
-// A group's other columns are those of its first row, which is copied. In a view with groups that is the first row in
-// clustering order, so that a group has one spelling in both directions.
+// Columns that are not aggregated take their values from a copy of the group's first row. In a view with GROUP BY this
+// is the first row in clustering order, so that a group's key has the same bytes in both read directions.
 import { Buffer } from "../../runtime/pure.ts"
 import { type ByteWriter, asBuffer } from "../../data/bytes.ts"
 import { componentEnd } from "../../data/comparator.ts"
@@ -21,7 +21,7 @@ import { RowReader } from "./select-row-reader.ts"
 import type { Selection } from "./selection.ts"
 import type { GroupFigures } from "./view-aggregates.ts"
 
-/** What is kept of a group's first row. */
+/** A copy of the values and cells of a group's first row. */
 class FirstRow implements RowValues {
   unpacked: RowValues["unpacked"] = undefined
   readonly #values: (Buffer | null)[]
@@ -49,7 +49,7 @@ class FirstRow implements RowValues {
   }
 }
 
-/** What is computed of a group, for the conditions on it. */
+/** The computed values of a group, in the form that group filters read. */
 class ComputedValues implements SlotValues {
   #values: readonly (Uint8Array | null)[] = []
   set(values: readonly (Uint8Array | null)[]): void {
@@ -70,29 +70,30 @@ class ComputedValues implements SlotValues {
   }
 }
 
-/** A written row, with the clustering columns that it is sorted by. */
+/** The location of a result row in the output, with the clustering prefix to sort it by. */
 export interface SortedRow {
   readonly prefix: Buffer
   readonly from: number
   readonly to: number
 }
 
+/** Folds a page's rows into groups and writes one result row for each group. */
 export class Groups {
   readonly #table: TableSchema
   readonly #selection: Selection
-  /** Clustering columns that tell groups apart within a partition; -1: everything is one group. */
+  /** The number of clustering columns that distinguish groups within a partition, or -1 if all rows form one group. */
   readonly #columns: number
   readonly #last: Grouping["last"]
   readonly #reader: RowReader
   readonly #first: FirstRow
-  /** The first row of a group is the last one to be read. */
+  /** True if a group's first row in clustering order is needed, and is read last because the read is reversed. */
   readonly #keepsLast: boolean
   readonly #scope: Scope
   readonly #groupFilter: GroupFilter | null
   readonly #figureIndexes: readonly number[]
   readonly #computed = new ComputedValues()
   readonly #across: AcrossGroups | null
-  /** When set, it takes the groups in the place of the page. */
+  /** If set, completed groups go to this collector instead of the page. */
   #collector: GroupCollector | null = null
   #predicates: readonly RowPredicate[] = []
   #max = 0
@@ -101,14 +102,17 @@ export class Groups {
   #key: Buffer = Buffer.alloc(0)
   #groupKey: Buffer | null = null
   #prefix: Buffer = Buffer.alloc(0)
-  /** Clustering columns that groups are sorted by in the end, as their first rows have them; 0: they stay as they come. */
+  /**
+   * The number of clustering columns of their first rows by which the groups are finally sorted, or 0 to keep the read
+   * order.
+   */
   readonly #sortColumns: number
   #sortPrefix: Buffer = Buffer.alloc(0)
-  /** The groups written, when they are to be sorted. */
+  /** The groups written so far, if they are to be sorted. */
   sorted: SortedRow[] = []
-  /** Groups written. */
+  /** The number of groups written. */
   count = 0
-  /** Groups begun in the partition at hand. */
+  /** The number of groups started in the current partition. */
   takenOfPartition = 0
 
   constructor(definition: SelectDefinition, sortColumns: number) {
@@ -147,7 +151,7 @@ export class Groups {
     this.#reset()
   }
 
-  /** `taken`: groups of this partition that were begun before. */
+  /** Starts a partition. `taken` is the number of its groups that earlier commands or pages have started. */
   partition(key: Buffer, taken: number): void {
     this.#key = key
     this.takenOfPartition = taken
@@ -159,8 +163,9 @@ export class Groups {
   }
 
   /**
-   * False: the row begins a group that the page has no room for; nothing is changed. With `figures` the row only names its group,
-   * and they stand for all rows of that, also for those added before.
+   * Adds a row. Returns false, without adding it, if the row starts a group for which the page has no room. If
+   * `aggregates` is given, the row only identifies its group, and the aggregates cover all rows of the group, including
+   * those already added.
    */
   row(bytes: Buffer, from: number, out: ByteWriter, figures: GroupFigures | null): boolean {
     const start = clusteringStart(from)
@@ -177,7 +182,7 @@ export class Groups {
     return true
   }
 
-  /** As `row`, for a partition that has only a static row. */
+  /** Like `row`, for a partition that has only a static row. */
   staticOnly(out: ByteWriter): boolean {
     if (this.#columns >= 0) {
       if (!this.#closeBeforeNext(out)) return false
@@ -189,7 +194,7 @@ export class Groups {
     return true
   }
 
-  /** Writes the group at hand. REQUIRES: no row follows. */
+  /** Writes the current group. REQUIRES: no more rows follow. */
   finish(out: ByteWriter): void {
     if (this.#open || this.#columns < 0) this.#write(out)
     if (this.#collector !== null) this.count = this.#collector.finish(out)
@@ -208,9 +213,9 @@ export class Groups {
     return equalValues(this.#lastOf(this.#prefix, own.length), this.#lastOf(prefix, prefixOf(prefix, 0, whole).length))
   }
 
-  /** What the function makes of the value at `at`. */
+  /** Applies the GROUP BY function to the clustering value at offset `at`. */
   #lastOf(prefix: Buffer, at: number): Uint8Array | null {
-    // Missing: as null is for all these functions.
+    // All GROUP BY functions return null for a missing value.
     if (prefix.readInt32BE(at) < 0) return null
     return this.#last?.(prefix.subarray(at + 4, componentEnd(prefix, at))) ?? null
   }
@@ -220,7 +225,9 @@ export class Groups {
     return this.count < this.#max
   }
 
-  /** False: the partition has had its share; rows are ignored up to the next group. */
+  /**
+   * Starts a group. Returns false if PER PARTITION LIMIT has been reached, in which case the group's rows are ignored.
+   */
   #begin(prefix: Buffer): boolean {
     this.#groupKey = this.#key
     this.#prefix = prefix
@@ -293,14 +300,14 @@ function equalValues(a: Uint8Array | null, b: Uint8Array | null): boolean {
   return a === null || b === null ? a === b : Buffer.compare(a, b) === 0
 }
 
-/** The first `columns` values of the clustering at `start`, copied. */
+/** Returns a copy of the first `columns` values of the clustering at `start`. */
 export function prefixOf(bytes: Buffer, start: number, columns: number): Buffer {
   let end = start
   for (let column = 0; column < columns; column++) end = componentEnd(bytes, end)
   return Buffer.from(bytes.subarray(start, end))
 }
 
-/** Paths and values are views of bytes that the next row is written over. */
+/** Copies a cell, because its path and value point into a buffer that the next row overwrites. */
 function copyOfCell(cell: Cell): Cell {
   const { path, value } = cell
   return {

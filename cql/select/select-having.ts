@@ -1,4 +1,5 @@
-// HAVING: conditions on what is computed of a group. The coordinator judges them when the group is complete. Null satisfies none.
+// HAVING: conditions on a group's computed values. The coordinator evaluates them when the group is complete. A null
+// value satisfies no condition.
 import type { TableSchema } from "../../data/schema.ts"
 import { compareValues } from "../../data/types/type-operations.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -14,7 +15,7 @@ import type { FilterSource } from "./row-filter.ts"
 import type { Expression } from "./select-expression.ts"
 
 const NATIVE_AGGREGATES = new Set(["count", "sum", "avg", "min", "max"])
-/** The signs of a comparison that satisfy each operator. */
+/** For each operator, the signs of a comparison result that satisfy it. */
 const SIGNS: Readonly<Record<ComparisonOperator, readonly number[]>> = {
   "=": [0],
   "!=": [-1, 1],
@@ -24,13 +25,16 @@ const SIGNS: Readonly<Record<ComparisonOperator, readonly number[]>> = {
   ">=": [0, 1],
 }
 
-/** The statement's conditions, with what an alias stands for in its place. */
+/** Returns the statement's HAVING conditions, with aliases replaced by the expressions that they name. */
 export function havingOf({ having = [], selectors }: Pick<SelectStatement, "having" | "selectors">): GroupCondition[] {
   const aliased = (name: string): Selectable | undefined => selectors?.find(({ alias }) => alias === name)?.selectable
   return having.map((condition) => ({ ...condition, operand: replaceBareColumns(condition.operand, aliased) }))
 }
 
-/** `operands`: those of the conditions, compiled; the filters find their values at the same slots. Throws InvalidRequestError. */
+/**
+ * Compiles the conditions into filters. `operands` are the conditions' compiled operands; filter i reads its value from
+ * slot i. Throws InvalidRequestError.
+ */
 export function compileHaving(
   table: TableSchema,
   conditions: readonly GroupCondition[],
@@ -70,14 +74,16 @@ export function isNativeAggregate(node: Selectable): boolean {
   return NATIVE_AGGREGATES.has(node.name.name) && (node.name.keyspace ?? "system") === "system"
 }
 
-/** Replaces the columns that stand outside native aggregates. Undefined: this one stays. */
+/**
+ * Replaces the columns that appear outside native aggregate calls. A column is kept if `replacement` returns undefined.
+ */
 function replaceBareColumns(selectable: Selectable, replacement: (name: string) => Selectable | undefined): Selectable {
   return replaceNodes(selectable, (node) =>
     node.kind === "column" ? (replacement(node.name) ?? node) : isNativeAggregate(node) ? node : null,
   )
 }
 
-/** The names of the columns that stand outside native aggregates. */
+/** Returns the names of the columns that appear outside native aggregate calls. */
 export function bareColumns(selectable: Selectable): string[] {
   const names: string[] = []
   replaceBareColumns(selectable, (name) => void names.push(name))

@@ -1,11 +1,12 @@
-// Which secondary index serves a restriction, when a SELECT needs ALLOW FILTERING beside it, and what is looked up in it.
+// Secondary index selection: which index serves a restriction, when ALLOW FILTERING is still required, and what is
+// looked up.
 //
-// 1. Legacy indexes serve = (of a column, of a map's entry) and CONTAINS [KEY]; storage-attached ones also < <= >= > of
-//    types that are not compared as whole texts. SASI indexes serve LIKE, =, or < <= >= >, as their options say.
-// 2. All storage-attached indexes of a table work together; of the others one serves one restriction. What is left over
-//    is filtered, which the client must allow.
-// 3. One index is looked up, the one whose restriction is likely to leave the fewest rows. All restrictions are compared
-//    with the rows that it brings: an index says where to look, no more.
+// 1. Legacy indexes serve = (on a column or a map entry) and CONTAINS [KEY]. Storage-attached indexes also serve < <=
+//    >= > on types that they order. SASI indexes serve LIKE, = or < <= >= >, depending on their options.
+// 2. A query can combine any number of storage-attached indexes, but any other index covers only one restriction.
+//    Remaining restrictions require ALLOW FILTERING.
+// 3. Only one index is searched: the one whose restriction is likely to be the most selective. All restrictions are
+//    then checked against the rows that it finds, because an index yields only candidates.
 import { Buffer } from "../../runtime/pure.ts"
 import { analyze } from "../../data/index-analyzer.ts"
 import { KNOWN_TERMS, LONG_TERMS, termPrefix } from "../../data/index-table.ts"
@@ -20,14 +21,14 @@ import { filterValue } from "./row-filter.ts"
 import { likeSearch } from "./select-like.ts"
 import type { CollectionCondition, Limit, Restriction } from "./select-restriction.ts"
 
-/** What Cassandra's older indexes hold at most. */
+/** The longest value that Cassandra's legacy indexes can hold. */
 const MAX_LEGACY_TERM = 0xffff
 
 export type Searchable = Restriction | CollectionCondition
 
-/** What is looked up: bound once a request. */
+/** A compiled index lookup, which is bound once per request. */
 export interface IndexUse {
-  /** Undefined: nothing that would help with these values. */
+  /** Returns undefined if the index is of no use for these values. */
   bind(values: BoundValues): IndexSearch | undefined
 }
 
@@ -50,7 +51,7 @@ function partOf(restriction: Searchable): readonly IndexPart[] {
 
 const LITERALS = new Set(["text", "ascii", "boolean", "uuid"])
 
-/** Whether nothing but equality is looked up: Cassandra's indexes have no order for these types. */
+/** Returns true if the index supports only equality, because Cassandra's indexes do not order this type. */
 function isLiteral({ termType }: IndexSchema): boolean {
   return termType.kind !== "native" || LITERALS.has(termType.name)
 }
@@ -69,12 +70,12 @@ export function indexesFor(table: TableSchema, restriction: Searchable): readonl
   return table.indexes.filter((index) => serves(index, restriction))
 }
 
-/** By an index of any kind: none finds a vector by its value. */
+/** Returns true if the column is a vector with an index of any kind. No index can look up a vector by value. */
 export function isIndexedVector(table: TableSchema, column: ColumnSchema): boolean {
   return column.type.kind === "vector" && table.indexes.some((index) => index.column === column)
 }
 
-/** A storage-attached index on the column's values as vectors. */
+/** Returns the storage-attached vector index on the column, or null. */
 export function vectorIndex(table: TableSchema, column: ColumnSchema): IndexSchema | null {
   return (
     table.indexes.find(
@@ -83,14 +84,17 @@ export function vectorIndex(table: TableSchema, column: ColumnSchema): IndexSche
   )
 }
 
-/** Whether indexes leave nothing to filter. `withVector`: the query also asks a storage-attached index for its order. */
+/**
+ * Returns true if indexes cover all the restrictions, so that ALLOW FILTERING is not required. `withVector` means that
+ * the query also uses a storage-attached index for ANN ordering.
+ */
 export function coversAll(table: TableSchema, restrictions: readonly Searchable[], withVector: boolean): boolean {
   const served = restrictions.map((restriction) => indexesFor(table, restriction))
   if (served.every((indexes) => indexes.some(({ isStorageAttached }) => isStorageAttached))) return true
   return !withVector && restrictions.length === 1 && (served[0] as readonly IndexSchema[]).length > 0
 }
 
-/** Lower is better. */
+/** Estimates a restriction's selectivity. A lower rank is expected to match fewer rows. */
 function rank(restriction: Searchable): number {
   if (restriction.kind === "slice") return 6
   if (restriction.kind === "like") return 5
@@ -101,7 +105,10 @@ function rank(restriction: Searchable): number {
   return restriction.kind === "eq" || restriction.kind === "element" ? 1 : 2
 }
 
-/** `isOnePartition`: only lookups of one term are worth it there. Null: read without an index. */
+/**
+ * Chooses the index to search, or returns null to read without one. If the query names its partitions
+ * (`isOnePartition`), only single-term lookups on regular or clustering columns are worthwhile.
+ */
 export function chooseIndex(
   table: TableSchema,
   restrictions: readonly Searchable[],
@@ -123,7 +130,7 @@ export function chooseIndex(
   return { bind: (values) => search(analyzed(table, restriction) ?? index, restriction, values) }
 }
 
-/** The index that decides what is equal; null: values are compared as they are. */
+/** Returns the index whose analyzer defines equality for the restriction, or null if values are compared unchanged. */
 export function analyzed(table: TableSchema, restriction: Searchable): IndexSchema | null {
   return indexesFor(table, restriction).find(({ analyzer, sasi }) => analyzer !== null || sasi !== null) ?? null
 }
@@ -131,7 +138,7 @@ export function analyzed(table: TableSchema, restriction: Searchable): IndexSche
 function search(index: IndexSchema, restriction: Searchable, values: BoundValues): IndexSearch | undefined {
   if (restriction.kind === "like") return likeSearch(restriction, values)
   if (restriction.kind === "slice") return { index, slices: rangeSlices(index, restriction, values), term: null }
-  // Copies: bound values go away with the request's buffer.
+  // The term is copied below, because bound values are valid only as long as the request's buffer.
   const wanted = termOf(restriction, values)
   if (!index.isStorageAttached && wanted.length > MAX_LEGACY_TERM)
     throw new InvalidRequestError("Index expression values may not be larger than 64K")
@@ -164,7 +171,7 @@ function rangeSlices(
 ): ClusteringSlice[] {
   const from = lower === null ? null : (lower.tuple(values, true)[0] as Buffer)
   const to = upper === null ? null : (upper.tuple(values, true)[0] as Buffer)
-  // Of long values the index does not know more than that they are there.
+  // The index does not store long values, only that they exist, so every range must include their entries.
   const long: ClusteringSlice = { start: LONG_TERMS, startInclusive: true, end: LONG_TERMS, endInclusive: true }
   if (from !== null && to !== null && compareValues(index.termType)(from, 0, from.length, to, 0, to.length) > 0)
     return [long]

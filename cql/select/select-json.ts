@@ -4,7 +4,7 @@ import { jsonName, jsonText } from "../values/value-text.ts"
 import type { Expression } from "./select-expression.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** SELECT JSON: one column with all the others as a JSON object. */
+/** Returns the expression for SELECT JSON: a single text column that holds all selected columns as a JSON object. */
 export function jsonRow(columns: readonly { readonly expression: Expression; readonly name: string }[]): Expression {
   const members = columns.map(({ expression, name }) => ({ expression, label: jsonName(name) }))
   return {

@@ -1,9 +1,10 @@
-// LIKE: what a pattern asks for, which SASI index serves it, and whether a value is like it.
+// LIKE restrictions: parses the pattern, finds the SASI index that serves it, and matches values against it.
 //
-// 1. `%` at either end stands for anything, and nowhere else. What is between is analyzed as the index's values are.
-// 2. A value is like the pattern when each of the pattern's terms is found among the value's. A pattern without terms (marks,
-//    words that are left out) finds nothing.
-// 3. The longest term is looked up, the others are compared.
+// 1. `%` is a wildcard only at the start or end of the pattern. The text in between is analyzed like the indexed
+//    values.
+// 2. A value matches if each of the pattern's terms matches one of the value's terms. A pattern without terms (only
+//    punctuation or stop words) matches nothing.
+// 3. The longest term is looked up in the index, and the others are checked by filtering.
 import { Buffer } from "../../runtime/pure.ts"
 import { LONG_TERMS, PARTS, KNOWN_TERMS, isLongTerm, partPrefix, termPrefix } from "../../data/index-table.ts"
 import type { ClusteringSlice, IndexSearch } from "../../data/read-command.ts"
@@ -24,7 +25,10 @@ interface BoundPattern {
 }
 
 const PERCENT = 0x25
-/** Every term is compared with every term of every row: a pattern of very many would hold up the node. */
+/**
+ * Every term of the pattern is compared with every term of every row, so a pattern with very many terms would stall the
+ * node.
+ */
 const MAX_TERMS = 100
 const MAX_PATTERN_BYTES = 65_535
 const WORDING: Readonly<Record<LikeForm, string>> = {
@@ -34,7 +38,7 @@ const WORDING: Readonly<Record<LikeForm, string>> = {
   contains: "'%<term>%'",
 }
 
-/** `forWrite`: indexes serve reads only. */
+/** Compiles a LIKE relation. With `forWrite` it is always rejected, because indexes serve only reads. */
 export function compileLike(
   table: TableSchema,
   relation: Extract<Relation, { kind: "like" }>,
@@ -57,7 +61,7 @@ export function compileLike(
   return { kind: "like", columns: [column], pattern, indexes }
 }
 
-/** Throws InvalidRequestError when no index of the column is for patterns of this form. */
+/** Throws InvalidRequestError if none of the column's indexes supports this form of pattern. */
 function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: BoundValues): BoundPattern {
   const { name, type } = columns[0] as ColumnSchema
   const given = pattern.value(values)
@@ -75,7 +79,7 @@ function bindPattern({ columns, pattern, indexes }: LikeRestriction, values: Bou
   }
   if (text.length > MAX_PATTERN_BYTES)
     throw new InvalidRequestError(`LIKE value is longer than ${MAX_PATTERN_BYTES} bytes`)
-  // Copies: bound values go away with the request's buffer.
+  // Copy the terms, because bound values are valid only as long as the request's buffer.
   const terms = sasiTerms(index.sasi, text).map((term) => Buffer.from(term))
   if (terms.length > MAX_TERMS) throw new InvalidRequestError(`LIKE value has more than ${MAX_TERMS} terms`)
   return { index, form, terms }
@@ -89,7 +93,7 @@ function formOf(pattern: Buffer): { readonly form: LikeForm; readonly text: Buff
   return { form: isOpenBehind ? "prefix" : "matches", text }
 }
 
-/** Tells whether a value is like the pattern. */
+/** Returns a predicate that tests whether a value matches the pattern. */
 export function likeTest(restriction: LikeRestriction, values: BoundValues): (value: Uint8Array) => boolean {
   const { index, form, terms } = bindPattern(restriction, values)
   if (terms.length === 0) return () => false
@@ -103,7 +107,10 @@ function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Undefined: the index has no entries that would help, and the rows are read without it. */
+/**
+ * Returns the index search for the pattern, or undefined if the index has no suitable entries and the rows must be read
+ * without it.
+ */
 export function likeSearch(restriction: LikeRestriction, values: BoundValues): IndexSearch | undefined {
   const { index, form, terms } = bindPattern(restriction, values)
   const { hasPrefixes, hasParts } = index.sasi
@@ -137,14 +144,14 @@ function termSlice(form: LikeForm, term: Buffer): ClusteringSlice {
 function partSlice(form: LikeForm, term: Buffer): ClusteringSlice {
   const part = term.subarray(0, PART_BYTES)
   const start = partPrefix(part)
-  // A part that is shorter than it could be is the end of its term.
+  // An indexed substring shorter than PART_BYTES is the end of its term, so a suffix needs only an exact lookup.
   if (form === "suffix" || part.length === PART_BYTES)
     return { start, startInclusive: true, end: start, endInclusive: true }
   const next = behindPrefix(part)
   return { start, startInclusive: true, end: next === null ? PARTS : partPrefix(next), endInclusive: next === null }
 }
 
-/** The first bytes behind all that begin with `prefix`; null: there are none. */
+/** Returns the smallest byte string that sorts after everything starting with `prefix`, or null if there is none. */
 function behindPrefix(prefix: Buffer): Buffer | null {
   let size = prefix.length
   while (size > 0 && prefix[size - 1] === 0xff) size--

@@ -1,10 +1,13 @@
-// The values of LIMIT and PER PARTITION LIMIT.
+// Binds the values of LIMIT and PER PARTITION LIMIT.
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BoundValues } from "../request.ts"
 import { type CompiledTerm, UNSET } from "../terms/term.ts"
 
-/** `noun` names the limit in errors. Throws InvalidRequestError. */
+/**
+ * Returns the limit, or NO_LIMIT if it is absent or unset. `noun` names the limit in error messages. Throws
+ * InvalidRequestError.
+ */
 export function boundLimit(term: CompiledTerm | null, noun: string, values: BoundValues): number {
   if (term === null) return NO_LIMIT
   const bytes = term.value(values)

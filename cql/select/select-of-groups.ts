@@ -1,10 +1,10 @@
-// A SELECT from a view with GROUP BY, as the SELECT from the view's rows that it means.
+// Rewrites a SELECT on a view with GROUP BY into the equivalent SELECT on the view's stored rows.
 //
 //   view       SELECT city, count(*) AS n FROM people GROUP BY city
 //   asked      SELECT n FROM view WHERE city = 'Rome'
 //   means      SELECT count(*) AS n FROM [rows of the view] WHERE city = 'Rome' GROUP BY city
 //
-// Conditions on what is computed are judged when a group is complete.
+// Conditions on computed values are evaluated when a group is complete.
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { shownTable } from "../../data/shown-table.ts"
 import { WHOLE_TABLE_KEY } from "../../data/view-groups.ts"
@@ -24,20 +24,25 @@ import { compileSelection } from "./selection.ts"
 import { groupsDefinition } from "./view-aggregates.ts"
 
 export interface GroupsSelect {
-  /** Of the view's rows. Its HAVING does not count. */
+  /** The query on the view's stored rows. Its own HAVING clause is superseded by `having`. */
   readonly statement: SelectStatement
-  /** The view's own conditions and the reader's. */
+  /** The HAVING conditions of the view definition and of the query. */
   readonly having: readonly GroupCondition[]
-  /** What WHERE says of computed columns. The slots of `operands` follow those of `having`. */
+  /** The WHERE conditions on computed columns. They test `operands`, whose slots follow those of `having`. */
   readonly filters: readonly FilterSource[]
   readonly operands: readonly Selectable[]
-  /** Null: each group is a row of the result. */
+  /** Set if the query totals or ranks the groups. If null, each group is one result row. */
   readonly across: AcrossGroups | null
-  /** The nodes of `statement`, `having` and `operands` that give null where they fail. */
+  /**
+   * The nodes of `statement`, `having` and `operands` that come from the view definition, and so yield null on failure.
+   */
   readonly viewNodes: ReadonlySet<Selectable> | undefined
 }
 
-/** REQUIRES: `table` is such a view. Throws InvalidRequestError, as if the groups were rows. */
+/**
+ * Rewrites the query. Throws InvalidRequestError with messages that treat the groups as rows. REQUIRES: `table` is a
+ * view with groups.
+ */
 export function selectOfGroups(asked: SelectStatement, table: TableSchema, context: CompileContext): GroupsSelect {
   const shown = shownTable(table)
   const across = isAcrossGroups(asked, shown, context) ? compileAcrossGroups(asked, shown, context) : null
@@ -67,9 +72,10 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   ]
   const operands: Selectable[] = []
   const slotOf = (column: ColumnSchema): number => having.length + operands.push(computed(nodeOf(column))) - 1
-  // As its query, a view of the whole table has a row when the table has none. An aggregate makes it one row whatever is selected.
+  // Like its defining query, a view that aggregates the whole table has one row even if the table is empty. Adding an
+  // aggregate guarantees that row whatever is selected.
   const isTotal = asked.isTotal ?? (isWhole && asked.perPartitionLimit === null)
-  // A rewritten query has its own, and must not fail because of another.
+  // A query rewritten from the base table already has an aggregate, and must not fail because of an added one.
   const isRewritten = asked.isRewritten === true
   if (isTotal && !isRewritten) {
     operands.push([...selectors.values()].flatMap(nodesIn).find(isNativeAggregate) as Selectable)
@@ -95,7 +101,10 @@ export function selectOfGroups(asked: SelectStatement, table: TableSchema, conte
   }
 }
 
-/** Whether groups are aggregated or sorted. Throws InvalidRequestError for what cannot be asked of them. */
+/**
+ * Returns true if the query aggregates the groups or sorts them in a new order. Throws InvalidRequestError for clauses
+ * that are not supported on groups.
+ */
 function isAcrossGroups(asked: SelectStatement, shown: TableSchema, context: CompileContext): boolean {
   const operands = havingOf(asked).map(({ operand }) => operand)
   const { aggregates } = compileSelection(

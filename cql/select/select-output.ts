@@ -1,4 +1,5 @@
-// How the rows of a SELECT without aggregates become result rows: columns as they are, or expressions.
+// Produces the result rows of a SELECT without aggregates, either by copying plain columns or by evaluating
+// expressions.
 import type { ByteWriter } from "../../data/bytes.ts"
 import type { TableSchema } from "../../data/schema.ts"
 import { RowProjector } from "./row-projector.ts"
@@ -8,7 +9,7 @@ import type { Selection } from "./selection.ts"
 
 export interface RowOutput {
   start(terms: Scope["terms"], nowSeconds: number): void
-  /** REQUIRES: the key stays as it is until the next partition. */
+  /** Starts a partition. REQUIRES: the key buffer is not modified until the next partition. */
   partition(key: Buffer): void
   staticRow(bytes: Buffer, from: number, to: number): void
   /** Appends the result row of the row at `bytes[from, ...)`. */

@@ -1,4 +1,5 @@
-// The rows of one page: filters, limits, projection or aggregation, and the order of rows when it is made afterwards.
+// Builds one result page: applies filters, limits and projection or aggregation, and sorts the rows if they are not
+// read in result order.
 import { ByteWriter, MOST_ANSWER_BYTES } from "../../data/bytes.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
 import { clusteringStart } from "../../data/row-format.ts"
@@ -13,11 +14,11 @@ import { RowReader } from "./select-row-reader.ts"
 import { bindTerms } from "./selection.ts"
 import type { GroupFigures } from "./view-aggregates.ts"
 
-/** Writers that grew beyond this are not kept for the next request. */
+/** An output buffer that has grown beyond this size is not reused for the next request. */
 const KEPT_BYTES = 1 << 20
-/** Rows read at least at once when filters may drop most of them. */
+/** The minimum number of rows to read at once when filters may drop most of them. */
 const FILTER_ROWS = 1000
-/** The same when an index has chosen them. */
+/** The minimum number of rows to read at once when an index has preselected them. */
 const INDEX_ROWS = 32
 
 export class Page {
@@ -26,7 +27,7 @@ export class Page {
   readonly #groups: Groups | null
   readonly #sortsGroups: boolean
   readonly #filterReader: RowReader | null
-  /** Of the vector that rows are ordered by. */
+  /** Reads the vector column of an ANN query. */
   readonly #vectorReader: RowReader | null
   #nearest: NearestRows | null = null
   #predicates: readonly RowPredicate[] = []
@@ -41,7 +42,7 @@ export class Page {
   constructor(definition: SelectDefinition) {
     const { table, selection, grouping, sortColumns } = definition
     this.#definition = definition
-    // Without GROUP BY there is one group.
+    // Without GROUP BY there is only one group, so there is nothing to sort.
     this.#sortsGroups = grouping !== null && sortColumns > 0
     this.#output = rowOutput(table, selection)
     const grouped = grouping !== null || selection.aggregates.length > 0
@@ -50,7 +51,7 @@ export class Page {
     this.#vectorReader = definition.ann === null ? null : new RowReader(table, [definition.ann.column], false)
   }
 
-  /** `max`: rows the page may have. */
+  /** Starts a page of at most `max` rows. */
   start(values: BoundValues, nowSeconds: number, max: number, perPartitionLimit: number): void {
     const { filters, selection, distinct, ann } = this.#definition
     if (this.#out.buffer.length > KEPT_BYTES) this.#out = new ByteWriter(1024, MOST_ANSWER_BYTES)
@@ -72,12 +73,12 @@ export class Page {
     return this.#groups === null && !this.#sorts && this.#count >= this.#max
   }
 
-  /** True when every row that comes gives a row of the page: then limits may be the replicas' business. */
+  /** True if every row read becomes a result row, so that limits can be pushed down to the replicas. */
   get takesEveryRow(): boolean {
     return this.#groups === null && this.#filterReader === null
   }
 
-  /** Rows the next command should bring. */
+  /** The number of rows that the next command should read. */
   get wanted(): number {
     if (this.#groups !== null) return NO_LIMIT
     if (this.#nearest !== null) return NO_LIMIT
@@ -88,7 +89,10 @@ export class Page {
       : Math.max(left, this.#definition.where.index === null ? FILTER_ROWS : INDEX_ROWS)
   }
 
-  /** Rows that are none of the nearest need not come. */
+  /**
+   * The ANN search to push down to the replicas, so that only the nearest rows are read. Undefined if it cannot be
+   * pushed down.
+   */
   get nearest(): Nearest | undefined {
     const { ann } = this.#definition
     if (ann === null || this.#nearest === null || !this.takesEveryRow) return undefined
@@ -99,7 +103,7 @@ export class Page {
     return this.#groups === null ? this.#taken : this.#groups.takenOfPartition
   }
 
-  /** No further row of the partition can be taken. */
+  /** True if the current partition has reached PER PARTITION LIMIT. */
   get partitionIsFull(): boolean {
     return this.#groups === null && this.#taken >= this.#perPartitionLimit
   }
@@ -108,7 +112,7 @@ export class Page {
     return this.#definition.sortColumns > 0 || this.#nearest !== null
   }
 
-  /** `taken`: rows (groups) of this partition that were taken before. */
+  /** Starts a partition. `taken` is the number of its rows (or groups) that earlier commands or pages have taken. */
   partition(key: Buffer, taken: number): void {
     this.#filterReader?.partition(key)
     this.#vectorReader?.partition(key)
@@ -124,7 +128,7 @@ export class Page {
     else this.#groups.staticRow(bytes, from, to)
   }
 
-  /** False: the row belongs to the next page. `figures`: see Groups.row. */
+  /** Adds a row. Returns false if it belongs to the next page. For `aggregates`, see Groups.row. */
   row(bytes: Buffer, from: number, figures: GroupFigures | null = null): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.row(bytes, from, this.#nowSeconds)
@@ -156,25 +160,27 @@ export class Page {
     return true
   }
 
-  /** The row of a partition that has only a static row. False: it belongs to the next page. */
+  /** Adds the result row of a partition that has only a static row. Returns false if it belongs to the next page. */
   staticOnly(): boolean {
     if (this.#filterReader !== null) {
       this.#filterReader.noRow()
       if (!this.#passes(this.#filterReader)) return true
     }
-    // A vector belongs to a row.
+    // An ANN query returns only regular rows.
     if (this.#nearest !== null) return true
     if (this.#groups !== null) return this.#groups.staticOnly(this.#out)
     const start = this.#out.length
     this.#output.staticOnly(this.#out)
-    // Sorts before every row, as a clustering of nulls does.
+    // The empty prefix sorts before every row, as a clustering of nulls does.
     if (this.#sorts) this.#sorted.push({ prefix: prefixOf(this.#out.buffer, 0, 0), from: start, to: this.#out.length })
     this.#count++
     this.#taken++
     return true
   }
 
-  /** Ends the page; returns its rows. `exhausted`: no row was refused. */
+  /**
+   * Ends the page and returns its row count. `exhausted` means that all input was read, so the last group is complete.
+   */
   finish(exhausted: boolean): number {
     if (this.#groups !== null) {
       if (exhausted) this.#groups.finish(this.#out)
@@ -190,12 +196,12 @@ export class Page {
     return this.#count
   }
 
-  /** What the page keeps allocated between two requests. */
+  /** The number of bytes that stay allocated between requests. */
   get keptBytes(): number {
     return this.#out.buffer.length
   }
 
-  /** Valid until the next `start`. */
+  /** Returns the encoded rows, which are valid until the next `start`. */
   rows(): Buffer {
     return this.#out.view()
   }
@@ -209,7 +215,7 @@ export class Page {
     const { table, reversed } = this.#definition
     const sign = reversed ? -1 : 1
     this.#sorted.sort((a, b) => {
-      // Byte order of an empty prefix against others: compareClustering would call them equal.
+      // Sort an empty prefix first. compareClustering would treat it as equal to any other prefix.
       if (a.prefix.length === 0 || b.prefix.length === 0)
         return sign * (Math.min(a.prefix.length, 1) - Math.min(b.prefix.length, 1))
       return sign * table.compareClustering(a.prefix, 0, a.prefix.length, b.prefix, 0, b.prefix.length)

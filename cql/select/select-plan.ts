@@ -1,4 +1,5 @@
-// A compiled SELECT: what does not change between requests. `bind` takes a run from the pool and gives it the values.
+// A compiled SELECT, which holds everything that is the same for all requests. `bind` takes a SelectRun from a pool and
+// starts it with the request's values.
 import type { TableSchema } from "../../data/schema.ts"
 import type { ResultMetadata } from "../metadata.ts"
 import type { DirectSelect, ReadPlan, Rewriting, Select } from "../plan.ts"
@@ -10,7 +11,7 @@ import { DirectRun } from "./select-direct.ts"
 import { SelectRun } from "./select-run.ts"
 import { JoinedSelect } from "./join-read.ts"
 
-/** Runs kept for the next request; more than this are in flight only at the same time. */
+/** The maximum number of idle runs kept for reuse. The number of runs in flight may be higher. */
 const POOL_SIZE = 256
 const POOL_BYTES = 4 << 20
 
@@ -18,7 +19,7 @@ export class SelectPlan implements ReadPlan {
   readonly kind = "read"
   readonly table: TableSchema
   readonly definition: SelectDefinition
-  /** Of the rows; what a PREPARE is answered with. */
+  /** The description of the result columns, as returned by PREPARE. */
   readonly resultMetadata: ResultMetadata
   readonly rewriting: Rewriting | undefined
   readonly direct: DirectSelect | null

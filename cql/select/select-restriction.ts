@@ -1,5 +1,5 @@
-// One relation of a WHERE clause as a restriction: which columns, and how to get the serialised values it compares them
-// with from the bound values. A restriction of one column is a tuple of one.
+// Compiles one relation of a WHERE clause into a restriction: its columns, and a function from the bound values to the
+// serialized values that they are compared with. A single-column restriction uses one-element tuples.
 import type { Buffer } from "../../runtime/pure.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { SasiIndex } from "../../data/sasi-index.ts"
@@ -22,19 +22,19 @@ import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../t
 export type Tuple = readonly Buffer[]
 
 /**
- * Gives a tuple for the bound values. Throws InvalidRequestError for null and unset, in other words when it is for a filter.
- * Views of the bound values' buffer.
+ * Computes a tuple from the bound values. Its elements may point into the request's buffer. Throws InvalidRequestError
+ * for null and unset values; `isFilter` selects the wording that Cassandra uses for filters.
  */
 export type TupleSource = (values: BoundValues, isFilter?: boolean) => Tuple
 
 export interface Limit {
   readonly inclusive: boolean
   readonly tuple: TupleSource
-  /** Of one column: whether its value is null, which `tuple` refuses. */
+  /** Tests whether the bound's value is null, which `tuple` rejects. Set only for single-column bounds. */
   readonly isNull: ((values: BoundValues) => boolean) | null
 }
 
-/** What keys and slices are made of. */
+/** A restriction from which partition keys or clustering slices can be built. */
 export type KeyRestriction =
   /** `term` is set when there is one column and its value is one term. */
   | {
@@ -57,28 +57,28 @@ export type KeyRestriction =
 
 export type SasiIndexSchema = IndexSchema & { readonly sasi: SasiIndex }
 
-/** It is looked up in an index, or filters rows. */
+/** A LIKE restriction, which is looked up in an index or used as a row filter. */
 export interface LikeRestriction {
   readonly kind: "like"
-  /** One. */
+  /** Exactly one column. */
   readonly columns: readonly ColumnSchema[]
   readonly pattern: CompiledTerm
-  /** Of the column; at least one. */
+  /** The column's SASI indexes that support LIKE. There is at least one. */
   readonly indexes: readonly SasiIndexSchema[]
 }
 
 export type Restriction = KeyRestriction | LikeRestriction
 
-/** CONTAINS, CONTAINS KEY and `m[k] = v`: they only filter. */
+/** A CONTAINS, CONTAINS KEY or `m[k] = v` condition. These never select keys or slices. */
 export interface CollectionCondition {
   readonly kind: "contains" | "containsKey" | "element"
   readonly column: ColumnSchema
-  /** Element: the key. */
+  /** The map key for kind "element", otherwise null. */
   readonly key: CompiledTerm | null
   readonly value: CompiledTerm
 }
 
-/** token(k) compared with 64-bit integers, 8 bytes each. */
+/** A restriction on token(k). The terms are 64-bit integers of 8 bytes each. */
 export interface TokenRestriction {
   readonly eq: CompiledTerm | null
   readonly lower: { readonly inclusive: boolean; readonly term: CompiledTerm } | null
@@ -87,7 +87,7 @@ export interface TokenRestriction {
 
 const noun = (columns: readonly ColumnSchema[]): string => columns.map((column) => column.name).join(", ")
 
-/** The term's bytes; null and unset are refused. */
+/** Returns the term's bytes. Throws InvalidRequestError if it is null or unset. */
 export function requiredValue(term: CompiledTerm, columnName: string, values: BoundValues, isFilter = false): Buffer {
   const value = term.value(values)
   if (value === null)
@@ -101,7 +101,7 @@ export function requiredValue(term: CompiledTerm, columnName: string, values: Bo
   return value
 }
 
-/** The column of that name. Throws as Cassandra does when there is none. */
+/** Returns the named column. Throws Cassandra's "Undefined column name" error if it does not exist or is hidden. */
 export function columnNamed(table: TableSchema, name: string): ColumnSchema {
   const column = table.columnByName.get(name)
   if (column === undefined || column.hidden !== null) throw undefinedColumn(name, table)
@@ -129,7 +129,10 @@ export function compileComparison(
   )
 }
 
-/** Durations have no order, nor has anything with one in it. A vector has, of its bytes. */
+/**
+ * Rejects range restrictions on durations and on types that contain one, because they have no order. Vectors are
+ * exempt, because they are ordered by their bytes.
+ */
 function refuseDurations(type: CqlType): void {
   if (type.kind === "vector" || !referencesDuration(type)) return
   if (type.kind === "native") throw new InvalidRequestError("Slice restrictions are not supported on duration columns")
@@ -156,7 +159,7 @@ export function compileIn(
         term: only,
         tuple: (values, isFilter) => [requiredValue(only, column.name, values, isFilter)],
       }
-    // As a filter a null matches nothing.
+    // In a filter, a null in the IN list matches nothing instead of causing an error.
     const wanted = (values: BoundValues, isFilter = false): CompiledTerm[] =>
       terms.filter((term) => !isFilter || term.value(values) !== null)
     return {
@@ -170,7 +173,7 @@ export function compileIn(
   return { kind: "in", columns, tuples: (values) => elements(values).map((element) => [element]) }
 }
 
-/** A marker that holds a whole list. */
+/** Compiles `IN ?`, where one bind marker holds the whole list. */
 function compileInMarker(
   marker: Term,
   table: TableSchema,
@@ -247,7 +250,7 @@ function compileTuples(
   return (values) => elements(values).map((element) => tupleParts(element, columns, nullInList))
 }
 
-/** What is said of a null part of a tuple. */
+/** Builds the error message for a null element of a tuple. */
 type NullMessage = (column: ColumnSchema, columns: readonly ColumnSchema[]) => string
 
 const nullInEqual: NullMessage = (column) => `Invalid null value for column ${column.name}`
@@ -258,7 +261,7 @@ function tupleType(columns: readonly ColumnSchema[]): CqlType {
   return { kind: "tuple", elements: columns.map((column) => column.type) }
 }
 
-/** A tuple literal is compiled part by part; a marker holds the serialised tuple. */
+/** Compiles a tuple literal element by element, or a bind marker that holds the whole serialized tuple. */
 function compileTuple(
   table: TableSchema,
   columns: readonly ColumnSchema[],

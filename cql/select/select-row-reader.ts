@@ -1,10 +1,12 @@
-// Reads the columns that a SELECT needs from the merged rows that a read delivers.
+// Extracts the columns that a SELECT needs from the merged rows of a read.
 //
-// Every column wanted has a slot. For each row the reader notes where the slot's value lies (buffer, start, length); nothing
-// is copied and no object is made per cell as long as the row is SIMPLE. Other rows are decoded, cells that are dead at
-// `nowSeconds` are null, and the cells of collections are put together to the collection's serialised form.
+// Each requested column has a slot. For each row, the reader records the location of the slot's value (buffer, start,
+// length). For a SIMPLE row (data/row-format.ts) it copies nothing and allocates nothing per cell. Other rows are
+// decoded: cells that are dead at `nowSeconds` become null, and a collection's cells are assembled into its serialized
+// form.
 //
-// Partition key and static row come in calls of their own and stay valid for the rows after them; the static row is copied.
+// The partition key and the static row are passed in separate calls and stay valid for the rows that follow. The static
+// row is copied.
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader, type ByteWriter } from "../../data/bytes.ts"
 import { isCounterType, sumOfShards } from "../../data/counters.ts"
@@ -24,7 +26,7 @@ export class RowReader implements RowValues {
   readonly columns: readonly ColumnSchema[]
   unpacked: RowValues["unpacked"] = undefined
   readonly #keySlots: readonly number[]
-  /** In the order of their columns. */
+  /** The slots of clustering columns, sorted by column position. */
   readonly #clusteringSlots: readonly number[]
   readonly #staticSlots: readonly number[]
   readonly #regularSlots: readonly number[]
@@ -33,10 +35,10 @@ export class RowReader implements RowValues {
     readonly evaluate: Evaluator
     readonly sources: readonly number[]
   }[]
-  /** By column id; -1: not wanted. Statics and regulars only. */
+  /** The slot of each static or regular column, by column id, or -1 if the column is not requested. */
   readonly #slotById: Int32Array
   readonly #keyColumns: number
-  /** The table, when its rows say how the values of their partition key were written; else null. */
+  /** The table, if its rows carry their partition key values as written (data/key-forms.ts). Otherwise null. */
   readonly #writesKeys: TableSchema | null
   #key: Uint8Array = NO_BYTES
   readonly #needsCells: boolean
@@ -46,9 +48,9 @@ export class RowReader implements RowValues {
   readonly #lengths: Int32Array
   readonly #cells: (readonly Cell[])[]
 
-  /** `needsCells`: `cells` will be asked for. */
+  /** `needsCells` must be true if the caller will use `cells`. */
   constructor(table: TableSchema, wanted: readonly ColumnSchema[], needsCells: boolean) {
-    // The sources of computed columns get slots behind those that are wanted.
+    // The source columns of computed columns get extra slots after the requested ones.
     const columns = [...wanted]
     const slots = new Map(wanted.map((column, slot) => [column, slot]))
     const slotOf = (column: ColumnSchema): number => {
@@ -84,7 +86,10 @@ export class RowReader implements RowValues {
     this.#cells = columns.map(() => [])
   }
 
-  /** Starts a partition: the key's values are known, the static ones null until `staticRow`. REQUIRES: the key stays as it is. */
+  /**
+   * Starts a partition. Static values are null until `staticRow` is called. REQUIRES: the key buffer is not modified
+   * while the partition is read.
+   */
   partition(key: Uint8Array): void {
     this.#key = key
     this.unpacked = undefined
@@ -123,7 +128,7 @@ export class RowReader implements RowValues {
     }
   }
 
-  /** The row's clustering values only, and those of its partition key as they were written. */
+  /** Loads only the row's clustering values and, if the row carries them, its partition key values as written. */
   clustering(bytes: Buffer, from: number): void {
     this.unpacked = undefined
     if (this.#writesKeys !== null)
@@ -136,7 +141,8 @@ export class RowReader implements RowValues {
       )
     const slots = this.#clusteringSlots
     if (slots.length === 0) return
-    // Slots may ask for clustering columns in any order and more than once: walk the values, serve each asker.
+    // Slots may refer to clustering columns in any order and more than once, so scan the values once and fill every
+    // slot for each.
     let at = clusteringStart(from)
     const end = clusteringEnd(bytes, from)
     for (let position = 0, next = 0; at < end; position++) {
@@ -152,7 +158,7 @@ export class RowReader implements RowValues {
     return (this.columns[slot] as ColumnSchema).position
   }
 
-  /** A partition without rows: clustering and regular columns are null. */
+  /** Sets the clustering and regular columns to null, for a partition without rows. */
   noRow(): void {
     this.#clear(this.#clusteringSlots)
     this.#clear(this.#regularSlots)
@@ -161,7 +167,9 @@ export class RowReader implements RowValues {
   isNull(slot: number): boolean {
     return (this.#lengths[slot] as number) < 0
   }
-  /** A view, valid as long as the row is; null when there is no live value. */
+  /**
+   * Returns the value, or null if there is no live one. It is not a copy, so it is valid only as long as the row is.
+   */
   value(slot: number): Buffer | null {
     const length = this.#lengths[slot] as number
     if (length < 0) return null
@@ -174,7 +182,7 @@ export class RowReader implements RowValues {
   start(slot: number): number {
     return this.#starts[slot] as number
   }
-  /** -1: null. */
+  /** Returns the value's length, or -1 if it is null. */
   length(slot: number): number {
     return this.#lengths[slot] as number
   }

@@ -1,15 +1,19 @@
-// One page of one SELECT: a state machine between the coordinator, which reads, and the client's rows.
+// Executes one page of a SELECT, as a state machine that issues read commands to the coordinator and turns their rows
+// into the result.
 //
-// 1. `start` works out what to read (keys or a token range, slices), or resumes it from the paging state.
-// 2. `next` gives one command at a time; its limit is what the page still wants, bounded so that filters and aggregates
-//    read in pieces.
-// 3. The rows come as to any RowSink. Those that are live (of a view: visible) and pass the filters go to the page
+// 1. `start` determines the targets (partition keys or a token range) and slices, and resumes from the paging state if
+//    there is one.
+// 2. `next` returns one command at a time. Its limit is the number of rows that the page still needs, capped so that
+//    filters and aggregates read in batches.
+// 3. Rows arrive through the RowSink interface. Live rows (in a view, visible rows) go to the page, which filters them
 //    (select-page.ts).
-// 4. A command that brought fewer rows than its limit has exhausted its target; then comes the next key, or the end.
-// 5. Of a view with groups, a command may ask for the figures of one group in the place of its rows (select-figures.ts).
+// 4. A command that returns fewer rows than its limit has exhausted its target, and the run moves to the next target or
+//    ends.
+// 5. On a view with GROUP BY, a command may request a group's aggregates instead of its rows
+//    (select-partial-aggregates.ts).
 //
-// The position of the last row taken is kept on the way (copied, since rows are valid during a call only): it is where the
-// next command, or the next page, goes on.
+// The run tracks the position of the last row taken, where the next command or page resumes. The position is copied,
+// because rows are valid only during the call that delivers them.
 import { Buffer } from "../../runtime/pure.ts"
 import { componentCount } from "../../data/comparator.ts"
 import { FLAG, clusteringEnd, clusteringStart, itemFlags } from "../../data/row-format.ts"
@@ -30,7 +34,7 @@ import { boundLimit } from "./select-limit.ts"
 import { boundKeys, boundSlices, boundTokenRange } from "./select-targets.ts"
 import type { FiguresSink, GroupFigures } from "./view-aggregates.ts"
 
-/** As the limit of a paging state: everything has been read. */
+/** A paging state with this limit means that everything has been read. */
 const NOTHING_LEFT = 0
 
 const NO_BYTES = Buffer.alloc(0)
@@ -39,14 +43,14 @@ const SHORT = 32
 type Target = { readonly kind: "key"; readonly key: Buffer } | { readonly kind: "range"; readonly range: TokenRange }
 
 export class SelectRun implements Select, FiguresSink {
-  /** What a tombstone covers is not among the merged rows. */
+  /** Range tombstones are not needed, because the merge has already removed the rows that they cover. */
   readonly ignoresRangeTombstones = true
   readonly #definition: SelectDefinition
   readonly #release: (run: SelectRun) => void
   readonly #page: Page
-  /** Null: rows take no time worth counting. */
+  /** Set only if rows are expensive to process. */
   readonly #pace: Pace | null
-  /** Null: all rows are read. */
+  /** Set only if the query can request groups' aggregates instead of reading all their rows. */
   #figures: FigureChoice | null = null
   #nowSeconds = 0
   #targets: Target[] = []
@@ -55,33 +59,38 @@ export class SelectRun implements Select, FiguresSink {
   #index: IndexSearch | undefined = undefined
   #warnings: readonly string[] = []
   #perPartitionLimit = NO_LIMIT
-  /** Rows (groups) that LIMIT still allows after those on the page. */
+  /** The number of rows (or groups) that LIMIT still allows, as of the start of this page. */
   #limit = NO_LIMIT
   #pageSize = Infinity
   #command: ReadCommand | null = null
-  /** Live rows of the current command, as a replica counts them. */
+  /** The number of live rows received for the current command, counted as a replica counts them towards the limit. */
   #counted = 0
   #largestRowBytes = 0
   #resuming: PagingState | null = null
 
-  // The partition at hand.
+  // The current partition.
   #key: Buffer = NO_BYTES
   #partitionRows = 0
   #staticLive = false
   #insideResumed = false
 
-  // The last row taken or refused.
+  // The position to resume after: the last row processed.
   #hasPosition = false
   #positionKey: Buffer = NO_BYTES
   #clustering: Buffer = Buffer.allocUnsafe(64)
-  /** -1: the partition is finished. */
+  /** The size of the position's clustering, or -1 if its partition is finished. */
   #clusteringSize = -1
-  /** Rows (groups) of the position's partition on this page and before. */
+  /** The number of rows (or groups) taken from the position's partition, on this and earlier pages. */
   #taken = 0
   #stopped = false
-  /** Stopped only for this command, whose rows were slow; the next one resumes at the position. */
+  /**
+   * True if only the current command was stopped, because it ran too long. The next command resumes at the position.
+   */
   #isPaused = false
-  /** Refused when reading begins, so that the warnings come with the error. */
+  /**
+   * True if the query combines paging with a sort. `next` rejects it rather than `start`, so that the warnings are sent
+   * with the error.
+   */
   #isPagedAndSorted = false
 
   constructor(definition: SelectDefinition, release: (run: SelectRun) => void) {
@@ -91,7 +100,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#pace = definition.slowRows === null ? null : new Pace(definition.slowRows)
   }
 
-  /** What an idle run keeps from being freed: its last answer, and the largest row that it read. */
+  /** The memory that an idle run retains: its last response and the largest row that it read. */
   get keptBytes(): number {
     return this.#page.keptBytes + this.#largestRowBytes
   }
@@ -108,7 +117,8 @@ export class SelectRun implements Select, FiguresSink {
     this.#limit = boundLimit(definition.limit, "limit", values)
     this.#perPartitionLimit = boundLimit(definition.perPartitionLimit, "per partition limit", values)
     if (this.#resuming !== null) this.#limit = Math.min(this.#limit, this.#resuming.limit)
-    // Values are bound in Cassandra's order, which decides the mistake that is named: of the selection, of filters, of keys.
+    // Values are bound in Cassandra's order (selection, filters, keys), which decides which of several errors is
+    // reported.
     const isOneGroup = definition.selection.aggregates.length > 0 && definition.grouping === null
     const isOnePage = isOneGroup || definition.ann !== null || definition.across !== null
     const paged = options.pageSize > 0 && !isOnePage && !(definition.distinct && definition.grouping !== null)
@@ -134,7 +144,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#target = 0
     if (this.#resuming?.limit === NOTHING_LEFT) this.#targets = []
     else if (this.#resuming !== null) this.#resume(this.#resuming)
-    // Also with a LIMIT below the page: rows are sorted before they are cut off.
+    // This applies even if LIMIT is below the page size, because rows are sorted before the limit is applied.
     this.#isPagedAndSorted =
       definition.sortColumns > 0 &&
       options.pageSize > 0 &&
@@ -153,13 +163,16 @@ export class SelectRun implements Select, FiguresSink {
     }))
   }
 
-  /** Cassandra refuses an empty key only if it would read it. It does so for static columns beside an empty list of whole clusterings. */
+  /**
+   * Returns true if Cassandra would skip the read, and so not reject an empty key. It skips a read without slices,
+   * unless it fetches static columns and the query restricts the full clustering with an empty IN list.
+   */
   #readsNothing(values: BoundValues): boolean {
     const { table, where, selection } = this.#definition
     const namesRows =
       where.clustering.flatMap(({ kind, columns }) => (kind === "slice" ? [] : columns)).length ===
       table.clustering.length
-    // Without a regular column in the selection it fetches all columns.
+    // If the selection has no regular column, Cassandra fetches all columns.
     const fetched = selection.fetched.some(({ kind }) => kind === "regular") ? selection.fetched : table.columns
     return this.#bindSlices(values)?.length === 0 && !(namesRows && fetched.some(({ kind }) => kind === "static"))
   }
@@ -171,7 +184,7 @@ export class SelectRun implements Select, FiguresSink {
     return [{ start: clustering, startInclusive: true, end: clustering, endInclusive: true }]
   }
 
-  /** Goes to the position. */
+  /** Restores the position and the current target from a paging state. */
   #resume(state: PagingState): void {
     this.#key = state.key
     this.#moveTo(state.clustering ?? NO_BYTES, 0, state.clustering === null ? -1 : state.clustering.length)
@@ -179,7 +192,7 @@ export class SelectRun implements Select, FiguresSink {
     if (this.#definition.where.keys === null) {
       const [target] = this.#targets
       const { high, low } = tokenOf(state.key)
-      // Of a page of other tokens: the statement is the same, its values are not.
+      // The paging state comes from the same statement with different token bounds.
       if (target?.kind === "range" && !rangeContains(target.range, high, low))
         throw new ProtocolError("Invalid value for the paging state")
       return
@@ -229,7 +242,8 @@ export class SelectRun implements Select, FiguresSink {
       limit: Math.min(this.#page.wanted, maxRows, this.#pace?.rows ?? NO_LIMIT, this.#figures?.rows ?? NO_LIMIT),
       perPartitionLimit: this.#definition.distinct ? 1 : this.#page.takesEveryRow ? this.#perPartitionLimit : NO_LIMIT,
       index: this.#index,
-      // Of a part of the table others may be the nearest.
+      // Push the ANN search down only when the whole table is read. The nearest rows of a part of it may be different
+      // ones.
       nearest:
         target.kind === "range" && this.#definition.where.token === null && this.#slices === null && after === null
           ? this.#page.nearest
@@ -238,7 +252,7 @@ export class SelectRun implements Select, FiguresSink {
     return this.#command
   }
 
-  /** Decides whether the target has more to give. */
+  /** Moves to the next target if the completed command has exhausted the current one. */
   #finishCommand(command: ReadCommand): void {
     this.#pace?.next()
     const wasPaused = this.#isPaused
@@ -262,7 +276,8 @@ export class SelectRun implements Select, FiguresSink {
     }
     const choice = this.#figures as FigureChoice
     const { token, key, prefix } = choice.answered(figures)
-    // A group that has lost its rows since the first of them were read is taken off the page.
+    // If the group's rows were deleted after some of them had been read, passing on the empty aggregates removes it
+    // from the page.
     if (figures.rows > 0 || this.#hasPosition) {
       this.partition(token, key, null)
       this.#stopped = !this.#page.row(choice.groupRow(), 0, figures)
@@ -278,13 +293,13 @@ export class SelectRun implements Select, FiguresSink {
     this.#key = target?.kind === "key" ? target.key : Buffer.from(key)
     this.#partitionRows = 0
     this.#staticLive = false
-    // The position is of the partition before until a row of this one is taken.
+    // The position stays in the previous partition until a row of this one is taken.
     this.#insideResumed = this.#hasPosition && this.#clusteringSize >= 0 && this.#positionKey.equals(this.#key)
     this.#page.partition(this.#key, this.#insideResumed ? this.#taken : 0)
   }
 
   rangeTombstone(_tombstone: RangeTombstone): void {
-    // What a tombstone covers is not among the merged rows.
+    // The merge has already removed the rows that the tombstone covers.
   }
 
   row(source: Uint8Array, from: number, to: number, live: boolean): boolean {
@@ -319,8 +334,8 @@ export class SelectRun implements Select, FiguresSink {
 
   partitionEnd(): void {
     if (this.#stopped || !this.#staticLive || this.#partitionRows > 0) return
-    // The command before ended at the partition's last row. The position stays there, as if that command had found the
-    // end.
+    // The previous command ended exactly at the partition's last row. Keep the position there, as if that command had
+    // found the end.
     if (this.#insideResumed && this.#command?.target.kind === "partition") {
       this.#counted = 0
       return
@@ -333,7 +348,7 @@ export class SelectRun implements Select, FiguresSink {
     this.#stopIfDue()
   }
 
-  /** After a row has been taken. */
+  /** Stops the command if the page is full or the command has run too long. Called after a row has been taken. */
   #stopIfDue(): void {
     if (this.#page.full) this.#stopped = true
     else if (this.#pace?.isOverdue === true) this.#stopped = this.#isPaused = true
@@ -355,7 +370,8 @@ export class SelectRun implements Select, FiguresSink {
   #state(count: number): Buffer | null {
     const left = this.#limit === NO_LIMIT ? NO_LIMIT : this.#limit - count
     if (left <= 0) return null
-    // The first row of a key was refused, for it begins a group: the next page begins behind the key before it.
+    // The first row of a partition was rejected because it starts a new group. The next page resumes after the previous
+    // partition.
     if (!this.#hasPosition)
       return encodePagingState(this.#definition.table.id, {
         limit: left,
@@ -374,8 +390,9 @@ export class SelectRun implements Select, FiguresSink {
   }
 
   /**
-   * The last group is complete only when all has been read. When it fills the page Cassandra sends an empty one behind it,
-   * unless nothing could have followed; so that page has nothing to read.
+   * Returns the paging state for a full page after which nothing is left to read. The last group is complete only when
+   * all rows have been read. If it fills the page, Cassandra sends one more, empty page, unless it knows that nothing
+   * could follow.
    */
   #stateOfNothing(count: number): Buffer | null {
     const { table, where } = this.#definition
@@ -392,7 +409,10 @@ export class SelectRun implements Select, FiguresSink {
     return encodePagingState(table.id, { limit: NOTHING_LEFT, key: this.#positionKey, taken: 0, clustering: null })
   }
 
-  /** Nothing can follow: the last key, of which one row was asked for, or all that it may give has come. */
+  /**
+   * Returns true if no more rows can follow: the run is at the last key, and that partition is finished or only one of
+   * its rows was requested.
+   */
   #isDone(): boolean {
     if (this.#definition.where.keys === null || this.#target < this.#targets.length - 1) return false
     if (this.#clusteringSize < 0 || this.#taken >= this.#perPartitionLimit) return true
@@ -407,7 +427,10 @@ export class SelectRun implements Select, FiguresSink {
     )
   }
 
-  /** `bytes[from, to)`: the clustering of the row just taken; `to` -1: its partition is finished. */
+  /**
+   * Moves the position to the row just taken, whose clustering is `bytes[from, to)`. A `to` of -1 means that the
+   * partition is finished.
+   */
   #moveTo(bytes: Buffer, from: number, to: number): void {
     this.#positionKey = this.#key
     this.#hasPosition = true
@@ -415,13 +438,13 @@ export class SelectRun implements Select, FiguresSink {
     this.#clusteringSize = to < 0 ? -1 : to - from
     if (to < 0) return
     if (this.#clustering.length < to - from) this.#clustering = Buffer.allocUnsafe(2 * (to - from))
-    // A loop beats copy() for a few bytes, and this is done for every row.
+    // For a few bytes a loop is faster than copy(), and this runs for every row.
     const target = this.#clustering
     if (to - from > SHORT) bytes.copy(target, 0, from, to)
     else for (let index = from; index < to; index++) target[index - from] = bytes[index] as number
   }
 
-  /** A copy; null: the partition is finished. */
+  /** Returns a copy of the position's clustering, or null if the partition is finished. */
   #positionClustering(): Buffer | null {
     return this.#clusteringSize < 0 ? null : Buffer.from(this.#clustering.subarray(0, this.#clusteringSize))
   }

@@ -1,4 +1,5 @@
-// What a SELECT reads, worked out of the bound values: partition keys or a token range, and slices of each partition.
+// Computes what a SELECT reads from its bound values: partition keys or a token range, and the slices of each
+// partition.
 import { Buffer } from "../../runtime/pure.ts"
 import { namedPartition } from "../../data/key-forms.ts"
 import { MAX_KEY_SIZE, serializePartitionKey } from "../../data/partition-key.ts"
@@ -32,7 +33,10 @@ import { type CompiledTerm, UNSET } from "../terms/term.ts"
 
 const MAX_COMBINATIONS = 25_000
 
-/** The serialised keys in Cassandra's order: that of the values, column by column, without duplicates. New buffers. `forms`: of the table's partition key. */
+/**
+ * Returns the serialized partition keys in new buffers, without duplicates. As in Cassandra, they are sorted by value,
+ * column by column. `forms` are the key forms of the table's partition key (data/key-forms.ts).
+ */
 export function boundKeys(
   restrictions: readonly KeyRestriction[],
   token: TokenRange | null,
@@ -53,7 +57,10 @@ export function boundKeys(
   })
 }
 
-/** Each head with each tail. By loops: `flatMap` took a twentieth of a conditional update on one node. */
+/**
+ * Returns the Cartesian product of heads and tails. It uses loops because `flatMap` costs about 5% of a single-node
+ * conditional update.
+ */
 function combinations<Head, Tail>(
   heads: readonly Head[],
   tails: readonly Tail[],
@@ -64,7 +71,10 @@ function combinations<Head, Tail>(
   return all
 }
 
-/** Several INs are read as every combination of their values, all worked out at once: a few short lists would take all memory. */
+/**
+ * Limits the Cartesian product of several IN lists. All combinations are computed at once, so a few short lists could
+ * otherwise exhaust memory.
+ */
 export function checkProduct(before: number, options: number, what: string): void {
   if (before < 2 || options < 2 || before * options <= MAX_COMBINATIONS) return
   throw new InvalidRequestError(
@@ -79,7 +89,7 @@ function keyOptions(restriction: KeyRestriction, values: BoundValues): readonly 
       return restriction.tuple(values)
     case "in": {
       const compare = compareValues(column.type)
-      // Of a view, whose base has the column in descending order.
+      // A view's partition key column is reversed if it is a descending clustering column in the base table.
       const sign = column.reversed ? -1 : 1
       const order = (a: Buffer, b: Buffer): number => sign * compare(a, 0, a.length, b, 0, b.length)
       const sorted = restriction
@@ -93,7 +103,10 @@ function keyOptions(restriction: KeyRestriction, values: BoundValues): readonly 
   }
 }
 
-/** A copy: bound values go away with the request's buffer. Throws what Cassandra throws for keys of no length or too long. */
+/**
+ * Serializes a key into a new buffer, so that it outlives the request's. Throws Cassandra's errors for empty and
+ * oversized keys.
+ */
 function checkedKey(parts: readonly Buffer[]): Buffer {
   const lengths = parts.map((part) => part.length)
   if (lengths.some((length) => length > MAX_KEY_SIZE)) throw keyTooLong(0, lengths)
@@ -103,7 +116,7 @@ function checkedKey(parts: readonly Buffer[]): Buffer {
   return parts.length === 1 ? Buffer.from(key) : key
 }
 
-/** The tokens asked for; null: none. */
+/** Returns the selected token range, or null if it is empty. */
 export function boundTokenRange(restriction: TokenRestriction, values: BoundValues): TokenRange | null {
   if (restriction.eq !== null) {
     const token = tokenValue(restriction.eq, values)
@@ -113,7 +126,7 @@ export function boundTokenRange(restriction: TokenRestriction, values: BoundValu
   const from = lower === null ? MIN_TOKEN : tokenValue(lower.term, values)
   const to = upper === null ? MIN_TOKEN : tokenValue(upper.term, values)
   const start = lower?.inclusive === true && !equalTokens(from, MIN_TOKEN) ? previous(from) : from
-  // The minimum token as an upper limit means no limit: it is no key's token, and clients that split the ring send it.
+  // The minimum token as an upper bound means no bound. No key has that token, and clients that split the ring send it.
   if (equalTokens(to, MIN_TOKEN))
     return equalTokens(start, MAX_TOKEN) ? null : equalTokens(start, MIN_TOKEN) ? FULL_RANGE : { start, end: MIN_TOKEN }
   const end = upper?.inclusive === false ? previous(to) : to
@@ -132,7 +145,10 @@ function tokenValue(term: CompiledTerm, values: BoundValues): Token {
   return { high: bytes.readInt32BE(0), low: bytes.readUInt32BE(4) }
 }
 
-/** Slices in clustering order; null: whole partitions. An empty array: no row can match. `ofRead`: a null limits a slice, see sliceOf. */
+/**
+ * Returns the slices in clustering order, null for whole partitions, or an empty array if no row can match. With
+ * `ofRead`, null is allowed as a slice bound; see `sliceOf`.
+ */
 export function boundSlices(
   table: TableSchema,
   restrictions: readonly KeyRestriction[],
@@ -155,8 +171,9 @@ export function boundSlices(
 }
 
 /**
- * A null as the limit of a column stands before everything in the order of the table: `c > null` is every row, or none where the
- * column descends, and `c < null` the other way round. Deletions refuse it.
+ * Returns the slices for a range restriction. In a read, a null bound sorts before everything in the table's order: `c
+ * > null` matches every row, or none if the column is descending, and `c < null` does the opposite. Deletions reject
+ * null bounds.
  */
 function sliceOf(
   table: TableSchema,

@@ -1,10 +1,12 @@
-// The WHERE clause of a SELECT: which partitions and which slices of them are read, and what is left to be filtered.
+// Compiles the WHERE clause of a SELECT into the partitions and slices to read and the remaining row filters.
 //
-// 1. Each relation becomes a restriction (select-restriction.ts); restrictions of the same column are merged.
-// 2. The partition key: all columns by = or IN are keys to read one by one; anything less is a scan of a token range.
-// 3. Clustering: a prefix of columns by = or IN, and one slice after it, become slices of the partitions read.
-// 4. What is left is looked up in an index (select-index.ts), or filters rows after they are merged, which needs ALLOW
-//    FILTERING. Virtual tables need no permission.
+// 1. Each relation becomes a restriction (select-restriction.ts). Restrictions on the same column are merged.
+// 2. If all partition key columns are restricted by = or IN, the keys are read one by one. Otherwise a token range is
+//    scanned.
+// 3. A prefix of clustering columns restricted by = or IN, optionally followed by one range, becomes the slices to
+//    read.
+// 4. The remaining restrictions are looked up in an index (select-index.ts) or filter the merged rows. Filtering
+//    requires ALLOW FILTERING, except on virtual tables.
 import { pushAll } from "../../data/arrays.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { InvalidRequestError } from "../errors.ts"
@@ -32,21 +34,24 @@ const NEEDS_FILTERING =
   "If you want to execute this query despite the performance unpredictability, use ALLOW FILTERING"
 
 export interface WhereClause {
-  /** One restriction (= or IN) for each column of the partition key, in key order; null: a scan. */
+  /** One restriction (= or IN) for each partition key column, in key order, or null for a scan. */
   readonly keys: readonly KeyRestriction[] | null
   readonly token: TokenRestriction | null
-  /** In clustering order: = and IN, the last may be a slice; together they cover a prefix of the clustering columns. */
+  /**
+   * The restrictions on a prefix of the clustering columns, in order. All are = or IN, except that the last may be a
+   * slice.
+   */
   readonly clustering: readonly KeyRestriction[]
   readonly filters: readonly Restriction[]
   readonly conditions: readonly CollectionCondition[]
-  /** Restricted anywhere, in `clustering` or as filters. */
+  /** True if any clustering column is restricted, whether in `clustering` or by a filter. */
   readonly restrictsClustering: boolean
   readonly restrictsRegulars: boolean
-  /** Something is left for an index, whether it is looked up or all rows of one partition are read. */
+  /** True if the query counts as an index query, even if `index` is null because reading the partition is cheaper. */
   readonly usesIndex: boolean
-  /** What is looked up; null: rows are read in their own order. */
+  /** The index lookup, or null if rows are read directly. */
   readonly index: IndexUse | null
-  /** Clustering columns restricted by one =. */
+  /** The clustering columns that are restricted to one value by `=`. */
   readonly fixed: ReadonlySet<ColumnSchema>
 }
 
@@ -55,13 +60,16 @@ export const DISTINCT_WHERE =
 
 export interface WhereOptions {
   readonly allowFiltering: boolean
-  /** Of a SELECT DISTINCT, which says so before it speaks of filtering. */
+  /**
+   * True for SELECT DISTINCT, whose error about clustering restrictions takes precedence over the ALLOW FILTERING
+   * error.
+   */
   readonly distinct?: boolean
-  /** Static columns are selected, and none of rows. */
+  /** True if the query selects static columns and no clustering or regular columns. */
   readonly isStaticOnly?: boolean
-  /** ORDER BY ... ANN OF: the vector column. */
+  /** The vector column of ORDER BY ... ANN OF. */
   readonly ann?: ColumnSchema | null
-  /** Indexes serve reads only. */
+  /** True for the WHERE clause of a write, which cannot use indexes. */
   readonly forWrite?: boolean
 }
 
@@ -127,7 +135,7 @@ interface GroupedRestrictions {
   readonly conditions: readonly CollectionCondition[]
   readonly partition: readonly Restriction[]
   readonly clustering: readonly Restriction[]
-  /** On regular and static columns. */
+  /** The restrictions on regular and static columns. */
   readonly others: readonly Restriction[]
   /** `partition` in key order if it names whole partition keys, otherwise null. */
   readonly keys: readonly KeyRestriction[] | null
@@ -169,7 +177,7 @@ function buildWhereClause(
   }
 }
 
-/** What decides between an index, filtering and a refusal. */
+/** The inputs for deciding whether a query uses an index, filters rows or is rejected. */
 interface Planning {
   readonly table: TableSchema
   readonly ann: ColumnSchema | null
@@ -179,12 +187,12 @@ interface Planning {
   readonly partition: readonly Searchable[]
   readonly keysAreComplete: boolean
   readonly clustering: readonly Searchable[]
-  /** A slice of the partition stands for all of them. */
+  /** True if all clustering restrictions can be expressed as slices of the partition. */
   readonly clusteringIsPrefix: boolean
   readonly others: readonly Searchable[]
 }
 
-/** Whether an index is used. Throws when something would be left to filter and that is not allowed. */
+/** Returns true if the query uses an index. Throws if it needs filtering and filtering is not allowed. */
 function checkFiltering(planning: Planning, restrictsClustering: boolean): boolean {
   const { table, ann, hasIndex, filtering, token, partition, keysAreComplete, clustering, clusteringIsPrefix, others } =
     planning
@@ -208,7 +216,10 @@ function checkFiltering(planning: Planning, restrictsClustering: boolean): boole
   return usesIndex
 }
 
-/** Rows are compared with their vectors one by one, but only rows that an index or a key names. */
+/**
+ * Validates the restrictions of an ANN query. Each must be served by an index or by the primary key, because every
+ * matching row's vector is compared.
+ */
 function checkAnn({ table, partition, keysAreComplete, clustering, clusteringIsPrefix, others }: Planning): void {
   const refuse = (): never => {
     throw new InvalidRequestError("ANN ordering by vector requires all restricted column(s) to be indexed")
@@ -282,7 +293,7 @@ function refuseExpression(table: TableSchema, name: string): InvalidRequestError
   return new InvalidRequestError(`Index ${name} does not support custom expressions`)
 }
 
-/** Merges restrictions of the same columns as they come. */
+/** Collects restrictions, merging those on the same columns. */
 class Collector {
   readonly conditions: CollectionCondition[] = []
   token: TokenRestriction | null = null
@@ -347,7 +358,8 @@ function merge(existing: Restriction, added: Restriction): Restriction {
     throw new InvalidRequestError(`More than one restriction was found for the start bound on ${name}`)
   if (existing.upper !== null && added.upper !== null)
     throw new InvalidRequestError(`More than one restriction was found for the end bound on ${name}`)
-  // (a, b) > ... and a < ...: each limit keeps its own length; the columns are those of the longer one.
+  // In `(a, b) > ... AND a < ...`, each bound keeps its own length, and the merged restriction has the longer list of
+  // columns.
   const columns = existing.columns.length >= added.columns.length ? existing.columns : added.columns
   return { kind: "slice", columns, lower: existing.lower ?? added.lower, upper: existing.upper ?? added.upper }
 }
@@ -369,7 +381,7 @@ function keyRestrictions(
   return null
 }
 
-/** The restrictions that a slice of the partition can stand for. */
+/** Returns the leading restrictions that can be expressed as slices of a partition. */
 function clusteringPrefix(sorted: readonly Restriction[]): readonly KeyRestriction[] {
   let position = 0
   const prefix: KeyRestriction[] = []
@@ -382,7 +394,7 @@ function clusteringPrefix(sorted: readonly Restriction[]): readonly KeyRestricti
   return prefix
 }
 
-/** A slice on a column ends what later columns can be restricted by. */
+/** Unless filtering is allowed, rejects a restriction on a clustering column that follows one restricted by a range. */
 function checkClusteringMerge(restrictions: readonly Restriction[], filtering: boolean): void {
   if (filtering) return
   let last: Restriction | null = null
@@ -406,7 +418,7 @@ function checkClusteringMerge(restrictions: readonly Restriction[], filtering: b
   }
 }
 
-/** CONTAINS finds no slice of a partition. */
+/** Rejects collection conditions such as CONTAINS on clustering columns, because they cannot be expressed as slices. */
 function checkClusteringConditions(
   restrictions: readonly Restriction[],
   conditions: readonly CollectionCondition[],

@@ -1,5 +1,5 @@
-// Compiles SELECT: looks the table up, compiles the clauses in Cassandra's order (so that the first of several mistakes
-// is the one Cassandra names), and puts the plan together.
+// Compiles a SELECT: looks up the table, compiles the clauses and builds the plan. Clauses are compiled in Cassandra's
+// order, so that a query with several errors reports the same one as Cassandra.
 import { maxOf } from "../../data/arrays.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
@@ -40,7 +40,7 @@ interface CompiledClauses extends Pick<
   readonly groupFilters: readonly FilterSource[]
 }
 
-/** Throws InvalidRequestError. */
+/** Compiles a SELECT on the table or view that it names, without query rewrite. Throws InvalidRequestError. */
 export function compileSelect(asked: SelectStatement, context: CompileContext): SelectPlan {
   const clauses = compileClauses(asked, context)
   const { table, join, groups, statement, ann, where, selection, grouping, groupFilters, reversed } = clauses
@@ -80,7 +80,7 @@ export function compileSelect(asked: SelectStatement, context: CompileContext): 
       distinct,
       ann,
       sortColumns: ann === null ? sortColumns(table, statement.orderBy, where) : 0,
-      // SASI indexes find rows, and a partition that has a static row alone has none.
+      // SASI indexes find only regular rows, so they never match a partition that has just a static row.
       showsStaticOnly:
         !where.restrictsClustering &&
         !where.restrictsRegulars &&
@@ -107,7 +107,7 @@ function compileClauses(asked: SelectStatement, context: CompileContext): Compil
       ...having.map(({ operand }) => operand),
       ...(groups?.operands ?? []),
     ])
-  // Cassandra looks at the selection before WHERE only where it could be one of static columns.
+  // Cassandra compiles the selection before WHERE only if the table has static columns.
   const early = table.statics.length > 0 ? selectionOf() : null
   const { allowFiltering, distinct } = statement
   const ann = compileAnn(table, statement.orderBy, termContext)
@@ -150,7 +150,10 @@ function compileClauses(asked: SelectStatement, context: CompileContext): Compil
   }
 }
 
-/** A function may take 200 ms, an analyzer some microseconds for each word. */
+/**
+ * Returns the batching settings if rows are expensive to process, otherwise null. A user-defined function may take 200
+ * ms per row, and an analyzer a few microseconds per word.
+ */
 function slowRows(table: TableSchema, where: WhereClause, { variables, functions }: CompileContext): SlowRows | null {
   if (variables.userFunctions.length > 0) return { functions, first: 1 }
   return [...where.filters, ...where.conditions].some((filter) => analyzed(table, filter) !== null)
@@ -219,7 +222,7 @@ function checkDistinct(
   }
 }
 
-/** True when rows are read in reverse clustering order. */
+/** Validates ORDER BY. Returns true if rows must be read in reverse clustering order. */
 function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where: WhereClause): boolean {
   const orderings = orderBy.map((ordering) => ({
     column: columnNamed(table, ordering.column),
@@ -231,7 +234,7 @@ function compileOrdering(table: TableSchema, orderBy: readonly Ordering[], where
     throw new InvalidRequestError("ORDER BY is only supported when the partition key is restricted by an EQ or an IN.")
   let reversed: boolean | null = null
   let position = 0
-  // A column that is named twice counts once, as it was named last.
+  // A column that is named twice counts once, with the direction given last.
   for (const { column, descending } of new Map(orderings.map((ordering) => [ordering.column, ordering])).values()) {
     if (column.kind !== "clustering")
       throw new InvalidRequestError(

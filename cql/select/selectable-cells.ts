@@ -1,5 +1,5 @@
-// writetime(), maxwritetime() and ttl(): what the cells of a column say beside their values. A collection or user type
-// that is not frozen has many cells: then the result is a list, or the latest time.
+// The selectors writetime(), maxwritetime() and ttl(), which return cell metadata. A non-frozen collection or UDT has
+// many cells, so the result is a list, or the latest timestamp for maxwritetime().
 import { Buffer, assert } from "../../runtime/pure.ts"
 import { partitionPoint } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
@@ -20,7 +20,7 @@ import { asBuffer } from "../../data/bytes.ts"
 
 const MAX_INT = 0x7fffffff
 
-/** Where the columns and terms of a selection get their places. */
+/** The part of SelectableCompiler that this file needs: it assigns slots to columns and indexes to terms. */
 export interface TermCompiler {
   compile(node: Selectable): Expression
   slotOf(column: ColumnSchema): number
@@ -28,7 +28,10 @@ export interface TermCompiler {
   term(term: Term, type: CqlType, name: string): number
 }
 
-/** `hidesMasked`: the reader sees masks instead of masked columns. */
+/**
+ * Compiles a call to writetime(), maxwritetime() or ttl(). `hidesMasked` is true if the client may not see the real
+ * values of masked columns.
+ */
 export function cellAttributeExpression(
   table: TableSchema,
   node: CellAttributeNode,
@@ -47,7 +50,8 @@ export function cellAttributeExpression(
   if (column.computed !== undefined)
     throw new InvalidRequestError(`Cannot use selection function ${attribute} on computed column ${column.name}`)
   const expression = attributeExpression(column, node, compiler)
-  // The cells of a collection tell which elements it has, and how many. Its latest write time tells neither.
+  // The cells of a masked collection would reveal which elements it has, and how many. Its latest write time reveals
+  // neither.
   const isLatestTime = attribute === "maxwritetime" && operand.kind === "column"
   const isHidden = hidesMasked && column.mask !== undefined && isMultiCell(column.type) && !isLatestTime
   return isHidden ? { ...expression, evaluate: () => null } : expression
@@ -56,7 +60,7 @@ export function cellAttributeExpression(
 function attributeExpression(column: ColumnSchema, node: CellAttributeNode, compiler: TermCompiler): Expression {
   const { attribute, operand } = node
   const slot = compiler.slotOf(column)
-  // A part is compiled as a selection of its own too: it says what it refuses, and what it is called.
+  // A field, element or slice is also compiled as a selector of its own, which validates it and gives its name.
   if (operand.kind === "column") return attributeOfColumn(attribute, column, slot)
   if (!isMultiCell(column.type)) return attributeOfFrozen(attribute, column, slot, operand, compiler.compile(operand))
   if (operand.kind === "field") {
@@ -102,7 +106,7 @@ function attributeOfElements(
   return { ...attributeOfColumn(attribute, column, slot, chosen), name }
 }
 
-/** By the live cells of one row's collection, into which a statement may look thousands of times. */
+/** Caches the sorted cells of one row's collection, because a statement may select from it thousands of times. */
 const sortedCells = new WeakMap<readonly Cell[], readonly Cell[]>()
 
 /** The cells whose paths are within both inclusive bounds. A null bound is open. */
@@ -118,7 +122,10 @@ function cellsBetween(type: CqlType, cells: readonly Cell[], lower: Buffer | nul
 
 type Attribute = CellAttributeNode["attribute"]
 
-/** One cell has all of it: its attribute, where the part is there. */
+/**
+ * Handles a part of a frozen value. The whole value is one cell, so the result is that cell's attribute, or null if the
+ * part is absent.
+ */
 function attributeOfFrozen(
   attribute: Attribute,
   column: ColumnSchema,
@@ -141,7 +148,7 @@ function attributeOfFrozen(
 type ChooseCells = (cells: readonly Cell[], scope: Scope) => readonly Cell[]
 const ALL: ChooseCells = (cells) => cells
 
-/** `choose`: which cells of a collection count. */
+/** Handles a whole column. `choose` selects which cells of a collection are included. */
 function attributeOfColumn(attribute: Attribute, column: ColumnSchema, slot: number, choose = ALL): Expression {
   const name = `${attribute}(${column.name})`
   if (isCounterType(column.type)) return counterAttribute(attribute, name, slot)
@@ -163,7 +170,7 @@ function single(attribute: Attribute, name: string, slot: number, choose: Choose
   return { type: attributeType(attribute), name, evaluate }
 }
 
-/** A counter has a cell for each shard. None expires. */
+/** Handles a counter, which has one cell for each shard and never expires. */
 function counterAttribute(attribute: Attribute, name: string, slot: number): Expression {
   return {
     type: attributeType(attribute),
@@ -185,7 +192,7 @@ function attributeOf(attribute: Attribute, cell: Cell, nowSeconds: number): Buff
   }
   if (cell.kind !== CELL_KIND.expiring) return null
   const out = Buffer.allocUnsafe(4)
-  // A client may say that now is long ago.
+  // Clamp the TTL, because a client can set the current time far in the past.
   out.writeInt32BE(Math.min(cell.expiresAt - nowSeconds, MAX_INT), 0)
   return out
 }
@@ -199,7 +206,10 @@ function latest(cells: readonly Cell[]): Buffer | null {
   return best === null ? null : attributeOf("maxwritetime", best, 0)
 }
 
-/** A list in the order of the collection's elements; a user type's fields all have their place. */
+/**
+ * Returns the attributes as a list in the order of the collection's elements. A UDT has an entry for every field, which
+ * is null if the field is missing.
+ */
 function attributeList(attribute: Attribute, type: CqlType, cells: readonly Cell[], nowSeconds: number): Buffer | null {
   if (cells.length === 0) return null
   const values = inOrder(type, cells).map((cell) => (cell === null ? null : attributeOf(attribute, cell, nowSeconds)))

@@ -1,4 +1,4 @@
-// Parts of values in a selection: a user type's field, an element of a set or map, a slice of them.
+// Selectors for parts of a value: a UDT field, or an element or slice of a set or map.
 import type { Buffer } from "../../runtime/pure.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
@@ -10,7 +10,9 @@ import { fieldIndex } from "../values/field-index.ts"
 import { ValueParts } from "../../data/types/value-parts.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** Smaller values are unpacked again by each selector. */
+/**
+ * Values of at least this size are unpacked once per row and cached. Smaller ones are unpacked again by each selector.
+ */
 const SHARED_FROM_BYTES = 256
 
 export function fieldExpression(operand: Expression, field: string): Expression {
@@ -44,7 +46,7 @@ function partsOf({ row }: Scope, type: CqlType, value: Uint8Array): ValueParts {
   return parts
 }
 
-/** The type of what `[...]` looks for, and what it finds. */
+/** Returns the key type and result type of `operand[...]`, and the number of serialized parts per element. */
 function keyAndResult(operand: Expression, noun: string): { key: CqlType; result: CqlType; stride: number } {
   const type = operand.type
   if (type.kind === "map") return { key: type.key, result: type.value, stride: 2 }
@@ -56,7 +58,10 @@ function keyAndResult(operand: Expression, noun: string): { key: CqlType; result
   )
 }
 
-/** `key` compiles the term for its type and gives its place in the scope. */
+/**
+ * Compiles `operand[key]`. The `key` callback compiles the key term for a type and returns its index in the scope's
+ * terms.
+ */
 export function elementExpression(operand: Expression, key: (type: CqlType) => number, text: string): Expression {
   const { key: keyType, result, stride } = keyAndResult(operand, "Element")
   const index = key(keyType)
@@ -95,7 +100,7 @@ export function sliceExpression(
       const parts = unpacked.parts as readonly Buffer[]
       const kept: Buffer[] = []
       for (const at of unpacked.keysBetween(lower, upper)) pushAll(kept, parts.slice(at, at + stride))
-      // A collection of many cells is null when it is empty, one that is frozen is not.
+      // An empty non-frozen collection is null, but an empty frozen one is not.
       return kept.length === 0 && isMultiCell(operand.type) ? null : packCollection(kept.length / stride, kept)
     },
   }

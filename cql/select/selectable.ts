@@ -1,5 +1,6 @@
-// Compiles what stands in a SELECT clause to expressions: columns, functions, casts, parts of collections and user types,
-// writetime and ttl. Columns get slots, aggregates and terms get places in the scope, in the order in which they come.
+// Compiles the selectors of a SELECT into expressions: columns, functions, casts, parts of collections and UDTs,
+// writetime() and ttl(). Columns are assigned slots, and aggregates and terms are assigned indexes in the Scope, in
+// order of appearance.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { ColumnSchema, MaskDescriptor, TableSchema } from "../../data/schema.ts"
@@ -60,7 +61,7 @@ export class SelectableCompiler {
       : expression
   }
 
-  /** Whatever is made of the column is made of its mask. */
+  /** Wraps a column in its masking function, so that every expression on the column sees only the masked value. */
   #masked(mask: MaskDescriptor, column: Expression): Expression {
     const values = maskArguments(mask)
     const operands = [
@@ -98,7 +99,7 @@ export class SelectableCompiler {
       case "cast": {
         const operand = this.compile(node.operand)
         const type = resolveTypeNode(node.type, this.#context)
-        // To its own type: the operand itself, name and all. For Cassandra a descending column is of another.
+        // A cast to the same type is dropped. For Cassandra, a descending column has a different type.
         const isDescending = node.operand.kind === "column" && columnNamed(this.#table, node.operand.name).reversed
         if (typeName(operand.type) === typeName(type) && !(isDescending && numericName(type) !== null)) return operand
         return this.#call(
@@ -168,7 +169,10 @@ export class SelectableCompiler {
     return termAt(index, type, selectedText(term))
   }
 
-  /** What depends on no row is worked out once, before the first; it is refused though there be none. */
+  /**
+   * Constant folding. If all operands are terms, returns an expression that is evaluated once at bind time, so that it
+   * fails even if there are no rows. Otherwise returns null.
+   */
   #folded(
     type: CqlType,
     name: string,
@@ -178,7 +182,8 @@ export class SelectableCompiler {
     const terms = operands.flatMap(({ term }) => (term === undefined ? [] : [this.terms[term] as CompiledTerm]))
     if (terms.length === 0 || terms.length < operands.length) return null
     const receiver = columnReceiver(this.#table, { name, type })
-    // Nobody else looks at the operands: each is worked out once, however long the chain.
+    // Only the folded term uses the operands. Blank out their own entries, so that each is evaluated once however long
+    // the chain.
     for (const { term } of operands) this.terms[term as number] = constantTerm(receiver, null)
     const value = (values: BoundValues): TermValue => {
       const bound = terms.map((term) => term.value(values))
@@ -203,7 +208,10 @@ export class SelectableCompiler {
     return { ...expression, type, name: `(${hint})${expression.name}` }
   }
 
-  /** Null when it is of another type, or a literal with columns in it. */
+  /**
+   * Compiles part of a type-hinted literal. Returns null if it has a different type, or is itself a literal that
+   * contains columns.
+   */
   #typedPart(node: Selectable, type: CqlType): Expression | null {
     const term = withFields(node, type)
     if (isTerm(term))
@@ -221,7 +229,7 @@ export class SelectableCompiler {
     return testType(expression.type, type) === "none" ? null : expression
   }
 
-  /** `[a, b]` and `{a, b}`: of the type of the first element that has one. */
+  /** Compiles `[a, b]` or `{a, b}`. The element type is that of the first element that is not a term. */
   #elements(node: Extract<Selectable, { kind: "list" | "set" }>): Expression {
     const compiled = node.elements.map((element) => (isTerm(element) ? null : this.compile(element)))
     const type = compiled.find((expression) => expression !== null)?.type
@@ -249,7 +257,7 @@ export class SelectableCompiler {
     }
   }
 
-  /** `(a, b)`: each element needs a type of its own. */
+  /** Compiles `(a, b)`. Each element must have a type of its own. */
   #tuple(node: Extract<Selectable, { kind: "tuple" }>): Expression {
     if (node.elements.some(isTerm)) throw this.#untyped(node)
     const parts = node.elements.map((element) => this.compile(element))
@@ -267,7 +275,10 @@ export class SelectableCompiler {
     )
   }
 
-  /** A constant has its own type; null and a marker that of the other operand. */
+  /**
+   * Compiles a term used as an operand. A constant has its own type; null and bind markers take the type of the other
+   * operand.
+   */
   #termOperand(term: Term, other: Expression | null): Expression {
     const only = term.kind === "tuple" && term.elements.length === 1 ? term.elements[0] : undefined
     if (only !== undefined) {
@@ -350,7 +361,10 @@ export class SelectableCompiler {
     return folded ?? { type: found.returnType, name, evaluate: scalarEvaluator(found, operands, this.#context) }
   }
 
-  /** An argument that depends on no row is refused though there be none. */
+  /**
+   * Makes an argument that is a term get validated at bind time, so that an invalid one fails even if there are no
+   * rows.
+   */
   #checkArgument(found: ScalarFunction, index: number, at: number | undefined): void {
     const term = at === undefined ? undefined : this.terms[at]
     if (found.checkArgument === undefined || term === undefined) return
@@ -375,7 +389,7 @@ export class SelectableCompiler {
   }
 }
 
-/** What a marker is called that stands for a part of the operand. */
+/** Returns the name of a bind marker that selects an element or slice of the operand. */
 function partName({ type, name }: Expression): string {
   return `${type.kind === "map" ? "key" : "value"}(${name})`
 }
@@ -384,7 +398,7 @@ function termAt(index: number, type: CqlType, name: string): Expression {
   return { type, name, term: index, evaluate: (scope) => scope.terms[index] ?? null }
 }
 
-/** As messages print it. */
+/** Formats a selector for error messages. */
 function selectableText(node: Selectable): string {
   if (isTerm(node)) return selectedText(node)
   switch (node.kind) {
@@ -403,7 +417,7 @@ function selectableText(node: Selectable): string {
   }
 }
 
-/** Null and empty operands give null. */
+/** Applies `body` to the value, or returns null if the value is null or empty. */
 function ifPresent(value: Uint8Array | null, body: (value: Buffer) => Uint8Array | null): Uint8Array | null {
   return value === null || value.length === 0 ? null : body(asBuffer(value))
 }
@@ -428,8 +442,9 @@ function scalarEvaluator(
 }
 
 /**
- * `{a: 1}` reads as a map whose key is a column. Where a function takes it, or a type is named, it is a value of a user type,
- * and so are those within it, unless the named type has a map there.
+ * Converts map literals to UDT literals where appropriate. The parser reads `{a: 1}` as a map whose key is a column. As
+ * a function argument or under a type hint it is a UDT value, and so are such literals nested in it, unless the hinted
+ * type has a map at that position.
  */
 function withFields(node: Selectable, type: CqlType | null = null): Selectable {
   switch (node.kind) {
@@ -464,7 +479,10 @@ function partType(type: CqlType | null, index: number): CqlType | null {
   return type?.kind === "list" || type?.kind === "set" || type?.kind === "vector" ? type.element : null
 }
 
-/** No column anywhere in it: its value is known before the first row. */
+/**
+ * Returns true if the node is a literal or bind marker without any column in it, so that its value is known before the
+ * first row.
+ */
 export function isTerm(node: Selectable): node is Term {
   switch (node.kind) {
     case "constant":

@@ -1,5 +1,5 @@
-// The SELECT clause: result columns, and for each what computes it. A selection of columns alone stays columns (`plain`),
-// which the projector copies without evaluating anything.
+// Compiles the SELECT clause into result columns and the expressions that compute them. If only plain columns are
+// selected, they are also listed in `plain`, and the RowProjector copies them without evaluating anything.
 import { Buffer } from "../../runtime/pure.ts"
 import type { ColumnSchema, TableSchema } from "../../data/schema.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -16,14 +16,14 @@ import { type CompiledTerm, type TermContext, UNSET, columnReceiver } from "../t
 
 export interface Selection {
   readonly columns: readonly ColumnSpecification[]
-  /** The columns themselves, each at most once; null when something is computed. */
+  /** The selected columns if all are plain and distinct, or null if anything must be computed. */
   readonly plain: readonly ColumnSchema[] | null
   /** The columns that `expressions` read, by slot. */
   readonly fetched: readonly ColumnSchema[]
-  /** The expressions look at cells: writetime(), ttl(). */
+  /** True if an expression needs cell metadata, as writetime() and ttl() do. */
   readonly needsCells: boolean
   readonly expressions: readonly Expression[]
-  /** What conditions on groups look at. Not shown. */
+  /** The operands of conditions on groups, such as HAVING. They are not part of the result. */
   readonly operands: readonly Expression[]
   readonly aggregates: readonly AggregateCall[]
   readonly terms: readonly CompiledTerm[]
@@ -82,7 +82,10 @@ function plainColumns(table: TableSchema, statement: SelectStatement): readonly 
 
 const NO_TERMS: readonly Buffer[] = []
 
-/** The values of the selection's terms; copied, since rows are computed when the request's buffer is gone. */
+/**
+ * Evaluates the selection's terms. The values are copied, because rows are computed after the request's buffer has been
+ * reused.
+ */
 export function bindTerms(selection: Selection, values: BoundValues): readonly (Buffer | null)[] {
   if (selection.terms.length === 0) return NO_TERMS
   return selection.terms.map((term) => {

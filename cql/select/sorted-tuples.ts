@@ -1,16 +1,16 @@
-// The values that a filter looks for, sorted so that each row or element costs a binary search instead of a pass over
-// all.
+// The values that a filter looks for, sorted so that testing a row or element takes a binary search instead of a linear
+// scan.
 import type { ValueComparator } from "../../data/types/operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
 type Tuple = readonly Buffer[]
 
 export class SortedTuples {
-  /** Ascending, and no two are equal. */
+  /** In ascending order, without duplicates. */
   readonly #tuples: readonly Tuple[]
   readonly #comparators: readonly ValueComparator[]
 
-  /** Keeps the tuples. `comparators`: one for each of their components. */
+  /** Keeps references to the tuples. `comparators` has one comparator for each component. */
   constructor(tuples: readonly Tuple[], comparators: readonly ValueComparator[]) {
     this.#comparators = comparators
     const sorted = tuples.toSorted((a, b) => this.#compare(a, b))
@@ -22,12 +22,15 @@ export class SortedTuples {
     return this.#tuples.length
   }
 
-  /** The rank of the tuple among the distinct ones, or -1. */
+  /** Returns the tuple's index among the sorted distinct tuples, or -1. */
   indexOf(wanted: Tuple): number {
     return this.search((tuple) => this.#compare(wanted, tuple))
   }
 
-  /** As `indexOf`. `order` compares what is wanted with a tuple; null means that it equals none. */
+  /**
+   * Like `indexOf`, with a callback that compares the wanted value with a tuple. It returns null if the value can equal
+   * no tuple.
+   */
   search(order: (tuple: Tuple) => number | null): number {
     for (let low = 0, high = this.#tuples.length; low < high;) {
       const middle = (low + high) >>> 1

@@ -1,4 +1,4 @@
-// A tiny store in memory and a way to run SELECTs against it: for tests.
+// Test helpers: a tiny in-memory store, and a sandbox that runs SELECTs against it.
 import { pushAll } from "../../data/arrays.ts"
 import { ByteWriter } from "../../data/bytes.ts"
 import { partitionKeyValues, serializePartitionKey } from "../../data/partition-key.ts"
@@ -34,15 +34,15 @@ interface Partition {
 
 export interface WriteOptions {
   readonly timestamp?: number
-  /** Negative: expired so many seconds ago. */
+  /** A negative value writes data that expired that many seconds ago. */
   readonly ttlSeconds?: number
-  /** With a marker, as INSERT; false: as UPDATE. */
+  /** Whether to write a row marker, as INSERT does and UPDATE does not. The default is true. */
   readonly marker?: boolean
-  /** Cells of collections: column name to elements. */
+  /** Additional cells, for the elements of collections. */
   readonly cells?: readonly Cell[]
 }
 
-/** Rows by table; no merging: each row is written once. */
+/** Stores rows by table. It does not merge, so each row must be written only once. */
 export class FakeStore {
   readonly #tables = new Map<number, Map<string, Partition>>()
 
@@ -94,7 +94,7 @@ export class FakeStore {
     return partition
   }
 
-  /** As LocalStore.read. */
+  /** Behaves like LocalStore.read. */
   read(command: ReadCommand, sink: RowSink): void {
     const { target, after } = command
     const all = [...(this.#tables.get(command.table.id)?.values() ?? [])].map((partition) => ({
@@ -144,7 +144,10 @@ function inSlice(table: TableSchema, slice: ClusteringSlice, clustering: Uint8Ar
   return (start > 0 || (start === 0 && slice.startInclusive)) && (end < 0 || (end === 0 && slice.endInclusive))
 }
 
-/** How many rows count for the limit; -1: the sink had enough. */
+/**
+ * Sends a partition to the sink. Returns the number of rows that count towards the limit, or -1 if the sink stopped the
+ * read.
+ */
 function sendPartition(command: ReadCommand, partition: Partition, left: number, sink: RowSink): number {
   const { table, slices, reversed, after, nowSeconds } = command
   const inside = after !== null && partition.key.equals(Buffer.from(after.key)) ? after.clustering : null
@@ -167,7 +170,7 @@ function sendPartition(command: ReadCommand, partition: Partition, left: number,
   if (reversed) rows.reverse()
   sink.partition(tokenOf(partition.key), partition.key, null)
   const send = (row: Row): boolean => {
-    // Behind something else, to catch who forgets the offset.
+    // Place the row after some padding, to catch sinks that ignore the offset.
     const out = new ByteWriter()
     out.bytes(Buffer.from("xyz"))
     out.bytes(rowBytes(row))
@@ -202,7 +205,7 @@ export class SelectSandbox extends SchemaSandbox {
     nowMicros: () => NOW_SECONDS * 1e6,
     randomBytes: (count) => Buffer.alloc(count, 7),
   }
-  /** Commands run since the sandbox was made. */
+  /** The commands run since the sandbox was created. */
   commands: ReadCommand[] = []
 
   constructor() {
@@ -234,7 +237,7 @@ export class SelectSandbox extends SchemaSandbox {
     }
   }
 
-  /** One page. */
+  /** Runs a SELECT and returns one page. */
   select(
     text: string,
     values: readonly (CqlValue | null | undefined)[] = [],
@@ -245,12 +248,12 @@ export class SelectSandbox extends SchemaSandbox {
     const bound = bind(variables, values)
     const options = queryOptions(bound, pageSize, pagingState)
     const select = plan.bind(options, NOW_SECONDS)
-    // Bound values live in the client's frame, which is reused.
+    // Overwrite the bound values, as happens when the client's frame buffer is reused.
     bound.buffer.fill(0xdd)
     return this.finish(select)
   }
 
-  /** Options of an unpaged request. */
+  /** Returns the options for an unpaged request. */
   options(variables: BindVariables, values: readonly (CqlValue | null | undefined)[]): QueryOptions {
     return queryOptions(bind(variables, values), 0, null)
   }
@@ -277,7 +280,7 @@ export class SelectSandbox extends SchemaSandbox {
     return { names: metadata.columns.map((column) => column.name), rows: decoded, pagingState, warnings }
   }
 
-  /** All pages one after the other. */
+  /** Runs a SELECT page by page and returns all rows. */
   selectPaged(
     text: string,
     values: readonly (CqlValue | null | undefined)[],
@@ -296,7 +299,7 @@ export class SelectSandbox extends SchemaSandbox {
   }
 }
 
-/** undefined: unset. */
+/** Encodes values as bound values. An undefined value is sent as unset. */
 export function bind(variables: BindVariables, values: readonly (CqlValue | null | undefined)[]): BoundValues {
   const parts: Buffer[] = [Buffer.from("frame")]
   const offsets = new Int32Array(values.length)

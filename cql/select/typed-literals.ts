@@ -1,5 +1,5 @@
-// `(type) literal` in a SELECT clause, where the literal has columns in it: the type says what each part of it is, which
-// `{s: 1}` or `(k, 'a')` by themselves do not.
+// Compiles `(type) literal` in a SELECT clause when the literal contains columns. The type hint determines the type of
+// each part, which `{s: 1}` or `(k, 'a')` alone would not.
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
 import { packMap, packVector } from "../../data/types/pack-values.ts"
@@ -13,10 +13,13 @@ import type { Expression, Scope } from "./select-expression.ts"
 import { fieldIndex } from "../values/field-index.ts"
 import { asBuffer } from "../../data/bytes.ts"
 
-/** Compiles a part that is no literal with columns; null: it is of another type. */
+/**
+ * Compiles one part of a literal. Returns null if the part has a different type, or is itself a literal that contains
+ * columns.
+ */
 export type CompilePart = (node: Selectable, type: CqlType) => Expression | null
 
-/** Null when the literal, or something in it, is of another type. Throws InvalidRequestError. */
+/** Returns null if the literal, or any part of it, does not match the type. Throws InvalidRequestError. */
 export function typedLiteral(node: Selectable, type: CqlType, compilePart: CompilePart): Expression | null {
   const whole = compilePart(node, type)
   if (whole !== null) return whole
@@ -62,7 +65,7 @@ export function typedLiteral(node: Selectable, type: CqlType, compilePart: Compi
 
 type Of<K extends CqlType["kind"]> = Extract<CqlType, { kind: K }>
 
-/** Of columns that are null nothing is left. */
+/** Evaluates the parts and drops those that are null. */
 const present = (parts: readonly Expression[], scope: Scope): Buffer[] =>
   parts
     .map((part) => part.evaluate(scope))
@@ -130,7 +133,7 @@ function tupleLiteral(type: Of<"tuple">, parts: readonly Expression[] | null): E
   }
 }
 
-/** `{a: k}` reads as a map whose keys are columns. */
+/** Compiles a UDT literal such as `{a: k}`, which the parser reads as a map whose keys are columns. */
 function fieldsLiteral(
   node: Extract<Selectable, { kind: "map" }>,
   type: Of<"udt">,
@@ -155,9 +158,12 @@ function fieldsLiteral(
   }
 }
 
-/** A type as the name of a hint has it: native ones in the words written, user types with their keyspace, and never a word about tuples being frozen. */
+/**
+ * Formats a type hint for a result column's name. Native types appear as written, UDTs with their keyspace, and tuples
+ * never as frozen.
+ */
 export function hintName(type: CqlType, written: TypeNode): string {
-  // A class keeps its name, whatever type it is.
+  // A type given as a Java class keeps the class name.
   if (written.kind === "custom") return typeNodeText(written)
   if (written.kind === "frozen") return hintName(type, written.type)
   const frozen = (name: string, isFrozen: boolean): string => (isFrozen ? `frozen<${name}>` : name)

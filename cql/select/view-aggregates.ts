@@ -1,4 +1,5 @@
-// The aggregates of a view's definition: what replicas keep figures of (coordinator/views/aggregates), in an order that all nodes agree on.
+// The aggregates in a view's definition, in an order that all nodes agree on. Replicas cache partial aggregates for
+// them (coordinator/views/aggregates).
 import type { ColumnDescriptor, Schema, TableSchema, ViewGroups } from "../../data/schema.ts"
 import { groupDepth } from "../../data/view-groups.ts"
 import type { Accumulator } from "../functions/accumulators.ts"
@@ -12,23 +13,26 @@ import { expressionCql, nodesIn } from "./expression-tree.ts"
 import { bareColumns, havingOf } from "./select-having.ts"
 import { type Selection, compileSelection } from "./selection.ts"
 
-/** What is known of a whole group without its rows. */
+/** The row count and aggregate states of a whole group, obtained without reading its rows. */
 export interface GroupFigures {
   readonly rows: number
-  /** One for each of `viewAggregates`. */
+  /** One state for each aggregate of `viewAggregates`. */
   readonly states: readonly Accumulator[]
 }
 
-/** Gets the answer to a command that asks for figures. Null: there are none, and the group's rows must be read. */
+/**
+ * Receives the response to a command that requests a group's aggregates. Null means that they are unavailable, and the
+ * group's rows must be read.
+ */
 export interface FiguresSink {
   figures(figures: GroupFigures | null): void
 }
 
 interface GroupsDefinition {
   readonly statement: SelectStatement
-  /** What computes each column that readers see. */
+  /** The expression that computes each column that clients see, by column name. */
   readonly selectors: ReadonlyMap<string, Selectable>
-  /** Without aliases. */
+  /** The HAVING conditions, with aliases resolved. */
   readonly having: readonly GroupCondition[]
   /** Every node of `selectors` and of the operands of `having`, except columns. */
   readonly nodes: ReadonlySet<Selectable>
@@ -36,7 +40,7 @@ interface GroupsDefinition {
 
 const definitions = new WeakMap<ViewGroups, GroupsDefinition>()
 
-/** REQUIRES: the view has groups. */
+/** Returns the parsed definition of a view, which is cached. REQUIRES: the view has groups. */
 export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
   const groups = view?.groups as ViewGroups
   let definition = definitions.get(groups)
@@ -57,7 +61,10 @@ export function groupsDefinition({ view }: TableSchema): GroupsDefinition {
   return definition
 }
 
-/** Compiled for the view's entries. All aggregates are native, so their states are Accumulators. REQUIRES: the view has groups. */
+/**
+ * Compiles the view's selection for its stored entries. All its aggregates are native, so their states are
+ * Accumulators. REQUIRES: the view has groups.
+ */
 export function viewAggregates(view: TableSchema, schema: Schema): Selection {
   const context = { schema, keyspace: null, table: view, variables: new BindVariables(), functions: TIMELESS }
   const { statement, having } = groupsDefinition(view)
@@ -70,8 +77,8 @@ export function viewAggregates(view: TableSchema, schema: Schema): Selection {
 }
 
 /**
- * For each aggregate of a SELECT from the view, its index among `viewAggregates`. Null: figures cannot answer, or would be no faster.
- * REQUIRES: the view has groups.
+ * Returns, for each aggregate of a SELECT on the view, its index in `viewAggregates`. Returns null if partial
+ * aggregates cannot serve the query or would be no faster than reading rows. REQUIRES: the view has groups.
  */
 export function figureIndexes(
   view: TableSchema,
@@ -79,14 +86,14 @@ export function figureIndexes(
   { schema, hidesMasked }: CompileContext,
 ): readonly number[] | null {
   const depth = groupDepth(view)
-  // Each group has one row.
+  // Each group has one row, so reading it is just as fast.
   if (depth === view.clustering.length) return null
-  // This reader gets aggregates of the masks.
+  // This client must get aggregates of the masked values, but the replicas aggregate the real ones.
   if (hidesMasked === true && asked.fetched.some(({ mask }) => mask !== undefined)) return null
   const kept = viewAggregates(view, schema).aggregates.map(({ node }) => node)
-  // ttl() changes each second.
+  // ttl() changes every second, so it cannot be cached.
   if (kept.flatMap(nodesIn).some((node) => node.kind === "cellAttribute" && node.attribute === "ttl")) return null
-  // Earlier releases allowed `sum(a) + b`, with the b of the group's first row.
+  // A view created by an earlier release may have `sum(a) + b`, which needs the b of the group's first row.
   const key = new Set([...view.partitionKey, ...view.clustering.slice(0, depth)].map(({ name }) => name))
   if ([...groupsDefinition(view).selectors.values()].flatMap(bareColumns).some((name) => !key.has(name))) return null
   const indexes = asked.aggregates.map(({ node }) => kept.map(expressionCql).indexOf(expressionCql(node)))

@@ -1,4 +1,5 @@
-// The bind variables of one statement, and what else is noted of it while its terms are compiled; and the values that arrive.
+// Collects a statement's bind variables, and other facts found while its terms are compiled. Also matches a request's
+// values to those variables.
 import { Buffer } from "../../runtime/pure.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { BindMarker } from "../language/ast-terms.ts"
@@ -8,31 +9,34 @@ import type { TableSchema } from "../../data/schema.ts"
 
 export class BindVariables {
   readonly #specifications: ColumnSpecification[] = []
-  /** What each marker stands for, also when the client gave it another name. */
+  /** The receiver of each marker under its own name, even if the marker is named differently. */
   readonly #targets: ColumnSpecification[] = []
-  /** A constant of the statement is the time at which it was compiled: the timestamp 'now'. */
+  /** True if a constant in the statement is the time of compilation: the timestamp literal 'now'. */
   hasMoment = false
   readonly userFunctions: { readonly keyspace: string; readonly name: string }[] = []
 
-  /** Notes that the marker stands for `receiver`; returns its index in the bound values. */
+  /** Records the receiver of a marker, and returns the marker's index in the bound values. */
   add(marker: BindMarker, receiver: ColumnSpecification): number {
     this.#targets[marker.index] = receiver
     this.#specifications[marker.index] = marker.name === null ? receiver : { ...receiver, name: marker.name }
     return marker.index
   }
 
-  /** Notes that the statement may call functions of this name. */
+  /** Records that the statement may call user-defined functions of this name. */
   addUserFunction(keyspace: string, name: string): void {
     if (!this.userFunctions.some((known) => known.keyspace === keyspace && known.name === name))
       this.userFunctions.push({ keyspace, name })
   }
 
-  /** By marker index. */
+  /** Returns the bind variables, by marker index. */
   specifications(): readonly ColumnSpecification[] {
     return this.#specifications
   }
 
-  /** For each partition key column the index of a marker that is compared with it or inserted into it; empty when one has none. */
+  /**
+   * Returns, for each partition key column, the index of a marker that supplies its value. The result is empty if any
+   * column has no marker.
+   */
   partitionKeyIndexes(table: TableSchema): readonly number[] {
     const indexes: number[] = []
     const lastByName = new Map<string, number>()
@@ -57,8 +61,8 @@ export const NO_VALUES: BoundValues = {
 }
 
 /**
- * The values in the order of the statement's markers, one for each: as they came, or looked up by name.
- * Throws InvalidRequestError when their number does not fit or a name is missing.
+ * Returns one value for each of the statement's markers, in marker order. Values sent by name are reordered. Throws
+ * InvalidRequestError if the number of values is wrong or a name is missing.
  */
 export function orderValues(values: BoundValues, variables: readonly ColumnSpecification[]): BoundValues {
   if (values.names === null) {
@@ -75,7 +79,7 @@ function orderByName(
 ): BoundValues {
   const offsets = new Int32Array(variables.length)
   const lengths = new Int32Array(variables.length)
-  // The first of equal names counts.
+  // If a name appears more than once, its first value is used.
   const places = new Map(names.map((name, place) => [name, place] as const).toReversed())
   variables.forEach((variable, index) => {
     const from = places.get(variable.name) ?? -1
@@ -86,7 +90,10 @@ function orderByName(
   return new OrderedValues(values, offsets, lengths)
 }
 
-/** The values of a request in the order of the markers. What is drawn for one is drawn for the other. */
+/**
+ * Named values, reordered by marker. It shares `drawn` with the original, so that both see the same results of
+ * non-deterministic functions.
+ */
 class OrderedValues implements BoundValues {
   readonly buffer: Buffer
   readonly count: number
@@ -111,11 +118,12 @@ class OrderedValues implements BoundValues {
 }
 
 /**
- * What `draw` gives, once for each execution: the key of a conditional update is routed by, read, compared and written, and must
- * be one key. `call`: what it is drawn for, the same object each time.
+ * Evaluates a non-deterministic call, such as uuid(), once per execution and caches the result. For example, a
+ * conditional update needs the same key for routing, reading, comparing and writing. `call` identifies the call and
+ * must be the same object each time.
  */
 export function drawnOnce(values: BoundValues, call: object, draw: () => Buffer | null): Buffer | null {
-  // Schema statements have no execution to keep it for.
+  // NO_VALUES is shared, for example by all schema statements, so nothing may be cached in it.
   if (values === NO_VALUES) return draw()
   const drawn = (values.drawn ??= new Map<object, Buffer | null>())
   let value = drawn.get(call)

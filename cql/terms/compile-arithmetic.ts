@@ -1,5 +1,5 @@
-// Arithmetic and CAST in terms. An operand with a type of its own (a function, a cast, a type hint) keeps it; constants
-// and bind markers take the type of whatever receives the result, so that `SET price = ? * 2` is exact.
+// Compiles arithmetic and CAST in terms. An operand with its own type (a function call, cast or type hint) keeps it.
+// Constants and bind markers take the type of the result's receiver, so that `SET price = ? * 2` is exact.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
@@ -69,7 +69,7 @@ function negation(type: CqlType): Operation | null {
   return number === null ? null : { type, calculate: (value) => negate(value, number) }
 }
 
-/** In arithmetic `(a)` is a. */
+/** In arithmetic, `(a)` is a parenthesized operand, although the parser reads it as a one-element tuple. */
 function withoutParentheses(term: Term): Term {
   const only = term.kind === "tuple" && term.elements.length === 1 ? term.elements[0] : undefined
   return only === undefined ? term : withoutParentheses(only)
@@ -92,7 +92,7 @@ function operandType(term: Term, wanted: CqlType, context: TermContext): CqlType
   }
 }
 
-/** CAST(operand AS type). */
+/** Compiles `CAST(operand AS type)`. */
 export function compileCast(
   term: CastNode<Term>,
   receiver: ColumnSpecification,
@@ -115,7 +115,10 @@ export function compileCast(
   return computed(receiver, [operand], (values) => cast.execute(values, context.functions) as Buffer | null)
 }
 
-/** Null when a part is null, or empty and must not be. Worked out at once when all parts are constants. */
+/**
+ * Returns a term that applies `compute` to the parts. Its value is null if a part is null, or is empty and `takesEmpty`
+ * is false. If all parts are constants, it is evaluated immediately.
+ */
 function computed(
   receiver: ColumnSpecification,
   parts: readonly CompiledTerm[],

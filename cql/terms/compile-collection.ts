@@ -1,4 +1,5 @@
-// Collection, user type and tuple literals: their parts compiled one by one, put together when values are bound.
+// Compiles collection, UDT and tuple literals. Each part is compiled separately, and the parts are assembled when
+// values are bound.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
@@ -16,12 +17,12 @@ import { type CompiledTerm, type TermContext, type TermValue, UNSET, pseudoRecei
 import { testAssignment } from "./test-assignment.ts"
 
 export type CompositeTerm = ListNode<Term> | SetNode<Term> | MapNode<Term> | UserTypeNode<Term> | TupleNode<Term>
-/** How the parts are compiled: compileTerm, handed in because it needs this file. */
+/** The type of `compileTerm`, which is passed as a parameter to avoid an import cycle. */
 export type CompilePart = (term: Term, receiver: ColumnSpecification, context: TermContext) => CompiledTerm
 
 export interface CompiledComposite {
   readonly term: CompiledTerm
-  /** All parts are constants. */
+  /** True if all parts are constants. */
   readonly isConstant: boolean
 }
 
@@ -78,7 +79,7 @@ function check(test: Assignable, message: () => string): void {
   if (test === "none") throw new InvalidRequestError(message())
 }
 
-/** The parts' values; null and unset cannot be elements. */
+/** Evaluates the elements. Throws if one is null or unset. */
 function elementValues(parts: readonly CompiledTerm[], values: BoundValues, whole = "collections"): Buffer[] {
   return parts.map((part) => {
     const value = part.value(values)

@@ -1,5 +1,5 @@
-// Compiles a term for the column (or pseudo-column) that receives it. What is known at compile time is encoded once;
-// bind markers are views of the frame; everything else is put together when values are bound.
+// Compiles a term for its receiver: the column or pseudo-column that takes its value. Constants are encoded once at
+// compile time, bind markers point into the request's frame, and everything else is evaluated when values are bound.
 import { type Buffer, assert } from "../../runtime/pure.ts"
 import { isCounterType } from "../../data/counters.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -96,7 +96,7 @@ function compileMarker(marker: BindMarker, receiver: ColumnSpecification, contex
   return { receiver, marker: index, constant: undefined, value }
 }
 
-/** A term whose parts are all constants is one itself. */
+/** Folds a literal whose parts are all constants into a constant. */
 function foldConstant(compiled: { readonly term: CompiledTerm; readonly isConstant: boolean }): CompiledTerm {
   return compiled.isConstant
     ? constantTerm(compiled.term.receiver, compiled.term.value(NO_VALUES) as Buffer | null)

@@ -1,4 +1,5 @@
-// A serialised value as a CQL literal that reads back as the same value: what INITCOND is shown as.
+// Formats a serialized value as a CQL literal that parses back to the same value, for example to show an aggregate's
+// INITCOND.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { unpackCollection } from "../../data/types/collections.ts"

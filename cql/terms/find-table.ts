@@ -14,7 +14,10 @@ export function undefinedColumn(
   )
 }
 
-/** The table or view that a statement names, in its own keyspace or the session's. Throws InvalidRequestError. */
+/**
+ * Looks up the table or view that a statement names. An unqualified name uses the session's keyspace. Throws
+ * InvalidRequestError.
+ */
 export function findTable(name: TableName, context: Pick<CompileContext, "schema" | "keyspace">): TableSchema {
   const keyspace = name.keyspace ?? context.keyspace
   if (keyspace === null)

@@ -1,6 +1,6 @@
-// Some of Cassandra's messages list things as they lie in a hash table of Java's.
+// Reproduces the iteration order of a Java HashMap, because some of Cassandra's messages list items in that order.
 
-/** `items`: in the order in which they were put there. */
+/** Sorts the items into HashMap iteration order. `items` must be in insertion order. */
 export function inHashOrder<T>(items: readonly T[], hashOf: (item: T) => number): T[] {
   let size = 16
   while (items.length > 0.75 * size) size *= 2

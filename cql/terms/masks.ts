@@ -1,8 +1,9 @@
-// MASKED WITH: a function that stands between a column and whoever may not see it. It is called with the column's value first, and with
-// the arguments that are written here, which are worked out once.
+// Dynamic data masking (MASKED WITH). A mask is a function that replaces a column's value for clients that may not see
+// it. Its first argument is the column's value. The other arguments are written in the mask's definition and are
+// evaluated once.
 //
-// Who has UNMASK on the table never meets it, nor does anybody where nobody logs in. For the others statements are compiled once more
-// (CompileContext.hidesMasked).
+// Masks do not apply to roles with UNMASK on the table, or when authentication is disabled. For all other clients,
+// statements are compiled a second time with CompileContext.hidesMasked.
 import type { CqlType } from "../../data/cql-type.ts"
 import type {
   ColumnDescriptor,
@@ -29,14 +30,14 @@ import { testType } from "./value-compatibility.ts"
 
 const DEFAULT_MASK: ColumnMask = { function: { keyspace: "system", name: "mask_default" }, arguments: [] }
 
-/** What masks are compiled with. */
+/** The context needed to compile a mask. */
 export interface MaskScope {
   readonly schema: Schema
   readonly keyspace: string
   readonly functions: FunctionContext
 }
 
-/** Throws InvalidRequestError where dynamic_data_masking_enabled is off. */
+/** Throws InvalidRequestError if dynamic_data_masking_enabled is off. */
 export function checkMasksEnabled({ hasColumnMasks }: FunctionContext): void {
   if (hasColumnMasks === true) return
   throw new InvalidRequestError(
@@ -44,7 +45,7 @@ export function checkMasksEnabled({ hasColumnMasks }: FunctionContext): void {
   )
 }
 
-/** The column with its mask; null: without one. Throws InvalidRequestError. */
+/** Returns the column with the given mask, or without any mask if `written` is null. Throws InvalidRequestError. */
 export function withMask(column: ColumnDescriptor, written: ColumnMask | null, scope: MaskScope): ColumnDescriptor {
   const { mask: _mask, ...plain } = column
   return written === null
@@ -105,14 +106,16 @@ export function maskArguments({ arguments: values }: MaskDescriptor): (Buffer | 
   return values.map((value) => (value === null ? null : Buffer.from(value, "base64")))
 }
 
-/** As DESCRIBE shows it behind the column's type; nothing without a mask. */
+/**
+ * Returns the MASKED WITH clause that DESCRIBE prints after the column's type, or an empty string if there is no mask.
+ */
 export function maskText(mask: MaskDescriptor | undefined): string {
   if (mask === undefined) return ""
   const written = maskArguments(mask).map((value, index) => cqlLiteral(mask.argumentTypes[index] as CqlType, value))
   return ` MASKED WITH ${quoteIdentifier(mask.keyspace)}.${quoteIdentifier(mask.name)}(${written.join(", ")})`
 }
 
-/** Tables of the keyspace with columns that the function masks. */
+/** Returns the names of the keyspace's tables that use the function as a column mask. */
 export function tablesMaskedBy({ name, argumentTypes }: FunctionDescriptor, keyspace: KeyspaceDescriptor): string[] {
   const masks = ({ type, mask }: ColumnDescriptor): boolean =>
     mask !== undefined &&

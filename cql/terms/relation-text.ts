@@ -1,4 +1,4 @@
-// A relation as messages print it.
+// Formats a WHERE relation for error messages.
 import { quoteIdentifier } from "../../data/types/type-name.ts"
 import type { Relation } from "../language/ast-relations.ts"
 import { termText } from "./term-text.ts"

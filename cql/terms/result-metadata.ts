@@ -5,14 +5,14 @@ import { encodeValue } from "../../data/types/type-operations.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { ColumnSpecification, ResultMetadata } from "../metadata.ts"
 
-/** The description of a result; its id depends on names and types only, and is the same on every node. */
+/** Builds result metadata. Its id depends only on names and types, so it is the same on every node. */
 export function resultMetadata(columns: readonly ColumnSpecification[]): ResultMetadata {
   const parts = columns.flatMap((column) => [column.keyspace, column.table, column.name, typeName(column.type)])
-  // Names may hold anything but a zero character.
+  // NUL is a safe separator, because it is the only character that names cannot contain.
   return { columns, id: md5(parts.join("\0")) }
 }
 
-/** A result that is made of values in memory, as [bytes] values. REQUIRES: each row has a value for each column. */
+/** Encodes in-memory rows as a result of [bytes] values. REQUIRES: each row has a value for each column. */
 export function encodedRows(
   metadata: ResultMetadata,
   rows: readonly (readonly CqlValue[])[],

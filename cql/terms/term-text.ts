@@ -1,20 +1,20 @@
-// A term as text: for people, and for the parser.
+// Formats terms as text, either for display or as CQL that can be parsed again.
 import { Buffer } from "../../runtime/pure.ts"
 import type { Term } from "../language/ast-terms.ts"
 import { typeNodeText } from "../values/types.ts"
 import { inHashOrder } from "./hash-order.ts"
 
-/** As messages and the names of result columns have it: a quotation mark within a string is not doubled there. */
+/** Formats a term for error messages and result column names. Quotes inside strings are not escaped. */
 export function termText(term: Term): string {
   return textOf(term, { quote: plainQuotes, fields: hashedFields })
 }
 
-/** As `termText`, of what is itself selected: its fields stay in their order. */
+/** Like `termText`, for a term that is itself a selector. UDT fields keep their written order. */
 export function selectedText(term: Term): string {
   return textOf(term, { quote: plainQuotes, fields: asGiven })
 }
 
-/** As CQL, which reads back as the same term. */
+/** Formats a term as CQL that parses back to the same term. */
 export function termCql(term: Term): string {
   return textOf(term, { quote: quoteString, fields: asGiven })
 }
@@ -64,12 +64,12 @@ function textOf(term: Term, manner: Manner): string {
   }
 }
 
-/** A string constant. */
+/** Formats text as a CQL string literal. */
 export function quoteString(text: string): string {
   return `'${text.replaceAll("'", "''")}'`
 }
 
-/** Cassandra keeps the fields of a literal in a hash table of Java's, and shows them as they lie there. */
+/** Orders the fields of a UDT literal as Cassandra prints them, which is the iteration order of a Java HashMap. */
 function hashedFields(fields: Fields): Fields {
   return inHashOrder(fields, ({ name }) =>
     Buffer.from(name).reduceRight((sum, byte) => (Math.imul(31, sum) + ((byte << 24) >> 24)) | 0, 1),

@@ -1,4 +1,5 @@
-// What a term becomes when it is compiled for a receiver: something that gives serialised bytes once the values are bound.
+// Compiled terms. A term is compiled for a receiver (the column or pseudo-column that takes its value), and yields
+// serialized bytes once the request's values are bound.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import type { Schema, TableSchema } from "../../data/schema.ts"
@@ -14,35 +15,40 @@ export type TermValue = Buffer | null | typeof UNSET
 
 export interface CompiledTerm {
   readonly receiver: ColumnSpecification
-  /** A bare bind marker: its index in the bound values; -1 otherwise. */
+  /** The index in the bound values if the term is just a bind marker, otherwise -1. */
   readonly marker: number
-  /** The bytes when they are known already (null: the value null); undefined when they depend on the bound values or on the moment. */
+  /**
+   * The value, which may be null, if it is known at compile time. Undefined if it must be evaluated for each execution.
+   */
   readonly constant: Buffer | null | undefined
-  /** Possibly a view of the bound values' buffer. Throws InvalidRequestError. */
+  /** Evaluates the term. The result may point into the request's buffer. Throws InvalidRequestError. */
   value(values: BoundValues): TermValue
 }
 
-/** What compiling a statement needs. */
+/** The context for compiling a statement. */
 export interface CompileContext {
   readonly schema: Schema
   /** The session's keyspace. */
   readonly keyspace: string | null
   readonly variables: BindVariables
   readonly functions: FunctionContext
-  /** Columns that are masked show their masks; absent: no. */
+  /** True if masked columns must return their masked values. The default is false. */
   readonly hidesMasked?: boolean
   /** The table that the query names, when a view is read in its place. token() takes that table's partition key. */
   readonly tokenTable?: TableSchema
 }
 
-/** What compiling a term needs: `table` for token(), and the keyspace in which user types are looked up. */
+/**
+ * The context for compiling a term. `table` supplies the partition key for token() and the keyspace in which UDTs are
+ * looked up.
+ */
 export interface TermContext extends CompileContext {
   readonly table: TableSchema | null
-  /** The nodes of a selection that come from the definition of a view. They give null where they fail. */
+  /** The nodes of a selection that come from a view's definition. They yield null instead of failing. */
   readonly viewNodes?: ReadonlySet<Selectable> | undefined
 }
 
-/** A receiver that is no column: `[limit]`, `in(k)`, `value(m)`. */
+/** Returns a receiver that is not a real column, such as `[limit]`, `in(k)` or `value(m)`. */
 export function pseudoReceiver(column: ColumnSpecification, name: string, type: CqlType): ColumnSpecification {
   return { keyspace: column.keyspace, table: column.table, name, type }
 }

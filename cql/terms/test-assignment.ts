@@ -1,4 +1,5 @@
-// Can a term be a value of a type? Asked before a term is compiled, for messages and to choose among functions.
+// Type checking of terms, like Cassandra's testAssignment: whether a term is assignable to a type exactly, weakly or
+// not at all. It runs before a term is compiled, to produce error messages and to resolve function overloads.
 import type { CqlType } from "../../data/cql-type.ts"
 import { InvalidRequestError } from "../errors.ts"
 import type { FunctionArgument, FunctionSite } from "../functions/function.ts"
@@ -47,7 +48,10 @@ export function testAssignment(term: Term, type: CqlType, context: TermContext):
   }
 }
 
-/** A call that fits no type says so itself when it is compiled, and better than the call around it could. */
+/**
+ * Tests a function call's return type. A call that cannot be resolved counts as weakly assignable, so that compiling it
+ * reports a more precise error than the enclosing call would.
+ */
 function testCall(term: FunctionNode<Term>, type: CqlType, context: TermContext): Assignable {
   try {
     const returnType = functionReturnType(term, type, context)
@@ -60,7 +64,7 @@ function testCall(term: FunctionNode<Term>, type: CqlType, context: TermContext)
   }
 }
 
-/** The type a term has on its own; null when only its context can tell. */
+/** Returns the term's own type, or null if the type depends on its context. */
 export function inferType(term: Term, context: TermContext): CqlType | null {
   switch (term.kind) {
     case "constant":
@@ -86,7 +90,10 @@ export function inferType(term: Term, context: TermContext): CqlType | null {
   }
 }
 
-/** What each call of a statement has come to, by the name of the receiver's type. Every overload asks about its arguments: nested calls would take exponential time. */
+/**
+ * Memoizes the resolution of each call in a statement, by the name of the receiver's type. Every overload tests its
+ * arguments, so nested calls would otherwise take exponential time.
+ */
 const resolvedCalls = new WeakMap<
   FunctionNode<Term>,
   { readonly variables: TermContext["variables"]; readonly outcomes: Map<string, CqlType | InvalidRequestError | null> }
@@ -140,9 +147,9 @@ export function resolveTypeNode(node: TypeNode, context: TermContext): CqlType {
   return resolveType(node, { keyspace, types: context.schema.keyspaces.get(keyspace)?.types ?? new Map() })
 }
 
-/** Exact when all are; none when one is. */
+/** Returns the weakest result among the terms. */
 function testAll(terms: readonly Term[], type: CqlType, context: TermContext): Assignable {
-  // Nothing in it says what an empty collection holds.
+  // An empty collection has no element that could determine its type.
   if (terms.length === 0) return "weak"
   return weakest(terms.map((term) => testAssignment(term, type, context)))
 }
@@ -175,7 +182,7 @@ function testFields(
   if (type.kind !== "udt") return "none"
   for (const { name, value } of fields) {
     const field = type.fields[fieldIndex(type.fields, name)]
-    // A field that there is not is named when the term is compiled.
+    // An unknown field is reported later, when the term is compiled.
     if (field !== undefined && testAssignment(value, field.type, context) === "none") return "none"
   }
   return "weak"

@@ -1,4 +1,4 @@
-// Which types' values may be read as values of another type: what lets an ascii stand where a text is wanted.
+// Value compatibility between types, which for example allows an ascii value where text is expected.
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 import type { Assignable } from "../values/literals.ts"
@@ -13,7 +13,7 @@ const READABLE_AS: Readonly<Partial<Record<NativeTypeName, readonly NativeTypeNa
   varint: ["int", "bigint"],
 }
 
-/** Can a value of type `from` be assigned to `to`? Being frozen makes no difference. */
+/** Tests whether a value of type `from` can be assigned to `to`. Being frozen makes no difference. */
 export function testType(from: CqlType, to: CqlType): Assignable {
   if (typeName(withoutFrozen(from)) === typeName(withoutFrozen(to))) return "exact"
   if (to.kind !== "native") return "none"

@@ -1,12 +1,12 @@
-// The proleptic Gregorian calendar as days since 1970.
+// Converts dates in the proleptic Gregorian calendar to days since 1970.
 
 const DAYS_PER_ERA = 146_097
 const DAYS_TO_1970 = 719_468
 
-/** Days since 1970-01-01; null when there is no such day. */
+/** Returns the days since 1970-01-01, or null if the date does not exist. */
 export function daysFromDate(year: number, month: number, day: number): number | null {
   if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) return null
-  // Years that start in March end with the leap day; 400 of them are an era.
+  // Count years from March, so that the leap day comes last. An era is the calendar's 400-year cycle.
   const shifted = month <= 2 ? year - 1 : year
   const era = Math.floor(shifted / 400)
   const yearOfEra = shifted - era * 400

@@ -1,14 +1,14 @@
-// Dates and times of day as people write them, in the proleptic Gregorian calendar, to days and milliseconds since
-// 1970. No clock: a zone is an offset, Z, UTC, GMT or a name (time-zones.ts), and none means UTC.
+// Parses dates, times and timestamps in the proleptic Gregorian calendar. The result never depends on the system's
+// clock or time zone. A zone is an offset, Z, UTC, GMT or a name (time-zones.ts), and defaults to UTC.
 import { daysFromDate, daysInMonth } from "./civil-days.ts"
 import { utcFromLocal } from "./time-zones.ts"
 
 const MS_PER_DAY = 86_400_000
 
-/** Years of four digits, or of more with a sign, which `-` may have anyway. */
+/** A year has four digits, or more if it has a sign. A negative year may also have just four. */
 const DATE = /^(\d{4}|\+\d{5,9}|-(?!0000-)\d{4,9})-(\d{2})-(\d{2})$/
 
-/** `2026-01-31` to days since 1970; null when it is no date. */
+/** Parses a date such as `2026-01-31` into days since 1970. Returns null if it is invalid. */
 export function parseDate(text: string): number | null {
   const match = DATE.exec(text)
   return match === null ? null : daysFromDate(Number(match[1]), Number(match[2]), Number(match[3]))
@@ -18,9 +18,9 @@ const TIMESTAMP =
   /^(\d{1,6})-(\d{1,2})-(\d{1,2})(?:[T ](\d{1,2}):(\d{1,2})(?::(\d{1,2})(?:\.(\d{1,9}))?)?)?(?:\s*(Z|UTC|GMT|[+-]\d{2}(?::?\d{2})?)|\s+([A-Z][\w/-]+))?$/
 const DATE_WITH_ZONE = /^\d{4}-\d{2}-\d{2}\D/
 /**
- * `2026-01-31 12:30:15.123+0100` and its shorter forms to milliseconds since 1970; null when it is no timestamp. As in
- * Cassandra a day up to the 31st that its month does not have is its last, and midnight may be 24:00. Only a day by itself may
- * lie before the year 1, or after 9999.
+ * Parses `2026-01-31 12:30:15.123+0100` and its shorter forms into milliseconds since 1970. Returns null if the text is
+ * invalid. As in Cassandra, a day up to 31 that the month does not have is clamped to its last day, and midnight may be
+ * written as 24:00. Only a date without a time or zone may have a signed year, or lie before the year 1.
  */
 export function parseTimestamp(text: string): bigint | null {
   const date = DATE.exec(text.trim())
@@ -59,7 +59,7 @@ function zoneOffsetMinutes(zone: string | undefined): number | null {
 
 const TIME = /^(\d{1,2}):(\d{1,2}):(\d{1,2})(?:\.(\d{1,9}))?$/
 
-/** `12:30:15.123456789` to nanoseconds of the day; null when it is no time. */
+/** Parses a time such as `12:30:15.123456789` into nanoseconds since midnight. Returns null if it is invalid. */
 export function parseTimeOfDay(text: string): bigint | null {
   const match = TIME.exec(text.trim())
   if (match === null) return null

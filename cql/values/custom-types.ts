@@ -1,19 +1,20 @@
-// Types by the name of Cassandra's Java class: 'org.apache.cassandra.db.marshal.Int32Type', or 'Int32Type'. Those that the language has
-// become what it has; CompositeType and its like keep their names, and their values are bytes.
+// Resolves types given as Cassandra's Java class names, such as 'org.apache.cassandra.db.marshal.Int32Type' or
+// 'Int32Type'. A class with a CQL equivalent becomes that type. CompositeType and similar classes keep their names, and
+// their values are blobs.
 import type { CompositeOrder, CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { InvalidRequestError, SyntaxError } from "../errors.ts"
 import { CLASS_PREFIX, NATIVE_CLASS, className } from "../protocol/type-option.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
-/** `Name(argument, alias=>argument, name:argument)`. */
+/** A parsed class name: `Name(argument, alias=>argument, name:argument)`. */
 interface ClassNode {
   readonly name: string
   readonly arguments: readonly { readonly label: string | null; readonly type: ClassNode }[] | null
 }
 
 interface CompositePart {
-  /** Its index, or its letter in a dynamic composite. */
+  /** The component's index, or its alias letter in a DynamicCompositeType. */
   readonly key: string
   readonly type: CqlType
   readonly isReversed: boolean
@@ -28,15 +29,18 @@ const NATIVES: ReadonlyMap<string, CqlType> = new Map<string, CqlType>([
   ["LegacyTimeUUIDType", nativeType("timeuuid")],
   ["", nativeType("blob")],
 ])
-/** Whose values are bytes in the order of their bytes. */
+/** The classes whose values are treated as blobs and compared by bytes. */
 const OPAQUE = new Set(["LexicalUUIDType", "PartitionerDefinedOrder", "EmptyType"])
 
-/** The type that a clustering column of ReversedType has, and its order. */
+/** Returns true if the class is a ReversedType, which makes a clustering column descending. */
 export function isReversedClass(text: string): boolean {
   return isReversedNode(parseClass(text))
 }
 
-/** `userType`: the one of this keyspace and name, or throws. Throws SyntaxError and InvalidRequestError. */
+/**
+ * Resolves a class name to a CQL type. `userType` looks up a UDT and throws if it does not exist. Throws SyntaxError or
+ * InvalidRequestError.
+ */
 export function customType(
   text: string,
   userType: (keyspace: string, name: string) => CqlType,
@@ -123,13 +127,13 @@ class ClassResolver {
     )
   }
 
-  /** Resolves the arguments of the class `simple`, which takes between `least` and `most` of them. */
+  /** Resolves the arguments of the class `simple`, which takes between `min` and `max` of them. */
   #parts(simple: string, given: ClassNode["arguments"], least: number, most: number): CqlType[] {
     if (given === null || given.length < least || given.length > most) return this.#invalidDefinition(simple)
     return given.map(({ type }) => this.resolve(type))
   }
 
-  /** As a type in angle brackets. */
+  /** Validates and freezes a type that is nested in another type. */
   #part(type: CqlType, isOrdered: boolean): CqlType {
     if (type.kind === "native" && type.name === "counter")
       throw new InvalidRequestError(`Counters are not allowed inside collections: '${this.#text}'`)
@@ -227,5 +231,5 @@ function parseClass(text: string): ClassNode {
 }
 
 const MAX_DEPTH = 50
-/** The protocol counts them in 16 bits. */
+/** The native protocol encodes the number of components in 16 bits. */
 const MAX_PARTS = 65_535

@@ -1,4 +1,4 @@
-// Reads a duration as text, in each of the four forms that CQL knows, to months, days and nanoseconds.
+// Parses a duration, in any of CQL's four formats, into months, days and nanoseconds.
 import { InvalidRequestError } from "../errors.ts"
 import type { DurationValue } from "../../data/types/operations.ts"
 
@@ -33,7 +33,10 @@ const LONG_MAX = 2n ** 63n - 1n
 
 type Parts = [months: bigint, days: bigint, nanoseconds: bigint]
 
-/** Null when the text is no duration. Throws InvalidRequestError when its units are out of order or add up to too much. */
+/**
+ * Returns null if the text is not a duration. Throws InvalidRequestError if its units are out of order or a total
+ * overflows.
+ */
 export function parseDuration(text: string): DurationValue | null {
   const negative = text.startsWith("-")
   const parts = parseParts(negative ? text.slice(1) : text)
@@ -68,7 +71,7 @@ function parseParts(text: string): Parts | null {
   return parseUnits(text)
 }
 
-/** `1y2mo3w4d5h6m7s8ms9us10ns`. */
+/** Parses the format `1y2mo3w4d5h6m7s8ms9us10ns`. */
 function parseUnits(text: string): Parts | null {
   if (!/^(?:\d+(?:y|mo|w|d|h|ms|m|s|us|\u00b5s|ns))+$/i.test(text)) return null
   const parts: Parts = [0n, 0n, 0n]
@@ -91,7 +94,10 @@ function parseUnits(text: string): Parts | null {
   return parts
 }
 
-/** A span of time in milliseconds. Null when the text is no duration, or has months, which have no fixed length. */
+/**
+ * Parses a duration into milliseconds. Returns null if the text is not a duration, or has months, which have no fixed
+ * length.
+ */
 export function durationMs(text: string): number | null {
   const value = parseDuration(text)
   return value === null || value.months !== 0 ? null : value.days * 86_400_000 + Number(value.nanoseconds) / 1e6

@@ -2,7 +2,9 @@ import type { UdtField } from "../../data/cql-type.ts"
 
 const known = new WeakMap<readonly UdtField[], ReadonlyMap<string, number>>()
 
-/** The position of a user type's field, or -1. By a map, because a statement may name thousands of fields. */
+/**
+ * Returns the position of a UDT's field, or -1. It uses a cached map, because a statement may name thousands of fields.
+ */
 export function fieldIndex(fields: readonly UdtField[], name: string): number {
   let indexes = known.get(fields)
   if (indexes === undefined) {

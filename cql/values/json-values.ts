@@ -1,5 +1,5 @@
-// JSON to serialised values, as INSERT JSON takes it. Numbers keep their digits: they are read from the text, not as
-// doubles. Every type also takes a string that holds the value.
+// Converts JSON to serialized values, for INSERT JSON. Numbers are read from their source text rather than as doubles,
+// so they lose no precision. Every type also accepts a string that contains the value.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
@@ -14,10 +14,10 @@ import { encodeConstant } from "./literals.ts"
 import { valueOfText } from "./text-values.ts"
 import { fieldIndex } from "./field-index.ts"
 
-/** Of a member of an object, in UTF-16 units: the limit of Jackson, with which Cassandra reads JSON. */
+/** The maximum length of an object key, in UTF-16 code units. It is the limit of Jackson, Cassandra's JSON parser. */
 const MAX_NAME_LENGTH = 50_000
 
-/** A number by its digits. */
+/** A JSON number, kept as its source text. */
 class JsonNumber {
   readonly text: string
   constructor(text: string) {
@@ -32,7 +32,7 @@ const MAX_DEPTH = 1000
 
 export type JsonValue = null | boolean | string | JsonNumber | readonly JsonValue[] | ReadonlyMap<string, JsonValue>
 
-/** Throws the built-in SyntaxError. What follows the first value is not looked at. */
+/** Parses JSON, ignoring any text after a leading object or array. Throws the built-in SyntaxError. */
 export function parseJson(text: string): JsonValue {
   // Reviving and encoding recurse, so the depth is checked first.
   if (text.length > MAX_DEPTH) endOfFirst(text)
@@ -46,8 +46,8 @@ export function parseJson(text: string): JsonValue {
 }
 
 /**
- * Where the object or array ends that the text begins with; -1: it begins with neither, or has no end. Throws the
- * built-in SyntaxError when it is nested too deeply.
+ * Returns the end offset of the object or array at the start of the text, or -1 if there is none or it is unterminated.
+ * Throws the built-in SyntaxError if it is nested too deeply.
  */
 function endOfFirst(text: string): number {
   const start = text.search(/\S/)
@@ -66,7 +66,8 @@ function endOfFirst(text: string): number {
 }
 
 function parseWhole(text: string): JsonValue {
-  // The third argument of a reviver holds the source of a primitive value; the library types do not know it yet.
+  // A reviver's third argument holds the source text of a primitive value. TypeScript's library types do not declare
+  // it.
   const revive = (key: string, value: unknown, context?: { readonly source: string }): unknown => {
     if (key.length > MAX_NAME_LENGTH) throw nameTooLong(key)
     if (typeof value === "number") return new JsonNumber(context?.source ?? String(value))
@@ -88,7 +89,7 @@ function nameTooLong(name: string): SyntaxError {
   )
 }
 
-/** Null for a JSON null. Throws InvalidRequestError. */
+/** Serializes a JSON value as the given type. Returns null for a JSON null. Throws InvalidRequestError. */
 export function encodeJson(type: CqlType, json: JsonValue, nowMicros: () => number): Buffer | null {
   if (json === null) return null
   const encode = (inner: CqlType, value: JsonValue): Buffer | null => encodeJson(inner, value, nowMicros)
@@ -141,7 +142,7 @@ const ARRAY_KINDS: Readonly<Record<string, string>> = {
   tuple: " representation of a tuple",
 }
 
-/** A collection may come as a string that holds its JSON. */
+/** Returns the elements of a JSON array, which may also be given as a string that contains one. */
 function arrayOf(kind: string, json: JsonValue): readonly JsonValue[] {
   const value = typeof json === "string" ? parsedInside(json) : json
   if (!Array.isArray(value))
@@ -200,14 +201,14 @@ function encodeUserType(
   return packTuple(fields.map((field) => encode(field.type, given.get(field.name) ?? null)))
 }
 
-/** Names in lower case, unless they carry double quotes of their own. */
+/** Case-folds keys like CQL identifiers: they become lower case unless they are wrapped in double quotes. */
 export function foldNames(map: ReadonlyMap<string, JsonValue>): Map<string, JsonValue> {
   return new Map(
     [...map].map(([name, value]) => [/^".*"$/s.test(name) ? name.slice(1, -1) : name.toLowerCase(), value]),
   )
 }
 
-/** What messages say is wanted. */
+/** The description of the expected value in error messages, by type. */
 const WANTED: Partial<Record<NativeTypeName, string>> = {
   ascii: "an ascii string",
   text: "a UTF-8 string",
@@ -253,7 +254,10 @@ function encodeNativeText(name: NativeTypeName, text: string, nowMicros: () => n
   return Buffer.from(text.slice(2), "hex")
 }
 
-/** The constant of CQL that says the same as a number or a boolean; null when it is no value of the type. */
+/**
+ * Converts a JSON number or boolean to the equivalent CQL constant. Returns null if it is not a valid value of the
+ * type.
+ */
 function constantOf(name: NativeTypeName, json: JsonValue): Constant | null {
   if (typeof json === "boolean")
     return name === "boolean" ? { kind: "constant", type: "boolean", text: String(json) } : null
@@ -262,7 +266,7 @@ function constantOf(name: NativeTypeName, json: JsonValue): Constant | null {
   switch (name) {
     case "tinyint":
     case "smallint":
-      // Their own refusal names the number.
+      // These two types have their own error message, which quotes the number.
       if (!json.isInteger)
         throw new InvalidRequestError(`Unable to make ${name === "tinyint" ? "byte" : "short"} from '${textOf(json)}'`)
       return constant

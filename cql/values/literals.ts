@@ -1,5 +1,5 @@
-// Constants as serialised values: which type a constant fits, and how its text becomes bytes. The messages are those of
-// Cassandra's types.
+// Serializes CQL constants: decides which types a constant can be assigned to, and converts its text to bytes. The
+// error messages are those of Cassandra's types.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { parseInet } from "../../data/types/inet.ts"
@@ -39,9 +39,9 @@ const FITS: Readonly<Record<ConstantType, ReadonlySet<NativeTypeName>>> = {
   duration: new Set(["duration"]),
 }
 
-/** Can the constant be a value of the type? Exact: it is the type the constant would have on its own. */
+/** Tests whether the constant can be a value of the type. The result is "exact" for the constant's preferred type. */
 export function testConstant(constant: Constant, type: CqlType): Assignable {
-  // '1:a' (text-values.ts).
+  // A tuple can be written as one constant, such as '1:a' (text-values.ts).
   if (type.kind === "tuple") return "weak"
   if (type.kind !== "native") return "none"
   if (preferredType(constant) === type.name) return "exact"
@@ -49,7 +49,7 @@ export function testConstant(constant: Constant, type: CqlType): Assignable {
   return FITS[constant.type].has(type.name) ? "weak" : "none"
 }
 
-/** Types by class name whose values may be written as texts (text-values.ts) as well as in hexadecimal. */
+/** Returns true for the custom types whose values can be written as text (text-values.ts) as well as in hexadecimal. */
 export function hasTextForm(type: CqlType): boolean {
   return (
     type.kind === "native" &&
@@ -57,7 +57,7 @@ export function hasTextForm(type: CqlType): boolean {
   )
 }
 
-/** The type a constant has where nothing else decides. */
+/** Returns the type that a constant has when its context does not determine one. */
 export function preferredType(constant: Constant): NativeTypeName {
   switch (constant.type) {
     case "string":
@@ -84,7 +84,10 @@ function isAscii(text: string): boolean {
   return true
 }
 
-/** REQUIRES: a native type for which testConstant is not "none". Throws InvalidRequestError when the text is no value of the type. */
+/**
+ * Serializes a constant. Throws InvalidRequestError if its text is not a valid value of the type. REQUIRES: a native
+ * type for which `testConstant` is not "none".
+ */
 export function encodeConstant(constant: Constant, type: CqlType, nowMicros: () => number): Buffer {
   const name = (type as Extract<CqlType, { kind: "native" }>).name
   if (constant.type === "string") return encodeString(constant.text, name, nowMicros)
@@ -190,7 +193,7 @@ const DAYS_SHIFT = 2 ** 31
 
 function encodeDate(text: string): Buffer {
   if (/^-?\d+$/.test(text)) {
-    // A number is the serialised form: days counted from 2^31 days before 1970.
+    // An integer is taken as the serialized form, in which 1970-01-01 is day 2^31.
     const days = parseInteger(text)
     if (days < 0n || days > 0xffffffffn)
       throw new InvalidRequestError(`Unable to make unsigned int (for date) from: '${text}'`)
@@ -226,7 +229,7 @@ function inRange(text: string, bits: number, message: string): bigint {
   return value
 }
 
-/** The scale is a 32-bit number, as it is stored. */
+/** Parses a decimal. Its scale must fit in 32 bits, as in the serialized form. */
 function parseDecimal(text: string): DecimalValue {
   const match = /^(-?\d+)(?:\.(\d*))?(?:[eE]([+-]?\d+))?$/.exec(text)
   const fraction = match?.[2] ?? ""

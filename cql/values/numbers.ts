@@ -1,5 +1,6 @@
-// Numbers of CQL's ten numeric types as JavaScript values: bigint for the whole ones, number for float and double,
-// unscaled digits and scale for decimal. For aggregates, casts, arithmetic; not for the path of every row.
+// Converts CQL's numeric types to and from JavaScript values: bigint for integers, number for float and double, and
+// unscaled value plus scale for decimal. Aggregates, casts and arithmetic use these functions; they are not meant for
+// the hot path of plain reads and writes.
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { CqlType } from "../../data/cql-type.ts"
 import { decodeVarint, encodeVarint } from "../../data/types/integers.ts"
@@ -11,7 +12,7 @@ export const NUMERIC_TYPES = [...INTEGER_TYPES, "float", "double", "decimal"] as
 export type IntegerName = (typeof INTEGER_TYPES)[number]
 export type NumericName = (typeof NUMERIC_TYPES)[number]
 
-/** unscaled × 10^-scale. */
+/** The value unscaled × 10^-scale, like Java's BigDecimal. */
 export interface Decimal {
   readonly unscaled: bigint
   readonly scale: number
@@ -35,8 +36,8 @@ const SIZES: Readonly<Record<Exclude<IntegerName, "varint">, number>> = {
 }
 
 /**
- * Calculating with a number of millions of digits, or writing them out, takes seconds in which nobody else is served. Each number in a
- * statement, and each that is calculated with, has so many digits or bytes at most; larger ones are only kept.
+ * Limits on numeric literals (in digits) and on operands (in bytes). Computing with or printing a number of millions of
+ * digits would block the event loop for seconds. Larger numbers can only be stored and returned.
  */
 const MOST_DIGITS = 100_000
 const MOST_BYTES = 64 * 1024
@@ -49,20 +50,23 @@ export function checkNumberSize(bytes: Uint8Array): void {
     )
 }
 
-/** A whole number of any type. Throws as `checkNumberSize`. */
+/** Decodes an integer of any type. Throws InvalidRequestError if it is too large to compute with. */
 export function decodeInteger(bytes: Uint8Array): bigint {
   checkNumberSize(bytes)
   return decodeVarint(bytes)
 }
 
-/** REQUIRES: digits, perhaps behind a sign. Throws InvalidRequestError when there are too many. */
+/**
+ * Parses an integer. Throws InvalidRequestError if it has too many digits. REQUIRES: the text is digits with an
+ * optional sign.
+ */
 export function parseInteger(text: string): bigint {
   if (text.length > MOST_DIGITS)
     throw new InvalidRequestError(`A number may have ${MOST_DIGITS} digits at most, not ${text.length}`)
   return BigInt(text)
 }
 
-/** Fixed-size types wrap around, as Java's do. */
+/** Serializes an integer. Fixed-size types wrap around on overflow, as in Java. */
 export function encodeInteger(name: IntegerName, value: bigint): Buffer {
   if (name === "varint") return encodeVarint(value)
   const size = SIZES[name]
@@ -79,7 +83,7 @@ export function decodeDecimal(bytes: Uint8Array): Decimal {
   const source = asBuffer(bytes)
   return { scale: source.readInt32BE(0), unscaled: decodeInteger(source.subarray(4)) }
 }
-/** Throws InvalidRequestError when the scale is no 32-bit number: that of a product may be any. */
+/** Throws InvalidRequestError if the scale does not fit in 32 bits, which can happen after a multiplication. */
 export function encodeDecimal(value: Decimal): Buffer {
   if (value.scale !== (value.scale | 0)) throw new InvalidRequestError(`A decimal's scale cannot be ${value.scale}`)
   const scale = Buffer.alloc(4)
@@ -95,7 +99,7 @@ export function decodeFloating(name: NumericName, bytes: Uint8Array): number {
 }
 export function encodeFloating(name: "float" | "double", value: number): Buffer {
   const out = Buffer.alloc(name === "float" ? 4 : 8)
-  // What bits a calculation leaves in a NaN is up to the processor and the engine.
+  // Write the canonical NaN, because the bits of a computed NaN depend on the processor and the JavaScript engine.
   if (Number.isNaN(value)) out.writeUInt16BE(name === "float" ? 0x7fc0 : 0x7ff8)
   else if (name === "float") out.writeFloatBE(value)
   else out.writeDoubleBE(value)
@@ -108,14 +112,14 @@ export function decodeAsNumber(name: NumericName, bytes: Uint8Array): number {
   return Number(decodeInteger(bytes))
 }
 
-/** REQUIRES: no floating type; those go by way of their text. */
+/** REQUIRES: the type is not float or double. Those are converted through their text form. */
 export function decodeAsDecimal(name: NumericName, bytes: Uint8Array): Decimal {
   if (name === "decimal") return decodeDecimal(bytes)
   assert(isInteger(name), "a whole number")
   return { unscaled: decodeInteger(bytes), scale: 0 }
 }
 
-/** Of a floating number as Java prints it. Throws InvalidRequestError for NaN and the infinities. */
+/** Parses a floating-point number in Java's output format. Throws InvalidRequestError for NaN and the infinities. */
 export function parseDecimal(text: string): Decimal {
   const match = /^(-?)(\d+)(?:\.(\d+))?(?:E(-?\d+))?$/.exec(text)
   if (match === null) throw new InvalidRequestError(`${text} is no decimal`)
@@ -124,7 +128,10 @@ export function parseDecimal(text: string): Decimal {
   return { unscaled: digits, scale: fraction.length - Number(match[4] ?? 0) }
 }
 
-/** A scale is any 32-bit number, so that two bytes of digits may stand for gigabytes: nothing is calculated with those. */
+/**
+ * The largest power of ten that is computed. A scale can be any 32-bit number, so a decimal of a few bytes could
+ * otherwise expand to gigabytes.
+ */
 const MAX_SHIFT = 10_000
 
 /** 10^exponent. Throws InvalidRequestError when it is too large to calculate with. */
@@ -134,12 +141,15 @@ export function powerOfTen(exponent: number): bigint {
   return 10n ** BigInt(exponent)
 }
 
-/** Whole part, rounded towards zero. */
+/** Returns the integer part, rounded towards zero. */
 export function decimalToInteger(value: Decimal): bigint {
   return rescale(value, 0)
 }
 
-/** As java.math.BigDecimal prints: plain, or with an exponent when the number is very small or its scale negative. */
+/**
+ * Formats a decimal like java.math.BigDecimal: in plain notation, or with an exponent if the number is very small or
+ * its scale is negative.
+ */
 export function decimalText(value: Decimal): string {
   const negative = value.unscaled < 0n
   const digits = (negative ? -value.unscaled : value.unscaled).toString()
@@ -159,14 +169,14 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
   return { unscaled: rescale(a, scale) + rescale(b, scale), scale }
 }
 
-/** The unscaled digits at another scale; digits are cut towards zero. */
+/** Returns the unscaled value at another scale, truncating towards zero. */
 export function rescale(value: Decimal, scale: number): bigint {
   const shift = scale - value.scale
   if (value.unscaled === 0n || (shift < -MAX_SHIFT && -shift >= precisionOf(value))) return 0n
   return shift >= 0 ? value.unscaled * powerOfTen(shift) : value.unscaled / powerOfTen(-shift)
 }
 
-/** The number of its unscaled digits. */
+/** Returns the number of digits in the unscaled value. */
 export function precisionOf({ unscaled }: Decimal): number {
   return (unscaled < 0n ? -unscaled : unscaled).toString().length
 }

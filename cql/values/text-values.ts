@@ -1,5 +1,6 @@
-// Values that stand within a text: strings in JSON, the parts of a tuple that is written as one constant, '1:a'. Each type
-// reads its own form, which is wider than that of its constants in CQL: +1, TRUE, an empty text for an empty value.
+// Parses values that are embedded in text: JSON strings, and the parts of a tuple written as one constant, such as
+// '1:a'. The syntax of each type is more lenient than that of its CQL constants. For example, it allows +1, TRUE, and
+// an empty string for an empty value.
 import { Buffer } from "../../runtime/pure.ts"
 import type { CompositeOrder, CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { MAX_COMPONENT_BYTES, packComponent } from "../../data/types/composite.ts"
@@ -14,13 +15,16 @@ const NOTHING = Buffer.alloc(0)
 
 type TupleType = Extract<CqlType, { kind: "tuple" | "udt" }>
 
-/** A constant where a tuple is wanted: its text, or in hexadecimal its bytes. Throws InvalidRequestError. */
+/**
+ * Serializes a constant that is assigned to a tuple. It is either the tuple's text form or its bytes in hexadecimal.
+ * Throws InvalidRequestError.
+ */
 export function encodeTupleConstant({ type: form, text }: Constant, type: TupleType, nowMicros: () => number): Buffer {
   if (form !== "hex") return tupleOfText(type, text, nowMicros)
   return bytesOfHex(type, text.slice(2))
 }
 
-/** Throws InvalidRequestError. */
+/** Serializes a value from its text form. Throws InvalidRequestError. */
 export function valueOfText(type: CqlType, text: string, nowMicros: () => number): Buffer {
   switch (type.kind) {
     case "native":
@@ -42,7 +46,7 @@ function bytesOfHex(type: CqlType, text: string): Buffer {
   return bytes
 }
 
-/** Parts have colons between them, @ is null, and a backslash before either makes it a letter. */
+/** Parses a tuple's text form. Colons separate the parts, `@` is null, and a backslash escapes either character. */
 function tupleOfText(type: TupleType, text: string, nowMicros: () => number): Buffer {
   if (text === "") return Buffer.alloc(0)
   const types = type.kind === "tuple" ? type.elements : type.fields.map((field) => field.type)
@@ -59,7 +63,10 @@ function tupleOfText(type: TupleType, text: string, nowMicros: () => number): Bu
   )
 }
 
-/** '1:a', and with the aliases of a dynamic one 'i@1:s@a'. A last part ! or _ stands behind or before all that begin like this. */
+/**
+ * Parses a composite such as '1:a', or 'i@1:s@a' with the aliases of a DynamicCompositeType. A final part `!` or `_`
+ * makes it sort after or before all values with this prefix.
+ */
 function compositeOfText({ components, aliases }: CompositeOrder, text: string, nowMicros: () => number): Buffer {
   const parts = text === "" ? [] : text.split(/(?<!\\):/)
   const end = parts.at(-1) === "!" ? 1 : parts.at(-1) === "_" ? -1 : 0
@@ -69,7 +76,7 @@ function compositeOfText({ components, aliases }: CompositeOrder, text: string, 
       const alias = aliases !== undefined && part[1] === "@" ? part.charAt(0) : null
       const type = alias === null ? components[index] : aliases?.[alias]
       if (type === undefined) throw new InvalidRequestError(`Invalid composite literal: no type for its part '${part}'`)
-      // A value that ends in ! or a backslash is written with one more ! behind it.
+      // A value that ends in `!` or a backslash is written with an extra `!`, which is removed here.
       const value = valueOfText(
         type,
         part
@@ -87,7 +94,7 @@ function compositeOfText({ components, aliases }: CompositeOrder, text: string, 
 
 const WHOLE = /^[+-]?\d+$/
 const DECIMAL = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i
-/** As Java reads it: with blanks around it, and a letter for its size. */
+/** Java's syntax for floating-point numbers, which allows surrounding whitespace and a type suffix. */
 const FLOATING = /^\s*([+-]?(?:NaN|Infinity|(?:\d+(?:\.\d*)?|\.\d+)(?:[eE][+-]?\d+)?(?=[dDfF]?\s*$)))[dDfF]?\s*$/
 const JAVA_NAMES: Partial<Record<NativeTypeName, string>> = {
   tinyint: "byte",
@@ -98,13 +105,14 @@ const JAVA_NAMES: Partial<Record<NativeTypeName, string>> = {
 }
 
 function nativeOfText(name: NativeTypeName, text: string, nowMicros: () => number): Buffer {
-  // Cassandra takes it for every type but date and time, and has values then that cannot be read.
+  // An empty string is an empty value if the type allows one. Cassandra accepts it for every type except date and time,
+  // and so stores values that cannot be read.
   if (text === "" && validate({ kind: "native", name }, NOTHING) === null) return Buffer.alloc(0)
   const form = formOf(name, text)
   return encodeConstant({ kind: "constant", ...form }, { kind: "native", name }, nowMicros)
 }
 
-/** The constant of CQL that says the same. Throws InvalidRequestError when there is none. */
+/** Converts the text to the equivalent CQL constant. Throws InvalidRequestError if there is none. */
 function formOf(name: NativeTypeName, text: string): { readonly type: ConstantType; readonly text: string } {
   const refuse = (message: string): never => {
     throw new InvalidRequestError(message)

@@ -1,11 +1,11 @@
-// Time zones by name, in timestamp literals: places (Europe/Berlin) and the usual abbreviations. The rules are those that
-// Node.js brings along (Intl). As in Java, an abbreviation stands for a zone, not for an offset: "PST" in July is
-// daylight time.
+// Named time zones in timestamp literals: IANA names such as Europe/Berlin, and common abbreviations. The rules come
+// from Node.js (Intl). As in Java, an abbreviation stands for a zone rather than an offset, so "PST" in July means
+// daylight saving time.
 import { daysFromDate } from "./civil-days.ts"
 
 const MS_PER_DAY = 86_400_000
 
-/** Abbreviations that everybody reads alike; IST, BST and their like are not among them. */
+/** The abbreviations with one commonly understood meaning. Ambiguous ones such as IST and BST are excluded. */
 const ABBREVIATIONS: ReadonlyMap<string, string> = new Map([
   ["AEDT", "Australia/Sydney"],
   ["AEST", "Australia/Sydney"],
@@ -34,13 +34,17 @@ const PLACE = /^(?!Etc\/)[A-Z][A-Za-z_]+(?:\/[A-Z][A-Za-z_-]+)+$/
 
 const formats = new Map<string, Intl.DateTimeFormat | null>()
 
-/** What a clock in the zone shows to the moment it shows it; null when there is no such zone. `localMs`: as if it were UTC. */
+/**
+ * Converts a local time in the zone to UTC, or returns null if the zone is unknown. `localMs` is the local time,
+ * encoded as if it were UTC.
+ */
 export function utcFromLocal(zone: string, localMs: number): number | null {
   const format = formatOf(zone)
   if (format === null) return null
   const before = offsetAt(format, localMs - MS_PER_DAY)
   const after = offsetAt(format, localMs + MS_PER_DAY)
-  // An hour that comes twice is the first; one that is left out is counted from before.
+  // An ambiguous local time resolves to its first occurrence. A time in a gap uses the offset from before the
+  // transition.
   for (const offset of [Math.max(before, after), Math.min(before, after)]) {
     if (offsetAt(format, localMs - offset) === offset) return localMs - offset
   }
@@ -75,7 +79,7 @@ function newFormat(timeZone: string | null): Intl.DateTimeFormat | null {
   }
 }
 
-/** Milliseconds that clocks in the zone are ahead of UTC. */
+/** Returns the zone's offset from UTC at the given instant, in milliseconds. */
 function offsetAt(format: Intl.DateTimeFormat, utcMs: number): number {
   const shown = new Map(format.formatToParts(utcMs).map(({ type, value }) => [type, value]))
   const number = (part: Intl.DateTimeFormatPartTypes): number => Number(shown.get(part))

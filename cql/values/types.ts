@@ -1,5 +1,5 @@
-// From a type as written to a type of the schema: user types are looked up, freezing goes all the way down, and what
-// Cassandra forbids is refused in its words.
+// Resolves types as written in CQL into schema types, and provides utilities for those. UDTs are looked up, freezing is
+// applied recursively, and types that Cassandra forbids are rejected with its error messages.
 import { type CqlType, type NativeTypeName, isMultiCell } from "../../data/cql-type.ts"
 import type { TypeDescriptor } from "../../data/schema.ts"
 import { NATIVE_TYPE_NAMES, nativeType, quoteIdentifier } from "../../data/types/type-name.ts"
@@ -10,7 +10,7 @@ import { customType } from "./custom-types.ts"
 
 const NATIVE_TYPES: ReadonlySet<string> = new Set(NATIVE_TYPE_NAMES)
 
-/** Where user types are found: those of one keyspace, by name. */
+/** The UDTs that a type can refer to: those of one keyspace, by name. */
 export interface TypeScope {
   readonly keyspace: string
   readonly types: ReadonlyMap<string, TypeDescriptor>
@@ -67,7 +67,10 @@ function resolve(node: TypeNode, scope: TypeScope, frozen: boolean): CqlType {
   }
 }
 
-/** The protocol counts fields in 16 bits: with more of them clients could not read any column behind. */
+/**
+ * Limits the number of fields. The native protocol encodes it in 16 bits, and an overflow would make the following
+ * columns unreadable for clients.
+ */
 export function checkPartCount(count: number, what: string): void {
   if (count > 0xffff) throw new InvalidRequestError(`${what} cannot have more than 65535 fields (got ${count})`)
 }
@@ -78,7 +81,7 @@ function resolveNative(written: string): CqlType {
   return nativeType(name as NativeTypeName)
 }
 
-/** An element of a collection: not a counter, and of one cell. */
+/** Resolves a collection's element type, which must be neither a counter nor multi-cell. */
 function resolveElement(node: TypeNode, collection: TypeNode, scope: TypeScope, frozen: boolean): CqlType {
   if (node.kind === "user" && !frozen)
     throw new InvalidRequestError(`Non-frozen UDTs are not allowed inside collections: ${typeNodeText(collection)}`)
@@ -93,7 +96,10 @@ function resolveElement(node: TypeNode, collection: TypeNode, scope: TypeScope, 
   return type
 }
 
-/** Its elements have one cell together, whether they are frozen or not: what is written is what clients are told. */
+/**
+ * Resolves a vector type. The whole vector is one cell, whether or not its element type is frozen, and clients see the
+ * element type as it was written.
+ */
 function resolveVector(node: Extract<TypeNode, { kind: "vector" }>, scope: TypeScope): CqlType {
   const element = resolve(node.element, scope, false)
   if (node.dimension <= 0)
@@ -112,13 +118,13 @@ function resolveUserType(node: Extract<TypeNode, { kind: "user" }>, scope: TypeS
   return userType(scope.keyspace, type, frozen)
 }
 
-/** The type of a column of the user type. */
+/** Returns the column type for a UDT definition. */
 export function userType(keyspace: string, type: TypeDescriptor, frozen: boolean): CqlType {
   const fields = frozen ? type.fields.map((field) => ({ name: field.name, type: freeze(field.type) })) : type.fields
   return { kind: "udt", keyspace, name: type.name, fields, frozen }
 }
 
-/** The same type with everything in it frozen. */
+/** Returns the type with itself and all nested types frozen. */
 export function freeze(type: CqlType): CqlType {
   if (type.kind === "udt" && type.frozen) return type
   switch (type.kind) {
@@ -153,12 +159,12 @@ function isDuration(type: CqlType): boolean {
   return type.kind === "native" && type.name === "duration"
 }
 
-/** True when a duration is anywhere in the type: such a type has no order. */
+/** Returns true if the type is or contains a duration. Such a type has no order. */
 export function referencesDuration(type: CqlType): boolean {
   return innerTypes(type).some(isDuration)
 }
 
-/** True when the user type is the type or anywhere in it. */
+/** Returns true if the type is or contains the given UDT. */
 export function referencesUserType(type: CqlType, keyspace: string, name: string): boolean {
   return innerTypes(type).some((inner) => inner.kind === "udt" && inner.keyspace === keyspace && inner.name === name)
 }
@@ -167,7 +173,7 @@ function innerTypes(type: CqlType): CqlType[] {
   return [type, ...directParts(type).flatMap(innerTypes)]
 }
 
-/** The types that it is made of, without what those are made of. */
+/** Returns the types that are nested directly in this type, one level deep. */
 export function directParts(type: CqlType): readonly CqlType[] {
   switch (type.kind) {
     case "native":
@@ -185,20 +191,20 @@ export function directParts(type: CqlType): readonly CqlType[] {
   }
 }
 
-/** The type with the user type `changed` in its new form wherever it occurs. */
+/** Returns the type with every occurrence of the UDT `changed` updated to its new definition. */
 export function replaceUserType(type: CqlType, keyspace: string, changed: TypeDescriptor): CqlType {
   if (type.kind === "udt" && type.keyspace === keyspace && type.name === changed.name)
     return userType(keyspace, changed, type.frozen)
   return withInnerTypes(type, (inner) => replaceUserType(inner, keyspace, changed))
 }
 
-/** The type with tuples in the place of user types: what a dropped column is remembered by, since it must outlive the user type. */
+/** Replaces UDTs with tuples. A dropped column's type is recorded in this form, because it must outlive the UDT. */
 export function expandUserTypes(type: CqlType): CqlType {
   if (type.kind === "udt") return { kind: "tuple", elements: type.fields.map((field) => expandUserTypes(field.type)) }
   return withInnerTypes(type, expandUserTypes)
 }
 
-/** The type with `change` made to each type it is directly made of. */
+/** Returns the type with `change` applied to each directly nested type. */
 function withInnerTypes(type: CqlType, change: (inner: CqlType) => CqlType): CqlType {
   switch (type.kind) {
     case "native":
@@ -216,7 +222,7 @@ function withInnerTypes(type: CqlType, change: (inner: CqlType) => CqlType): Cql
   }
 }
 
-/** A collection as messages print it: what is frozen says so at every level. */
+/** Formats a collection type for error messages. A frozen collection shows `frozen<>` at every level. */
 function collectionText(node: TypeNode, frozen: boolean): string {
   const inner = (part: TypeNode): string => collectionText(part, frozen)
   const text = (name: string, ...parts: TypeNode[]): string =>
@@ -234,7 +240,7 @@ function collectionText(node: TypeNode, frozen: boolean): string {
   }
 }
 
-/** A type as written, for messages. */
+/** Formats a type as it was written, for error messages. */
 export function typeNodeText(node: TypeNode): string {
   switch (node.kind) {
     case "native":
@@ -253,7 +259,7 @@ export function typeNodeText(node: TypeNode): string {
     case "user":
       return (node.keyspace === null ? "" : quoteIdentifier(node.keyspace) + ".") + quoteIdentifier(node.name)
     case "custom":
-      // As Cassandra, which knows where its classes are.
+      // Qualify short class names with their package, as Cassandra does.
       return `'${node.className.replaceAll(/(?<![\w.])(?=[A-Z]\w*Type\b)/g, CLASS_PREFIX)}'`
   }
 }

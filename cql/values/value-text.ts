@@ -1,4 +1,4 @@
-// Serialised values as text, the way Cassandra prints them: for CAST(x AS text) and for JSON.
+// Formats serialized values as text exactly as Cassandra does, for CAST(x AS text) and for JSON.
 import type { Buffer } from "../../runtime/pure.ts"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { formatInetInFull } from "../../data/types/inet.ts"
@@ -12,7 +12,10 @@ import type { Decimal } from "./numbers.ts"
 
 const NANOSECONDS_PER_SECOND = 1_000_000_000n
 
-/** Null for the empty value of a type that has none. */
+/**
+ * Formats a value of a native type. Returns null for an empty (zero-length) value of a type such as int, which has no
+ * text for it.
+ */
 export function nativeText(name: NativeTypeName, bytes: Buffer): string | null {
   if (name === "blob") return "0x" + bytes.toString("hex")
   if (name === "varint" || name === "decimal") checkNumberSize(bytes)
@@ -40,7 +43,10 @@ export function nativeText(name: NativeTypeName, bytes: Buffer): string | null {
   }
 }
 
-/** As java.lang.Double and Float print: always a fraction, an exponent outside 10^-3..10^7. */
+/**
+ * Formats a number like Java's Double.toString, or Float.toString if `single`. There is always a fraction, and an
+ * exponent outside the range 10^-3 to 10^7.
+ */
 export function javaNumber(value: number, single: boolean): string {
   if (!Number.isFinite(value)) return String(value)
   const [digits, exponent] = shortestDigits(value, single)
@@ -52,7 +58,10 @@ export function javaNumber(value: number, single: boolean): string {
   return `${sign}${whole}.${digits.slice(exponent + 1) || "0"}`
 }
 
-/** The fewest digits that read back as the value, but two where it has them (4.9E-324), and the exponent of the first. */
+/**
+ * Returns the shortest digits that parse back to the value, and the exponent of the first digit. Like Java, it uses two
+ * digits rather than one if that is more accurate (4.9E-324).
+ */
 function shortestDigits(value: number, single: boolean): [string, number] {
   const size = Math.abs(value)
   if (size < 2 ** 63 && Number.isInteger(size)) return wholeDigits(size, single ? 24 : 53)
@@ -67,7 +76,10 @@ function shortestDigits(value: number, single: boolean): [string, number] {
   return [mantissa.replace(/\.0$/, "").replace(".", ""), Number(exponent)]
 }
 
-/** Java 17 writes whole numbers out, but for the digits that the last bit covers: 1.5E10 as a float is 1.50000005E10. */
+/**
+ * Returns the digits of a whole number as Java 17 prints them: all except those below the precision of the last bit.
+ * For example, the float 1.5E10 prints as 1.50000005E10.
+ */
 function wholeDigits(size: number, precision: number): [string, number] {
   const whole = BigInt(size)
   const spare = whole.toString(2).length - precision - 2
@@ -77,9 +89,9 @@ function wholeDigits(size: number, precision: number): [string, number] {
   return [digits.replace(/(?<=.)0+$/, ""), digits.length - 1 + dropped]
 }
 
-/** Year, month and day of a day since 1970-01-01 (proleptic Gregorian). */
+/** Converts days since 1970-01-01 to a date in the proleptic Gregorian calendar. */
 export function civilDate(days: number): { year: number; month: number; day: number } {
-  // Eras of 400 years that begin on 1 March, so that the leap day is the last of its year.
+  // Use 400-year eras that begin on 1 March, so that the leap day is the last day of its year.
   const shifted = days + 719_468
   const era = Math.floor(shifted / 146_097)
   const dayOfEra = shifted - era * 146_097
@@ -98,7 +110,7 @@ export function civilDate(days: number): { year: number; month: number; day: num
 
 const pad = (value: number, size: number): string => String(value).padStart(size, "0")
 
-/** As ISO 8601 has it: years of more than four digits get a sign. */
+/** Formats a year as in ISO 8601, where a year of more than four digits has a sign. */
 function yearText(year: number): string {
   return (year < 0 ? "-" : year > 9999 ? "+" : "") + pad(Math.abs(year), 4)
 }
@@ -108,7 +120,9 @@ export function dateText(days: number): string {
   return `${yearText(year)}-${pad(month, 2)}-${pad(day, 2)}`
 }
 
-/** UTC, with milliseconds and "Z". Years before the first are counted back from it, without a word about it: 2 BC is 0002. */
+/**
+ * Formats a timestamp in UTC, with milliseconds and "Z". Years before 1 AD are printed without an era, so 2 BC is 0002.
+ */
 export function timestampText(ms: bigint, separator: string): string {
   const { days, restMs } = splitDays(ms)
   const { year, month, day } = civilDate(days)
@@ -117,7 +131,10 @@ export function timestampText(ms: bigint, separator: string): string {
 
 const MS_PER_DAY = 86_400_000n
 
-/** Days since 1970 and milliseconds of the day: a 64-bit time fits no double. */
+/**
+ * Splits a timestamp into days since 1970 and milliseconds of the day. Each fits in a double, although the 64-bit
+ * timestamp may not.
+ */
 export function splitDays(ms: bigint): { readonly days: number; readonly restMs: number } {
   const rest = ms % MS_PER_DAY
   const restMs = rest < 0n ? rest + MS_PER_DAY : rest
@@ -170,7 +187,10 @@ const QUOTED: readonly NativeTypeName[] = [
   "uuid",
 ]
 
-/** A value as JSON. `isExact`: numbers that a double may not hold, or for which JSON has no word, are text. */
+/**
+ * Formats a value as JSON. With `isExact`, numbers that may not fit in a double, NaN and the infinities are written as
+ * strings.
+ */
 export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): string {
   if (bytes === null) return "null"
   switch (type.kind) {
@@ -199,7 +219,7 @@ export function jsonText(type: CqlType, bytes: Buffer | null, isExact = false): 
       return `{${type.fields.map((field, index) => `${jsonName(field.name)}: ${jsonText(field.type, parts[index] ?? null, isExact)}`).join(", ")}}`
     }
     case "vector":
-      // Vectors without elements were stored once.
+      // Data written by earlier releases may contain empty vectors.
       return bytes.length === 0
         ? "null"
         : `[${unpackVector(type.element, bytes)
@@ -212,7 +232,7 @@ function nativeJson(name: NativeTypeName, bytes: Buffer, isExact: boolean): stri
   if (name === "timestamp") return JSON.stringify(bytes.length === 0 ? "" : timestampText(bytes.readBigInt64BE(0), " "))
   const text = nativeText(name, bytes)
   if (text === null) return '""'
-  // JSON has no words for these.
+  // JSON cannot represent NaN or the infinities.
   if ((name === "double" || name === "float") && !/\d/.test(text)) return isExact ? `"${text}"` : "null"
   if (isExact && ["bigint", "varint", "decimal", "counter"].includes(name)) return `"${text}"`
   return QUOTED.includes(name) ? JSON.stringify(text) : text
@@ -223,7 +243,7 @@ function jsonKey(type: CqlType, bytes: Buffer): string {
   return text.startsWith('"') ? text : JSON.stringify(text)
 }
 
-/** Names that are not lower case keep their CQL quotes inside the JSON string. */
+/** Formats a name as a JSON key. A name that is not lower case keeps its CQL quotes inside the string. */
 export function jsonName(name: string): string {
   return name === name.toLowerCase() ? JSON.stringify(name) : JSON.stringify(`"${name}"`)
 }
