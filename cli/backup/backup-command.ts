@@ -1,5 +1,5 @@
-// `belvedere backup` and `belvedere restore`. Exit codes: 1 for wrong usage, 2 when it could not be done,
-// and those of PARTIAL_EXIT_CODE.
+// The `belvedere backup` and `belvedere restore` commands. They exit with 1 for a usage error and 2 for a failure. A
+// backup taken with nodes down exits with one of the codes in PARTIAL_EXIT_CODE.
 import { Command } from "commander"
 import { DEFAULTS, parseEndpoint } from "../../node/settings/config.ts"
 import { type Target, UnreachableError, run } from "../../node/admin/admin-client.ts"
@@ -11,7 +11,10 @@ import { statusOf } from "./reachable-nodes.ts"
 import { restoreBackup, verifyViews } from "./restore-backup.ts"
 import { takeBackup } from "./take-backup.ts"
 
-/** A backup that lacks nodes is written, but never exits with 0: a script must not rotate out a complete one for it. */
+/**
+ * Exit codes for a backup that is missing nodes. Such a backup is still written, but it never exits with 0, so that a
+ * rotation script does not delete a complete backup in its favour.
+ */
 const PARTIAL_EXIT_CODE = { nodesMissing: 3, rangesIncomplete: 4 } as const
 
 const EXIT_CODES_HELP = `
@@ -67,6 +70,7 @@ function commandOf(name: string, description: string): Command {
     .option("-p, --port <port>", "its admin port", String(DEFAULTS.adminPort))
 }
 
+/** Returns the admin endpoints of all nodes: those in `--hosts`, or else each member's address with `--port`. */
 async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Promise<Target[]> {
   if (hosts !== undefined) {
     if (hosts.split(",").some((text) => text.trim() === "")) throw new Error("--hosts has an empty address")
@@ -78,7 +82,8 @@ async function targetsOf({ host, port, hosts }: Target & { hosts?: string }): Pr
   const { members, self } = await statusOf({ host, port }).catch((error: unknown) => {
     throw error instanceof UnreachableError ? new Error(`${error.message}. Name a node that is up with -h`) : error
   })
-  // A dead node and its replacement may have the same address and port.
+  // Compare distinct addresses with distinct endpoints, not with the member count: a dead node and its replacement may
+  // have the same address and port.
   const addresses = new Set(members.map(({ address }) => address))
   if (addresses.size < new Set(members.map((member) => `${member.address} ${member.port}`)).size) {
     throw new Error("Nodes share an address: name their admin ports with --hosts")

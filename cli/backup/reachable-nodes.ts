@@ -2,9 +2,10 @@
 import { type Target, UnreachableError, askNode } from "../../node/admin/admin-client.ts"
 import type { ListedMember } from "../nodetool/member-verbs.ts"
 
-/** A host that is switched off, or a process that is frozen, neither answers nor refuses. */
+/** Without a timeout, a request to a powered-off host or a frozen process would hang instead of failing. */
 const STATUS_TIMEOUT_MS = 10_000
 
+/** The response to the `status` operation. Serialized as JSON; property names are part of the format. */
 export interface NodeStatus {
   readonly self: string
   readonly members: readonly ListedMember[]
@@ -12,19 +13,20 @@ export interface NodeStatus {
 
 export interface ReachableNodes {
   readonly targets: readonly Target[]
-  /** Some member of the cluster is not among them. */
+  /** True if at least one member of the cluster is missing from `targets`. */
   readonly isPartial: boolean
 }
 
-/** Throws UnreachableError when the node does not answer in time. */
+/** Fetches a node's view of the cluster. Throws UnreachableError if the node does not respond in time. */
 export async function statusOf(target: Target): Promise<NodeStatus> {
   const signal = AbortSignal.timeout(STATUS_TIMEOUT_MS)
   return (await askNode(target, "status", [], undefined, signal)) as unknown as NodeStatus
 }
 
 /**
- * Only members that are down may be left out. One that is up would go on serving clients while the others pause, and
- * more likely means a wrong port than a failure. Throws an Error for the user.
+ * Returns the targets that respond. A member may be left out only if it is down. A live member that was left out would
+ * keep serving clients while the others pause, and more likely points to a wrong port than to a failure. Throws an
+ * Error whose message is meant for the user.
  */
 export async function reachableNodes(targets: readonly Target[]): Promise<ReachableNodes> {
   const failures: string[] = []
@@ -39,7 +41,8 @@ export async function reachableNodes(targets: readonly Target[]): Promise<Reacha
   )
   const reached = targets.filter((_, index) => answers[index] !== null)
   if (reached.length === 0) throw new Error(failures.join("; "))
-  // Waiting for a silent node has given the others time to mark it as down.
+  // Fetch the statuses again after a failure: while we waited for the unreachable node, the others have had time to
+  // mark it as down.
   const statuses = failures.length > 0 ? await Promise.all(reached.map(statusOf)) : (answers as NodeStatus[])
   const absent = statuses
     .flatMap(({ members }) => members)

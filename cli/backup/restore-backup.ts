@@ -1,10 +1,10 @@
-// Brings a backup into a new cluster of any size, through one of its nodes.
+// Restores a backup into a new cluster of any size, through one of its nodes.
 //
-// 1. Every file is read once, so that a damaged backup changes nothing.
-// 2. The cluster gets the tables (admin/restore-controls.ts).
-// 3. What each SSTable says is written at consistency ALL with its own timestamps, deletions and expiry. That is idempotent: the
-//    replicas' copies merge, and a restore that was interrupted is run again.
-// 4. The cluster gets views and roles. Views are built from their tables, and verified.
+// 1. Read every file once, so that a damaged backup is detected before anything changes.
+// 2. Create the tables (node/admin/restore-controls.ts).
+// 3. Write the contents of each SSTable at consistency ALL, keeping the original timestamps, deletions and expiry
+//    times. This is idempotent: the replicas' copies merge, and an interrupted restore can be run again.
+// 4. Create the views and roles. Views are built from their base tables and then verified.
 import { setTimeout } from "node:timers/promises"
 import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
 import type { JobStatus } from "../../coordinator/views/jobs/job-status.ts"
@@ -19,18 +19,21 @@ import { mutationsOf } from "../../storage/snapshot-rows.ts"
 import { type Parameters, type Target, askNode } from "../../node/admin/admin-client.ts"
 import { type BackupManifest, partsOf, readManifest } from "../../node/admin/backup-manifest.ts"
 
-/** Every node takes mutations of this size, whatever its commit log's segments are. */
+/** The size at which rows are split into mutations. Any node accepts it, regardless of its commit log segment size. */
 const MUTATION_BYTES = 512 * 1024
 const REQUEST_BYTES = 128 * 1024
 const POLL_MS = 100
 
 export interface RestoreResult {
-  /** Each copy counts. */
+  /** The number of rows written, counting each replica's copy separately. */
   readonly rows: number
   readonly manifest: BackupManifest
 }
 
-/** `replicationFactor`: of every keyspace; null: as it was. Throws an Error for the user. */
+/**
+ * Restores the backup in `directory`. `replicationFactor` overrides the factor of every keyspace; null keeps the
+ * factors in the backup. Throws an Error whose message is meant for the user.
+ */
 export async function restoreBackup(
   target: Target,
   directory: string,
@@ -49,7 +52,10 @@ export async function restoreBackup(
   return { rows, manifest }
 }
 
-/** An upgraded node checks the other members itself. An older one would accept the view, but lacks this operation. */
+/**
+ * Throws if the target runs an older release. Such a node would accept the view without checking its rules, and is
+ * recognized by its lack of the `restorecheck` operation. An upgraded node checks the other members itself.
+ */
 async function checkUpgraded(target: Target, view: string): Promise<void> {
   try {
     await askNode(target, "restorecheck", [])
@@ -60,7 +66,10 @@ async function checkUpgraded(target: Target, view: string): Promise<void> {
   }
 }
 
-/** Waits for the build of each view that follows its writes, and yields its name when it is verified. Throws when one differs. */
+/**
+ * Waits for each immediately maintained view to be built, verifies it against its base table, and yields its name.
+ * Throws if a view differs from its base table.
+ */
 export async function* verifyViews(target: Target, { schema }: BackupManifest): AsyncGenerator<string> {
   const views = schema.keyspaces
     .flatMap(({ tables }) => tables)
@@ -87,6 +96,7 @@ export async function* verifyViews(target: Target, { schema }: BackupManifest): 
   }
 }
 
+/** Reads all SSTables of the backup as mutations, limited to each node's `ownedRanges` if the manifest has them. */
 function* mutationsIn(directory: string, { nodes }: BackupManifest): Generator<RowMutation> {
   const disk = new RealDisk()
   for (const node of nodes) {
@@ -105,6 +115,7 @@ function manifestToken(text: string): Token {
   return token
 }
 
+/** Concatenates mutations into request bodies of about REQUEST_BYTES. */
 function* inRequests(mutations: Iterable<RowMutation>): Generator<Buffer> {
   const gathered: Buffer[] = []
   let bytes = 0

@@ -1,11 +1,12 @@
-// A backup of a whole cluster at one moment.
+// Takes a point-in-time backup of a whole cluster.
 //
 // 1. Every node flushes, so that little is left to flush in step 3.
-// 2. Every node stops reading its clients' requests, and finishes those in flight. From here nobody writes.
-// 3. Every node takes a snapshot, and when all have, all serve clients again.
-// 4. The snapshots are fetched, and removed from the nodes.
+// 2. Every node holds its clients: it stops reading requests and finishes those in flight. No client can write now.
+// 3. Every node takes a snapshot. When all have done so, they resume serving clients.
+// 4. The snapshots are downloaded and then removed from the nodes.
 //
-// A node ends its hold by itself after some seconds. Then the snapshots may be of two moments, and the backup fails.
+// A node releases its hold automatically after a few seconds. If that happens, the snapshots may be from different
+// points in time, so the backup fails.
 //
 // Nodes that are down are left out, and the manifest records what may be missing. No step needs the metadata log.
 import { closeSync, existsSync, fsyncSync, mkdirSync, openSync, readdirSync, renameSync, writeFileSync } from "node:fs"
@@ -28,19 +29,22 @@ import { reachableNodes } from "./reachable-nodes.ts"
 
 export interface BackupResult {
   readonly bytes: number
-  /** How long clients had to wait, at most. */
+  /** An upper bound on how long clients were paused. */
   readonly heldMs: number
-  /** How many nodes' files it has. */
+  /** The number of nodes whose files are in the backup. */
   readonly nodes: number
-  /** Null: the backup is complete. */
+  /** The nodes and token ranges that are missing, or null if the backup is complete. */
   readonly gaps: BackupGaps | null
 }
 
-/** `given`: the admin ports of all nodes that are up, at least. Throws an Error for the user. */
+/**
+ * Writes a backup to `directory`, which must be empty or absent. `given` must include the admin endpoint of every live
+ * node. Throws an Error whose message is meant for the user.
+ */
 export async function takeBackup(given: readonly Target[], directory: string): Promise<BackupResult> {
   if (existsSync(directory) && readdirSync(directory).length > 0) throw new Error(`${directory} is not empty`)
   const { targets, isPartial } = await reachableNodes(given)
-  // It will hold all data, and the hashes of all passwords.
+  // Only the owner gets access, because the directory will hold all data and all password hashes.
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const partial: Parameters = isPartial ? [["partial", ""]] : []
   const tag: Parameters = [["tag", `backup-${Date.now()}-${process.pid}`], ...partial]
@@ -73,7 +77,10 @@ export async function takeBackup(given: readonly Target[], directory: string): P
   }
 }
 
-/** As Promise.all, but nothing runs any more when it rejects: whatever was made can be cleaned up then. */
+/**
+ * Like Promise.all, but waits for every promise to settle before it rejects, so that the caller's cleanup cannot race
+ * with work that is still running.
+ */
 async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(work)
   return Promise.all(work)
@@ -100,6 +107,7 @@ function agreedRing(parts: readonly NodeBackup[]): BackupRing {
   return ring
 }
 
+/** Builds a node's manifest entry. During a range movement, the entry also lists the ranges that the node owns. */
 function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeFiles {
   if (ring?.isMoving !== true) return { hostId, tables }
   const { node } = ring.members.find((member) => member.hostId === hostId) as RingMember
@@ -109,7 +117,7 @@ function filesOf({ hostId, tables }: NodeBackup, ring: BackupRing | null): NodeF
   return { hostId, tables, ownedRanges }
 }
 
-/** Resolves with its bytes, once they are on the disk. */
+/** Downloads one node's snapshot. Resolves with its size in bytes once the files are synced to disk. */
 async function fetchPart(target: Target, tag: Parameters, part: NodeBackup, directory: string): Promise<number> {
   let total = 0
   for (const { folder, info } of partsOf(directory, [part])) {
@@ -153,6 +161,7 @@ function writeManifest(directory: string, manifest: BackupManifest): void {
   for (const folder of [directory, dirname(directory)]) syncNames(folder)
 }
 
+/** Syncs a directory, so that the names of new files survive a power failure. Skipped on Windows. */
 function syncNames(folder: string): void {
   if (process.platform === "win32") return
   const descriptor = openSync(folder, "r")

@@ -1,4 +1,5 @@
-// The verbs that abort range movements (node/admin/abort-operations.ts). `removenode abort` is in member-verbs.ts.
+// The nodetool commands that abort range movements; node/admin/abort-operations.ts is the server side. `removenode
+// abort` is in member-verbs.ts.
 import type { Command } from "commander"
 import type { Ask } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"
@@ -27,7 +28,7 @@ export function addAbortVerbs(tool: Command, ask: Ask): void {
   for (const verb of VERBS) addReport<Readonly<Record<string, unknown>>, Options>(tool, ask, verb, abortedText)
 }
 
-/** Older releases do not say what they aborted. */
+/** Formats the response to an abort. Returns "" for older releases, which do not report what they aborted. */
 export function abortedText({ aborted }: Readonly<Record<string, unknown>>): string {
   return typeof aborted === "string" ? `Aborted the ${aborted}.\n` : ""
 }

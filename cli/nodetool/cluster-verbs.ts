@@ -1,4 +1,6 @@
-// The cluster as one node sees it: ring, describering, describecluster, getendpoints, getsstables, gossipinfo, failuredetector.
+// The nodetool commands that show the cluster as one node sees it: ring, describering, describecluster, getendpoints,
+// getsstables, gossipinfo and failuredetector. The interfaces below describe the JSON responses of
+// node/admin/cluster-reports.ts; their property names are part of the format.
 import type { Command } from "commander"
 import { type Ask, UsageError } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
@@ -134,7 +136,7 @@ function ringText(members: readonly ListedMember[], tokens: readonly { hostId: s
         token,
       ])
     })
-    // The ring is closed: the range of the first token begins at the last.
+    // The ring wraps around, so the first line shows the last token, where the first token's range begins.
     const first = line(["", "", "", "", "", "", own.at(-1)?.token ?? ""])
     return `\nDatacenter: ${center}\n==========\n${line(["Address", "Rack", "Status", "State", "Load", "Owns", "Token"])}${first}${rows.join("")}`
   })
@@ -178,7 +180,10 @@ function replicationText({ class: strategy = "", ...options }: Readonly<Record<s
   return `Replication class: ${strategy.slice(strategy.lastIndexOf(".") + 1)} {${entries.join(", ")}}`
 }
 
-/** Cassandra has a version number between name and value, which says how new the value is; all that is told here is the newest. */
+/**
+ * Formats one node's gossip state. Cassandra prints a version number between each name and value. Belvedere only
+ * reports the latest values, so it always prints 0.
+ */
 function gossipText(node: Gossip): string {
   const states = {
     STATUS: node.status,

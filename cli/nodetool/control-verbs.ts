@@ -1,11 +1,12 @@
-// The commands of node/admin/controls.ts. Arguments and options go to the node under the names that they have here.
+// The nodetool commands for the controls in node/admin/controls.ts. Each argument and option is sent to the node as a
+// query parameter with the name it has here, so these names are part of the admin API.
 import type { Command } from "commander"
 import { type Ask, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
 import { type ReportCommand, addReport } from "./report.ts"
 import { columns } from "./text.ts"
 
 interface Verb extends Pick<ReportCommand<unknown>, "name" | "alias" | "description" | "options"> {
-  /** Absent: it prints nothing. */
+  /** Formats the node's response. A command without it prints nothing. */
   readonly text?: (answer: never, options: Options, words: readonly string[]) => string
 }
 type Options = Readonly<Record<string, string | boolean>>

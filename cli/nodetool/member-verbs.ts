@@ -1,10 +1,11 @@
-// The members of the cluster: who they are, and their coming and going.
+// The nodetool commands that list and change cluster membership: status, decommission, removenode, move and join.
 import type { Command } from "commander"
 import { abortedText, addAbortVerbs } from "./abort-verbs.ts"
 import { type PrintingAsk, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
+/** One node in the `status` response (MemberStatus on the server). Property names are part of the JSON format. */
 export interface ListedMember {
   readonly hostId: string
   readonly address: string
@@ -16,20 +17,22 @@ export interface ListedMember {
   readonly state: string
   readonly owns: number | null
   readonly loadBytes: number | null
-  /** Older releases send neither of the two. */
+  /** Older releases send neither this field nor `isClockSkewed`. */
   readonly clockSkewMs?: number | null
   readonly isClockSkewed?: boolean
 }
 
+/** The response to the `moveprogress` operation. Property names are part of the JSON format. */
 interface MoveProgress {
   readonly members: readonly ListedMember[]
-  /** Host id and tokens of the node that is asked. */
+  /** The host id of the responding node. `tokens` holds that node's tokens. */
   readonly self: string
   readonly tokens: readonly string[]
+  /** Addresses of the down nodes that the range movement is waiting for. */
   readonly blockers: readonly string[]
-  /** Why nodes fail to stream or clean up. Older releases send neither this nor the next field. */
+  /** The reasons why nodes are failing to stream or clean up. Older releases send neither this field nor `removing`. */
   readonly failures?: readonly string[]
-  /** Host ids of the nodes that are being removed, or queued for it. */
+  /** Host ids of the nodes that are being removed or are queued for removal. */
   readonly removing?: readonly string[]
 }
 
@@ -114,7 +117,10 @@ function isRemoved({ members, removing }: MoveProgress, host: string): boolean {
   return member === undefined
 }
 
-/** Waits for a move, and says what holds it up. The move goes on when nodetool is ended. */
+/**
+ * Polls until a range movement has finished, and prints what is blocking it. The movement continues even if nodetool
+ * exits.
+ */
 async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
   for (let told = ""; ; await new Promise((resolve) => setTimeout(resolve, POLL_MS))) {
     const progress = (await ask("moveprogress", [])) as unknown as MoveProgress
@@ -129,6 +135,7 @@ async function follow(ask: PrintingAsk, isDone: (progress: MoveProgress) => bool
   }
 }
 
+/** Like `follow`, for the responding node's own movement. Throws if the node returns to normal before it is done. */
 function followOwn(ask: PrintingAsk, isDone: (progress: MoveProgress) => boolean): Promise<void> {
   return follow(ask, (progress) => {
     if (isDone(progress)) return true

@@ -1,4 +1,6 @@
-// One node: info, version, tpstats, clientstats, viewbuildstatus, and what can be changed about it while it runs.
+// The nodetool commands that report on one node (info, version, tpstats, clientstats, viewbuildstatus) or change its
+// runtime settings. The interfaces below describe the JSON responses of node/admin/node-reports.ts; their property
+// names are part of the format.
 import type { Command } from "commander"
 import { type Ask, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
@@ -193,7 +195,10 @@ interface PoolStats {
   readonly dropped: readonly { readonly message_type: string; readonly expired: number; readonly refused: number }[]
 }
 
-/** Requests have no threads here, and so no pools: what is listed are the jobs of the worker threads. */
+/**
+ * Formats `tpstats`. Requests run on the event loop and have no thread pools, so only the worker thread pools are
+ * listed.
+ */
 function poolText({ pools, dropped }: PoolStats): string {
   const rows = pools.map((pool) => [
     pool.name,

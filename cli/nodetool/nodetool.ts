@@ -1,5 +1,5 @@
-// `belvedere nodetool`: the verbs of Cassandra's nodetool that this server has, over a node's admin port. Exit codes are
-// nodetool's: 1 for wrong usage, 2 for an error of the node.
+// `belvedere nodetool`: the subset of Cassandra's nodetool that Belvedere supports, sent over a node's admin HTTP port.
+// The exit codes match nodetool's: 1 for a usage error and 2 for an error on the node.
 import { Command, Option } from "commander"
 import { DEFAULTS } from "../../node/settings/config.ts"
 import { type PrintingAsk, type Target, askNode, usageText } from "../../node/admin/admin-client.ts"
@@ -15,7 +15,7 @@ import { addSnapshotVerbs } from "./snapshot-verbs.ts"
 import { addStatisticsVerbs } from "./statistics-verbs.ts"
 import { addTableVerbs } from "./table-verbs.ts"
 
-/** Short options of several letters, which only nodetool has. */
+/** Maps nodetool's multi-letter short options, which commander does not support, to long options. */
 const LONG_NAMES: Readonly<Record<string, string>> = {
   "-kt": "--kt-list",
   "-ks": "--keyspace",
@@ -33,7 +33,7 @@ const LONG_NAMES: Readonly<Record<string, string>> = {
   "-et": "--end-token",
 }
 
-/** Runs the words behind `nodetool`; sets the exit code. */
+/** Runs nodetool with the arguments that follow `nodetool` on the command line, and sets the exit code. */
 export async function runNodetool(words: readonly string[]): Promise<void> {
   await nodetoolCommand().parseAsync(
     words.map((word) => LONG_NAMES[word] ?? word),
@@ -41,7 +41,10 @@ export async function runNodetool(words: readonly string[]): Promise<void> {
   )
 }
 
-/** The admin port knows no users. Scripts written for Cassandra's nodetool give them all the same. */
+/**
+ * Creates a hidden option that has no effect. The admin port has no user accounts, but scripts written for Cassandra's
+ * nodetool pass credentials anyway.
+ */
 function ignored(flags: string): Option {
   return new Option(flags, "accepted and not used").hideHelp()
 }
@@ -78,7 +81,8 @@ function nodetoolCommand(): Command {
   addOwnershipVerbs(tool, ask)
   addControlVerbs(tool, ask)
   addRecoveryVerb(tool, ask)
-  // Commands that are more than one question and its answer print the node's last answer.
+  // Add --format to the commands that do not come from `addReport`. They may send several requests, so they print the
+  // node's last response.
   for (const command of tool.commands.filter(({ options }) => !options.some(({ long }) => long === "--format"))) {
     command
       .addOption(new Option("-F, --format <format>", "output format").choices(["json", "yaml"]))

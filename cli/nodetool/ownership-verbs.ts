@@ -1,4 +1,5 @@
-// What a node owns, and copies from others: rebuild, cleanup, netstats; what ends badly: assassinate; and what comes before a stop: drain.
+// The nodetool commands for the data that a node owns and streams (rebuild, cleanup, netstats), plus assassinate and
+// drain.
 import type { Command } from "commander"
 import type { CopyFigures } from "../../coordinator/moves/table-copy.ts"
 import { type PrintingAsk, run, tableParameters } from "../../node/admin/admin-client.ts"
@@ -38,15 +39,19 @@ export function addOwnershipVerbs(tool: Command, ask: PrintingAsk): void {
     )
 }
 
+/** The response to the `netstats` operation. Property names are part of the JSON format. */
 interface ListedStreams {
   readonly mode: string
   readonly copies: readonly CopyFigures[]
-  /** Of any node. Older releases send neither. */
+  /** Streaming and cleanup failures on any node. Older releases send neither this field nor `blockers`. */
   readonly failures?: readonly string[]
   readonly blockers?: readonly string[]
 }
 
-/** Tables that are copied already are not shown. How many bytes there will be nobody knows: ranges tell how far it is. */
+/**
+ * Formats `netstats`, leaving out tables that have finished streaming. The total size is not known in advance, so
+ * progress is measured in ranges.
+ */
 function streamsText({ mode, copies, failures = [], blockers = [] }: ListedStreams, isForPeople: boolean): string {
   const lines = copies
     .filter(({ ranges, rangesDone }) => rangesDone < ranges)

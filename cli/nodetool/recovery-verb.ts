@@ -1,4 +1,4 @@
-// `nodetool forcerecovery`, and its account of what may have been lost.
+// `nodetool forcerecovery`, and the formatting of its report on what may have been lost.
 import type { Command } from "commander"
 import type { RecoveryReport } from "../../node/admin/force-recovery.ts"
 import type { KeyspaceLoss } from "../../node/admin/possible-losses.ts"

@@ -1,4 +1,5 @@
-// `nodetool repair`: begins a repair and prints what the node tells of it until it has ended, as Cassandra's does.
+// `nodetool repair`. Like Cassandra's, it starts a repair and prints the node's progress messages until the repair
+// ends.
 import type { Command } from "commander"
 import { type PrintingAsk, type Parameters, run } from "../../node/admin/admin-client.ts"
 
@@ -64,7 +65,7 @@ async function repair(
   }
 }
 
-/** Throws when the repair has failed. */
+/** Prints a repair's progress messages until it ends. Throws if the repair fails. */
 async function follow(ask: PrintingAsk, command: number): Promise<void> {
   for (let from = 0; ;) {
     const { state, lines } = (await ask("repairprogress", [

@@ -1,25 +1,29 @@
-// A command that asks one question and prints the answer: as nodetool's text, or with --format as the node's JSON or YAML.
+// Defines nodetool commands that send one request and print the response: as text in the style of Cassandra's nodetool,
+// or with --format as JSON or YAML.
 import type { Command } from "commander"
 import { type Ask, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 
 export interface ReportCommand<Options, Answer = never> {
-  /** Arguments included, as commander has them. */
+  /** The command name followed by its arguments, in commander's syntax: `ring [keyspace]`. */
   readonly name: string
   readonly alias?: string
   readonly description: string
-  /** Flags and what they are for. */
+  /** Pairs of flags and help text. */
   readonly options?: readonly (readonly [string, string])[]
-  /** Of the node's operation, if the command has another name. */
+  /** The name of the admin operation, if it differs from the command's name. */
   readonly verb?: string
-  /** What --format prints, where Cassandra's nodetool has a form of its own for it; else it is what the node answered. */
+  /**
+   * Converts the response to the structure that Cassandra's nodetool prints with --format, where it has one. Without
+   * this, --format prints the response as it is.
+   */
   readonly form?: (answer: Answer) => unknown
-  /** May throw UsageError. */
+  /** Builds the request's query parameters from the command line. May throw UsageError. */
   readonly parameters?: (words: readonly string[], options: Options) => Parameters
 }
 
 export type Format = "json" | "yaml"
 
-/** `text`: what is printed without --format. */
+/** Registers `command` with `tool`. `text` formats the response when --format is not given. */
 export function addReport<Answer, Options = unknown>(
   tool: Command,
   ask: Ask,

@@ -1,9 +1,10 @@
-// Snapshots: taken, listed, removed, written back.
+// The nodetool commands for snapshots: snapshot, listsnapshots, clearsnapshot and import.
 import type { Command } from "commander"
 import { type PrintingAsk, type Parameters, UsageError, run } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
+/** One entry of the `listsnapshots` response. Property names are part of the JSON format. */
 interface ListedSnapshot {
   readonly name: string
   readonly keyspace: string

@@ -1,4 +1,5 @@
-// How much the tables hold and how long they take: tablestats, tablehistograms, proxyhistograms.
+// The nodetool commands for table sizes and latencies: tablestats, tablehistograms and proxyhistograms. The interfaces
+// below describe the JSON responses of node/admin/table-reports.ts; their property names are part of the format.
 import type { Command } from "commander"
 import type { Spread } from "../../coordinator/requests/latency-histogram.ts"
 import { type Ask, type Parameters, UsageError } from "../../node/admin/admin-client.ts"
@@ -92,7 +93,7 @@ export function addStatisticsVerbs(tool: Command, ask: Ask): void {
 
 type Line = readonly [label: string, key: string, value: number | string, isBytes?: "bytes"]
 
-/** What Cassandra's nodetool tells about a table and this database knows, in its order and with its names. */
+/** Returns those lines of Cassandra's `tablestats` for which Belvedere has data, with the same order and names. */
 function linesOf(table: TableStats): Line[] {
   const { rowsPerRead, tombstonesPerRead } = table
   return [
@@ -208,7 +209,10 @@ const ROWS = [
   ["Max", "max"],
 ] as const
 
-/** Sizes of partitions are not kept: Cassandra, too, prints NaN for what it does not know. */
+/**
+ * Formats one table's histograms. Partition sizes and cell counts are not tracked, so they appear as NaN, as unknown
+ * values do in Cassandra.
+ */
 function histogramsText({ keyspace, table, readMicros, writeMicros, sstablesPerRead }: TableHistograms): string {
   const line = (title: string, cells: readonly string[]): string =>
     `${title.padEnd(10)}${cells.map((cell) => cell.padStart(18)).join("")}\n`
@@ -228,7 +232,10 @@ interface ProxyHistograms {
   readonly casWriteMicros: Spread
 }
 
-/** Conditional updates read and write in one: they are counted as writes. Views are not waited for. */
+/**
+ * Formats `proxyhistograms`. Two columns are always zero: CAS reads, because a conditional update counts as one CAS
+ * write, and view writes, because the coordinator does not wait for views.
+ */
 function proxyText({ readMicros, writeMicros, rangeMicros, casWriteMicros }: ProxyHistograms): string {
   const line = (title: string, cells: readonly string[]): string =>
     `${title.padEnd(10)}${cells.map((cell) => cell.padStart(19)).join("")}\n`

@@ -1,9 +1,10 @@
-// What is done with tables: flush, compact, verify.
+// The nodetool commands for table maintenance: flush, compact, compactionstats and verify.
 import type { Command } from "commander"
 import { type PrintingAsk, run, tableParameters } from "../../node/admin/admin-client.ts"
 import { addReport } from "./report.ts"
 import { columns, sizeText } from "./text.ts"
 
+/** One entry of the `compactionstats` response. Property names are part of the JSON format. */
 interface ListedCompaction {
   readonly id: string
   readonly reason: string

@@ -1,4 +1,4 @@
-// Text as nodetool prints it.
+// Formats tables and sizes the way Cassandra's nodetool does.
 import { maxOf } from "../../data/arrays.ts"
 
 export function columns(rows: readonly (readonly string[])[], between = " "): string {

@@ -1,7 +1,7 @@
 import { isIPv4 } from "node:net"
 import { InvalidArgumentError } from "commander"
 
-/** Reads the value of an option as an IPv4 address. */
+/** Parses an option's value as an IPv4 address. */
 export function ipv4(text: string): string {
   if (!isIPv4(text)) throw new InvalidArgumentError("expected an IPv4 address")
   return text

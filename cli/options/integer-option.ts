@@ -1,6 +1,6 @@
 import { InvalidArgumentError } from "commander"
 
-/** Reads the value of an option as a whole number in a range. */
+/** Returns a parser for an option whose value is an integer from `min` to `max`, inclusive. */
 export function integer(least: number, most: number): (text: string) => number {
   return (text) => {
     const value = Number(text)

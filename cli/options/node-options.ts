@@ -146,12 +146,13 @@ function addDebugOptions(command: Command): void {
     )
 }
 
-/** Drivers read numbers out of it, and some fail where there are none. */
+/** Validates --release-version. Drivers parse the numbers in it, and some fail if there are none. */
 function releaseVersion(text: string): string {
   if (!/^\d+\.\d+(\.\d+)?(-[\w.-]+)?$/.test(text)) throw new InvalidArgumentError("expected a version such as 5.0.6")
   return text
 }
 
+/** Parses one `--guardrail name=value` and adds it to those given before. */
 function guardrail(text: string, before: GuardrailSettings | undefined): GuardrailSettings {
   const [, name = "", value = ""] = /^(\w+)=(.*)$/.exec(text) ?? []
   try {

@@ -1,6 +1,9 @@
 import { InvalidArgumentError } from "commander"
 
-/** Reads an option or argument as a directory. An unset shell variable would otherwise mean `/` or the current one. */
+/**
+ * Parses an option or argument that names a directory. It rejects the empty string, because an unset shell variable
+ * would otherwise select `/` or the current directory.
+ */
 export function directoryPath(text: string): string {
   if (text === "") throw new InvalidArgumentError("expected a directory, not an empty string")
   return text

@@ -1,15 +1,16 @@
-// `npm run cqlsh`: the real cqlsh with the words given, found on the path or in the cache where the tests install it.
-// Where there is none, the small shell answers in its place.
+// `npm run cqlsh`: runs the real cqlsh with the given arguments. It is looked for in the cache where the tests install
+// it, and then on the PATH. If it is not installed, the built-in shell (shell.ts) runs instead.
 import { spawn, spawnSync } from "node:child_process"
 import { existsSync } from "node:fs"
 import { join, resolve } from "node:path"
 
-/** Where a virtual environment with cqlsh is kept, relative to the project. */
+/** The path of the Python virtual environment that holds cqlsh, relative to the project root. */
 export const CQLSH_ENVIRONMENT = "node_modules/.cache/cqlsh"
 
 /**
- * cqlsh warns of every server but the release that it was packed with, a number that says nothing about Belvedere: its check is left out.
- * Nor are modules looked for in the current folder, as Python does for a program in its arguments.
+ * The Python program that launches cqlsh. It disables cqlsh's version check, which warns about any server release other
+ * than the one cqlsh was packaged with and is meaningless for Belvedere. It also removes the current directory from the
+ * module path, where `python -c` puts it.
  */
 const PROGRAM = [
   "import sys",
@@ -19,7 +20,7 @@ const PROGRAM = [
   "cqlshmain.main(sys.argv[1:], '')",
 ].join("\n")
 
-/** What starts the cqlsh of a virtual environment; cqlsh's own words follow. */
+/** Returns the command line that starts the cqlsh of a virtual environment. The caller appends cqlsh's arguments. */
 export function cqlshOf(environment: string): [string, ...string[]] {
   return [join(environment, "bin/python"), "-c", PROGRAM]
 }
@@ -30,7 +31,7 @@ function findCqlsh(): [string, ...string[]] | null {
   return spawnSync("cqlsh", ["--version"], { stdio: "ignore" }).status === 0 ? ["cqlsh"] : null
 }
 
-/** Resolves with cqlsh's exit code. */
+/** Runs cqlsh, or the built-in shell if it is not installed, and resolves with the exit code. */
 export async function runCqlsh(words: readonly string[]): Promise<number> {
   const cqlsh = findCqlsh()
   if (cqlsh === null) {
@@ -38,7 +39,8 @@ export async function runCqlsh(words: readonly string[]): Promise<number> {
     process.stderr.write(`cqlsh is not installed: a smaller shell stands in. For the real one: ${install}\n`)
     return (await import("./shell.ts")).runShell(words)
   }
-  // Ctrl-C is cqlsh's, which gives up the line and goes on. The terminal tells this process too, and it must outlive its child.
+  // cqlsh handles Ctrl-C by discarding the current line. The terminal also sends the signal to this process, which must
+  // ignore it in order to outlive its child.
   process.on("SIGINT", () => undefined)
   const [command, ...first] = cqlsh
   const child = spawn(command, [...first, ...words], { stdio: "inherit" })

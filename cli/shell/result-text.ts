@@ -1,4 +1,4 @@
-// Results as cqlsh prints them: columns to the right, texts bare at the top and quoted within collections.
+// Formats query results as cqlsh does: values are right-aligned, and strings are quoted only inside collections.
 import { types } from "cassandra-driver"
 import { maxOf } from "../../data/arrays.ts"
 

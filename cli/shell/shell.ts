@@ -1,6 +1,9 @@
-// A small cqlsh that needs no Python, for images and scripts: `cqlsh [-u USER -p PASSWORD] [-e STATEMENTS | -f FILE] [HOST [PORT]]`, or
-// statements from standard input. Exit codes are cqlsh's: 1 when there is no connection, 2 when a statement fails; -f and -e stop there
-// only at the end, as cqlsh does.
+// A small replacement for cqlsh that needs no Python, for container images and scripts:
+//
+//   cqlsh [-u USER -p PASSWORD] [-e STATEMENTS | -f FILE] [HOST [PORT]]
+//
+// Without -e or -f, it reads statements from standard input. The exit codes match cqlsh's: 1 if it cannot connect, and
+// 2 if a statement fails. As in cqlsh, a failed statement does not stop the remaining ones.
 import { readFileSync } from "node:fs"
 import { createInterface } from "node:readline"
 import { gunzipSync } from "node:zlib"
@@ -28,14 +31,14 @@ interface Session {
   readonly port: number
   consistency: number
   hasFailed: boolean
-  /** How many SOURCE commands are running. */
+  /** The current nesting depth of SOURCE commands. */
   sourceDepth: number
 }
 
-/** A file that sources itself would otherwise never end. */
+/** Without this limit, a file that sources itself would run forever. */
 const MAX_SOURCE_DEPTH = 100
 
-/** Resolves with the exit code. */
+/** Runs the shell with cqlsh's command-line arguments, and resolves with the exit code. */
 export async function runShell(words: readonly string[]): Promise<number> {
   const command = new Command("cqlsh")
     .description("run CQL statements")
@@ -49,7 +52,7 @@ export async function runShell(words: readonly string[]): Promise<number> {
     .option("-k, --keyspace <name>", "use this keyspace")
     .option("--connect-timeout <seconds>", "to wait for a connection", "5")
     .option("--request-timeout <seconds>", "to wait for an answer", "10")
-    // Scripts give these to the real one.
+    // These options are accepted and ignored, because scripts written for the real cqlsh pass them.
     .option("-C, --color")
     .option("--no-color")
     .option("--debug")
@@ -85,7 +88,7 @@ async function connect(
   const client = new Client({
     contactPoints: [`${host}:${port}`],
     ...(keyspace === undefined ? {} : { keyspace }),
-    // One node, whatever its data centre: that is who was asked for.
+    // Send all requests to the node that the user named, regardless of its data centre.
     policies: {
       loadBalancing: new policies.loadBalancing.AllowListPolicy(new policies.loadBalancing.RoundRobinPolicy(), [
         `${host}:${port}`,
@@ -160,7 +163,7 @@ async function runInput(session: Session): Promise<void> {
   if (text !== "") await runStatement(session, text.trim())
 }
 
-/** False: the session is to end. */
+/** Runs one statement and prints its result or error. Returns false if the statement ends the session. */
 async function runStatement(session: Session, statement: string): Promise<boolean> {
   if (/^(exit|quit)$/i.test(statement)) return false
   try {

@@ -1,5 +1,5 @@
-// Aborts of range movements. They can be sent to any node. Each resolves when the old owners are the only ones again;
-// the nodes then remove what was streamed to them (coordinator/cluster/moves.ts).
+// Operations that abort range movements. Any node accepts them. Each resolves once the previous owners are the only
+// owners again. The nodes then delete the data that was streamed to them (coordinator/cluster/moves.ts).
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
 import type { Move, MoveChange } from "../../coordinator/cluster/move.ts"
@@ -9,17 +9,23 @@ import { moveName } from "./move-waits.ts"
 import { OperationError, UsageError } from "./operation-error.ts"
 import { stateOf } from "../members/member-state.ts"
 
-/** A node whose disk is full can send the abort to the leader, but cannot store and confirm it. */
+/**
+ * How long to wait for an abort to be applied locally. A node with a full disk can forward the abort to the leader but
+ * cannot store it, and would otherwise wait forever.
+ */
 const CONFIRM_TIMEOUT_MS = 30_000
 
-/** Aborts the movement in progress, or else this node's rebuild. Resolves with the name of what was aborted. */
+/**
+ * Aborts the range movement in progress or, if no movement is streaming, this node's rebuild. Resolves with a
+ * description of what was aborted.
+ */
 export async function abortMovement(parts: MemberParts): Promise<string> {
   await parts.metadata.reachedNewest()
   if (parts.metadata.current().move?.step !== "copy" && parts.mover.abortRebuild()) return "rebuild"
   return abort(parts, () => true, "No range movement is in progress")
 }
 
-/** Of a new node, a replacement, or `nodetool join`. */
+/** Aborts the bootstrap of the named node, which may be a new node, a replacement, or running `nodetool join`. */
 export async function abortBootstrap(parts: MemberParts, name: string | null): Promise<string> {
   if (name === null) throw new UsageError("Either --node or --ip needs to be set")
   const { node, listenAddress } = await memberNamed(parts, name)
@@ -35,18 +41,19 @@ export async function abortBootstrap(parts: MemberParts, name: string | null): P
   return abort(parts, isJoining, `Can't abort bootstrap for ${listenAddress} since it is not bootstrapping`)
 }
 
-/** `name` null: of whichever node is leaving. */
+/** Aborts the decommission of the named node, or of whichever node is leaving if `name` is null. */
 export function abortDecommission(parts: MemberParts, name: string | null): Promise<string> {
   return abortOfNode(parts, "leave", name, "No decommission is in progress")
 }
 
-/** `name` null: of whichever node is moving. */
+/** Aborts the token move of the named node, or of whichever node is moving if `name` is null. */
 export function abortMove(parts: MemberParts, name: string | null): Promise<string> {
   return abortOfNode(parts, "tokens", name, "No move is in progress")
 }
 
 /**
- * The node stays a member that is given up: it can be replaced, or removed later. `name` null: the removal in progress.
+ * Aborts a running or queued `removenode`. If `name` is null, it aborts the removal in progress. The node remains a
+ * member and stays marked as lost, so it can be replaced or removed later.
  */
 export async function abortRemoval(parts: MemberParts, name: string | null): Promise<string> {
   const member = name === null ? null : await memberNamed(parts, name)
@@ -59,14 +66,14 @@ export async function abortRemoval(parts: MemberParts, name: string | null): Pro
   const isQueued = member?.lost === "remove" && member.state === "normal"
   if (!isQueued) return abortOfNode(parts, "remove", name, "No removal is in progress")
   await propose(parts, { kind: "giveUp", node: member.node, fate: "replace" })
-  // The leader may have begun the removal in the meantime.
+  // The leader may have started the removal in the meantime.
   const hasBegun = parts.metadata.current().nodes.get(member.node)?.state !== "normal"
   return hasBegun
     ? abortOfNode(parts, "remove", name, "No removal is in progress")
     : `removal of ${member.listenAddress}`
 }
 
-/** The keyspace gets its former replication options back. */
+/** Aborts a replication change, which restores the keyspace's previous replication options. */
 export async function abortReplication(parts: MemberParts): Promise<string> {
   await parts.metadata.reachedNewest()
   return abort(parts, ({ kind }) => kind === "replication", "No replication change is in progress")
@@ -77,7 +84,10 @@ export function abortRebuild({ mover }: MemberParts): string {
   return "rebuild"
 }
 
-/** The replication change goes on without the replacement, and removes the dead node. */
+/**
+ * Aborts a replacement that joined during a replication change. The replication change continues without the
+ * replacement, and removes the dead node.
+ */
 async function abortReplacementInMove(parts: MemberParts, node: number, address: string): Promise<string> {
   await propose(parts, { kind: "giveUp", node, fate: "replace" })
   if (!parts.metadata.current().nodes.has(node)) return `bootstrap of ${address}`
@@ -96,9 +106,12 @@ async function abortOfNode(
   return abort(parts, isMeant, member === null ? refusal : `${refusal} for ${member.listenAddress}`)
 }
 
+/**
+ * Aborts the current movement if `isMeant` accepts it, and returns its name. `refusal` is the error message otherwise.
+ */
 async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refusal: string): Promise<string> {
   const { metadata } = parts
-  // A refused entry was ordered behind the change that made it stale, so each round sees a later state.
+  // A rejected proposal was ordered after the change that made it stale, so each retry sees a newer state.
   for (;;) {
     const snapshot = metadata.current()
     const { move } = snapshot
@@ -120,7 +133,7 @@ async function abort(parts: MemberParts, isMeant: (move: Move) => boolean, refus
   }
 }
 
-/** False: the move has changed meanwhile. */
+/** Proposes a change to the metadata log. Resolves with false if it is rejected because the movement has changed. */
 function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<boolean> {
   return new Promise((resolve, reject) => {
     const unconfirmed =
@@ -136,7 +149,10 @@ function propose({ metadata, clock }: MemberParts, change: MoveChange): Promise<
   })
 }
 
-/** A replacement may have the address of the dead node: then the name means the replacement. */
+/**
+ * Finds a member by host id, address or address:port. If a replacement has the same address as the dead node, the
+ * replacement is chosen.
+ */
 async function memberNamed({ metadata }: MemberParts, name: string): Promise<NodeDescriptor> {
   await metadata.reachedNewest()
   const named = [...metadata.current().nodes.values()].filter(({ hostId, listenAddress, listenPort }) =>

@@ -1,17 +1,21 @@
-// How nodetool asks a node: one request to its admin port, and what the tool ends with when the node refuses.
+// The client side of the admin port, used by nodetool and other commands. It sends one HTTP request per operation, and
+// turns errors into messages and exit codes.
 import { request } from "../../runtime/real/http.ts"
 
+/** The address of a node's admin port. */
 export interface Target {
   readonly host: string
   readonly port: string
 }
 
+/** Query parameters as name-value pairs. A name may be repeated. */
 export type Parameters = readonly (readonly [string, string])[]
 
+/** Sends an operation to the node that the command line selected, and resolves with the JSON response. */
 export type Ask = (verb: string, parameters: Parameters) => Promise<Record<string, unknown>>
 
 export interface PrintingAsk extends Ask {
-  /** Text for people, which --format leaves out. */
+  /** Prints human-readable text. Does nothing when --format is given. */
   print(text: string): void
 }
 
@@ -22,11 +26,15 @@ export function tableParameters(keyspace: string | undefined, tables: readonly s
   ]
 }
 
+/** The command line is invalid. The command exits with 1 instead of 2. */
 export class UsageError extends Error {}
-/** The node did not answer. */
+/** The node could not be reached, or did not respond in time. */
 export class UnreachableError extends Error {}
 
-/** Throws with the node's words when it refuses. By node:http: `fetch` alone takes as long to load as the rest of the command. */
+/**
+ * Sends an operation to a node's admin port and resolves with the JSON response. If the node rejects it, throws an
+ * error with the node's message. This uses node:http because loading `fetch` takes as long as the rest of the command.
+ */
 export async function askNode(
   { host, port }: Target,
   verb: string,
@@ -65,7 +73,10 @@ function post(
   })
 }
 
-/** Wrong usage goes to standard output, as from Cassandra's nodetool. */
+/**
+ * Runs a command's action, prints any error, and sets the exit code. Usage errors go to standard output, as they do in
+ * Cassandra's nodetool.
+ */
 export async function run(action: () => Promise<unknown>): Promise<void> {
   try {
     await action()

@@ -1,6 +1,17 @@
-// Admin HTTP: /ready (200 once clients are served), /health (a JSON object), /metrics (for Prometheus), POST /operations/VERB (operations.ts), and on
-// nodes started for testing PUT /faults (faults/node-faults.ts), POST /fault (faults/query-faults.ts), GET /watch and
-// /replicas (admin/node-watch.ts), and a page at / (admin/page-http.ts).
+// The admin HTTP server. Every node serves these routes:
+//
+//   GET  /ready             200 once the node serves clients, otherwise 503
+//   GET  /health            a JSON summary of the node's state
+//   GET  /metrics           metrics for Prometheus
+//   GET  /activity          the most recent statements
+//   POST /operations/VERB   nodetool's operations (operations.ts, controls.ts)
+//
+// Nodes started with --testing also serve:
+//
+//   PUT  /faults            fault injection (node/faults/node-faults.ts)
+//   POST /fault             fault injection by query parameters (node/faults/query-faults.ts)
+//   GET  /watch, /replicas  data for the cluster page (node-watch.ts)
+//   GET  /                  the cluster page (page-http.ts)
 import { timingSafeEqual } from "node:crypto"
 import { isIP } from "node:net"
 import { hostname } from "node:os"
@@ -17,40 +28,42 @@ import { SnapshotError } from "../../storage/directory/snapshots.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type Answer, OPERATIONS, type OperationParts } from "./operations.ts"
 
-/** A mutation of the largest size, and a schema, fit. */
+/** The limit on a request body. It has room for a mutation of the maximum size, or for a schema. */
 const MAX_BODY_BYTES = 64 * 1024 * 1024
-/** Asked many times a second. */
+/** Operations that are not logged, because clients call them many times a second. */
 const UNLOGGED = new Set(["repairprogress", "viewprogress", "backupread", "restorerows"])
 const KNOWN_PATHS = "/ready, /health, /metrics, /activity, /operations/VERB, /faults, /fault"
 const NOT_TESTING = "this node was not started for testing (--testing): it takes no faults"
 
+/** The parts of a node that the routes for --testing use. */
 export interface TestingState {
-  /** Throws an Error that says what is wrong with the text. */
+  /** Sets the injected faults from the body of PUT /faults. Throws an Error that explains why the text is invalid. */
   setFaults(text: string): void
-  /** Throws an Error that names the invalid parameter. */
+  /** Applies the fault described by the query of POST /fault. Throws an Error that names the invalid parameter. */
   applyFaultQuery(query: URLSearchParams): void
   watch(): NodeWatch
-  /** Throws an Error for the user. */
+  /** Locates a partition on the ring. Throws an Error whose message is meant for the user. */
   findKey(table: string, key: readonly string[] | string): KeyPlace
   readonly dataDirectory: string
 }
 
+/** The parts of a node that the admin server uses. */
 export interface AdminState {
   ready(): boolean
-  /** What everything but /ready takes, as `authorization: Bearer TOKEN`. */
+  /** The token that every route except /ready requires, as `authorization: Bearer TOKEN`. Null if none is set. */
   readonly token: string | null
-  /** Without a token: whether callers on other machines get more than /ready and /health. */
+  /** Whether remote callers may use routes other than /ready and /health when no token is set. */
   readonly isOpen: boolean
   health(): Record<string, unknown>
-  /** Null on nodes that were not started for testing. */
+  /** Null unless the node was started with --testing. */
   readonly testing: TestingState | null
   readonly operations: OperationParts
-  /** The operations of admin/controls.ts; null: there is no such one. */
+  /** Runs one of the operations in controls.ts. Resolves with null if the verb is unknown. */
   control(verb: string, parameters: URLSearchParams, body: Buffer): Promise<Answer | null>
   metrics(): Iterable<string>
 }
 
-/** Resolves with the server once it listens. */
+/** Starts the admin HTTP server, and resolves with it once it is listening. */
 export function startAdminHttp(address: string, port: number, state: AdminState, log: Log): Promise<Server> {
   const server = createServer((request, response) => {
     try {
@@ -70,7 +83,8 @@ export function startAdminHttp(address: string, port: number, state: AdminState,
 
 function answer(request: IncomingMessage, response: ServerResponse, state: AdminState, log: Log): void {
   const url = new URL(request.url ?? "/", "http://localhost")
-  // What a page asks of its cluster is judged there, by whose page it is (local-control.ts).
+  // Requests under /cluster/ are forwarded to the process that runs the local cluster, which checks their origin itself
+  // (local-control.ts).
   const isJudgedElsewhere = state.testing !== null && state.token === null && url.pathname.startsWith("/cluster/")
   const refusal = url.pathname === "/ready" || isJudgedElsewhere ? null : refusalOf(request, url.pathname, state)
   if (refusal !== null) return send(response, 403, { error: refusal })
@@ -99,8 +113,10 @@ function answer(request: IncomingMessage, response: ServerResponse, state: Admin
   }
 }
 
+/** Checks a request's origin, address and token. Returns the reason for rejecting it, or null if it is allowed. */
 function refusalOf({ headers, socket }: IncomingMessage, path: string, { token, isOpen }: AdminState): string | null {
-  // Browsers say for which page they ask: any but the node's own could be anybody's.
+  // Browsers send the origin of the calling page. Reject all but the node's own, or any web site could control the
+  // node.
   if (headers.origin !== undefined && headers.origin !== `http://${headers.host}`) return "not for other web pages"
   const needsNoToken = isOpen || path === "/health" || isLoopbackCaller(socket.remoteAddress ?? "")
   if (token === null && !needsNoToken)
@@ -117,7 +133,10 @@ function isLoopbackCaller(address: string): boolean {
   return address === "::1" || /^(::ffff:)?127\./.test(address)
 }
 
-/** Whoever owns another name can make it lead to loopback, and a browser then takes this port for a part of their site (DNS rebinding). */
+/**
+ * Whether the Host header is an IP address, localhost or this machine's name. An attacker who owns any other name can
+ * point it at loopback, and the browser then treats this port as part of the attacker's site (DNS rebinding).
+ */
 function isOwnName(host: string): boolean {
   const name = host
     .replace(/:\d+$/, "")
@@ -145,7 +164,7 @@ function operate(url: URL, request: IncomingMessage, response: ServerResponse, s
     )
   }
   run().catch((error: unknown) => {
-    // What the user can do nothing about belongs in the log as well.
+    // Errors that the user cannot fix are also logged.
     const isExpected = error instanceof OperationError || error instanceof SnapshotError
     if (!isExpected) log.error(`Operation ${verb} failed: ${String(error)}`)
     send(response, isExpected ? 400 : 500, {
@@ -155,7 +174,7 @@ function operate(url: URL, request: IncomingMessage, response: ServerResponse, s
   })
 }
 
-/** True when the request was one of those that only nodes started for testing answer. */
+/** Serves the GET routes and the cluster page of a node started with --testing. Returns false if no route matches. */
 function answerTesting(url: URL, request: IncomingMessage, response: ServerResponse, testing: TestingState): boolean {
   if (url.pathname === "/watch") send(response, 200, testing.watch())
   else if (url.pathname === "/replicas")
@@ -203,7 +222,10 @@ function send(response: ServerResponse, status: number, body: object): void {
   response.end(bytes)
 }
 
-/** Each piece is made in a turn of its own, once the client has taken those before. */
+/**
+ * Streams a response without blocking the event loop. Each piece is generated in its own event loop iteration, once the
+ * client has consumed the previous ones.
+ */
 function sendPieces(response: ServerResponse, type: string, pieces: Iterable<string>, log: Log): void {
   response.writeHead(200, { "content-type": type })
   pipeline(async function* () {

@@ -1,5 +1,5 @@
-// A node's steps of a backup (backup/take-backup.ts), each with the backup's `tag`, and with `partial` when some nodes
-// are down.
+// A node's side of a backup; cli/backup/take-backup.ts drives the steps. Every request carries the backup's `tag`, and
+// also `partial` if some nodes are down.
 import { canonicalJson } from "../../data/canonical-json.ts"
 import type { Timer } from "../../runtime/clock.ts"
 import { sstablePath } from "../../storage/directory/data-directory.ts"
@@ -10,10 +10,14 @@ import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, storageOf, wholeNumber, withAllData } from "./control.ts"
 
-/** Whoever asked for the hold may have died. Most drivers wait longer than this. */
+/**
+ * The node resumes serving clients after this time even without a release, because the backup command may have died.
+ * Most drivers have a longer request timeout.
+ */
 const LONGEST_HOLD_MS = 8000
 const PIECE_BYTES = 1024 * 1024
 
+/** The backup for which each node is currently holding (pausing) its clients, with the timer that ends the hold. */
 const HOLDS = new WeakMap<NodeParts, { readonly tag: string | null; readonly timer: Timer }>()
 
 export const BACKUP_CONTROLS: Controls = withAllData({
@@ -81,8 +85,9 @@ function unchanged(ring: BackupRing, { metadata }: NodeParts): BackupRing {
 }
 
 /**
- * While ranges move a node has rows that it does not own, and that their owners may have deleted. With nodes down the
- * move may never end, so a partial backup records what each node owns instead.
+ * Rejects a backup during a range movement, when a node holds rows that it does not own and that their owners may have
+ * deleted. With nodes down the movement may never finish, so a partial backup is allowed, and records the ranges that
+ * each node owns.
  */
 function checkSettled({ metadata }: NodeParts, parameters: URLSearchParams): void {
   if (parameters.has("partial")) return

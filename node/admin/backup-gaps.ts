@@ -1,15 +1,15 @@
-// What a backup lacks when it could not reach all nodes, and the warning that says so.
+// Computes what a backup may be missing when it could not reach all nodes, and formats the warning about it.
 //
-// A write at QUORUM is on a majority of the replicas of its range. So the backup has every such write unless the
-// missing replicas are a majority. The same holds for LOCAL_QUORUM within each data centre.
+// A write at QUORUM is stored on a majority of the replicas of its range, so the backup contains every such write
+// unless the missing replicas are a majority. The same holds for LOCAL_QUORUM within each data centre.
 import { pushAll } from "../../data/arrays.ts"
 import type { BackupRange, BackupRing, RingKeyspace, RingMember, RingRange } from "./backup-ring.ts"
 
-/** For each keyspace and kind of gap. The manifest has all. */
+/** The maximum number of ranges printed per keyspace and kind of gap. The manifest lists all of them. */
 const PRINTED_RANGES = 20
 const RING_SIZE = 2 ** 64
 
-/** From worst to mildest. The keys are stored in the manifest. */
+/** The kinds of gap, from most to least severe. The keys are stored in the manifest. */
 const GAP_TEXTS = {
   noReplica: "no replica was reached, so rows are missing",
   quorum: "too few replicas were reached, so writes and deletions at QUORUM may be missing",
@@ -23,13 +23,14 @@ export interface IncompleteRange extends BackupRange {
   readonly kind: GapKind
 }
 
+/** The nodes and ranges that a partial backup lacks. Stored in backup.json; property names are part of the format. */
 export interface BackupGaps {
   readonly missingNodes: readonly Omit<RingMember, "node">[]
-  /** Empty: the backup has every write that was acknowledged at QUORUM or LOCAL_QUORUM. */
+  /** Empty if the backup has every write that was acknowledged at QUORUM or LOCAL_QUORUM. */
   readonly incompleteRanges: readonly IncompleteRange[]
 }
 
-/** `reached`: the host ids of the nodes whose files are in the backup. */
+/** Computes the gaps of a backup. `reached` holds the host ids of the nodes whose files are in it. */
 export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly string[]): BackupGaps {
   const missing = members.filter(({ hostId }) => !reached.includes(hostId))
   const incompleteRanges = keyspaces.flatMap((keyspace) => {
@@ -46,7 +47,7 @@ export function gapsOf({ members, keyspaces }: BackupRing, reached: readonly str
   return { missingNodes, incompleteRanges }
 }
 
-/** Joins adjacent ranges. REQUIRES: they are in token order. */
+/** Merges adjacent ranges. The input must be in token order. */
 export function joined(ranges: readonly BackupRange[]): BackupRange[] {
   const result: BackupRange[] = []
   for (const { start, end } of ranges) {
@@ -55,7 +56,7 @@ export function joined(ranges: readonly BackupRange[]): BackupRange[] {
   return result
 }
 
-/** The lines that both `backup` and `restore` print. */
+/** Returns the warning that both `backup` and `restore` print for a partial backup. */
 export function gapsWarning({ missingNodes, incompleteRanges }: BackupGaps): string {
   const lines = [`warning: the backup lacks the files of ${missingNodes.map(({ address }) => address).join(", ")}`]
   for (const ranges of Map.groupBy(incompleteRanges, ({ keyspace, kind }) => `${keyspace} ${kind}`).values()) {

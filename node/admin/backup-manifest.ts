@@ -1,13 +1,13 @@
-// A backup is a directory:
+// The backup format. A backup is a directory:
 //
-//   backup.json                  BackupManifest; written last, so that a directory without it is no backup
-//   HOST-ID/TABLE-ID/N.sst       the SSTables of each node, without those of views and indexes
+//   backup.json                  BackupManifest; written last, so a directory without it is an unfinished backup
+//   HOST-ID/TABLE-ID/N.sst       each node's SSTables, except those of views and indexes
 //
-// Format 1 has the files of every node. Format 2 adds `gaps` and `ownedRanges`, and is written only when nodes are
-// missing, so that a release that would restore it without a warning refuses it. Format 3 has the same fields, and is
-// written only when a view has rules that older releases would not follow.
+// Format 1 contains the files of every node. Format 2 adds `gaps` and `ownedRanges`. It is written only when nodes are
+// missing, so that older releases reject the backup instead of restoring it without a warning. Format 3 has the same
+// fields, and is written only when a view has rules that older releases would not follow.
 //
-// Drawbacks: it holds every replica's copy, and nothing is shared between two backups.
+// Drawbacks: a backup holds every replica's copy of the data, and two backups share no files.
 import { existsSync, readFileSync } from "node:fs"
 import { viewWithNewRules } from "../../coordinator/cluster/required-release.ts"
 import type { RolesDescriptor } from "../../data/roles.ts"
@@ -21,32 +21,36 @@ export const BACKUP_FORMAT = 1
 export const PARTIAL_BACKUP_FORMAT = 2
 export const VIEW_RULES_BACKUP_FORMAT = 3
 
+/** The contents of backup.json. Serialized as JSON; property names are part of the format. */
 export interface BackupManifest {
   readonly format: number
   readonly takenAt: string
   readonly schema: SchemaDescriptor
   readonly roles: RolesDescriptor
   readonly nodes: readonly NodeFiles[]
-  /** Absent: the backup is complete. */
+  /** Absent if the backup is complete. */
   readonly gaps?: BackupGaps
 }
 
 export interface NodeFiles {
   readonly hostId: string
   readonly tables: readonly SnapshotInfo[]
-  /** If ranges were moving. The node's rows outside them are not restored: they had stopped receiving deletions. */
+  /**
+   * The ranges that the node owned. Present only if a range movement was in progress. The node's rows outside these
+   * ranges are not restored, because they had stopped receiving deletions.
+   */
   readonly ownedRanges?: readonly (BackupRange & { readonly keyspace: string })[]
 }
 
-/** What a node says of its part. */
+/** A node's JSON response to `backupsnapshot`: its files, the schema and roles, and the host ids of all members. */
 export type NodeBackup = Pick<BackupManifest, "schema" | "roles"> &
   NodeFiles & {
     readonly members: readonly string[]
-    /** If the backup is partial, and the node's release knows of that. */
+    /** Present only for a partial backup, and only if the node's release supports partial backups. */
     readonly ring?: BackupRing
   }
 
-/** The lowest format that keeps releases which would misread the backup from restoring it. */
+/** Returns the lowest format version that is rejected by every release that would misread the backup. */
 export function formatOf(schema: SchemaDescriptor, isPartial: boolean): number {
   if (viewWithNewRules(schema) !== null) return VIEW_RULES_BACKUP_FORMAT
   return isPartial ? PARTIAL_BACKUP_FORMAT : BACKUP_FORMAT
@@ -56,7 +60,10 @@ export function manifestPath(directory: string): string {
   return `${directory}/backup.json`
 }
 
-/** Each node's part of each table, with the folder of its files. Throws when a file would lie elsewhere. */
+/**
+ * Lists each node's snapshot of each table, with the directory that holds its files. Throws if a name in the manifest
+ * would lead outside the backup directory.
+ */
 export function partsOf(
   directory: string,
   nodes: BackupManifest["nodes"],

@@ -1,8 +1,9 @@
-// Who holds which token range, as a node tells it to a backup that cannot reach all nodes.
+// The replicas of every token range, as a node reports them to a backup that cannot reach all nodes. These types are
+// serialized as JSON; property names are part of the format.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { int64Text } from "../../data/timestamp.ts"
 
-/** Tokens in (start, end], as decimal text. `start >= end` wraps around. */
+/** The token range (start, end], with tokens as decimal strings. It wraps around if `start >= end`. */
 export interface BackupRange {
   readonly start: string
   readonly end: string
@@ -16,24 +17,24 @@ export interface RingMember {
 }
 
 export interface RingRange extends BackupRange {
-  /** The replicas that answer reads. */
+  /** The replicas that serve reads. */
   readonly read: readonly number[]
-  /** The replicas that receive writes, which are more while the range moves. */
+  /** The replicas that receive writes. While the range is moving, they include the pending replicas. */
   readonly write: readonly number[]
 }
 
 export interface RingKeyspace {
   readonly name: string
-  /** Replicas are counted by data centre, as LOCAL_QUORUM does. */
+  /** Whether replicas are counted per data centre, as LOCAL_QUORUM counts them. */
   readonly isPerDataCenter: boolean
-  /** In token order. */
+  /** The ranges, in token order. */
   readonly ranges: readonly RingRange[]
 }
 
 export interface BackupRing {
   readonly members: readonly RingMember[]
   readonly isMoving: boolean
-  /** Those that have tables. */
+  /** The keyspaces that have at least one table. */
   readonly keyspaces: readonly RingKeyspace[]
 }
 

@@ -1,4 +1,5 @@
-// Who is in the cluster and who owns what: nodetool ring, describering, describecluster, getendpoints, gossipinfo, failuredetector.
+// Reports on membership and range ownership, for nodetool ring, describering, describecluster, getendpoints,
+// getsstables, gossipinfo and failuredetector.
 import { valueOfText } from "../../cql/values/text-values.ts"
 import { InvalidRequestError } from "../../cql/errors.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
@@ -45,7 +46,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
       snitch: SNITCH,
       partitioner: PARTITIONER,
       epoch: snapshot.epoch,
-      // All follow one log: who is up has this version, or will in a moment.
+      // All nodes follow one metadata log, so every live node has this schema version or is about to.
       schemaVersions: [{ version: snapshot.schema.version, addresses: nodes.filter(isAlive).map(addressOf) }],
       live: nodes.length - down.length,
       joining: countOf(nodes, "joining"),
@@ -97,7 +98,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
   },
   failuredetector: ({ system, phi }) => {
     const others = [...system.snapshot().nodes.values()].filter(({ node }) => node !== system.self)
-    // Nobody was ever heard of: JSON has no infinity.
+    // Phi is infinite for a node that has never been heard from. JSON has no infinity, so report null.
     return {
       nodes: others.map((node) => ({
         address: node.listenAddress,
@@ -108,7 +109,7 @@ export const CLUSTER_REPORTS: Readonly<Record<string, AnswerReport>> = {
   },
 }
 
-/** Every token of the ring in its order, with the node that has it. */
+/** Returns every token of the ring in order, with the host id of its owner. */
 export function ringTokens(system: SystemSource): readonly { readonly hostId: string; readonly token: string }[] {
   const tokens = [...system.snapshot().nodes.values()].flatMap((node) =>
     node.tokens.map((token) => ({ hostId: node.hostId, token })),
@@ -130,7 +131,10 @@ function keyspaceOf(system: SystemSource, parameters: URLSearchParams): Keyspace
   return keyspace
 }
 
-/** The table and the token of the key that the parameters name. A key of several columns has colons between their values. */
+/**
+ * Resolves the `keyspace`, `table` and `key` parameters to a table and a token. The values of a composite partition key
+ * are separated by colons.
+ */
 function placeOf(
   { system, clock }: ReportParts,
   parameters: URLSearchParams,

@@ -1,4 +1,4 @@
-// What is compacted and how fast; SSTables and indexes written anew.
+// Controls that start, stop and throttle compaction, rewrite SSTables, and rebuild indexes.
 import { OperationError, UsageError } from "./member-operations.ts"
 import type { Answer } from "./operations.ts"
 import { readHistory } from "../system-tables/compaction-history.ts"
@@ -44,7 +44,7 @@ export const COMPACTION_CONTROLS: Controls = {
   compactionhistory: async ({ metadata, store, ports }) => ({
     compactions: await readHistory(store, metadata.current().schema, ports.clock.nowMicros()),
   }),
-  // Only a merge of all files shows what is deleted in another one.
+  // Run a major compaction, because only a merge of all SSTables finds rows whose tombstones are in another SSTable.
   garbagecollect: (node, parameters) => storageOf(node).compact(tablesOf(node, parameters).map(({ id }) => id)),
   upgradesstables: rewrite,
   scrub: async (node, parameters) => {

@@ -1,12 +1,12 @@
-// A control is an operation of the admin port that reaches into the parts of a running node. What it changes about the node alone
-// holds until the node is started again.
+// The Control type and its helpers. A control is an admin operation with direct access to the components of a running
+// node. Changes that affect only this node last until it restarts.
 import type { TableSchema } from "../../data/schema.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError, UsageError } from "./member-operations.ts"
 import { type Answer, chosenTables } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 
-/** Throws OperationError or UsageError. `body`: of the request. */
+/** Handles one admin operation. `body` is the HTTP request body. Throws OperationError or UsageError. */
 export type Control = (
   node: NodeParts,
   parameters: URLSearchParams,
@@ -14,7 +14,7 @@ export type Control = (
 ) => Answer | void | Promise<Answer | void>
 export type Controls = Readonly<Record<string, Control>>
 
-/** Throws UsageError. */
+/** Parses the parameter `name` as an integer from `min` to `max`. Throws UsageError if it is missing or invalid. */
 export function wholeNumber(parameters: URLSearchParams, name: string, least = 0, most = 2 ** 31 - 1): number {
   const text = parameters.get(name) ?? ""
   if (!/^\d+$/.test(text) || Number(text) < least || Number(text) > most) {
@@ -23,7 +23,7 @@ export function wholeNumber(parameters: URLSearchParams, name: string, least = 0
   return Number(text)
 }
 
-/** By the parameters `keyspace` and `table`. */
+/** Returns the tables selected by the `keyspace` and `table` parameters (see `chosenTables`). */
 export function tablesOf({ metadata }: NodeParts, parameters: URLSearchParams): TableSchema[] {
   return chosenTables({ schema: () => metadata.current().schema }, parameters)
 }
@@ -34,12 +34,15 @@ export function tableOf(node: NodeParts, parameters: URLSearchParams): TableSche
   return table
 }
 
-/** REQUIRES: the node has a store with files. */
+/** Returns the store's maintenance operations. The node must have a store with files. */
 export function storageOf({ store }: NodeParts): StoreOperations {
   return store.operations as StoreOperations
 }
 
-/** For controls that read or write all data and roles. Where clients need passwords, being on the node's machine is not enough for that. */
+/**
+ * Guards controls that read or write all data and roles. If clients must log in, these controls require an admin token
+ * to be configured, because otherwise any user of the node's machine could bypass authentication.
+ */
 export function withAllData(controls: Controls): Controls {
   const guarded =
     (control: Control): Control =>

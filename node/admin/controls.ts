@@ -1,4 +1,4 @@
-// All controls by their verbs. Loaded when the first one is asked for.
+// The table of all controls (see control.ts), keyed by verb. This module is loaded when the first control is requested.
 import type { Answer } from "./operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { BACKUP_CONTROLS } from "./backup-controls.ts"
@@ -20,7 +20,7 @@ export const CONTROLS: Controls = {
   ...RECOVERY_CONTROLS,
 }
 
-/** Null: there is no such control. */
+/** Runs the control for `verb`. Resolves with null if there is none. */
 export async function runControl(
   node: NodeParts,
   verb: string,

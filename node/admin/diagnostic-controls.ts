@@ -1,4 +1,4 @@
-// The level of the log, and which partitions are used most.
+// Controls for the log level and for sampling the most active partitions (`nodetool toppartitions`).
 import { jsonText } from "../../cql/values/value-text.ts"
 import { partitionKeyValues } from "../../data/partition-key.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -38,7 +38,10 @@ export const DIAGNOSTIC_CONTROLS: Controls = {
   },
 }
 
-/** The most frequent keys in bounded memory (Space-Saving: Metwally, Agrawal, El Abbadi). A count is too high by at most its `error`. */
+/**
+ * Tracks the most frequent keys in bounded memory, with the Space-Saving algorithm (Metwally, Agrawal, El Abbadi). A
+ * key's count overestimates its true count by at most its `error`.
+ */
 class TopKeys {
   readonly #capacity: number
   readonly #counters = new Map<string, { count: number; readonly error: number }>()
@@ -67,6 +70,7 @@ class TopKeys {
       })
   }
 
+  /** Returns a counter for a new key. When full, it evicts the least frequent key, whose count the new key inherits. */
   #freeCounter(): { count: number; readonly error: number } {
     if (this.#counters.size < this.#capacity) return { count: 0, error: 0 }
     const [name, { count }] = [...this.#counters].reduce((least, each) =>

@@ -1,10 +1,12 @@
-// Gets the metadata log going again after a majority of its voters is lost for good.
+// Forced recovery: makes the metadata log available again after a majority of its Raft voters is permanently lost.
 //
-// 1. The operator names the lost nodes. They must be down, and hold so many votes that the others can elect no leader.
+// 1. The operator names the lost nodes. They must be down, and hold enough votes that the rest cannot elect a leader.
 // 2. This node waits until it has the newest metadata that any survivor has applied.
-// 3. It makes itself the leader and only voter. The entry counts as a recovery (metadata/history.ts), so that old
-//    voters which meet each other again yield to the survivors. The leader then gives votes to other survivors.
-// 4. The lost nodes are marked as lost, and so are refused if they return. They are removed or replaced as usual.
+// 3. It makes itself the leader and only voter. The log entry is recorded as a recovery (metadata/history.ts), so that
+//    old voters that come back and reach each other defer to the survivors. The leader then makes other survivors
+//    voters.
+// 4. The lost nodes are marked as lost, so they are rejected if they return. The operator removes or replaces them as
+//    usual.
 //
 // If the command is interrupted after step 3, running it again completes step 4.
 import { FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
@@ -19,24 +21,25 @@ const WAIT_MS = 10_000
 const LOOK_EVERY_MS = 50
 
 export interface RecoveryRequest {
-  /** Addresses, with or without a port, or host ids. */
+  /** The lost nodes, each given as an address, an address:port or a host id. */
   readonly lost: readonly string[]
-  /** Checks and reports, and changes nothing. */
+  /** If true, only run the checks and produce the report. */
   readonly isDryRun: boolean
 }
 
+/** The response to `forcerecovery`. Serialized as JSON; property names are part of the format. */
 export interface RecoveryReport {
   readonly isDryRun: boolean
-  /** Changes of schema, roles and topology after it may be lost. */
+  /** The newest epoch among the survivors. Later changes to the schema, roles and topology may be lost. */
   readonly epoch: number
   readonly lost: readonly string[]
   readonly survivors: readonly string[]
-  /** Members that are down and were not named. */
+  /** Members that are down but were not named as lost. */
   readonly down: readonly string[]
   readonly keyspaces: readonly KeyspaceLoss[]
 }
 
-/** Throws UsageError or OperationError. */
+/** Runs the forced recovery described at the top of this file. Throws UsageError or OperationError. */
 export async function forceRecovery(parts: NodeParts, request: RecoveryRequest): Promise<RecoveryReport> {
   const { metadata, heartbeats, log } = parts
   const lost = [...new Set(request.lost.map((name) => memberNamed(parts, name)))]
@@ -94,7 +97,10 @@ function isMajorityUp({ metadata: { voters }, heartbeats }: NodeParts): boolean 
   return voters.filter((node) => heartbeats.isAlive(node)).length * 2 > voters.length
 }
 
-/** False: an earlier run has recovered the log already. Throws OperationError if a recovery is not justified. */
+/**
+ * Checks that a forced recovery is justified, and throws OperationError if it is not. Returns false if an earlier run
+ * has already recovered the log.
+ */
 function needsForce(parts: NodeParts, lost: ReadonlySet<number>): boolean {
   const { metadata, heartbeats, admission } = parts
   const { voters } = metadata

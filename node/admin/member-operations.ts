@@ -1,4 +1,6 @@
-// What an operator does with the cluster's members, through any node's admin port: see operations.ts. What follows from it is coordinator/moves/.
+// Membership operations: status, decommission, removenode, assassinate, rebuild, move and join. They are reached
+// through any node's admin port (operations.ts). The range movements that they start are carried out by
+// coordinator/moves/.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { MoveKind } from "../../coordinator/cluster/move.ts"
@@ -17,31 +19,33 @@ import { stateOf } from "../members/member-state.ts"
 
 export { OperationError, UsageError }
 
+/** The components of a node that membership operations use. */
 export interface MemberParts {
   readonly self: number
-  /** Of this node. */
+  /** This node's host id. */
   readonly hostId: string
   readonly metadata: ClusterMetadata
   readonly mover: Pick<Mover, "copies" | "rebuild" | "abortRebuild" | "blockers" | "failures" | "handOver">
-  /** Tokens for this node, which has none. */
+  /** Allocates tokens for this node, which has none yet. */
   newTokens(): readonly string[]
   readonly clock: Clock
   readonly clockSkew?: Pick<ClockSkew, "skewMs" | "isSkewed">
   isAlive(node: number): boolean
-  /** The nodes that order schema and topology changes. */
+  /** The Raft voters of the metadata log, which order schema and topology changes. */
   voters(): readonly number[]
-  /** Bytes of its tables' files, as far as is known. */
+  /** The size of a node's SSTables in bytes, or null if it is not known. */
   loadOf(node: number): number | null
-  /** Clients are served no more, and everything is in SSTables. False: that was done before. */
+  /** Stops serving clients and flushes all memtables. Resolves with false if the node was already drained. */
   drain(): Promise<boolean>
-  /** What the node is doing, in nodetool's word. */
+  /** The node's mode as `nodetool netstats` prints it, such as NORMAL or JOINING. */
   mode(): string
 }
 
+/** One node in the `status` response. Serialized as JSON; property names are part of the format. */
 export interface MemberStatus {
   readonly hostId: string
   readonly address: string
-  /** For other nodes. */
+  /** The internode port. */
   readonly port: number
   readonly dataCenter: string
   readonly rack: string
@@ -49,22 +53,33 @@ export interface MemberStatus {
   readonly isUp: boolean
   readonly state: ReturnType<typeof stateOf>
   readonly loadBytes: number | null
-  /** Part of the ring that it is a replica of, from 0 to 1; null: keyspaces differ. */
+  /**
+   * The fraction of the ring that the node replicates, from 0 to 1. Null if no keyspace was named and the user
+   * keyspaces have no common replication.
+   */
   readonly owns: number | null
-  /** Its clock minus that of the node that is asked; null: it is down, or not measured yet. */
+  /** The node's clock minus the responding node's clock. Null if the node is down or has not been measured yet. */
   readonly clockSkewMs: number | null
   readonly isClockSkewed: boolean
 }
 
 const RING = 2 ** 64
-/** How long a command waits for another movement. Its operator may have gone, and must not be surprised hours later. */
+/**
+ * How long a command waits for another range movement to finish. The wait is limited because the operator may have
+ * left, and would not expect the command to take effect hours later.
+ */
 const WAIT_TIMEOUT_MS = 5 * 60_000
-/** A rebuild changes no ownership and takes about as long as the movement that it waits for. */
+/**
+ * A rebuild may wait much longer, because it changes no ownership and takes about as long as the movement it waits for.
+ */
 const REBUILD_WAIT_TIMEOUT_MS = 24 * 3600_000
 const MOVING = "Ownership is moving already: one node joins or leaves at a time."
 const CLEANUP_UNSAFE = "Node is involved in cluster membership changes. Not safe to run cleanup."
 
-/** `keyspace` null: of the user's, if all are alike. */
+/**
+ * Returns the status of every member. Ownership is computed for `keyspace` or, if that is null, for the user keyspaces,
+ * provided that they all have the same replication.
+ */
 export function membersOf(parts: MemberParts, keyspace: string | null): readonly MemberStatus[] {
   const { metadata, isAlive, loadOf, clockSkew } = parts
   const snapshot = metadata.current()
@@ -91,12 +106,12 @@ export function membersOf(parts: MemberParts, keyspace: string | null): readonly
   }))
 }
 
-/** Addresses of the nodes that are down while a move waits for them. */
+/** Returns the addresses of the down nodes that a range movement is waiting for. */
 export function blockersOf({ metadata, mover }: MemberParts): string[] {
   return mover.blockers.map((node) => metadata.current().nodes.get(node)?.listenAddress ?? "")
 }
 
-/** As address:port; null for one that is a member no more. */
+/** Returns each Raft voter as address:port, or null for a voter that is no longer a member. */
 export function votersOf({ metadata, voters }: MemberParts): (string | null)[] {
   return voters()
     .map((voter) => metadata.current().nodes.get(voter))
@@ -114,7 +129,10 @@ function shareOf(snapshot: Snapshot, keyspace: string, node: number): number {
   return owned / RING
 }
 
-/** This node hands over what it has and leaves. Resolves when that has begun. */
+/**
+ * Starts to decommission this node, which streams its data to the new owners and leaves. Resolves once the movement has
+ * begun.
+ */
 export async function decommission(parts: MemberParts, isForced: boolean): Promise<void> {
   const { self, metadata } = parts
   const { nodes } = metadata.current()
@@ -143,7 +161,10 @@ export async function decommission(parts: MemberParts, isForced: boolean): Promi
   })
 }
 
-/** Of a dead node: others copy what it owned from those that have it, too. Resolves when that has begun. */
+/**
+ * Starts to remove a dead node. The new owners of its ranges stream them from the surviving replicas. Resolves once the
+ * removal has been recorded.
+ */
 export async function removeNode(parts: MemberParts, id: string): Promise<void> {
   const { self, metadata, isAlive } = parts
   const { nodes, move } = metadata.current()
@@ -160,20 +181,21 @@ export async function removeNode(parts: MemberParts, id: string): Promise<void> 
   checkNotStranding(metadata.current(), found)
   if (found.tokens.length === 0 && move?.node !== found.node)
     await propose(metadata, { kind: "remove", node: found.node })
-  // The leader begins the move, as soon as no other one goes on.
+  // The leader starts the movement as soon as no other one is in progress.
   else if (found.lost !== "remove") await propose(metadata, { kind: "giveUp", node: found.node, fate: "remove" })
 }
 
 /**
- * The last resort, for a node that is dead and cannot be removed as it should be, because others that had its data are gone as well: it is a member no
- * more, and nobody copies anything. What stood in the way of other moves is given up with it.
+ * Removes a dead node from the cluster without streaming anything. This is the last resort for when `removenode` cannot
+ * finish, because the other replicas of the node's data are gone too. If the node's own movement is still streaming, it
+ * is abandoned, so that it no longer blocks other movements.
  */
 export async function assassinate({ self, metadata, isAlive }: MemberParts, address: string): Promise<void> {
   const { nodes, move } = metadata.current()
   const found = [...nodes.values()].find(
     ({ listenAddress, listenPort }) => listenAddress === address || `${listenAddress}:${listenPort}` === address,
   )
-  // Done already, perhaps.
+  // The node may have been removed already, so this is not an error.
   if (found === undefined) return
   if (found.node === self || isAlive(found.node))
     throw new OperationError(
@@ -185,7 +207,10 @@ export async function assassinate({ self, metadata, isAlive }: MemberParts, addr
   if (metadata.current().nodes.has(found.node)) await propose(metadata, { kind: "remove", node: found.node })
 }
 
-/** The dead node may be the last future replica of a keyspace that ALTER KEYSPACE is moving away from live nodes. */
+/**
+ * Throws if removing the node would leave a keyspace without replicas. That happens when ALTER KEYSPACE is moving the
+ * keyspace away from live nodes, and the dead node is its last future replica.
+ */
 function checkNotStranding(snapshot: Snapshot, { node, listenAddress }: NodeDescriptor): void {
   const stranded =
     snapshot.move?.kind === "replication" && snapshot.move.step === "copy"
@@ -207,7 +232,10 @@ async function propose(metadata: ClusterMetadata, change: Change): Promise<void>
   }
 }
 
-/** Copies anew what this node owns. It waits for a movement in progress, and resolves when the copy is done. */
+/**
+ * Streams this node's ranges from the other replicas again. It first waits for any range movement in progress, and
+ * resolves when streaming has finished.
+ */
 export async function rebuild(parts: MemberParts, dataCenter: string | null, keyspace: string | null): Promise<void> {
   const { metadata, mover, clock } = parts
   const { nodes, schema } = metadata.current()
@@ -222,8 +250,8 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
     waitForMove(parts, {
       refusal: "The rebuild cannot begin while ownership is moving.",
       deadlineMs: clock.monotonicMs() + REBUILD_WAIT_TIMEOUT_MS,
-      // Ownership is final in the clean step. Its end would restart the rebuild, which is accepted only if that step is
-      // stuck.
+      // Ownership is already final in the clean step, but the end of that step would restart the rebuild. So the
+      // rebuild starts during the clean step only if the step is stuck.
       isOver: ({ move }, isStuck) => !goesOn() || move === null || (move.step === "clean" && isStuck),
     })
   const outcome = await mover.rebuild(keyspace, dataCenter, untilStable).catch((error: unknown) => {
@@ -234,7 +262,9 @@ export async function rebuild(parts: MemberParts, dataCenter: string | null, key
   if (outcome !== "done") throw new OperationError("The rebuild was aborted")
 }
 
-/** A node with one token gets another. Resolves with that token when the move has begun, or is over already. */
+/**
+ * Moves a single-token node to a new token. Resolves with that token once the movement has begun or already finished.
+ */
 export async function moveToken(parts: MemberParts, text: string): Promise<string> {
   const parsed = parseToken(text)
   if (parsed === null || equalTokens(parsed, MIN_TOKEN)) throw new UsageError(`For input string: "${text}"`)
@@ -253,7 +283,7 @@ export async function moveToken(parts: MemberParts, text: string): Promise<strin
   return token
 }
 
-/** A node that only coordinates takes its part of the ring. Resolves when that has begun. */
+/** Makes a coordinator-only node take tokens and join the ring. Resolves once the movement has begun. */
 export async function joinRing(parts: MemberParts): Promise<void> {
   const own = parts.metadata.current().nodes.get(parts.self)
   if (own?.tokens.length !== 0) throw new UsageError("This node has already joined the ring.")
@@ -264,7 +294,7 @@ export async function joinRing(parts: MemberParts): Promise<void> {
   })
 }
 
-/** Resolves when `rangesToKeep` no longer refuses. */
+/** Waits until cleanup is safe for every keyspace, that is, until `rangesToKeep` no longer throws. */
 export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
   const isOver = (snapshot: Snapshot): boolean =>
     [...snapshot.schema.keyspaces.keys()].every((name) => mayCleanUp(snapshot, name, parts.self))
@@ -275,12 +305,15 @@ export function untilCleanupIsSafe(parts: MemberParts): Promise<void> {
   })
 }
 
-/** Not while old owners take writes, and not before the snapshot that follows a lowered replication factor. */
+/**
+ * Whether the node may clean up the keyspace. It may not while the previous owners still receive writes, nor before it
+ * has taken the snapshot that follows a reduced replication factor.
+ */
 function mayCleanUp(snapshot: Snapshot, keyspace: string, node: number): boolean {
   return snapshot.move === null || (snapshot.move.step === "clean" && !isSnapshotDue(snapshot, keyspace, node))
 }
 
-/** What this node owns of a keyspace, for cleanup. */
+/** Returns the ranges of a keyspace that this node owns and cleanup must keep. Throws if cleanup is unsafe now. */
 export function rangesToKeep({ self, metadata }: MemberParts, keyspace: string): readonly TokenRange[] {
   const snapshot = metadata.current()
   if (!mayCleanUp(snapshot, keyspace, self)) throw new OperationError(CLEANUP_UNSAFE)
@@ -301,8 +334,8 @@ function checkFactors(snapshot: Snapshot, { dataCenter }: NodeDescriptor, others
 }
 
 /**
- * Begins a move of this node after those that are in progress or queued. `prepare` checks it against the cluster as it
- * is then, and returns what the node is to become.
+ * Starts a range movement for this node, after waiting for those in progress or queued. `prepare` validates the
+ * movement against the cluster's state at that point, and returns the node's future descriptor, or null if it leaves.
  */
 async function begin(
   parts: MemberParts,
@@ -330,7 +363,7 @@ async function begin(
         descriptor: prepare(snapshot, own),
       })
     } catch (error) {
-      // If another move has begun first, this one waits again.
+      // If another movement started first, wait again.
       if (!(error instanceof OperationError) || metadata.current().ringEpoch === snapshot.ringEpoch) throw error
     }
   }

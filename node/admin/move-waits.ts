@@ -1,5 +1,5 @@
-// Commands wait for a range movement in progress. They fail with the reason when the movement is stuck, or takes too
-// long.
+// Lets a command wait for the range movement in progress. The wait fails with an explanation if the movement is stuck
+// or takes too long.
 import type { ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { Move } from "../../coordinator/cluster/move.ts"
 import { isLost } from "../../coordinator/cluster/moves.ts"
@@ -7,7 +7,7 @@ import type { Mover } from "../../coordinator/moves/mover.ts"
 import type { Clock } from "../../runtime/clock.ts"
 import { OperationError } from "./operation-error.ts"
 
-/** Longer than a restart of a node usually takes. */
+/** How long a movement may be stuck before the wait fails. This is longer than a typical node restart. */
 const STUCK_TIMEOUT_MS = 30_000
 const POLL_MS = 100
 const MOVE_NAMES: Readonly<Record<Move["kind"], string>> = {
@@ -27,14 +27,14 @@ export interface WaitParts {
 }
 
 export interface MoveWait {
-  /** The first sentence of the error. */
+  /** The first sentence of the error that is thrown if the wait fails. */
   readonly refusal: string
   readonly deadlineMs: number
-  /** `isStuck`: a node is down, or its part of the movement fails. */
+  /** Whether the wait can end. `isStuck` is true if a node is down or its part of the movement is failing. */
   isOver(snapshot: Snapshot, isStuck: boolean): boolean
 }
 
-/** Throws OperationError. */
+/** Polls until `isOver` returns true. Throws OperationError at the deadline, or if the movement stays stuck. */
 export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOver }: MoveWait): Promise<void> {
   const { metadata, clock } = parts
   for (let unstuckMs = clock.monotonicMs(); ; await clock.sleep(POLL_MS)) {
@@ -53,7 +53,7 @@ export async function waitForMove(parts: WaitParts, { refusal, deadlineMs, isOve
   }
 }
 
-/** Lines for the operator: the node's address, and why its part of the movement fails. */
+/** Returns a line for each node whose part of the movement is failing, with its address and the reason. */
 export function failuresOf({ metadata, mover }: Pick<WaitParts, "metadata" | "mover">): string[] {
   const snapshot = metadata.current()
   return [...mover.failures]
@@ -67,7 +67,10 @@ export function moveName({ nodes }: Snapshot, { kind, node }: Move): string {
   return address === undefined ? name : `${name} of ${address}`
 }
 
-/** Every movement ends with a cleanup on all token owners, so any of them that is down holds it up. */
+/**
+ * Returns the addresses of the down nodes that block the movement. Every movement ends with a cleanup on all token
+ * owners, so any owner that is down blocks it.
+ */
 function downNodes({ metadata, isAlive }: WaitParts): string[] {
   const snapshot = metadata.current()
   const { move } = snapshot

@@ -1,5 +1,5 @@
-// What this node is and does, and what an operator changes about it while it runs: nodetool info, version, tpstats, clientstats,
-// viewbuildstatus, status and control of the client port, timeouts and traces.
+// Operations that report on this node (nodetool info, version, tpstats, clientstats, viewbuildstatus) or read and
+// change its runtime settings: the native transport, timeouts, tracing and the activity log.
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { getHeapStatistics } from "node:v8"
 import { allTimeouts } from "../../coordinator/requests/coordinator-deps.ts"
@@ -12,7 +12,7 @@ import { type AnswerReport, type NodeControls, type Report, type ReportParts } f
 import { buildStatus } from "../../coordinator/cluster/build-status.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
-/** As nodetool names them; those of Cassandra that have no counterpart here are not among them. */
+/** Maps nodetool's timeout names to the coordinator's. Cassandra's timeouts that have no equivalent are left out. */
 const TIMEOUTS: Readonly<Record<string, keyof NodeControls["timeouts"]>> = {
   read: "readMs",
   range: "rangeMs",
@@ -137,7 +137,7 @@ function info(parts: ReportParts): Report {
   }
 }
 
-/** A row of a system table as JSON has it. */
+/** Converts a system table row for JSON, which has no bigint. */
 function numbers(row: SystemRow): Report {
   return Object.fromEntries(
     Object.entries(row).map(([name, value]) => [name, typeof value === "bigint" ? Number(value) : value]),

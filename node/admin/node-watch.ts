@@ -1,5 +1,6 @@
-// What one node tells of itself to whoever watches the cluster: GET /watch and GET /replicas on its admin port. Nodes are named by
-// the "address:port" where they listen to each other.
+// The responses to GET /watch and GET /replicas, which the cluster page and other observers of a local cluster use.
+// Nodes are identified by their internode "address:port". The types are serialized as JSON; property names are part of
+// the format.
 import { encodeJson, parseJson } from "../../cql/values/json-values.ts"
 import { murmur3Token, tokenHigh, tokenLow } from "../../data/murmur3.ts"
 import { serializePartitionKey } from "../../data/partition-key.ts"
@@ -9,18 +10,18 @@ import { columnNode, expressionCql } from "../../cql/select/expression-tree.ts"
 import { overBase } from "../../cql/schema/view-source.ts"
 
 export interface NodeWatch {
-  /** The failure of its disk since which it serves nobody. */
+  /** Why the node has stopped serving: a disk failure, or its rejection by the cluster. Null if neither happened. */
   readonly stoppedBy: string | null
-  /** Statements since the start, as this node was asked for them by clients. */
+  /** The number of client statements that this node has executed since it started. */
   readonly requests: number
   readonly clients: number
   readonly viewUpdates: number
   readonly hintBytes: number
-  /** Whom it takes for alive, itself included. */
+  /** The nodes that this node considers up, including itself. */
   readonly up: readonly string[]
-  /** Messages sent to each peer since the start. */
+  /** The number of messages sent to each peer since the node started. */
   readonly sent: Readonly<Record<string, number>>
-  /** Where each token is, from 0 to 1, and whose it is. */
+  /** Each token's position on the ring, from 0 to 1, with its owner. */
   readonly ring: readonly (readonly [number, string])[]
 }
 
@@ -57,20 +58,25 @@ function place(token: bigint): number {
   return Number(token + 2n ** 63n) / 2 ** 64
 }
 
+/** The location of one partition: the response to GET /replicas. */
 export interface KeyPlace {
-  /** On the ring, from 0 to 1. */
+  /** The partition's position on the ring, from 0 to 1. */
   readonly place: number
   readonly replicas: readonly string[]
-  /** A JSON text for each column of the partition key. */
+  /** The value of each partition key column, as JSON text. */
   readonly key: readonly string[]
   readonly keyColumns: readonly string[]
-  /** `keySelectors`: what gives the view's partition key in a SELECT from this table. */
+  /**
+   * The table's views. `keySelectors` are the selectors that compute a view's partition key in a SELECT from this
+   * table.
+   */
   readonly views: readonly { readonly name: string; readonly keySelectors: readonly string[] }[]
 }
 
 /**
- * Where a partition is. `table`: "ks.t"; `given`: a JSON text for each column of the partition key, or one text as people write it, with ":"
- * between the columns if there are several. Throws an Error for the user.
+ * Locates a partition of `table`, which has the form "keyspace.table". `given` is either one JSON text per partition
+ * key column, or a single string as a user types it, with ":" between the columns. Throws an Error whose message is
+ * meant for the user.
  */
 export function findKey({ metadata, ports }: NodeParts, table: string, given: readonly string[] | string): KeyPlace {
   const snapshot = metadata.current()

@@ -1,4 +1,4 @@
-// What an operator's requests get of a node that is wired.
+// Adapts a fully wired node to the interfaces that the admin operations use.
 import { allocateTokens } from "../../coordinator/cluster/token-allocation.ts"
 import type { StoreOperations } from "../../storage/store-operations.ts"
 import { OperationError } from "./member-operations.ts"
@@ -8,7 +8,7 @@ import { closeBinary, drainNode, modeOf, openBinary } from "../wiring/start-node
 import { loadBytes } from "../wiring/disk-usage.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 
-/** REQUIRES: the node has a store with files, not one of the simulator's. */
+/** Builds the OperationParts of a node. The node must have a store with files, not one of the simulator's stores. */
 export function operationParts(parts: NodeParts): OperationParts {
   const {
     ports: { clock },
@@ -56,7 +56,7 @@ function controlsOf(parts: NodeParts): NodeControls {
     isBinaryOpen: () => parts.isBinaryOpen,
     isGossipActive: () => parts.heartbeats.isBeating,
     openBinary: async () => {
-      // Else a node that drains, or whose disk has failed, would take clients again.
+      // Without this check, a node that is draining or whose disk has failed would accept clients again.
       if (!parts.isReady)
         throw new OperationError("The node does not serve clients: it starts, stops, or its disk has failed")
       await openBinary(parts)

@@ -1,5 +1,5 @@
-// What an operator asks of one node, through the admin port: POST /operations/<verb>?name=value, answered with JSON. The
-// command line's nodetool is its client. Verbs carry nodetool's names.
+// The admin operations of a node. Each is called as POST /operations/<verb>?name=value and responds with JSON. The
+// verbs are named after nodetool's commands, and `belvedere nodetool` is the client.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import { type MemberParts, OperationError, rangesToKeep, untilCleanupIsSafe } from "./member-operations.ts"
 import { RING_OPERATIONS } from "./ring-operations.ts"
@@ -16,10 +16,11 @@ import { snapshotTable } from "../wiring/auto-snapshot.ts"
 export interface OperationParts extends ReportParts, RepairParts, ViewParts {
   readonly members: MemberParts
   nowMicros(): number
-  /** NodeCoordinator.beginImport. */
+  /** Starts a snapshot import; see NodeCoordinator.beginImport. */
   beginImport(): (mutation: Buffer) => Maybe<boolean>
 }
 
+/** The result of an operation. Serialized as JSON; property names are part of the admin API. */
 export type Answer = Readonly<Record<string, unknown>>
 type Operation = (parts: OperationParts, parameters: URLSearchParams) => Answer | Promise<Answer>
 
@@ -78,7 +79,7 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
         tag === null ? "Specify snapshot name or --all" : "Specify only one of snapshot name or --all",
       )
     const keyspaces = parameters.getAll("keyspace")
-    // Not looked up in the schema: snapshots outlive their keyspaces.
+    // Keyspace names are not looked up in the schema, because snapshots outlive their keyspaces.
     if (keyspaces.includes("")) throw new OperationError("Keyspace [] does not exist.")
     const cleared = await parts.storage.clearSnapshots(
       tag,
@@ -105,7 +106,10 @@ export const OPERATIONS: Readonly<Record<string, Operation>> = {
   },
 }
 
-/** The tables named, `keyspace` alone: all of it, neither: all of the user's. */
+/**
+ * Returns the tables selected by the `keyspace` and `table` parameters. Without `table`, it selects all tables of the
+ * keyspace. Without `keyspace`, it selects all tables of all user keyspaces.
+ */
 export function chosenTables({ schema }: Pick<OperationParts, "schema">, parameters: URLSearchParams): TableSchema[] {
   const keyspace = parameters.get("keyspace")
   if (keyspace === null)
@@ -128,7 +132,10 @@ function onlyTable(parts: OperationParts, parameters: URLSearchParams): TableSch
   return table
 }
 
-/** The table as the snapshot knows it: the one with this table's id, or one that was dropped and had its name. */
+/**
+ * Returns the table's id within the snapshot: its current id or, failing that, the id of a dropped table of the same
+ * name.
+ */
 function sourceTable({ storage }: OperationParts, name: string, table: TableSchema): number {
   const candidates = storage
     .listSnapshots()

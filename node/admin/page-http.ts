@@ -1,10 +1,14 @@
-// The page that shows a local cluster, on the admin port of each of its nodes:
+// Serves the web page that shows a local cluster. Each of the cluster's nodes serves it on its admin port:
 //
 //   GET  /            the page (page.html)
-//   any  /cluster/…   what the process that runs the cluster answers (local-control.ts), asked with the token from its data directory
+//   any  /cluster/…   forwarded to the process that runs the cluster (local-control.ts), with the token from its data
+//                     directory
 //
-// Who reaches the admin port needs no token for that, as for everything else there. So only ALLOWED goes through: nothing that throws data away.
-// The page goes on with another node when its own is killed, so that nodes answer each other's pages. That process refuses pages from anywhere else.
+// Like the rest of the admin port, these routes need no token from the caller. So only the requests in ALLOWED are
+// forwarded, and none of them deletes data.
+//
+// The page fails over to another node when its own node is killed, so nodes accept cross-origin requests from each
+// other's pages. The cluster's process rejects every other origin.
 import { readFileSync } from "node:fs"
 import type { IncomingMessage, ServerResponse } from "node:http"
 import { dirname } from "node:path"
@@ -15,7 +19,7 @@ import { readControlPlace } from "../local/control-place.ts"
 const ALLOWED =
   /^(GET \/cluster\/(watch|copies)(\?.*)?|POST \/cluster\/(faults|nodes\/\w+\/(start|kill|pause|resume)))$/
 
-/** True when the request was for the page. */
+/** Serves the page or forwards one of its requests. Returns false if the request is for neither. */
 export function answerPage(
   request: IncomingMessage,
   response: ServerResponse,
@@ -42,7 +46,8 @@ export function answerPage(
 async function forward(request: IncomingMessage, response: ServerResponse, dataDirectory: string): Promise<void> {
   const place = readControlPlace(dirname(dataDirectory))
   if (place === null) throw new Error("this node is not part of a local cluster that `belvedere start` runs")
-  // A name that leads here by chance or by trick is as foreign as another page.
+  // Without an Origin header, check the Host header instead: a host name that resolves here by accident or through DNS
+  // rebinding must be rejected like a foreign page.
   const origin = request.headers.origin ?? `http://${request.headers.host}`
   const method = request.method === "POST" ? "POST" : "GET"
   const answer = await fetch(place.url + (request.url as string).slice("/cluster".length), {

@@ -1,17 +1,23 @@
-// Which data may be gone with a set of nodes, keyspace by keyspace.
+// Computes, for each keyspace, how much data may have been lost together with a set of nodes.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 
 const RING = 2 ** 64
 
-/** Shares of the token ring, from 0 to 1. They do not overlap. */
+/**
+ * Disjoint fractions of the token ring, from 0 to 1, by severity of loss. Serialized as JSON; property names are part
+ * of the format.
+ */
 export interface KeyspaceLoss {
   readonly keyspace: string
-  /** No replica is left. */
+  /** The fraction with no surviving replica. */
   readonly allData: number
-  /** A replica is left, but a whole quorum is lost: writes acknowledged at QUORUM may be missing. */
+  /** The fraction where a replica survives but a quorum is lost, so writes acknowledged at QUORUM may be missing. */
   readonly quorumWrites: number
-  /** Less than a quorum is lost: only writes acknowledged at a lower level, such as LOCAL_QUORUM, may be missing. */
+  /**
+   * The fraction where less than a quorum is lost, so only writes acknowledged at a lower level, such as LOCAL_QUORUM,
+   * may be missing.
+   */
   readonly weakerWrites: number
 }
 

@@ -1,4 +1,5 @@
-// `nodetool repair` on the node's side. A repair may take hours: it is begun by one request, and others ask how it goes.
+// The node's side of `nodetool repair`. A repair may take hours, so one request starts it and later requests poll its
+// progress.
 import type { RepairCommands } from "../../coordinator/repair/repair-commands.ts"
 import type { KeyspaceSchema, Schema, TableSchema } from "../../data/schema.ts"
 import { parseToken } from "../../data/token.ts"
@@ -12,7 +13,10 @@ export interface RepairParts {
   readonly members: MemberParts
 }
 
-/** Without a keyspace: those to ask for one after the other. */
+/**
+ * Starts a repair and returns its command number. Without a `keyspace` parameter, it starts nothing and returns the
+ * keyspaces that the client should repair one at a time.
+ */
 export function beginRepair(
   { schema, repairs, members }: RepairParts,
   parameters: URLSearchParams,
@@ -38,7 +42,7 @@ export function beginRepair(
   return { command }
 }
 
-/** What the command has told since its line number `from`. */
+/** Returns a repair's state and its progress messages, starting at line number `from`. */
 export function repairProgress(
   { repairs }: RepairParts,
   parameters: URLSearchParams,
@@ -48,7 +52,10 @@ export function repairProgress(
   return { state: progress.state, lines: progress.lines.slice(Number(parameters.get("from") ?? 0)) }
 }
 
-/** As in Cassandra, the history of repairs itself is repaired by name only. */
+/**
+ * Whether a repair of all keyspaces includes this one. As in Cassandra, system_distributed, which holds the repair
+ * history, is repaired only when it is named.
+ */
 function isRepairedUnasked({ name, virtual, replication, tables }: KeyspaceSchema): boolean {
   return (
     !virtual &&
@@ -58,7 +65,7 @@ function isRepairedUnasked({ name, virtual, replication, tables }: KeyspaceSchem
   )
 }
 
-/** Views stand for their tables: these tell them what they lack. */
+/** Returns the tables to repair. A view is replaced by its base tables, whose replicas send it any missing updates. */
 function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): TableSchema[] {
   const all = [...keyspace.tables.values()]
   if (names.length === 0) return all.filter(({ kind }) => kind === "table")
@@ -72,7 +79,7 @@ function chosenTables(keyspace: KeyspaceSchema, names: readonly string[]): Table
   return [...new Set(chosen)]
 }
 
-/** By `hosts` and `data-centers`, which are lists with commas. Undefined: neither is given. */
+/** Returns the nodes selected by the comma-separated `hosts` or `data-centers`, or undefined if neither is given. */
 function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParams): number[] | undefined {
   const all = [...metadata.current().nodes.values()]
   const named = (parameter: string, namesOf: (node: NodeDescriptor) => string[]): NodeDescriptor[] | undefined =>
@@ -92,7 +99,7 @@ function chosenNodes({ metadata, self }: MemberParts, parameters: URLSearchParam
   return chosen
 }
 
-/** Null: none was asked for. */
+/** Returns the range given by `start-token` and `end-token`, or null if neither is given. */
 function rangeOf(parameters: URLSearchParams): TokenRange | null {
   const [start, end] = [parameters.get("start-token"), parameters.get("end-token")]
   return start === null && end === null ? null : { start: tokenOf(start ?? ""), end: tokenOf(end ?? "") }

@@ -1,4 +1,4 @@
-// Heartbeats, hints, the batch log, and catching up with the cluster.
+// Controls for heartbeats (nodetool's gossip commands), hinted handoff, batchlog replay and reloading the schema.
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { OperationError } from "./member-operations.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"

@@ -1,4 +1,6 @@
-// A node's steps of a restore (backup/restore-backup.ts). Tables keep their ids, which rows and views refer to.
+// A node's side of a restore; cli/backup/restore-backup.ts drives the steps. `restoretables` creates the tables,
+// `restorerows` writes a batch of rows, and `restorerest` adds the roles, the views and the original table options.
+// Tables keep their ids, because rows and views refer to them.
 import type { Change, ClusterMetadata, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { clusterShape } from "../../coordinator/cluster/cluster-shape.ts"
 import { FEATURE_LEVEL, OWN_FEATURE_LEVEL, outdatedMessage } from "../../coordinator/cluster/features.ts"
@@ -24,7 +26,10 @@ import { systemKeyspaces } from "../system-tables/system-keyspaces.ts"
 import type { NodeParts } from "../wiring/wire-node.ts"
 import { type Controls, wholeNumber, withAllData } from "./control.ts"
 
-/** While rows arrive no tombstone may be purged: what it deletes may come later, from another file. */
+/**
+ * The gc_grace_seconds of a table while it is being restored. No tombstone may be purged during that time, because the
+ * data it deletes may arrive later, from another file.
+ */
 const LOADING_GRACE_SECONDS = 1_000_000_000
 const APPLY_TIMEOUT_MS = 30_000
 const WRITE_ATTEMPTS = 5
@@ -33,7 +38,7 @@ const RETRY_MS = 500
 type Definitions = Pick<BackupManifest, "schema" | "roles">
 
 export const RESTORE_CONTROLS: Controls = withAllData({
-  // Older releases lack it, which tells the command that they would not check the rules of views.
+  // Older releases lack this operation, which is how the restore command detects that they would not check view rules.
   restorecheck: () => ({ featureLevel: OWN_FEATURE_LEVEL }),
   restoretables: async (node, parameters, body) => {
     const { now, schema, isBegun } = await planOf(node, parameters, body)
@@ -66,7 +71,7 @@ export const RESTORE_CONTROLS: Controls = withAllData({
   restorerest: async (node, parameters, body) => {
     const { now, schema, roles, isBegun } = await planOf(node, parameters, body)
     if (!isBegun) throw new OperationError("The schema was changed during the restore")
-    // Roles first: once the schema is whole, a restore is not run again.
+    // Restore the roles first: once the schema is complete, the restore can no longer be rerun.
     if (roles.roles.length > 0)
       await change(node, { kind: "roles", expected: now.rolesEpoch, patch: rolesPatch(now.roles, roles) })
     await change(node, {
@@ -77,7 +82,10 @@ export const RESTORE_CONTROLS: Controls = withAllData({
   },
 })
 
-/** The backup's definitions as this cluster is to have them; `isBegun`: it has the tables, and waits for rows. */
+/**
+ * Adapts the backup's schema and roles to this cluster. `isBegun` is true if the cluster already has the tables in
+ * their loading form and is waiting for rows.
+ */
 async function planOf(
   { metadata }: NodeParts,
   parameters: URLSearchParams,
@@ -99,7 +107,10 @@ async function planOf(
   }
 }
 
-/** Views are built from their tables, so they follow the current rules at once, unless a node is too old for that. */
+/**
+ * Upgrades the backup's views to the current view rules, which is safe because they are rebuilt from their base tables.
+ * If a node is too old for those rules, keeps the old ones, or throws if the backup needs the new ones.
+ */
 function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): SchemaDescriptor {
   const outdated = metadata.outdatedMember(FEATURE_LEVEL.viewRules)
   if (outdated === null) return withAllViewsCurrent(schema)
@@ -112,7 +123,7 @@ function withViewRules(schema: SchemaDescriptor, metadata: ClusterMetadata): Sch
   throw new OperationError(outdatedMessage(outdated, `Restoring materialized view ${newer}`))
 }
 
-/** Ids name the folders of tables and indexes on every node. */
+/** Validates the ids in the backup, because they become the directory names of tables and indexes on every node. */
 function checkTableIds({ keyspaces }: SchemaDescriptor): void {
   const tables = keyspaces.flatMap((keyspace) => keyspace.tables)
   for (const { id, name } of [...tables, ...tables.flatMap(({ indexes = [] }) => indexes)]) {
@@ -120,6 +131,7 @@ function checkTableIds({ keyspaces }: SchemaDescriptor): void {
   }
 }
 
+/** Applies --replication-factor to a keyspace, and checks that the cluster has enough nodes for its replication. */
 function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | null): KeyspaceDescriptor {
   const { class: strategy = "", ...before } = keyspace.replication
   const room = new Map(
@@ -138,7 +150,10 @@ function placed(keyspace: KeyspaceDescriptor, now: Snapshot, factor: number | nu
   return { ...keyspace, replication: { class: strategy, ...factors } }
 }
 
-/** Without views, which are built afterwards, and without capture: restored rows are no changes. */
+/**
+ * Returns the schema to use while rows are loaded. It has no views, which are built afterwards, and CDC is off, because
+ * restored rows are not changes.
+ */
 function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
   const keyspaces = schema.keyspaces.map((keyspace) => ({
     ...keyspace,
@@ -149,7 +164,7 @@ function forLoading(schema: SchemaDescriptor): SchemaDescriptor {
   return { ...schema, keyspaces }
 }
 
-/** A view that is refreshed now and then shows its table as of a time, which is that of its new build. */
+/** Sets the time as of which each periodically refreshed view reflects its base table to the time of its new build. */
 function builtAt(schema: SchemaDescriptor, sinceSeconds: number): SchemaDescriptor {
   const dated = (table: TableDescriptor): TableDescriptor =>
     table.view === null || isImmediate(table)

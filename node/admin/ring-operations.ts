@@ -1,4 +1,4 @@
-// The admin port's operations on members and their ranges. They are part of the table in operations.ts.
+// The admin operations on membership and range movements. They are merged into OPERATIONS in operations.ts.
 import { ringTokens } from "./cluster-reports.ts"
 import type { ReportParts } from "./report-parts.ts"
 import {

@@ -1,4 +1,4 @@
-// The audit log of this node, and the CIDR groups of the cluster.
+// Controls for this node's audit log and for the cluster's CIDR groups.
 import { MetadataUnavailableError, StaleSchemaError } from "../../coordinator/cluster/cluster-metadata.ts"
 import { type AuditCategory, chosenCategories } from "../../coordinator/statements/audit.ts"
 import { type CidrGroup, canonicalCidr, groupsOfAddress } from "../../data/cidr.ts"
@@ -46,7 +46,7 @@ export const SECURITY_CONTROLS: Controls = {
 
 function audit({ ports: { audit: log }, executor }: NodeParts, categories: readonly AuditCategory[]): void {
   if (log === undefined) return
-  // Whoever has moved the file away gets a new one.
+  // Close the file so that it is reopened. An operator who has moved it away to rotate it then gets a new one.
   log.close()
   log.categories = categories
   executor.audit = categories.length === 0 ? null : log.record
@@ -62,7 +62,10 @@ function existingGroup(node: NodeParts, parameters: URLSearchParams): CidrGroup 
   return found
 }
 
-/** Roles keep the name of a group that is dropped: they lose its addresses, and do not gain all others. */
+/**
+ * Replaces the CIDR group `name`, or drops it if `by` is empty. Roles keep referring to a dropped group, so they lose
+ * access from its addresses instead of gaining access from everywhere.
+ */
 async function replaceGroup(node: NodeParts, name: string, by: readonly CidrGroup[]): Promise<void> {
   const {
     metadata,

@@ -1,4 +1,4 @@
-// What this node's tables hold and how long they take: nodetool tablestats, tablehistograms, and proxyhistograms over all of them.
+// Reports on the sizes and latencies of this node's tables: nodetool tablestats, tablehistograms and proxyhistograms.
 import { type LatencyHistogram, type Spread, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { TableFigures } from "../../coordinator/requests/timed-store.ts"
@@ -47,7 +47,10 @@ interface Chosen {
   readonly tables: readonly TableSchema[]
 }
 
-/** `names`: of keyspaces and of tables as keyspace.table; none: all. */
+/**
+ * Selects tables by `names`, each a keyspace or keyspace.table. An empty list selects all tables. `isInverted` selects
+ * those that are not named.
+ */
 function chosen(system: SystemSource, names: readonly string[], isInverted: boolean): Chosen[] {
   const keyspaces = [...system.snapshot().schema.keyspaces.values()].filter(({ virtual }) => !virtual)
   for (const name of names) {
@@ -99,9 +102,9 @@ function tableStats({ system, storage }: ReportParts, table: TableSchema): Repor
       0,
     ),
     snapshotBytes: snapshots.reduce((total, info) => total + storage.trueSize(info), 0),
-    // Of bytes on the disk to bytes in it; null: nothing is on the disk.
+    // Compressed size divided by uncompressed size, or null if the table has no SSTables.
     compressionRatio: plainBytes === 0 ? null : sum(({ bytes }) => bytes) / plainBytes,
-    // A partition may be in several SSTables: at most so many.
+    // An upper bound, because a partition may be in several SSTables.
     partitions: sum((sstable) => sstable.partitions) + system.stats(table.id).memtablePartitions,
     memtableRows,
     memtableBytes,
@@ -137,7 +140,7 @@ interface TableHistograms {
   readonly tombstones: readonly LatencyHistogram[]
 }
 
-/** Cassandra counts scans among the reads of a table. */
+/** Returns a table's local histograms. Range scans count as reads, as they do in Cassandra. */
 function histogramsOf(activity: NodeActivity | null, { id }: TableSchema): TableHistograms {
   const figures: TableFigures | null = activity?.local.of(id) ?? null
   if (figures === null) return NOTHING

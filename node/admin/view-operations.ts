@@ -1,11 +1,12 @@
-// `belvedere view` on the node's side. A job may take hours: it is begun by one request, and others ask how it goes.
+// The node's side of `belvedere view`. A job may take hours, so one request starts it and later requests poll its
+// progress.
 import { MetadataUnavailableError } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
 import { RequestError, UnavailableError } from "../../cql/errors.ts"
 import type { Schema } from "../../data/schema.ts"
 import { OperationError } from "./member-operations.ts"
 
-/** So long a request for progress waits for the job's end. */
+/** How long a progress request waits for the job to finish before it responds (long polling). */
 const POLL_MS = 1000
 
 export interface ViewParts {
@@ -24,13 +25,14 @@ export const VIEW_OPERATIONS: Readonly<Record<string, Operation>> = {
   viewresume: steer((jobs, id) => jobs.control(id, { isPaused: false })),
   viewrate: steer((jobs, id, parameters) => jobs.control(id, { rowsPerSecond: rateOf(parameters) })),
   viewcancel: steer((jobs, id) => jobs.cancel(id)),
-  // Parameters that are numbers name nodes: how many of their findings the asker has had.
+  // Every parameter other than `job` is a node number, whose value is how many of that node's findings the client has
+  // already received.
   viewprogress: async ({ viewJobs }, parameters) => {
     const id = parameters.get("job") ?? ""
     const known = Object.fromEntries(
       [...parameters].filter(([name]) => name !== "job").map(([node, count]) => [node, Number(count) || 0]),
     )
-    // In this order: findings that are asked for after the end are all that there are.
+    // Fetch the state before the findings: if the job has ended, the findings are then complete.
     const job = await viewJobs.outcome(id, POLL_MS).catch(refuse)
     return { job, ...(job.dry_run ? await viewJobs.findings(id, known) : { lines: [], known }) }
   },

@@ -1,5 +1,6 @@
-// The text that Prometheus reads, version 0.0.4: for each family its help, its type and its samples. The figures are counted where
-// they arise, so that a client library's own counters would only be copies of them.
+// Renders metrics in the Prometheus text format, version 0.0.4: the help text, type and samples of each metric family.
+// No client library is used, because each component keeps its own statistics, which a library's counters would only
+// duplicate.
 import type { Spread } from "../../coordinator/requests/latency-histogram.ts"
 
 export type Labels = Readonly<Record<string, string>>
@@ -14,11 +15,11 @@ export interface Family {
   readonly type: "counter" | "gauge" | "summary"
   readonly help: string
   readonly samples: Iterable<Sample>
-  /** Of a summary: how many values there were since the start. */
+  /** For a summary, the number of observations since the node started (its `_count` samples). */
   readonly counts?: Iterable<Sample>
 }
 
-/** Some milliseconds of work. */
+/** Limits each piece to a few milliseconds of work. */
 const LINES_PER_PIECE = 250
 const QUANTILES = [
   ["0.5", "p50"],
@@ -29,7 +30,10 @@ const QUANTILES = [
   ["0.999", "p999"],
 ] as const
 
-/** The text, in pieces of whole lines; samples are asked for as far as the piece needs them. `shared`: labels of every sample. */
+/**
+ * Renders the families in pieces of whole lines. Samples are consumed lazily, as each piece needs them. The labels in
+ * `shared` are added to every sample.
+ */
 export function* metricsPieces(families: readonly Family[], shared: Labels): Generator<string> {
   const sharedText = labelsText(shared)
   let lines: string[] = []
@@ -51,7 +55,10 @@ export function* metricsPieces(families: readonly Family[], shared: Labels): Gen
   yield lines.join("")
 }
 
-/** The quantiles of the last minutes; `perUnit`: what a value is divided by. Nothing came: no samples, as there is nothing to draw. */
+/**
+ * Returns the quantile samples of a summary over the last few minutes, with each value divided by `perUnit`. Returns no
+ * samples if nothing was recorded, so that dashboards draw nothing.
+ */
 export function quantiles(labels: Labels, spread: Spread, perUnit: number): Sample[] {
   if (spread.max === 0 && spread.mean === 0) return []
   return QUANTILES.map(([quantile, of]) => ({ labels: { ...labels, quantile }, value: spread[of] / perUnit }))

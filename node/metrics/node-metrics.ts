@@ -1,5 +1,6 @@
-// What /metrics tells of one node. Names and labels are those of the cassandra-exporter that dashboards know
-// (cassandra_client_request_latency_seconds and so on); what only this database has begins with belvedere_.
+// The metrics that a node exports on /metrics. Names and labels follow cassandra-exporter (for example
+// cassandra_client_request_latency_seconds), so that existing dashboards work. Metrics specific to Belvedere begin with
+// belvedere_.
 import { type LatencyHistogram, spreadOf } from "../../coordinator/requests/latency-histogram.ts"
 import { OPERATION, type OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import { ERROR_CODE, type ErrorCode } from "../../cql/errors.ts"
@@ -23,12 +24,12 @@ export interface MetricsParts {
   readonly system: SystemSource
   readonly errors: ReadonlyMap<ErrorCode, number>
   readonly connections: number
-  /** Microseconds by which timers were late: how long the event loop was busy. */
+  /** How late timers fired, in microseconds. This shows how long the event loop was busy. */
   readonly eventLoopDelay: LatencyHistogram
   readonly unexpectedExceptions: number
   readonly pendingHintBytes: number
   phi(node: number): number
-  /** The node's clock minus this one's; null: not measured. */
+  /** A peer's clock minus this node's clock, or null if it has not been measured. */
   skewMs(node: number): number | null
   absentSeconds(node: number): number
 }
@@ -40,7 +41,7 @@ interface LabelledTable {
   readonly stats: ReturnType<SystemSource["stats"]>
 }
 
-/** The percentiles of tables are worked out as their pieces are asked for. */
+/** Returns the text of /metrics in pieces. Per-table percentiles are computed lazily, as the pieces are consumed. */
 export function nodeMetrics(parts: MetricsParts): Iterable<string> {
   const { system } = parts
   const snapshot = system.snapshot()

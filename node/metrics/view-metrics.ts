@@ -1,4 +1,4 @@
-// What /metrics tells of views: this node's part of system_views.view_status and view_jobs.
+// The view metrics on /metrics: this node's contribution to system_views.view_status and system_views.view_jobs.
 import { MISMATCHES } from "../../coordinator/cluster/view-jobs.ts"
 import type { ViewReport } from "../../coordinator/views/jobs/node-reports.ts"
 import { allViews, refreshedAt } from "../../coordinator/views/state/view-state.ts"

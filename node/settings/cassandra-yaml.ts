@@ -1,6 +1,8 @@
-// `belvedere node --config cassandra.yaml`: the settings that this database has, as words of its own command line. They stand before
-// the words given there, which therefore win. Whole files written for Cassandra are mounted into containers, so what is not
-// known here is named in one warning and no reason not to start; a known setting with a value that makes no sense is one.
+// Implements `belvedere node --config cassandra.yaml` by translating the supported settings into command-line
+// arguments. They are placed before the user's own arguments, which therefore override them.
+//
+// Users mount complete files written for Cassandra into containers, so unknown settings are only listed in one warning.
+// A known setting with an invalid value prevents the node from starting.
 import { existsSync, readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { chosenCategories } from "../../coordinator/statements/audit.ts"
@@ -11,11 +13,14 @@ import { parseYaml } from "./parse-yaml.ts"
 
 export interface YamlWords {
   readonly words: readonly string[]
-  /** Names of settings that change nothing here. */
+  /** The names of the settings that Belvedere ignores. */
   readonly ignored: readonly string[]
 }
 
-/** What a setting is on the command line; null: its value asks for what is so anyway. Throws an Error that says what is wrong. */
+/**
+ * Converts a setting to command-line arguments. Returns null if the value asks for the default behaviour. Throws an
+ * Error that explains why the value is invalid.
+ */
 type Convert = (value: unknown, setting: string, file?: Section) => readonly string[] | null
 type Section = Readonly<Record<string, unknown>>
 
@@ -42,7 +47,7 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
         .join(","),
     ]
   },
-  // Everything that a node keeps is below one directory, which Cassandra's files name as the parent of `data`.
+  // A node keeps all its files under one directory. In Cassandra's layout, that is the parent of `data`.
   data_file_directories: (value) => {
     const [first, second] = Array.isArray(value) ? (value as unknown[]) : []
     if (typeof first !== "string" || second !== undefined)
@@ -122,7 +127,7 @@ const SETTINGS: Readonly<Record<string, Convert>> = {
   slow_query_log_timeout: duration("--slow-query-timeout"),
 }
 
-/** Settings that this value of theirs describes: everything is so anyway. */
+/** Settings that cannot be changed in Belvedere, with the values that match its behaviour and so cause no warning. */
 const ALWAYS: Readonly<Record<string, readonly unknown[]>> = {
   partitioner: ["org.apache.cassandra.dht.Murmur3Partitioner", "Murmur3Partitioner"],
   endpoint_snitch: ["SimpleSnitch", "GossipingPropertyFileSnitch"],
@@ -133,7 +138,7 @@ const ALWAYS: Readonly<Record<string, readonly unknown[]>> = {
   auto_bootstrap: [true],
 }
 
-/** Names of before Cassandra 4.1, which had the unit in them. */
+/** Before Cassandra 4.1, setting names ended in their unit. This maps those suffixes to units. */
 const OLD_UNITS: Readonly<Record<string, string>> = {
   _in_ms: "ms",
   _in_mb: "MiB",
@@ -142,7 +147,7 @@ const OLD_UNITS: Readonly<Record<string, string>> = {
   _mb_per_sec: "MiB/s",
 }
 
-/** Throws an Error with the name of the file and of the setting. */
+/** Reads a cassandra.yaml as command-line arguments. Throws an Error that names the file and the invalid setting. */
 export function readCassandraYaml(path: string): YamlWords {
   let settings: unknown
   try {
@@ -155,7 +160,7 @@ export function readCassandraYaml(path: string): YamlWords {
   const words: string[] = []
   const ignored: string[] = []
   for (const [given, value] of Object.entries(settings ?? {})) {
-    // Without a value it is Cassandra's default.
+    // A setting without a value means Cassandra's default.
     if (value === null) continue
     const [setting, withUnit] = modern(given, value)
     const convert = SETTINGS[setting]
@@ -169,6 +174,7 @@ export function readCassandraYaml(path: string): YamlWords {
   return { words: [...words, ...placeWords(join(dirname(path), "cassandra-rackdc.properties"))], ignored }
 }
 
+/** Converts a setting from its name before Cassandra 4.1 to the current name, moving the unit into the value. */
 function modern(given: string, value: unknown): readonly [string, unknown] {
   if (SETTINGS[given] !== undefined) return [given, value]
   const suffix = Object.keys(OLD_UNITS).find(
@@ -179,7 +185,7 @@ function modern(given: string, value: unknown): readonly [string, unknown] {
     : [given.slice(0, -suffix.length), `${String(value)}${OLD_UNITS[suffix] as string}`]
 }
 
-/** dc= and rack= of the file that GossipingPropertyFileSnitch reads. */
+/** Converts dc= and rack= in cassandra-rackdc.properties, the file of GossipingPropertyFileSnitch, to arguments. */
 function placeWords(path: string): string[] {
   if (!existsSync(path)) return []
   const text = readFileSync(path, "utf8")
@@ -198,7 +204,10 @@ function text(option: string): Convert {
   }
 }
 
-/** A name, or from Cassandra 5 on a name with parameters, of which these classes have none. */
+/**
+ * Converts a class setting. It is a class name or, since Cassandra 5, an object with `class_name` and parameters. The
+ * parameters are ignored here.
+ */
 function className(option: string): Convert {
   return (value, setting) => {
     const name = typeof value === "object" ? (value as { class_name?: unknown }).class_name : value
@@ -207,7 +216,10 @@ function className(option: string): Convert {
   }
 }
 
-/** Addresses are bound as they are written: of names only that of loopback is sure to be this machine's. */
+/**
+ * Converts an address setting. Addresses are bound as written, except that `localhost`, the only name that is sure to
+ * mean this machine, becomes 127.0.0.1.
+ */
 function address(option: string): Convert {
   return (value) => [option, value === "localhost" ? "127.0.0.1" : String(value)]
 }
@@ -220,7 +232,7 @@ function flag({ yes, no }: { readonly yes?: string; readonly no?: string }): Con
   }
 }
 
-/** Zero and less mean that there is none. */
+/** Wraps the converter of a limit, for which zero or a negative value means no limit. */
 function limit(convert: Convert): Convert {
   return (value, setting) => (Number.parseInt(String(value)) <= 0 ? null : convert(value, setting))
 }

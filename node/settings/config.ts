@@ -1,4 +1,4 @@
-// One cluster node's settings, resolved: what the command line, the environment and the defaults say.
+// The configuration of one node, resolved from the command line, the environment and the defaults.
 
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { FigureSizes } from "../../data/view-groups.ts"
@@ -13,95 +13,113 @@ import { DEFAULT_STORAGE_SETTINGS, type StorageSettings, storageSettingRows } fr
 
 export interface NodeConfig {
   readonly clusterName: string
-  /** Everything the node keeps is below it. */
+  /** The directory that holds all of the node's files. */
   readonly dataDirectory: string
-  /** Address for clients and for other nodes. */
+  /** The address to listen on for clients and for other nodes. */
   readonly address: string
-  /** What others are told, when it differs from what is bound (containers). */
+  /** The address advertised to others. It may differ from the bound address, for example in containers. */
   readonly broadcastAddress: string
-  /** What the client port is bound to when it is not the address; with 0.0.0.0, all there are, clients are told the broadcast address. */
+  /**
+   * The address that the client port binds to, if it is not `address`. With 0.0.0.0 (all interfaces), the broadcast
+   * address is advertised to clients.
+   */
   readonly nativeAddress?: string
   readonly nativePort: number
-  /** What clients are told instead, where the port is mapped to another place. */
+  /** The address and port to advertise to clients instead, if the client port is mapped. */
   readonly broadcastNativeAddress?: string | undefined
   readonly broadcastNativePort?: number | undefined
   readonly listenPort: number
-  /** Admin HTTP binds to loopback, or to `adminAddress`. */
+  /** The address that the admin HTTP server binds to. The command line's default is loopback. */
   readonly adminAddress: string
   readonly adminPort: number
-  /** "address:port" of internode listeners; a new cluster begins at the first when all are empty. */
+  /** The internode "address:port" of each seed. If no seed has data, the first one starts a new cluster. */
   readonly seeds: readonly string[]
-  /** Begins a cluster at once if the data directory is empty. */
+  /** Whether to start a new cluster immediately if the data directory is empty. */
   readonly begin?: boolean
-  /** Address or host id of a dead node whose place this one takes, if its data directory is empty. */
+  /** The address or host id of a dead node to replace, if the data directory is empty. */
   readonly replace?: string
   /**
-   * The operator's answer if the cluster refuses the data directory. replace: move it aside and stream the data again.
-   * keep: serve from an old copy, or after too long an absence. Unset: the node replaces itself only where that is safe.
+   * The operator's choice for when the cluster rejects the data directory as stale. "replace" moves it aside and
+   * streams the data again. "keep" serves from it, even if it is an old copy or the node was down for too long. If
+   * unset, the node replaces itself only when that is safe.
    */
   readonly onStaleData?: "replace" | "keep" | undefined
-  /** Set by a start that has moved stale data aside: `replace` is the former host id, which may be a member no more. */
+  /**
+   * Set when startup has moved stale data aside. `replace` then holds the node's previous host id, which may no longer
+   * be a member.
+   */
   readonly isSuperseded?: boolean
-  /** The number that the node would like to have when it joins. */
+  /** The node number to request when joining. */
   readonly wishedNumber?: number
   readonly dataCenter: string
   readonly rack: string
   readonly tokensPerNode: number
-  /** False: a node with an empty data directory takes no tokens, and only coordinates (join_ring); absent: it takes them. */
+  /**
+   * Cassandra's join_ring. If false, a node with an empty data directory takes no tokens and only coordinates requests.
+   * Defaults to true.
+   */
   readonly joinRing?: boolean
-  /** Of the coordinator; absent: the usual ones. */
+  /** The coordinator's request timeouts. Defaults to DEFAULT_TIMEOUTS. */
   readonly timeouts?: CoordinatorTimeouts
-  /** Absent: none. */
+  /** If unset, no guardrails apply. */
   readonly guardrails?: GuardrailSettings
-  /** From when on a request is a slow query; 0: never; absent: as usual. */
+  /**
+   * The threshold above which a request is recorded as a slow query. 0 disables the recording. Defaults to
+   * DEFAULT_SLOW_QUERY_MS.
+   */
   readonly slowQueryMs?: number
-  /** Statements that system_views.activity keeps; absent: none. */
+  /** The number of recent statements that system_views.activity keeps. Defaults to 0. */
   readonly activityLogSize?: number
-  /** Names out of a cassandra.yaml that change nothing: for one warning. */
+  /** The names of the ignored settings in cassandra.yaml, for a warning at startup. */
   readonly ignoredSettings?: string
-  /** Takes faults on the admin port. */
+  /** Enables fault injection on the admin port. */
   readonly testing: boolean
-  /** Those that it starts with, if it takes any: faults/node-faults.ts. */
+  /** The faults to inject from startup, if `testing` is set. See node/faults/node-faults.ts for the format. */
   readonly faults?: string
   readonly logLevel: "DEBUG" | "INFO" | "WARN" | "ERROR"
   readonly memtableSpaceBytes: number
   readonly storage: StorageSettings
-  /** Takes a snapshot of a table before it is truncated or dropped. */
+  /** Whether to take a snapshot of a table before it is truncated or dropped. */
   readonly autoSnapshot: boolean
-  /** Replicas are repaired by themselves, at a low rate; absent: yes. */
+  /** Whether replicas are repaired automatically, at a low rate. Defaults to true. */
   readonly autoRepair?: boolean
-  /** For tests: repairs every table so often, whatever its gc_grace_seconds. */
+  /** For tests: repairs every table at this interval, regardless of its gc_grace_seconds. */
   readonly repairEverySeconds?: number
-  /** Limits of user-defined functions; absent: the usual ones; null: there are no functions (user_defined_functions_enabled: false). */
+  /**
+   * The limits for user-defined functions. Null disables them (user_defined_functions_enabled: false). Defaults to
+   * DEFAULT_SCRIPT_LIMITS.
+   */
   readonly userDefinedFunctions?: ScriptLimits | null
   /**
-   * The release of Cassandra that clients are told, whose behaviour they may expect: drivers choose their queries by it, and cqlsh warns
-   * unless it is exactly the one it was packed with. Every node tells its own of all. Absent: the one imitated.
+   * The Cassandra version reported to clients. Drivers choose their queries by it, and cqlsh warns unless it is exactly
+   * the version that cqlsh was packaged with. A node reports its own setting for all of its peers too. Defaults to
+   * DEFAULTS.releaseVersion.
    */
   readonly releaseVersion?: string
-  /** Absent: everybody may do everything. */
+  /** If unset, there is no authentication or authorization. */
   readonly security?: SecuritySettings
-  /** Columns may be masked (dynamic_data_masking_enabled); absent: no. */
+  /** Whether columns may be masked (dynamic_data_masking_enabled). Defaults to false. */
   readonly hasColumnMasks?: boolean
-  /** Views may have more than Cassandra's (materialized_view_extensions_enabled); absent: yes. */
+  /** Whether views may use features that Cassandra lacks (materialized_view_extensions_enabled). Defaults to true. */
   readonly hasViewExtensions?: boolean
-  /** View entries owed to others that are kept in memory, not in the log alone; absent: as many as usual. */
+  /** Overrides the limit on pending view updates in memory. The rest are held only in the commit log. */
   readonly maxOwedViewEntries?: number
-  /** Bytes of writes that one replica may leave unanswered before it gets hints instead; absent: as many as usual. */
+  /** Overrides the limit on unacknowledged write bytes per replica. Beyond it, the coordinator stores hints instead. */
   readonly maxUnansweredBytes?: number
-  /** Bytes of answers that reads in flight may keep before the next ones have to wait; absent: as many as usual. */
+  /** Overrides the memory limit for the responses of reads in flight. Beyond it, new reads wait. */
   readonly maxHeldAnswerBytes?: number
-  /** Of the figures that are kept of groups; absent: as usual. */
+  /** Overrides the sizes of the partial aggregates that are cached for aggregate views. */
   readonly figureSizes?: FigureSizes
-  /** Of internal pages, chunks and batches; absent: DEFAULT_SIZES. Only simulations set them. */
+  /** Overrides DEFAULT_SIZES, the sizes of internal pages, chunks and batches. Only simulations set it. */
   readonly sizes?: InternalSizes
 }
 
 const MEBIBYTE = 1024 * 1024
 
 /**
- * A 64th of the memory, between 64 and 256 MiB: twice that is used while memtables are flushed, and three nodes on one machine must not take
- * it over. Where there is little memory, as in a small container, a 16th of it.
+ * Returns the default memtable space: 1/64 of the memory, clamped to between 64 and 256 MiB. It is kept small because
+ * twice as much is in use during a flush, and three nodes must fit on one machine. With little memory, as in a small
+ * container, it is at most 1/16 of the memory.
  */
 export function memtableSpaceFor(memoryBytes: number): number {
   const mebibytes = Math.floor(memoryBytes / MEBIBYTE)
@@ -124,7 +142,7 @@ export const DEFAULTS = {
   storage: DEFAULT_STORAGE_SETTINGS,
 } as const
 
-/** Splits "address:port"; the port may be missing. Throws an Error that names the text. */
+/** Parses "address:port", where the port is optional. Throws an Error that quotes the invalid text. */
 export function parseEndpoint(text: string, defaultPort: number): { address: string; port: number } {
   const match = /^(.*?)(?::(\d+))?$/.exec(text)
   const address = match?.[1] ?? ""
@@ -133,7 +151,7 @@ export function parseEndpoint(text: string, defaultPort: number): { address: str
   return { address, port }
 }
 
-/** The configuration as system_views.settings shows it, by cassandra.yaml's names. */
+/** Returns the rows of system_views.settings, with the setting names of cassandra.yaml. */
 export function settingRows(config: NodeConfig): [string, string][] {
   const { userDefinedFunctions: functions = DEFAULT_SCRIPT_LIMITS, timeouts = DEFAULT_TIMEOUTS } = config
   return [

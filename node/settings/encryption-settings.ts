@@ -1,22 +1,27 @@
-// client_encryption_options and server_encryption_options, as cassandra.yaml has them, in one line:
+// Parses client_encryption_options and server_encryption_options. They have the same keys as in cassandra.yaml, written
+// as YAML on one line:
 //
 //   --client-encryption-options '{enabled: true, keystore: node.pem, truststore: ca.pem, require_client_auth: true}'
 //
-// Keystores are PEM files with key and certificates, as for Cassandra's PEMBasedSslContextFactory, or PKCS #12; truststores are PEM.
+// A keystore is either PKCS #12, or a PEM file with the key and certificates, as for Cassandra's
+// PEMBasedSslContextFactory. A truststore is a PEM file.
 import { readFileSync } from "node:fs"
 import type { TlsFilesOptions } from "../../runtime/real/tls-files.ts"
 import { parseYaml } from "./parse-yaml.ts"
 
 export interface EncryptionSettings {
   readonly files: TlsFilesOptions
-  /** Clients may come without. */
+  /** Whether clients may also connect without TLS. */
   readonly isOptional: boolean
   readonly clientCertificates: "none" | "optional" | "required"
-  /** The address of the other side must be in its certificate. */
+  /** Whether the peer's certificate must contain its address. */
   readonly verifiesEndpoint: boolean
 }
 
-/** The last three say nothing here: the files tell their own type, and a PEM truststore has no password. */
+/**
+ * The keys that both sides accept. The last three are ignored: a file's type is detected from its contents, and a PEM
+ * truststore has no password.
+ */
 const COMMON = [
   "enabled",
   "keystore",
@@ -34,7 +39,10 @@ const KNOWN = {
   server: [...COMMON, "internode_encryption", "require_endpoint_verification"],
 }
 
-/** Null: not enabled. Throws an Error that says which setting is wrong. */
+/**
+ * Parses the encryption options of one side. Returns null if encryption is disabled. Throws an Error that names the
+ * invalid setting.
+ */
 export function encryptionSettings(side: "client" | "server", text: string | undefined): EncryptionSettings | null {
   if (text === undefined) return null
   const name = `${side}_encryption_options`
@@ -92,7 +100,7 @@ function isTrue(name: string, options: Readonly<Record<string, unknown>>, key: s
 
 const LEAST_SECRET = 16
 
-/** The first line of a file. Throws when it is too short to be one. */
+/** Reads a secret from the first line of a file. Throws if it is too short. */
 export function secretOf(path: string): string {
   const secret = (readFileSync(path, "utf8").split("\n")[0] ?? "").trim()
   if (secret.length < LEAST_SECRET) throw new Error(`${path}: a secret has at least ${LEAST_SECRET} characters`)

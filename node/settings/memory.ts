@@ -1,11 +1,12 @@
-// How much memory a node may take: the machine's, or what its container is given of it.
+// Computes how much memory a node may use: the machine's memory or the container's limit, divided by the number of
+// nodes that share it.
 import { totalmem } from "node:os"
 
-/** The environment variable that tells a node among how many the memory is shared. */
+/** The name of the environment variable that holds the number of nodes sharing the memory. */
 export const MEMORY_SHARES = "BELVEDERE_MEMORY_SHARES"
 
 export function availableMemory(): number {
-  // 0: there is no limit, or nobody can tell. Old kernels say a huge number instead.
+  // The limit is 0 if there is none or it is unknown. Old kernels report a huge number instead.
   const limit = process.constrainedMemory()
   return (limit > 0 ? Math.min(limit, totalmem()) : totalmem()) / Math.max(1, Number(process.env[MEMORY_SHARES]) || 1)
 }

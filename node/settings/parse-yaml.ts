@@ -1,16 +1,18 @@
-// YAML that may hold keystore passwords. The parser's errors and warnings quote the source, and would be logged.
+// Parses YAML that may contain keystore passwords. The parser's own errors and warnings quote the source text, which
+// would leak the passwords into the log, so they are replaced.
 import { createRequire } from "node:module"
 import type * as Yaml from "yaml"
 
 const HINT = "The text is not shown because it may hold a password; passwords with special characters need quotes"
 
-/** Throws an Error. */
+/** Parses YAML. Throws an Error if it is invalid; the message does not quote a text that mentions a password. */
 export function parseYaml(text: string): unknown {
-  // Most nodes start without it.
+  // Load the parser lazily, because most nodes start without needing it.
   const { parse, parseDocument } = createRequire(import.meta.url)("yaml") as typeof Yaml
   if (!/password/i.test(text)) return parse(text)
   const document = parseDocument(text)
-  // YAML takes the start of `!abc def` for a tag, and only warns that it drops it.
+  // YAML reads the start of a password such as `!abc def` as a tag, and drops it with only a warning. Treat that
+  // warning as an error.
   const cutsPassword = ({ linePos }: Yaml.YAMLError): boolean =>
     /password/i.test(text.split("\n")[(linePos?.[0].line ?? 0) - 1] ?? "")
   const problem = document.errors[0] ?? document.warnings.find(cutsPassword)

@@ -1,43 +1,51 @@
-// Who may come in and who may do what: options by the names of cassandra.yaml.
+// Settings for authentication, authorization, encryption, auditing and client limits. The command-line options are
+// named after the settings of cassandra.yaml.
 import { type Command, InvalidArgumentError, Option } from "commander"
 import type { NetworkRules } from "../../coordinator/statements/access.ts"
 import { AUDIT_CATEGORIES, type AuditCategory } from "../../coordinator/statements/audit.ts"
 import { type EncryptionSettings, encryptionSettings, secretOf } from "./encryption-settings.ts"
 
 export interface SecuritySettings extends NetworkRules {
-  /** PasswordAuthenticator. Without it nobody logs in, and everybody may do everything. */
+  /** True with PasswordAuthenticator. If false, clients do not log in and have all permissions. */
   readonly hasLogins: boolean
-  /** CassandraAuthorizer. */
+  /** True with CassandraAuthorizer. */
   readonly hasPermissions: boolean
-  /** Of the role `cassandra`, made when there are no roles; null: one is made up and said in the log. */
+  /**
+   * The password of the `cassandra` role, which is created when no roles exist. If null, a random password is generated
+   * and logged.
+   */
   readonly superuserPassword: string | null
-  /** Passwords are hashed 2 to the power of this often. */
+  /** The bcrypt cost factor: passwords are hashed with 2^hashRounds iterations. */
   readonly hashRounds: number
-  /** TLS for clients; null: none. */
+  /** The TLS settings for client connections, or null if they are not encrypted. */
   readonly clientEncryption: EncryptionSettings | null
-  /** TLS between nodes. */
+  /** The TLS settings for internode connections, or null if they are not encrypted. */
   readonly serverEncryption: EncryptionSettings | null
-  /** Nodes that do not know it are no nodes; null: there is none. */
+  /** A secret that a node must know to connect as a member of the cluster, or null if none is required. */
   readonly clusterSecret: string | null
-  /** What operations on the admin port take; null: nothing, and there are none but on loopback. */
+  /**
+   * The bearer token that the admin port requires. If null, operations need no token but are accepted only from
+   * loopback, unless the node was started with --testing.
+   */
   readonly adminToken: string | null
-  /** Connections of clients, in all and from one address; Infinity: as many as come. */
+  /** The limit on client connections in total; the next field is the limit per address. Infinity means no limit. */
   readonly maxConnections: number
   readonly maxConnectionsPerAddress: number
-  /** Of all clients together; Infinity: no limit. */
+  /** The rate limit for all clients together. Infinity means no limit. */
   readonly maxRequestsPerSecond: number
   readonly maxBytesInFlight: number
   readonly maxFrameBytes: number
-  /** Connections without a request for so long are closed; Infinity: never. */
+  /** A connection is closed after this long without a request. Infinity means never. */
   readonly idleTimeoutMs: number
-  /** What the audit log holds; none: there is no such log. */
+  /** The categories that the audit log records. If empty, the audit log is disabled. */
   readonly auditCategories: readonly AuditCategory[]
 }
 
-/** The role that a cluster begins with. */
+/** The name of a new cluster's initial superuser role. */
 export const SUPERUSER = "cassandra"
 const MEBIBYTE = 1024 * 1024
 
+/** The default settings: no authentication, authorization, encryption or auditing. */
 export const OPEN: SecuritySettings = {
   hasLogins: false,
   hasPermissions: false,
@@ -61,6 +69,7 @@ export const OPEN: SecuritySettings = {
 
 const PACKAGE = "org.apache.cassandra.auth."
 
+/** The parsed command-line options that `addSecurityOptions` adds, under the names that commander gives them. */
 export interface SecurityWords {
   readonly authenticator: string
   readonly authorizer: string
@@ -187,7 +196,7 @@ function addNetworkAuthorizerOptions(command: Command): void {
     .option("--cidr-checks-for-superusers", "ACCESS FROM CIDRS counts for superusers, too")
 }
 
-/** Throws an Error for what does not go together. */
+/** Builds the settings from the options and the environment. Throws an Error if they are incompatible. */
 export function securitySettings(
   { authenticator, authorizer, defaultSuperuser, ...words }: SecurityWords,
   environment: NodeJS.ProcessEnv,

@@ -1,5 +1,5 @@
-// A node's settings of its storage, by cassandra.yaml's names: what the command line takes, what system_views.settings shows,
-// what the store is opened with.
+// A node's storage settings, named after those of cassandra.yaml. This file defines their command-line options, their
+// rows in system_views.settings, and their conversion to the store's options.
 import { type Command, Option } from "commander"
 import { MAX_MESSAGE_SIZE } from "../../runtime/real/network-frame.ts"
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
@@ -20,24 +20,36 @@ export interface StorageSettings {
   readonly commitlogTotalSpaceBytes: number
   readonly commitFailurePolicy: CommitFailurePolicy
   readonly diskFailurePolicy: DiskFailurePolicy
-  /** Of blocks of data files, decompressed. */
+  /** The size of the cache of decompressed SSTable blocks. */
   readonly fileCacheSizeBytes: number
   readonly vectorCacheSizeBytes: number
   readonly concurrentCompactors: number
-  /** Of all compactions together; 0: no limit; null: it follows their backlog. */
+  /**
+   * The limit for all compactions together, in bytes per second. 0 means no limit, and null means that the limit adapts
+   * to the compaction backlog.
+   */
   readonly compactionThroughputBytes: number | null
-  /** What this node sends in a second to those that copy its rows; 0: no limit. */
+  /** The limit on outbound streaming, in bytes per second. 0 means no limit. */
   readonly streamThroughputBytes: number
-  /** A node that has been away for longer, or for which more is kept, gets no more hints. */
+  /**
+   * No more hints are stored for a node that has been down for longer than this, or whose hints exceed
+   * `maxHintsBytesPerHost`.
+   */
   readonly maxHintWindowMs: number
   readonly maxHintsBytesPerHost: number
-  /** Of commit log that is kept for the views of nodes that are away. */
+  /** The maximum size of commit log that is retained for view updates to nodes that are down. */
   readonly maxViewBacklogBytes: number
-  /** Owed to replicas of views that are up: from a tenth of it on writes to tables with views are throttled, from all of it refused. */
+  /**
+   * The limit on pending updates for live view replicas. Writes to tables with views are throttled from a tenth of the
+   * limit, and rejected at the limit.
+   */
   readonly maxPendingViewUpdates: number
-  /** What a busy node sends to those that were away; 0: no limit. */
+  /** The rate at which a busy node sends its backlog to nodes that were down. 0 means no limit. */
   readonly catchUpRowsPerSecond: number
-  /** Change data capture: whether this node does it, how much it keeps, and whether writes are refused beyond or old changes dropped. */
+  /**
+   * Whether this node does change data capture. It keeps up to `cdcTotalSpaceBytes` of changes. Beyond that, it rejects
+   * writes if `cdcBlockWrites` is set, and otherwise drops the oldest changes.
+   */
   readonly cdcEnabled: boolean
   readonly cdcTotalSpaceBytes: number
   readonly cdcBlockWrites: boolean
@@ -45,7 +57,7 @@ export interface StorageSettings {
 
 const MEBIBYTE = 1024 * 1024
 
-/** Less where there is little memory: a 16th of it. */
+/** Returns the default size of the block cache: the store's default, but at most 1/16 of the memory. */
 export function fileCacheSizeFor(memoryBytes: number): number {
   return Math.min(
     DEFAULT_STORE_OPTIONS.blockCacheBytes,
@@ -76,7 +88,7 @@ export const DEFAULT_STORAGE_SETTINGS: StorageSettings = {
   cdcBlockWrites: true,
 }
 
-/** As commander names the options that `addStorageOptions` adds. */
+/** The parsed command-line options that `addStorageOptions` adds, under the names that commander gives them. */
 export interface StorageWords {
   readonly commitlogSync: CommitLogSync
   readonly commitlogSyncPeriod: number
@@ -102,7 +114,7 @@ export interface StorageWords {
 
 type IntegerParserFactory = (least: number, most: number) => (text: string) => number
 
-/** `integer` makes a parser of whole numbers within bounds. */
+/** Adds the storage options to `command`. `integer` creates a parser for integers within the given bounds. */
 export function addStorageOptions(command: Command, integer: IntegerParserFactory): Command {
   addCommitLogOptions(command, integer)
   addDataFileOptions(command, integer)
@@ -264,7 +276,7 @@ export function storageSettings(words: StorageWords): StorageSettings {
   }
 }
 
-/** max_mutation_size: half a segment, and no more than messages between nodes can carry twice. */
+/** Returns max_mutation_size: half a commit log segment, but small enough to fit twice in an internode message. */
 export function maxMutationBytes({ commitlogSegmentSizeBytes }: StorageSettings): number {
   return Math.min(commitlogSegmentSizeBytes / 2, (MAX_MESSAGE_SIZE - MEBIBYTE) / 2)
 }
@@ -286,7 +298,7 @@ export function storeOptionsOf(settings: StorageSettings): Partial<StoreOptions>
   }
 }
 
-/** For system_views.settings. */
+/** Returns the storage rows of system_views.settings. */
 export function storageSettingRows(settings: StorageSettings): [string, string][] {
   return [
     ["commitlog_sync", settings.commitlogSync],

@@ -1,4 +1,4 @@
-// Rows of system_views: what this node is doing.
+// Rows of the system_views tables clients, activity, settings, disk_usage and sstable_tasks.
 import type { ActivityEntry } from "../../coordinator/statements/activity-log.ts"
 import type { KeyspaceSchema } from "../../data/schema.ts"
 import { taskUuid } from "./compaction-history.ts"
@@ -29,7 +29,7 @@ export function clientsRows(source: SystemSource): SystemRow[] {
   })
 }
 
-/** The activity log, with addresses for nodes. */
+/** Returns the activity log (the most recent statements), with node numbers replaced by addresses. */
 export function loggedActivity(source: SystemSource): ActivityEntry[] {
   return source.activityLog?.().entries((node) => source.snapshot().nodes.get(node)?.listenAddress ?? "0.0.0.0") ?? []
 }

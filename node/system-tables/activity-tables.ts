@@ -1,4 +1,4 @@
-// The tables of system_views about what a node does and has done, with the columns they have in Cassandra 5.0.
+// Definitions of the system_views tables that report a node's activity, with the same columns as in Cassandra 5.0.
 import type { SystemTableDefinition } from "./system-table.ts"
 import {
   BIGINT,
@@ -19,7 +19,7 @@ const DISTRIBUTION = { count: BIGINT, max: DOUBLE, p50th: DOUBLE, p99th: DOUBLE 
 
 export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
   {
-    // Ours alone.
+    // Specific to Belvedere.
     id: 484,
     name: "activity",
     options: { comment: "The last statements that this node coordinated" },
@@ -71,7 +71,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     regular: { value: DOUBLE },
   },
   {
-    // Of Belvedere alone: Cassandra tells it in nodetool tpstats.
+    // Specific to Belvedere. Cassandra reports dropped messages in nodetool tpstats.
     id: 452,
     name: "dropped_messages",
     options: {
@@ -149,7 +149,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
     },
   },
   {
-    // Of Belvedere alone.
+    // Specific to Belvedere.
     id: 451,
     name: "refused_hints",
     options: { comment: "Hints that a node never will take, left aside since this one was started" },
@@ -158,7 +158,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
   },
   ofTables(414, "rows_per_read", DISTRIBUTION),
   {
-    // Cassandra has it from 6.0 on.
+    // Cassandra has this table from version 6.0.
     id: 453,
     name: "slow_queries",
     options: { comment: "Slow queries" },
@@ -223,7 +223,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
   },
   ofTables(418, "tombstones_per_read", DISTRIBUTION),
   {
-    // Of Belvedere alone.
+    // Specific to Belvedere.
     id: 450,
     name: "view_updates",
     options: { comment: "what this node owes to materialized views" },
@@ -238,7 +238,7 @@ export const ACTIVITY_TABLES: readonly SystemTableDefinition[] = [
   },
 ]
 
-/** Figures about each table. */
+/** Defines a statistics table that has one row for each keyspace and table name. */
 function ofTables(
   id: number,
   name: string,

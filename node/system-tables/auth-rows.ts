@@ -1,4 +1,5 @@
-// The tables of system_auth: roles are part of the cluster metadata (docs/decisions/0037-roles.md), and are shown here as Cassandra keeps them.
+// Rows of the system_auth tables. Roles are stored in the cluster metadata (docs/decisions/0037-roles.md), and these
+// virtual tables present them in Cassandra's layout.
 import type { RolesDescriptor } from "../../data/roles.ts"
 import { roleResource } from "../../cql/permissions/resources.ts"
 import type { SystemRow } from "./virtual-rows.ts"

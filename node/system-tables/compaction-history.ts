@@ -1,5 +1,5 @@
-// system.compaction_history: a row for each compaction that ended well. It goes through the store like a client's and is
-// gone after the table's default TTL, a week.
+// Writes and reads system.compaction_history, which has a row for each successful compaction. The rows are stored like
+// a client's writes, and expire after the table's default TTL of one week.
 import { ByteReader } from "../../data/bytes.ts"
 import type { CompactionRecord, LocalStore } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -18,16 +18,22 @@ import { BIGINT, INT } from "./system-types.ts"
 const GREGORIAN_TO_UNIX_STEPS = 122_192_928_000_000_000n
 const NO_BYTES = Buffer.alloc(0)
 
-/** A version 1 UUID of a compaction: its start, and what tells it from others that started then. */
+/**
+ * Builds a version 1 UUID for a compaction from its start time. The clock sequence and node fields come from `id`,
+ * which distinguishes compactions that started at the same time.
+ */
 export function taskUuid(id: string, startedAtMicros: number): string {
   const steps = (BigInt(startedAtMicros) * 10n + GREGORIAN_TO_UNIX_STEPS).toString(16).padStart(15, "0")
-  // The variant, and the multicast bit: the node number is no network card's.
+  // Set the variant bits, and the multicast bit, which marks the node field as not being a real MAC address.
   const sequence = ((Number.parseInt(id.slice(0, 4), 16) & 0x3fff) | 0x8000).toString(16)
   const node = (Number.parseInt(id.slice(4, 6), 16) | 1).toString(16).padStart(2, "0") + id.slice(6, 16)
   return `${steps.slice(7)}-${steps.slice(3, 7)}-1${steps.slice(0, 3)}-${sequence}-${node}`
 }
 
-/** Null for the history's own compactions: they would never end. */
+/**
+ * Builds the mutation that records a compaction. Returns null for a compaction of the history table itself, because
+ * recording it would cause further compactions without end.
+ */
 export function historyMutation(table: TableSchema, record: CompactionRecord, nowMicros: number): Buffer | null {
   if (record.keyspace === table.keyspace && record.table === table.name) return null
   const { defaultTimeToLive } = table.descriptor.options
@@ -80,7 +86,7 @@ export function historyMutation(table: TableSchema, record: CompactionRecord, no
   return Buffer.from(writer.end())
 }
 
-/** Newest first, with the columns that nodetool prints. */
+/** Reads the compaction history, newest first, with the columns that nodetool prints. */
 export async function readHistory(store: LocalStore, schema: Schema, nowMicros: number): Promise<object[]> {
   const table = schema.table("system", "compaction_history") as TableSchema
   const entries: ReturnType<typeof entryOf>[] = []

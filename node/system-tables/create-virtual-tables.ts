@@ -1,5 +1,5 @@
-// Gives every virtual system table its rows. Tables without an entry here are empty: nothing that they would tell about
-// exists in this database, or nobody is using it yet.
+// Connects each virtual system table to the function that computes its rows. A table without an entry here is empty,
+// either because Belvedere has nothing equivalent to report or because no client needs it yet.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { OPERATION, type Operation } from "../../coordinator/requests/request-latencies.ts"
 import type { ViewJobs } from "../../coordinator/views/jobs/view-jobs.ts"
@@ -100,7 +100,7 @@ const NODE_ROWS: Readonly<Record<string, NodeRows>> = {
   "system_views.sai_column_indexes": storageAttachedIndexesRows,
 }
 
-/** Rows for which the other nodes are asked. */
+/** The tables whose rows are gathered from all nodes of the cluster. */
 const CLUSTER_ROWS: Readonly<Record<string, (jobs: ViewJobs) => Promise<SystemRow[]>>> = {
   "system_views.view_status": (jobs) => jobs.viewStatuses(),
   "system_views.view_jobs": async (jobs) => (await jobs.jobStatuses()).map((job) => ({ ...job })),
@@ -141,7 +141,7 @@ function operationRows(source: SystemSource, operation: Operation): SystemRow[] 
   )
 }
 
-/** Every virtual table of `systemKeyspaces()` by id. */
+/** Creates every virtual table of `systemKeyspaces()`, keyed by table id. */
 export function createVirtualTables(source: SystemSource): ReadonlyMap<TableId, VirtualTable> {
   const tables = new Map<TableId, VirtualTable>()
   for (const keyspace of systemKeyspaces()) {

@@ -89,7 +89,7 @@ const DISTRIBUTED: readonly SystemTableDefinition[] = [
   },
 ]
 
-/** The only system tables that are stored: tracing writes them like any client. */
+/** The tables of system_traces. They are stored, not virtual, and tracing writes to them as a client would. */
 const TRACES: readonly SystemTableDefinition[] = [
   {
     id: 151,

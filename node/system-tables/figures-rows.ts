@@ -1,4 +1,4 @@
-// Rows of system_views about storage, statements, hints and views: figures that the parts of the node keep.
+// Rows of the system_views tables that show statistics on storage, statements, hints and views.
 import type { KeyspaceSchema, TableSchema } from "../../data/schema.ts"
 import type { CacheFigures } from "../../storage/sstable/block-cache.ts"
 import type { PoolFigures } from "../../runtime/real/real-jobs.ts"
@@ -7,7 +7,10 @@ import type { SystemRow } from "./virtual-rows.ts"
 
 const BYTES_PER_MEBIBYTE = 1024 * 1024
 
-/** Cassandra's `chunks` is its cache of blocks; it has none for the blocks of indexes. Rates are left out: nobody samples them. */
+/**
+ * Rows of system_views.caches. `chunks` is Cassandra's name for the data block cache; the filter and index block caches
+ * have no equivalent there. The rate columns are null, because rates are not sampled.
+ */
 export function cachesRows({ storage }: NodeActivity): SystemRow[] {
   const { blocks, indexBlocks, filterBlocks } = storage.cacheFigures()
   return [cacheRow("chunks", blocks), cacheRow("filter_blocks", filterBlocks), cacheRow("index_blocks", indexBlocks)]
@@ -37,7 +40,7 @@ export function cqlMetricsRows({ statements }: NodeActivity): SystemRow[] {
   }).map(([name, value]) => ({ name, value }))
 }
 
-/** Partitions by batch. */
+/** Rows of system_views.batch_metrics: the distribution of partitions per batch, for each type of batch. */
 export function batchMetricsRows({ batchSizes }: NodeActivity): SystemRow[] {
   return Object.entries(batchSizes()).map(([type, sizes]) => {
     const { max, median, percentile99, percentile999 } = sizes.distribution()
@@ -51,7 +54,10 @@ export function batchMetricsRows({ batchSizes }: NodeActivity): SystemRow[] {
   })
 }
 
-/** Flushes have threads of their own; compactions share theirs with verifications, in Cassandra as well. */
+/**
+ * Rows of system_views.thread_pools. Flushes have their own threads. Compactions share theirs with verification, as
+ * they do in Cassandra.
+ */
 export function threadPoolsRows({ jobs }: NodeActivity): SystemRow[] {
   const { foreground, background } = jobs.figures()
   const rows = [poolRow("MemtableFlushWriter", foreground)]
@@ -119,7 +125,9 @@ export function maxSSTableSizeRows({ storage }: NodeActivity, keyspaces: readonl
   })
 }
 
-/** In milliseconds: how far apart the timestamps of one SSTable are. */
+/**
+ * Rows of system_views.max_sstable_duration: each table's widest span of timestamps in one SSTable, in milliseconds.
+ */
 export function maxSSTableDurationRows({ storage }: NodeActivity, keyspaces: readonly KeyspaceSchema[]): SystemRow[] {
   return storedTablesOf(keyspaces).map(({ id, keyspace, name }) => {
     const micros = storage.sstableFigures(id).reduce((longest, { spanMicros }) => Math.max(longest, spanMicros), 0)
@@ -127,7 +135,10 @@ export function maxSSTableDurationRows({ storage }: NodeActivity, keyspaces: rea
   })
 }
 
-/** `build_status` as in system_distributed.view_build_status, of this node; null: it has not begun. */
+/**
+ * Rows of system_views.view_updates. `build_status` is this node's status as in system_distributed.view_build_status,
+ * or null if its build has not started.
+ */
 export function viewUpdatesRows({ views }: NodeActivity, source: SystemSource): SystemRow[] {
   const { schema, viewBuilds } = source.snapshot()
   const { byView, inLog } = views.pendingByView()
@@ -149,7 +160,10 @@ export function viewUpdatesRows({ views }: NodeActivity, source: SystemSource): 
   return rows
 }
 
-/** Requests that this node coordinated. `cross_node` is of replicas in Cassandra, whose reads are not told here. */
+/**
+ * Rows of system_views.slow_queries, for the requests that this node coordinated. `cross_node` is always false: in
+ * Cassandra it marks reads served as a replica, which are not recorded here.
+ */
 export function slowQueriesRows({ requests }: NodeActivity, source: SystemSource): SystemRow[] {
   const { schema } = source.snapshot()
   return [...requests().slow.all()].flatMap(({ table: id, query, atMicros, times, minMs, maxMs, sumMs }) => {

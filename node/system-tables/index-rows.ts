@@ -1,4 +1,5 @@
-// Rows about secondary indexes: which of them this node has built, and what storage-attached ones are like.
+// Rows of system."IndexInfo", which lists the secondary indexes that this node has built, and of
+// system_views.sai_column_indexes, which describes the storage-attached indexes.
 import type { IndexSchema, TableSchema } from "../../data/schema.ts"
 import type { SystemSource } from "./system-source.ts"
 import type { SystemRow } from "./virtual-rows.ts"
@@ -17,14 +18,17 @@ function indexes({ snapshot, self }: SystemSource): Found[] {
   )
 }
 
-/** The column `table_name` holds the keyspace's name, as in Cassandra. */
+/** Rows of system."IndexInfo". As in Cassandra, the column `table_name` holds the name of the keyspace. */
 export function builtIndexesRows(source: SystemSource): SystemRow[] {
   return indexes(source)
     .filter(({ isBuilt }) => isBuilt)
     .map(({ table, index }) => ({ table_name: table.keyspace, index_name: index.name, value: null }))
 }
 
-/** An index that is being built can be asked: then all rows are read. */
+/**
+ * Rows of system_views.sai_column_indexes. An index is queryable even while it is being built, because queries then
+ * fall back to scanning all rows.
+ */
 export function storageAttachedIndexesRows(source: SystemSource): SystemRow[] {
   return indexes(source)
     .filter(({ index }) => index.isStorageAttached)

@@ -1,7 +1,9 @@
-// Rows of system_views.internode_inbound, internode_outbound and dropped_messages: messages between this node and each other one.
+// Rows of system_views.internode_inbound, internode_outbound and dropped_messages, which count the messages between
+// this node and each peer.
 //
-// What is received is processed at once, or begins to wait at once: `scheduled` is zero, and `processed` what was received.
-// Bytes are those of messages, without frames. How long a connection was throttled is not known, so that column is null.
+// A received message is immediately either processed or put in the queue of waiting requests, so the `scheduled`
+// columns are zero and the `processed` columns equal the `received` columns. Byte counts exclude framing. The time for
+// which a connection was throttled is not measured, so `throttled_nanos` is null.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import type { LinkFigures } from "../../runtime/real/ws-network.ts"
@@ -21,7 +23,7 @@ const REQUEST_NAMES: Readonly<Record<number, string>> = {
   [VERB.view]: "VIEW_REQ",
 }
 
-/** One for each kind of request that can wait. */
+/** Returns a row for each type of request that can be queued. */
 export function droppedMessagesRows({ waiting }: NodeActivity): SystemRow[] {
   const dropped = waiting.droppedByVerb()
   return Object.entries(REQUEST_NAMES).map(([verb, name]) => {
@@ -77,7 +79,7 @@ export function inboundRows({ network, waiting }: NodeActivity, snapshot: Snapsh
   })
 }
 
-/** None for a node that is no member any more. */
+/** Returns the row for one peer, or no row if the peer is no longer a member. */
 function peerRows({ node }: LinkFigures, { nodes }: Snapshot, counts: Readonly<Record<string, number>>): SystemRow[] {
   const peer = nodes.get(node)
   if (peer === undefined) return []

@@ -1,4 +1,5 @@
-// Rows of the tables of system_views about how long operations on each table take: of the last minutes, but for the count.
+// Rows of the per-table latency and distribution tables of system_views. `count` is the total since startup, and the
+// other columns cover the last few minutes.
 import { type Distribution, type LatencyHistogram, NO_VALUES } from "../../coordinator/requests/latency-histogram.ts"
 import type { Operation, OperationHistograms } from "../../coordinator/requests/request-latencies.ts"
 import type { KeyspaceSchema, TableId } from "../../data/schema.ts"
@@ -7,7 +8,10 @@ import type { SystemRow } from "./virtual-rows.ts"
 
 const MICROS_PER_MS = 1000
 
-/** A row for each stored table, also for those that nobody has asked. Values are microseconds. */
+/**
+ * Returns a row for every stored table, including tables without requests. The histograms hold microseconds, and the
+ * rows show milliseconds.
+ */
 export function latencyRows(
   of: (table: TableId) => OperationHistograms | null,
   operation: Operation,
@@ -28,7 +32,7 @@ export function latencyRows(
   })
 }
 
-/** As latencyRows, of numbers without a unit. */
+/** Like latencyRows, but for values without a unit, such as rows per read. */
 export function distributionRows(
   of: (table: TableId) => LatencyHistogram | null,
   keyspaces: readonly KeyspaceSchema[],

@@ -1,4 +1,4 @@
-// Rows of system.local, peers and peers_v2, and of the tables about views and nodes.
+// Rows of system.local, system.peers, system.peers_v2, system_views.gossip_info, and the tables that show view builds.
 import type { TableSchema } from "../../data/schema.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { CQL_VERSION, NATIVE_PROTOCOL_VERSION, PARTITIONER, type SystemSource } from "./system-source.ts"
@@ -40,7 +40,10 @@ export function localRows(source: SystemSource): SystemRow[] {
   ]
 }
 
-/** Drivers that read this table know no ports: when nodes share an address it would send them all to one node, so it is empty. */
+/**
+ * Rows of system.peers. The table has no port columns, so if nodes share an address, drivers would mistake them for one
+ * node. In that case it is empty.
+ */
 export function peersRows(source: SystemSource): SystemRow[] {
   const snapshot = source.snapshot()
   const addresses = [...snapshot.nodes.values()].map((node) => node.nativeAddress)
@@ -62,7 +65,7 @@ export function peersV2Rows(source: SystemSource): SystemRow[] {
   }))
 }
 
-/** The other nodes that own tokens: drivers refuse a peer without them. */
+/** Returns the other nodes that own tokens. Drivers reject a peer without tokens. */
 function peers(source: SystemSource): NodeDescriptor[] {
   return [...source.snapshot().nodes.values()].filter(
     (node) =>
@@ -76,7 +79,7 @@ function peerColumns(node: NodeDescriptor, source: SystemSource): SystemRow {
     host_id: node.hostId,
     rack: node.rack,
     release_version: source.releaseVersion,
-    // Every node follows one log: there is no other version to be at.
+    // All nodes follow one metadata log, so peers are reported with this node's schema version.
     schema_version: source.snapshot().schema.version,
     tokens: node.tokens,
   }
@@ -111,7 +114,7 @@ export function builtViewsRows(source: SystemSource): SystemRow[] {
   }))
 }
 
-/** A view is built over the whole ring, so its range is the whole ring. */
+/** Rows of system.view_builds_in_progress. A build covers the whole ring, so each view has one row with that range. */
 export function viewBuildsInProgressRows(source: SystemSource): SystemRow[] {
   return viewsOfNode(source, "STARTED").map((view) => ({
     keyspace_name: view.keyspace,

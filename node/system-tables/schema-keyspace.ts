@@ -1,4 +1,5 @@
-// The tables of keyspace `system_schema`, with the columns of Cassandra 5.0. They describe every table, themselves too.
+// Definitions of the system_schema tables, with the columns of Cassandra 5.0. They describe every table, including
+// themselves.
 import type { CqlType } from "../../data/cql-type.ts"
 import type { TableDescriptor } from "../../data/schema.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
@@ -7,7 +8,10 @@ import { BLOB, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP, UUID, frozenList, frozenMa
 const ONE_HOUR_MS = 3_600_000
 const ONE_WEEK_SECONDS = 604_800
 
-/** The columns that `tables` and `views` share. The two read repair chances mean nothing any more; drivers may still read them. */
+/**
+ * The columns that `tables` and `views` share. The two read repair chances are obsolete, but drivers may still read
+ * them.
+ */
 const OPTION_COLUMNS: Readonly<Record<string, CqlType>> = {
   additional_write_policy: TEXT,
   allow_auto_snapshot: BOOLEAN,

@@ -1,5 +1,5 @@
-// Rows of system_schema and system_virtual_schema. Virtual keyspaces are described only in the latter, all others only in
-// the former; a view is in `views`, not in `tables`; hidden columns are nowhere.
+// Rows of system_schema and system_virtual_schema. Virtual keyspaces appear only in system_virtual_schema, and all
+// others only in system_schema. A view appears in `views` and not in `tables`. Internal hidden columns are not listed.
 import { columnOfNothing, storageFlags } from "../../cql/writes/compact.ts"
 import { initialConditionText } from "../../cql/describe/create-text-functions.ts"
 import { nativeText } from "../../cql/values/value-text.ts"
@@ -60,7 +60,7 @@ export const columnsRows: SchemaRows = (keyspaces) =>
 
 export const droppedColumnsRows: SchemaRows = (keyspaces) =>
   tablesOf(keyspaces).flatMap((table) => {
-    // A name that was dropped twice is listed once, with the last time.
+    // A column name that was dropped more than once is listed once, with the time of the last drop.
     const byName = new Map(table.descriptor.droppedColumns.map((column) => [column.name, column]))
     return [...byName.values()].map((column) => ({
       keyspace_name: table.keyspace,
@@ -94,7 +94,7 @@ export const columnMasksRows: SchemaRows = (keyspaces) =>
     }),
   )
 
-/** As Cassandra writes values into this table: neither literals nor JSON. */
+/** Formats a mask argument as Cassandra does in system_schema.column_masks, which is neither a CQL literal nor JSON. */
 function plainText(type: CqlType, value: Buffer): string {
   switch (type.kind) {
     case "native":
@@ -209,7 +209,10 @@ function isCounterTable(table: TableSchema): boolean {
   )
 }
 
-/** Cassandra leaves null what is as it always was before the column existed, and so do we. */
+/**
+ * Returns the columns for a table's options. Like Cassandra, it leaves a newer option null when its value is the
+ * behaviour from before the option existed.
+ */
 function optionColumns(options: TableOptions): SystemRow {
   return {
     additional_write_policy: options.additionalWritePolicy,

@@ -1,5 +1,5 @@
-// The tables of keyspace `system`, with the columns of Cassandra 5.0. Most of them are empty here: they are there because
-// tools select from them by name.
+// Definitions of the tables of the `system` keyspace, with the columns of Cassandra 5.0. Most of them are always empty,
+// and exist only because tools query them by name.
 import type { TableDescriptor } from "../../data/schema.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
 import {

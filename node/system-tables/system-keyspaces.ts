@@ -1,4 +1,5 @@
-// The keyspaces that every release brings along. They are the same on all nodes and not part of the metadata log.
+// The built-in system keyspaces. They are defined by the release, are the same on all nodes, and are not part of the
+// metadata log.
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { KeyspaceSchema, TableDescriptor } from "../../data/schema.ts"
 import { AUTH_TABLES, DISTRIBUTED_TABLES, TRACES_TABLES } from "./distributed-keyspaces.ts"
@@ -16,9 +17,9 @@ interface Definition {
   readonly name: string
   readonly replication: Readonly<Record<string, string>>
   readonly tables: readonly TableDescriptor[]
-  /** Has no place in system_schema, only in system_virtual_schema. */
+  /** If true, the keyspace is listed in system_virtual_schema instead of system_schema. */
   readonly virtual?: boolean
-  /** Its tables (true), or those named, are kept by the storage engine like a user's. */
+  /** The tables that the storage engine stores like user tables: all if true, or those listed. The rest are virtual. */
   readonly stored?: boolean | readonly string[]
 }
 
@@ -39,7 +40,7 @@ const DEFINITIONS: readonly Definition[] = [
 
 let resolved: readonly KeyspaceSchema[] | null = null
 
-/** Always the same objects. */
+/** Returns the schemas of the system keyspaces. Every call returns the same objects. */
 export function systemKeyspaces(): readonly KeyspaceSchema[] {
   resolved ??= DEFINITIONS.map(resolveDefinition)
   return resolved

@@ -1,4 +1,5 @@
-// What the system tables show, and where it comes from. `node/` gives one of these at start.
+// The interfaces through which the system tables read the state of a node. The node's wiring provides a SystemSource at
+// startup.
 import type { ClientState } from "../../cql/request.ts"
 import type { Liveness, Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import type { StatementExecutor, StatementFigures } from "../../coordinator/statements/execute.ts"
@@ -22,12 +23,12 @@ export const PARTITIONER = "org.apache.cassandra.dht.Murmur3Partitioner"
 
 export interface ClientConnection extends Omit<ClientState, "keyspace"> {
   readonly keyspace: string | null
-  /** Requests so far; left out: not counted. */
+  /** The number of requests on this connection so far. Absent if they are not counted. */
   readonly requestCount?: number
   readonly encryption?: Encryption | null
 }
 
-/** Where figures about the node's work come from. All count from the start of the process. */
+/** The sources of a node's statistics. All counters start when the process starts. */
 export interface NodeActivity {
   readonly storage: Pick<StoreOperations, "listSnapshots" | "trueSize" | "cacheFigures" | "sstableFigures">
   readonly jobs: Pick<RealJobs, "figures">
@@ -36,34 +37,34 @@ export interface NodeActivity {
   readonly views: Pick<ViewManager, "pendingByView">
   readonly waiting: Pick<WaitingRequests, "droppedByVerb" | "droppedOf">
   statements(): StatementFigures
-  /** Clients' requests. */
+  /** The latencies of the client requests that this node coordinated. */
   requests(): Pick<RequestLatencies, "of" | "conditional" | "slow">
   batchSizes(): StatementExecutor["batchSizes"]
-  /** What the node does with its own tables, for whomever. */
+  /** Statistics on reads and writes of this node's own store, for any coordinator. */
   readonly local: Pick<TimedStore, "of">
 }
 
 export interface SystemSource {
-  /** See NodeConfig.releaseVersion. */
+  /** The Cassandra version reported to clients; see NodeConfig.releaseVersion. */
   readonly releaseVersion: string
-  /** The cluster as this node knows it now. */
+  /** Returns this node's current view of the cluster metadata. */
   snapshot(): Snapshot
-  /** This node's number. It may be missing from the snapshot until it has joined. */
+  /** This node's number. The snapshot may not contain it until the node has joined. */
   readonly self: number
   readonly liveness: Liveness
-  /** When this node started, in seconds since 1970. */
+  /** The node's start time, in seconds since the Unix epoch. */
   readonly generation: number
-  /** Connections of the native protocol. */
+  /** Returns the open native protocol connections. */
   clients(): Iterable<ClientConnection>
-  /** The configuration in force, by name. */
+  /** Returns the current settings as name-value pairs. */
   settings(): Iterable<readonly [string, string]>
   stats(table: TableId): TableStats
-  /** Absent: none is kept. */
+  /** Returns the log of recent statements. Absent if the node keeps none. */
   activityLog?(): StatementExecutor["activity"]
-  /** Compactions that run on this node. */
+  /** Returns the compactions that are running on this node. */
   compactions(): readonly RunningCompaction[]
-  /** Absent: the tables made of it are empty. */
+  /** Returns the view jobs and view back-pressure. If absent, the tables that show them are empty. */
   views?(): { readonly viewJobs: ViewJobs; readonly viewPressure: ViewPressure }
-  /** Null on nodes that have no sockets and threads: in simulations. Then the tables made of it are empty. */
+  /** Null in simulations, where nodes have no sockets or threads. The tables that depend on it are then empty. */
   readonly activity: NodeActivity | null
 }

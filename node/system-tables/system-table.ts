@@ -1,5 +1,5 @@
-// Builds the descriptor of a system table from a compact definition. Table ids are fixed for ever, since they stand in
-// byte formats; uuids are those Cassandra gives its own tables: the md5 name UUID of keyspace and table name.
+// Builds the descriptor of a system table from a compact definition. Table ids must never change, because they appear
+// in binary formats. The UUIDs match Cassandra's: an MD5 name-based UUID of the keyspace and table names.
 import type { CqlType } from "../../data/cql-type.ts"
 import {
   type ColumnDescriptor,
@@ -16,7 +16,7 @@ import { assert, md5 } from "../../runtime/pure.ts"
 type Columns = Readonly<Record<string, CqlType>>
 
 export interface SystemTableDefinition {
-  /** 1-999, never reused. */
+  /** A fixed id from 1 to 999. Ids are never reused. */
   readonly id: TableId
   readonly name: string
   readonly partitionKey: Columns
@@ -25,7 +25,7 @@ export interface SystemTableDefinition {
   readonly options?: Partial<TableOptions>
 }
 
-/** The UUID (version 3) that Cassandra derives from a system table's names. */
+/** Returns the version 3 UUID that Cassandra derives from a system table's keyspace and name. */
 export function systemTableUuid(keyspace: string, table: string): string {
   const bytes = md5(keyspace, table)
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x30

@@ -1,5 +1,5 @@
-// Tables of system_views that Cassandra 5.0 has and that have nothing to say here: they are there, with their columns, and empty,
-// because tools ask them and take an error for a broken node.
+// The system_views tables of Cassandra 5.0 for which Belvedere has no data. They exist with their columns but are
+// always empty, because tools query them and treat an error as a sign of a broken node.
 import type { SystemTableDefinition } from "./system-table.ts"
 import {
   BIGINT,

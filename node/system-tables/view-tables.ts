@@ -1,4 +1,5 @@
-// system_views.view_status and system_views.view_jobs (docs/operations/view-jobs.md). Unlike their neighbours they tell of the whole cluster.
+// Definitions of system_views.view_status and system_views.view_jobs (docs/operations/view-jobs.md). Unlike the other
+// tables of system_views, they report on the whole cluster.
 import type { SystemTableDefinition } from "./system-table.ts"
 import { BIGINT, BOOLEAN, DOUBLE, INT, TEXT, TIMESTAMP } from "./system-types.ts"
 

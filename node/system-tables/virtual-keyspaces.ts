@@ -1,5 +1,6 @@
-// The tables of the virtual keyspaces: system_virtual_schema, which describes them, and system_views, which has all tables of
-// Cassandra 5.0's and some for materialized views.
+// Definitions of the tables of the two virtual keyspaces. system_virtual_schema describes the virtual tables.
+// system_views has all the tables that it has in Cassandra 5.0, plus some of Belvedere's own, mostly for materialized
+// views.
 import type { TableDescriptor } from "../../data/schema.ts"
 import { ACTIVITY_TABLES } from "./activity-tables.ts"
 import { type SystemTableDefinition, systemTable } from "./system-table.ts"
@@ -74,7 +75,7 @@ const VIEWS: readonly SystemTableDefinition[] = [
     partitionKey: { address: INET },
     clustering: { port: INT },
     regular: {
-      // All but `alive` are Cassandra's.
+      // `alive` is specific to Belvedere. The other columns are Cassandra's.
       alive: BOOLEAN,
       dc: TEXT,
       dc_version: INT,

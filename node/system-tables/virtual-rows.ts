@@ -1,11 +1,13 @@
-// A virtual table over a plain list of rows.
+// A virtual table backed by a plain list of rows.
 //
-// 1. `rows` gives the rows as JavaScript values by column name; a column that is left out or null is null.
-// 2. They are encoded in the row format, grouped into partitions, and sorted: partitions by token, then key; rows by clustering.
-// 3. `read` walks them as a store would: token ranges, slices, reverse order, paging, limits.
+// 1. The source's `rows` returns JavaScript values by column name. A missing column is null.
+// 2. The rows are encoded in the row format, grouped into partitions and sorted. Partitions are ordered by token and
+//    then by key, and rows by clustering.
+// 3. `read` iterates over them as a store would, honouring token ranges, slices, reverse order, paging and limits.
 //
-// Encoding a large schema costs milliseconds and drivers read it at every connect, so the result is kept as long as
-// `version` gives the same object. Every row has a marker and timestamp 0; none has tombstones or a static part.
+// Encoding a large schema takes milliseconds and drivers read it on every connect, so the result is cached for as long
+// as `version` returns the same object. Every row has a row marker and timestamp 0. There are no tombstones or static
+// rows.
 import type { VirtualTable } from "../../cql/virtual-table.ts"
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -25,14 +27,14 @@ export type SystemRow = Readonly<Record<string, CqlValue | null | undefined>>
 
 export interface VirtualRowsSource {
   rows(): Iterable<SystemRow>
-  /** The rows are the same as long as this is the same; undefined: ask every time. */
+  /** Returns a value that changes whenever the rows change. If it is absent or returns undefined, nothing is cached. */
   version?(): unknown
 }
 
 interface Partition {
   readonly token: Token
   readonly key: Buffer
-  /** One row each, in clustering order. */
+  /** The encoded rows, in clustering order. */
   readonly rows: readonly Buffer[]
 }
 
@@ -77,7 +79,7 @@ export class VirtualRows implements VirtualTable {
   }
 }
 
-/** The state of one read: what is left of the limits. */
+/** The state of one read. It passes partitions to the sink and tracks how much of the row limit remains. */
 class Walk {
   readonly #command: ReadCommand
   readonly #sink: RowSink
@@ -89,7 +91,7 @@ class Walk {
     this.#left = command.limit
   }
 
-  /** False when the read is over. */
+  /** Passes a partition's matching rows to the sink. Returns false when the read is finished. */
   partition(partition: Partition): boolean {
     const rows = this.#rows(partition)
     if (rows.length === 0) return this.#left > 0
@@ -180,7 +182,7 @@ function encodeSystemRow(schema: TableSchema, row: SystemRow): Buffer {
   })
 }
 
-/** The cells of a set or map that is not frozen, in path order: path and value. */
+/** Encodes a non-frozen set or map as pairs of cell path and value, in path order. */
 function encodeElements(type: CqlType, value: CqlValue): (readonly [Buffer, Buffer])[] {
   if (type.kind === "map") {
     assert(value instanceof Map, "a map is a Map")
