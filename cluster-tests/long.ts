@@ -1,8 +1,8 @@
-// `npm run test:long -- --minutes N`: the large counts. Runs each campaign in turn with fresh seeds until the time is up,
-// and prints how much each has done. A failure ends the run with the seed and the command that replays it.
+// `npm run test:long -- --minutes N` runs each campaign in turn with fresh seeds until the time is up, and prints how
+// much each has done. A failure ends the run and prints the command that replays it.
 //
-// Seeds of simulated clusters add up over runs: each goes on where the last one ended and writes down what it did (seed-ledger.ts).
-// In a round each workload, or each that `--workloads PATTERN` names, has `--seconds` of CPU time: a seed costs between 0.05 and 5.
+// Simulated clusters resume at the seed where the previous run ended (seed-ledger.ts). In each round, every workload
+// that matches `--workloads PATTERN` gets `--seconds` of CPU time. A seed takes between 0.05 and 5 seconds.
 import { spawnSync } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -14,19 +14,22 @@ import { currentCommit, nextSeed, readLedger, withRange, writeLedger } from "./s
 interface Campaign {
   readonly name: string
   readonly file: string
-  /** What one round does, and the environment that makes it do so from a first seed on. */
+  /** What `perRound` counts, for the progress report. */
   readonly unit: string
   readonly perRound: number
   readonly environment: (firstSeed: number, count: number) => Readonly<Record<string, string>>
-  /** Lines of its output that are printed also when it succeeds. */
+  /** Matches the output that is printed even when the campaign succeeds. */
   readonly log?: RegExp
-  /** No test: a script that takes --seed and --statements, and starts a real Cassandra. Only run by name, and where there is Java: a kind of difference that is left would end all others. */
+  /**
+   * The campaign is a script that takes --seed and --statements and starts a real Cassandra. It needs Java, and runs
+   * only when `--only` names it, because a rare known difference would otherwise end the whole run.
+   */
   readonly isScript?: boolean
-  /** Its tests are named "workload, seed N": what became of each goes into the ledger. Only they are run. */
+  /** Only the tests named "workload, seed N" are run, and their results are recorded in the ledger. */
   readonly isInLedger?: boolean
 }
 
-/** Lines of a test that are printed when it passes. */
+/** The prefix of output lines that are printed even when their test passes. */
 const REPORTED = "reported: "
 
 const { values } = parseArgs({
@@ -205,16 +208,18 @@ const campaigns = CAMPAIGNS.filter(
     (values.only === undefined ? !isScript : name.includes(values.only)) && (hasJava || !isScript),
 )
 if (campaigns.length === 0)
-  throw new Error(`--only: no campaign is called so; there are: ${CAMPAIGNS.map(({ name }) => name).join(", ")}`)
+  throw new Error(
+    `--only: no campaign has this name; the campaigns are: ${CAMPAIGNS.map(({ name }) => name).join(", ")}`,
+  )
 
-/** What vitest writes with --reporter=json, as far as it is read here. */
+/** The parts of vitest's JSON report that are used here. */
 interface Report {
   readonly testResults: readonly {
     readonly assertionResults: readonly { readonly title: string; readonly status: string }[]
   }[]
 }
 
-/** Adds what the report says of each workload's seeds, and returns how many ran. */
+/** Adds the seeds in the report to the ledger, and returns how many ran. */
 function record(report: Report, commit: string): number {
   const seeds = new Map<string, { readonly seed: number; readonly hasFailed: boolean }[]>()
   for (const { title, status } of report.testResults.flatMap(({ assertionResults }) => assertionResults)) {
@@ -242,7 +247,7 @@ for (let round = 0; performance.now() < deadlineMs; round++) {
     const { isInLedger = false } = campaign
     const first = isInLedger ? nextSeed(readLedger()) : 1 + round * campaign.perRound
     const environment = campaign.environment(first, campaign.perRound)
-    const words = Object.entries(environment).map(([key, value]) => `${key}=${value}`)
+    const variables = Object.entries(environment).map(([key, value]) => `${key}=${value}`)
     const reportFile = join(reports, "report.json")
     const only = isInLedger
       ? ["-t", `(${values.workloads}).*, seed `, "--reporter=dot", "--reporter=json", `--outputFile.json=${reportFile}`]
@@ -260,14 +265,14 @@ for (let round = 0; performance.now() < deadlineMs; round++) {
     if (run.status !== 0) {
       console.error(run.stdout + run.stderr)
       console.error(
-        `failed: ${campaign.name}; again with: ${campaign.isScript === true ? `node ${script.join(" ")}` : `${words.join(" ")} npx vitest run ${campaign.file}`}`,
+        `failed: ${campaign.name}; again with: ${campaign.isScript === true ? `node ${script.join(" ")}` : `${variables.join(" ")} npx vitest run ${campaign.file}`}`,
       )
       process.exit(1)
     }
     for (const [line] of campaign.log === undefined ? [] : run.stdout.matchAll(campaign.log)) console.log(line)
     done.set(campaign.name, (done.get(campaign.name) ?? 0) + count)
     console.log(`${campaign.name}: ${done.get(campaign.name)} ${campaign.unit}`)
-    // Colours may stand before the first.
+    // Colour codes may precede the prefix.
     for (const line of run.stdout.split("\n"))
       if (line.includes(REPORTED)) console.log(`  ${line.slice(line.indexOf(REPORTED) + REPORTED.length)}`)
   }

@@ -1,7 +1,6 @@
-// Which seeds of which simulated workload were run at which commit, added up over all runs of `npm run test:long`.
+// Records which seeds of each simulated workload `npm run test:long` has run, so that the next run uses fresh ones.
 //
-// seeds.json: { workload: [{ from, to, commit, failed }] }, the newest last. `commit` ends with + when the tree had changes.
-// docs/internals/testing.md has a table of it between two marks, written along.
+// seeds.json: { workload: [{ from, to, commit, failed }] }, newest last. `commit` ends with + if the tree had changes.
 import { execFileSync } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { fileURLToPath } from "node:url"
@@ -10,15 +9,13 @@ export interface SeedRange {
   readonly from: number
   readonly to: number
   readonly commit: string
-  /** Those that found something wrong. */
+  /** The seeds that failed. */
   readonly failed: readonly number[]
 }
 
 export type SeedLedger = Readonly<Record<string, readonly SeedRange[]>>
 
 const LEDGER = fileURLToPath(new URL("seeds.json", import.meta.url))
-const TESTING = fileURLToPath(new URL("../docs/internals/testing.md", import.meta.url))
-const TABLE = /(<!-- seeds -->\n)[^]*?(<!-- \/seeds -->)/
 
 export function readLedger(): SeedLedger {
   return JSON.parse(readFileSync(LEDGER, "utf8")) as SeedLedger
@@ -30,10 +27,6 @@ export function writeLedger(ledger: SeedLedger): void {
       `  ${JSON.stringify(name)}: [\n${ranges.map((range) => `    ${JSON.stringify(range)}`).join(",\n")}\n  ]`,
   )
   writeFileSync(LEDGER, `{\n${workloads.join(",\n")}\n}\n`)
-  writeFileSync(
-    TESTING,
-    readFileSync(TESTING, "utf8").replace(TABLE, (_, start: string, end: string) => `${start}${tableOf(ledger)}${end}`),
-  )
 }
 
 /** The first seed that no workload has run. */
@@ -49,7 +42,7 @@ export function nextSeed(ledger: SeedLedger): number {
   )
 }
 
-/** A range that continues the last one at the same commit becomes part of it. */
+/** Adds a range to a workload. If it continues the previous range at the same commit, the two are merged. */
 export function withRange(ledger: SeedLedger, workload: string, range: SeedRange): SeedLedger {
   const ranges = ledger[workload] ?? []
   const last = ranges.at(-1)
@@ -60,39 +53,12 @@ export function withRange(ledger: SeedLedger, workload: string, range: SeedRange
   return { ...ledger, [workload]: merged }
 }
 
-export function tableOf(ledger: SeedLedger): string {
-  const count = (ranges: readonly SeedRange[]): number => ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0)
-  const all = Object.values(ledger).flat()
-  const commit = all.toSorted((a, b) => a.to - b.to).at(-1)?.commit ?? ""
-  const rows = Object.entries(ledger).map(([name, ranges]) => [
-    name,
-    count(ranges),
-    count(ranges.filter((range) => range.commit === commit)),
-    ranges.flatMap(({ failed }) => failed).length,
-  ])
-  rows.push([
-    "all",
-    count(all),
-    count(all.filter((range) => range.commit === commit)),
-    all.flatMap(({ failed }) => failed).length,
-  ])
-  const lines = rows.map((row) => `| ${row.join(" | ")} |`)
-  return [
-    "",
-    `| workload | seeds | of them at ${commit} | that found something |`,
-    "|---|---|---|---|",
-    ...lines,
-    "",
-    "",
-  ].join("\n")
-}
-
-/** Of the files that were run. What this file writes is no change. */
+/** The checked-out commit, with + appended if any tracked file other than the ledger is modified. */
 export function currentCommit(): string {
-  const git = (...words: string[]): string =>
-    execFileSync("git", words, { encoding: "utf8", cwd: fileURLToPath(new URL("..", import.meta.url)) }).trim()
+  const git = (...args: string[]): string =>
+    execFileSync("git", args, { encoding: "utf8", cwd: fileURLToPath(new URL("..", import.meta.url)) }).trim()
   const changes = git("status", "--porcelain", "--untracked-files=no")
     .split("\n")
-    .filter((line) => line !== "" && !/(seeds\.json|docs\/testing\.md)$/.test(line))
+    .filter((line) => line !== "" && !line.endsWith("seeds.json"))
   return git("rev-parse", "--short=10", "HEAD") + (changes.length > 0 ? "+" : "")
 }
