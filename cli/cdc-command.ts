@@ -1,10 +1,10 @@
-// `belvedere cdc`: a node's captured changes as JSON lines.
+// The `belvedere cdc` command: prints a node's change data capture (CDC) log as JSON lines.
 import { Command } from "commander"
 import { run } from "../node/admin/admin-client.ts"
 import { directoryPath } from "./options/path-option.ts"
 import { type ReadOptions, readChanges } from "../node/cdc/change-reader.ts"
 
-/** Sets the exit code: 1 for wrong usage, 2 when the changes cannot be read or printed. */
+/** Runs the command. Sets the exit code to 1 for a usage error, and to 2 if the changes cannot be read or printed. */
 export async function runCdcCommand(words: readonly string[]): Promise<void> {
   await new Command("cdc")
     .description("print what was written to tables WITH cdc = true on one node, as JSON lines")
@@ -17,10 +17,10 @@ export async function runCdcCommand(words: readonly string[]): Promise<void> {
 }
 
 async function print(directory: string, options: ReadOptions): Promise<void> {
-  // The callback of the write is told, too.
+  // Ignore the error event: the write callback below receives the same error.
   process.stdout.on("error", () => undefined)
   for await (const change of readChanges(directory, options)) {
-    // Waited for: a segment must not be removed while its lines are in a buffer here.
+    // Wait for each write, so that --consume never deletes a segment whose lines are still buffered in this process.
     const error = await new Promise<NodeJS.ErrnoException | null | undefined>((resolve) =>
       process.stdout.write(`${JSON.stringify(change)}\n`, resolve),
     )

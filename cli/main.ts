@@ -1,4 +1,4 @@
-// The command line. Heavy modules are loaded by the command that needs them.
+// The entry point of the `belvedere` command line. Each command imports its heavy modules lazily.
 import { existsSync } from "node:fs"
 import { Command, InvalidArgumentError } from "commander"
 import type { GuardrailSettings } from "../coordinator/guardrails/guardrail-settings.ts"
@@ -12,7 +12,7 @@ import { ownVersion } from "../node/support/own-version.ts"
 import { type SecurityWords, addSecurityOptions, securitySettings } from "../node/settings/security-settings.ts"
 import { type StorageWords, addStorageOptions, storageSettings } from "../node/settings/storage-settings.ts"
 
-/** Runs the command in `argv` (as process.argv); sets the exit code. */
+/** Runs the command in `argv`, which has the form of process.argv, and sets the exit code. */
 export async function main(argv: readonly string[]): Promise<void> {
   const program = new Command("belvedere")
     .description("A distributed wide-column store with Cassandra's language")
@@ -107,7 +107,7 @@ function addDataCommands(program: Command): void {
   })
 }
 
-/** A command that reads its words itself, options and --help among them. */
+/** Adds a command that parses its own arguments, including options and --help. */
 function addWords(program: Command, name: string, description: string, run: (words: string[]) => Promise<void>): void {
   program
     .command(name)
@@ -119,7 +119,10 @@ function addWords(program: Command, name: string, description: string, run: (wor
     .action(run)
 }
 
-/** `node --config FILE`: the file's settings stand before the other words, which win. */
+/**
+ * Expands `node --config FILE`: inserts the file's settings as options before the other arguments, so that the command
+ * line overrides the file.
+ */
 async function withConfig(argv: readonly string[]): Promise<string[]> {
   const [runtime = "", script = "", command, ...words] = argv
   const at = words.findIndex((word) => word === "--config" || word.startsWith("--config="))
@@ -161,7 +164,8 @@ function addStart(program: Command): void {
     .option("--exit-on-node-failure", "stop all nodes and exit with code 1 when a node exits unexpectedly", false)
     .option("--verbose", "print the nodes' logs to standard error", false)
     .action(async (nodeArguments: string[], options) => {
-      // Not by exitCode: a driver that was loading the data set when Ctrl-C came would go on looking for its servers.
+      // Exit explicitly instead of setting exitCode. If Ctrl-C interrupted the data load, the driver would keep the
+      // process alive by trying to reconnect.
       process.exit(await (await import("./local/start.ts")).start({ ...options, nodeArguments }))
     })
 }
@@ -223,7 +227,7 @@ interface NodeOptions extends StorageWords, SecurityWords {
   readonly logLevel: NodeConfig["logLevel"]
 }
 
-/** Rejects for settings that do not go together, which are the user's to mend. */
+/** Runs one node, or several with --nodes. Rejects with an error for the user if the settings conflict. */
 async function runNodes(options: NodeOptions, words: readonly string[]): Promise<void> {
   const config = nodeConfig(options)
   const { data, nodes, addresses } = options
@@ -280,7 +284,10 @@ function nodeConfig(options: NodeOptions): NodeConfig {
   }
 }
 
-/** `npm start --nodes 5` gives us the 5 alone: npm keeps what stands before its own --. */
+/**
+ * Collects the node options of `start`, and catches a common mistake: npm consumes options before its own `--`, so `npm
+ * start --nodes 5` passes only the 5.
+ */
 function nodeWord(word: string, before: string[] | undefined): string[] {
   if (before === undefined && !word.startsWith("-"))
     throw new InvalidArgumentError("With npm, options stand behind --, as in `npm start -- --nodes 5`.")

@@ -1,7 +1,9 @@
-// `belvedere node --nodes N`: several nodes on one machine, each a process of its own, since a node serves requests on one core.
+// `belvedere node --nodes N`: runs several nodes on one machine. Each is a separate process, because a node serves
+// requests on a single core.
 //
-// All get the same command line, and behind it what tells them apart: a directory, and an address or the next ports. They share the
-// memory and the rack. They live and end together, so that whoever supervises this process supervises them all.
+// All nodes get the same command line, followed by their own data directory and their own address or ports. They divide
+// the machine's memory and are in the same rack. They start and stop together, so that a supervisor of this process
+// supervises all of them.
 import { existsSync } from "node:fs"
 import type { NodeConfig } from "../node/settings/config.ts"
 import { LocalNode, type NodeWord } from "../node/local/local-node.ts"
@@ -11,9 +13,9 @@ import { onStopSignal } from "../node/process/stop-signals.ts"
 
 export interface MachineOptions {
   readonly nodes: number
-  /** One for each node; absent: one address, and ports that count up. */
+  /** One address per node. If absent, the nodes share one address and use consecutive ports. */
   readonly addresses?: readonly string[]
-  /** Absent: the nodes are a cluster by themselves. */
+  /** If absent, these nodes form a cluster on their own. */
   readonly seeds?: string
 }
 
@@ -22,12 +24,16 @@ type Place = Pick<
   "address" | "broadcastAddress" | "nativeAddress" | "nativePort" | "listenPort" | "adminPort" | "dataDirectory"
 >
 
-/** `words`: those behind `belvedere node`. Ends the process when the nodes have ended. Throws an Error when the options do not go together. */
+/**
+ * Starts the nodes, and exits the process once they have stopped. `args` are the arguments after `belvedere node`.
+ * Throws if the options conflict.
+ */
 export function runSeveralNodes(config: NodeConfig, options: MachineOptions, words: readonly string[]): void {
   const log = createLog(config.logLevel, (line) => process.stdout.write(line))
   const places = placesOf(config, options)
   const own = places.map(({ broadcastAddress, listenPort }) => `${broadcastAddress}:${listenPort}`)
-  // A seed without a port means the first node of its machine, also to nodes that have other ports.
+  // A seed without a port refers to the first node on that machine. Add the port explicitly, because the other nodes
+  // would assume their own port.
   const seeds = (
     options.seeds === undefined
       ? own
@@ -52,7 +58,8 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
           seeds,
           ...wordsOf(place, config),
         ],
-        // Tools wait for this line, and mean all nodes.
+        // Suppress each node's "Startup complete". Tools wait for that line, so it is logged once, when all nodes are
+        // ready.
         onLine: (line) =>
           void (
             line.endsWith("- Startup complete") ||
@@ -64,14 +71,14 @@ export function runSeveralNodes(config: NodeConfig, options: MachineOptions, wor
           process.send?.({ ready: true } satisfies NodeWord)
         },
         onEnd: ({ code, signal }) => {
-          // Ctrl-C reaches the nodes too, perhaps first.
+          // Exit code 0 is not an error: Ctrl-C also reaches the nodes, possibly before it reaches this process.
           if (code !== 0) log.error(`node${index + 1} has ended (${signal ?? `code ${code}`}): the others are stopped`)
           void stop(code ?? 1)
         },
       }),
   )
   onStopSignal(() => void stop(0))
-  // A join may take hours; a failure comes to `onEnd`.
+  // Do not wait, because bootstrapping can take hours. Failures are reported through `onEnd`.
   for (const node of nodes) node.start().catch(() => undefined)
 }
 
@@ -92,7 +99,7 @@ function placesOf(config: NodeConfig, { nodes, addresses }: MachineOptions): Pla
       dataDirectory: `${dataDirectory}/node${index + 1}`,
       address: own ?? config.address,
       broadcastAddress: own ?? config.broadcastAddress,
-      // Admin ports stay on their one address, which is loopback unless told.
+      // Admin ports always differ, because all nodes share one admin address (loopback by default).
       nativePort: config.nativePort + shift,
       listenPort: config.listenPort + shift,
       adminPort: config.adminPort + index,

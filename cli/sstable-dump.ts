@@ -1,12 +1,14 @@
-// An SSTable as JSON, in the form that Cassandra's sstabledump prints: what the file holds, deletions and expired cells
-// too, with nothing merged and nothing hidden.
+// Prints an SSTable as JSON, in the format of Cassandra's sstabledump. The output shows exactly what the file holds,
+// including tombstones and expired cells; nothing is merged or hidden.
 //
 //   [ { "table kind": "REGULAR",
 //       "partition": { "key": ["1"], "deletion_info": {...} },
-//       "rows": [ { "type": "static_block" | "row", "clustering": [...], "liveness_info": {...}, "deletion_info": {...}, "cells": [...] },
+//       "rows": [ { "type": "static_block" | "row", "clustering": [...], "liveness_info": {...},
+//                   "deletion_info": {...}, "cells": [...] },
 //                 { "type": "range_tombstone", "start": {...}, "end": {...}, "deletion_info": {...} } ] } ]
 //
-// Cells tell their timestamp where it is not the row's. Values are what toJson() gives; a key's parts are their text.
+// A cell includes its timestamp only if it differs from the row's. Values are formatted as by toJson(), and the
+// components of a partition key as strings.
 import { basename, dirname, resolve } from "node:path"
 import { Readable } from "node:stream"
 import { pipeline } from "node:stream/promises"
@@ -36,22 +38,22 @@ import { systemKeyspaces } from "../node/system-tables/system-keyspaces.ts"
 const CACHE_BYTES = 1 << 20
 
 export interface DumpOptions {
-  /** Only the keys of partitions, one a line. */
+  /** Print only the partition keys, one per line. */
   readonly keysOnly: boolean
 }
 
-/** The table of a file cannot be found. */
+/** Thrown when the schema of an SSTable's table cannot be found. */
 class UnknownTableError extends Error {
   override readonly name = "UnknownTableError"
 }
 
-/** Prints the file, no faster than it is read. Resolves with the exit code. */
+/** Streams the dump to standard output, with back-pressure. Resolves with the exit code. */
 export async function runSSTableDump(path: string, options: DumpOptions): Promise<number> {
   try {
     await pipeline(Readable.from(dumpSSTable(path, options)), process.stdout, { end: false })
     return 0
   } catch (error) {
-    // Who reads has had enough: `sstabledump FILE | head`.
+    // The reader has closed the pipe, as in `sstabledump FILE | head`.
     if ((error as NodeJS.ErrnoException).code === "EPIPE") return 0
     if (kindOfError(error) !== "expected") throw error
     process.stderr.write(`error: ${(error as Error).message}\n`)
@@ -59,7 +61,7 @@ export async function runSSTableDump(path: string, options: DumpOptions): Promis
   }
 }
 
-/** Gives the text piece by piece. Throws what opening and reading an SSTable throws, and UnknownTableError. */
+/** Yields the dump in pieces. Throws UnknownTableError, or any error from opening and reading the SSTable. */
 export function* dumpSSTable(path: string, options: DumpOptions): Generator<string> {
   const disk = new RealDisk()
   const table = resolveTable(findTable(disk, resolve(path)))
@@ -83,7 +85,10 @@ export function* dumpSSTable(path: string, options: DumpOptions): Generator<stri
   }
 }
 
-/** By where the file lies: in a node's data directory, or in a snapshot, which tells its table. */
+/**
+ * Finds the table's schema from the file's location. In a snapshot, snapshot.json holds the schema. In a node's data
+ * directory, the folder name is the table id, which is looked up in the node's metadata.
+ */
 function findTable(disk: RealDisk, path: string): TableDescriptor {
   const folder = dirname(path)
   const snapshot = `${folder}/snapshot.json`
@@ -148,7 +153,7 @@ function rowText(table: TableSchema, row: Row): string {
     })),
     ...row.cells.map((cell) => ({ column: cell.column, text: cellText(table, row.marker, cell) })),
   ]
-  // A deletion of a whole collection stands before its elements.
+  // The sort is stable, so the deletion of a whole collection is printed before the collection's elements.
   parts.push(
     `"cells": [${
       cells.length === 0
@@ -178,7 +183,7 @@ function cellText(table: TableSchema, marker: Marker | null, cell: Cell): string
   return `{ ${parts.join(", ")} }`
 }
 
-/** Columns that were dropped are told by their id: their type may be gone as well. */
+/** Returns the column's name as JSON. A dropped column is identified by its id, and its type may be gone as well. */
 function nameOf(table: TableSchema, column: number): string {
   return JSON.stringify(table.columnById[column]?.name ?? `dropped column ${column}`)
 }
@@ -233,7 +238,7 @@ function keyTexts(table: TableSchema, key: Buffer): string[] {
   )
 }
 
-/** JSON of a text without its quotes; other JSON as it is. */
+/** Unquotes a JSON string. Other JSON is returned unchanged. */
 function plain(json: string): string {
   return json.startsWith('"') ? (JSON.parse(json) as string) : json
 }
@@ -248,7 +253,7 @@ function deletionInfo({ timestampHigh, timestampLow, localDeletionTime }: Deleti
   return `{ "marked_deleted": ${micros(timestampHigh, timestampLow)}, "local_delete_time": "${instant(localDeletionTime)}" }`
 }
 
-/** All 64 bits: not a number of JavaScript. */
+/** Formats a 64-bit timestamp, using BigInt because a JavaScript number would lose precision. */
 function micros(high: number, low: number): string {
   return ((BigInt(high) << 32n) | BigInt(low)).toString()
 }

@@ -1,5 +1,6 @@
-// `belvedere view`: verifies and repairs views and steers their jobs, through the admin port of any node. Standard output has nothing but
-// lines of JSON. Exit codes are those of diff: 0 all is well, 1 rows differ, 2 trouble.
+// The `belvedere view` command: verifies and repairs materialized views and controls their jobs, through the admin port
+// of any node. Standard output carries only JSON lines. Exit codes follow diff: 0 for success, 1 if rows differ, 2 for
+// an error.
 import { Command } from "commander"
 import type { JobStatus } from "../coordinator/views/jobs/job-status.ts"
 import type { KnownFindings } from "../coordinator/views/jobs/view-jobs.ts"
@@ -28,7 +29,7 @@ interface Progress {
   readonly known: KnownFindings
 }
 
-/** Runs the words behind `view`; sets the exit code. */
+/** Runs the command with the arguments that follow `view`, and sets the exit code. */
 export async function runViewCommand(words: readonly string[]): Promise<void> {
   try {
     await viewCommand().parseAsync(words, { from: "user" })
@@ -113,7 +114,7 @@ async function targetOf({ data, host, port }: Place): Promise<Target> {
   return { host: url.hostname, port: url.port }
 }
 
-/** Prints findings as they come; resolves with the exit code. */
+/** Polls the job until it ends, and prints its findings as they arrive. Resolves with the exit code. */
 async function follow(ask: Ask, id: string): Promise<number> {
   if (/^(build|scrub)-/.test(id)) throw new Error("Builds and the background scrub are shown by `belvedere view jobs`")
   let known: KnownFindings = {}

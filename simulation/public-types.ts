@@ -17,14 +17,18 @@ export type ConsistencyName =
   | "LOCAL_ONE"
 
 export interface ResultSet {
-  /** All rows, by column name. Values are those of cassandra-driver; bigint, counter and varint are JavaScript's bigint. */
+  /**
+   * All rows, by column name. Values are those of cassandra-driver; bigint, counter and varint are JavaScript's bigint.
+   */
   readonly rows: readonly Record<string, unknown>[]
   /** False for a conditional update whose condition did not hold. */
   wasApplied(): boolean
 }
 
 export interface StatementFailure extends Error {
-  /** unknown: it may have taken effect, or do so later. refused: it never will. invalid: no fault explains the error. */
+  /**
+   * unknown: it may have taken effect, or do so later. refused: it never will. invalid: no fault explains the error.
+   */
   readonly outcome: "unknown" | "refused" | "invalid"
 }
 

@@ -1,5 +1,7 @@
-// `belvedere cluster`: commands for a local cluster that runs in another terminal, found by its data directory.
-// Exit codes are nodetool's: 1 for wrong usage (a node that does not exist among it), 2 for what could not be done.
+// The `belvedere cluster` command: controls a local cluster that is running in another terminal. It finds the cluster
+// through its data directory and sends requests to its control server (local-control.ts).
+//
+// Exit codes follow nodetool: 1 for a usage error (including an unknown node), 2 if the operation failed.
 import { resolve } from "node:path"
 import { Command, Option } from "commander"
 import { maxOf } from "../../data/arrays.ts"
@@ -11,7 +13,7 @@ import type { NodeReport, NodeVerb } from "./local-control.ts"
 import { DEFAULT_DATA } from "./command-text.ts"
 
 const STATUS_TIMEOUT_MS = 10_000
-/** Longer than a node may take to stop and to start. */
+/** Longer than a node needs to stop and start again. */
 const COMMAND_TIMEOUT_MS = 120_000
 
 const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
@@ -23,7 +25,7 @@ const VERBS: Readonly<Record<Exclude<NodeVerb, "pause" | "resume">, string>> = {
   remove: "let nodes hand over what they have, and end them",
 }
 
-/** Runs the words behind `cluster`; sets the exit code. */
+/** Runs the command with the arguments that follow `cluster`, and sets the exit code. */
 export async function runClusterCommand(words: readonly string[]): Promise<void> {
   const tool = new Command("belvedere cluster").description("command a local cluster that runs in another terminal")
   const add = (usage: string, description: string): Command =>
@@ -40,7 +42,7 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
     }
     command.action(async (names: string[], { data, onStaleData }: { data: string; onStaleData?: string }) => {
       const path = `${verb}${onStaleData === undefined ? "" : `?on-stale-data=${onStaleData}`}`
-      // All at once: nodes that start may need each other.
+      // Send the commands concurrently, because a starting node may wait for the others.
       await Promise.all(names.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${path}`))))
     })
   }
@@ -65,14 +67,14 @@ export async function runClusterCommand(words: readonly string[]): Promise<void>
   await tool.parseAsync([...words], { from: "user" })
 }
 
-/** Has it done, and says what is now. */
+/** Posts a command to the cluster's control server and prints the result message. */
 export async function tell(data: string, path: string, body?: unknown): Promise<void> {
   process.stdout.write(`${String((await ask(data, "POST", path, body))["done"])}\n`)
 }
 
 async function snapshot(name: string, data: string): Promise<void> {
   const { checkSnapshotName } = await import("./cluster-copies.ts")
-  // Here already: a URL cannot carry the name "..".
+  // Validate the name here as well as on the server, because URL normalization would swallow the name "..".
   checkSnapshotName(name)
   await tell(data, `/snapshots/${name}`)
 }
@@ -104,13 +106,13 @@ async function fork(name: string, { data, into, firstAddress }: ForkOptions): Pr
 }
 
 async function showLogs(data: string, names: readonly string[], isFollowing: boolean): Promise<void> {
-  // Whoever reads may have seen enough: `logs -f | head`.
+  // Exit quietly if the reader closes the pipe, as in `logs -f | head`.
   process.stdout.on("error", () => process.exit(0))
   const known = ((await ask(data, "GET", "/nodes"))["nodes"] as readonly NodeReport[]).map(({ name }) => name)
   let last = 0
   do {
     const { lines } = (await ask(data, "GET", `/logs?after=${last}`)) as unknown as { lines: readonly JournalLine[] }
-    // One that was removed may have left lines.
+    // A removed node is not in `known`, but may still have log lines.
     const unknown =
       last === 0 ? names.find((name) => !known.includes(name) && !lines.some(({ node }) => node === name)) : undefined
     if (unknown !== undefined) throw new UsageError(`there is no ${unknown}; the nodes are ${known.join(", ")}`)
@@ -142,7 +144,7 @@ function stateText({ state, isPaused, pid, lastEnd, stoppedBy }: NodeReport): st
 
 export class UsageError extends Error {}
 
-/** Takes `--data DIRECTORY` out of the words. Throws UsageError. */
+/** Extracts `--data DIRECTORY` and returns it with the remaining arguments. Throws UsageError if it has no value. */
 export function dataOf(given: readonly string[]): { readonly data: string; readonly words: readonly string[] } {
   const words = [...given]
   const at = words.findIndex((word) => word === "--data" || word.startsWith("--data="))
@@ -153,7 +155,10 @@ export function dataOf(given: readonly string[]): { readonly data: string; reado
   return { data, words }
 }
 
-/** Throws with a sentence for the user when it cannot be done. */
+/**
+ * Sends a request to the control server of the cluster whose data directory is `data`, and returns the JSON response.
+ * On failure, throws an error whose message is meant for the user.
+ */
 export async function ask(
   data: string,
   method: string,
@@ -174,7 +179,7 @@ export async function ask(
     signal: AbortSignal.timeout(method === "GET" ? STATUS_TIMEOUT_MS : COMMAND_TIMEOUT_MS),
   }
   const response = await fetch(place.url + path, request).catch(() => null)
-  // Another program may have the port by now.
+  // A 403 also means that the cluster is gone: another program may be listening on its port.
   if (response === null || response.status === 403) throw new Error(lostText(directory, place))
   const answer = (await response.json().catch(() => ({ error: lostText(directory, place) }))) as Record<string, unknown>
   if (response.status === 404 || response.status === 400) throw new UsageError(String(answer["error"]))
@@ -186,7 +191,7 @@ function lostText(directory: string, { pid }: ControlPlace): string {
   return `the cluster in ${directory} has ended: process ${pid}, which ran its nodes, does not answer`
 }
 
-/** Says what went wrong, and sets the exit code. */
+/** Runs a command's action. If it throws, prints the error and sets the exit code: 1 for a UsageError, otherwise 2. */
 export async function run(action: () => Promise<unknown>): Promise<void> {
   try {
     await action()

@@ -1,12 +1,13 @@
-// Copies of a local cluster's whole data: `belvedere cluster snapshot NAME`, and `fork NAME`, which starts a second cluster on one.
+// Snapshots and forks of a whole local cluster. `belvedere cluster snapshot NAME` copies the data of all nodes, and
+// `belvedere cluster fork NAME` starts a second cluster from that copy.
 //
-//   DATA/snapshots/NAME/node1, node2 …    as the nodes' directories were at one moment
+//   DATA/snapshots/NAME/node1, node2 …    the nodes' data directories at one point in time
 //
-// All nodes are paused while their files are copied. So a copy is what a kill of all of them would have left: everything that was
-// acknowledged is in it, and each node finds its way from there, as after any kill.
+// All nodes are paused while their files are copied, so a snapshot is what killing all nodes at once would have left on
+// disk. It contains every acknowledged write, and each node recovers from it as it does after any crash.
 //
-// A fork is a cluster of its own: its members have another cluster id. With the old one they would take the nodes of the first
-// cluster, whose addresses they know, for each other.
+// A fork gets a new cluster id. Its nodes still know the addresses of the original nodes, so with the old id they would
+// mistake those for their peers.
 import {
   constants,
   cpSync,
@@ -28,19 +29,22 @@ import { addressAfter, canBind, nodesIn } from "../../node/local/local-cluster.t
 import type { LocalNode } from "../../node/local/local-node.ts"
 import { readMembership, writeMembership } from "../../node/members/membership.ts"
 
-/** Where nobody tells whether a process stands still. */
+/** How long to wait for a process to stop on systems where /proc cannot confirm it. */
 const SETTLE_MS = 50
 const MAX_SETTLE_MS = 5000
-/** Ends the name of a copy that is being made, and that of no snapshot. */
+/** The suffix of a directory that is still being copied. No valid snapshot name ends with it. */
 const UNFINISHED = "~unfinished"
 
-/** Throws an Error for the user. */
+/** Throws an error for the user unless `name` is a portable file name. */
 export function checkSnapshotName(name: string): void {
   const fault = fileNameFault(name, "portable")
   if (fault !== null) throw new Error(`Invalid snapshot name '${name}': ${fault}`)
 }
 
-/** Rejects with an Error when there is one of this name, or the disk has no room for it. */
+/**
+ * Pauses the running nodes and copies every node's data directory into a new snapshot. Rejects if the snapshot already
+ * exists or the disk is full.
+ */
 export async function takeSnapshot(nodes: readonly LocalNode[], directory: string, name: string): Promise<void> {
   const target = snapshotPath(directory, name)
   if (existsSync(target)) throw new Error(`there is a snapshot ${name} already: ${target}`)
@@ -51,7 +55,7 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
   for (const node of running) node.pause()
   try {
     await Promise.all(running.map((node) => standsStill(node.process?.pid as number)))
-    // At once, so that no other command comes in between.
+    // Copy synchronously, so that no other control command can run in between.
     for (const { dataDirectory } of nodes)
       if (existsSync(dataDirectory)) copy(dataDirectory, `${unfinished}/${basename(dataDirectory)}`)
   } catch (error) {
@@ -63,7 +67,10 @@ export async function takeSnapshot(nodes: readonly LocalNode[], directory: strin
   renameSync(unfinished, target)
 }
 
-/** A thread that is writing when its process is told to stop ends the write first. */
+/**
+ * Waits until every thread of the paused process has stopped. A thread that is in the middle of a write completes the
+ * write first.
+ */
 async function standsStill(pid: number): Promise<void> {
   const tasks = `/proc/${pid}/task`
   if (!existsSync(tasks)) return sleep(SETTLE_MS)
@@ -74,13 +81,13 @@ async function standsStill(pid: number): Promise<void> {
   }
 }
 
-/** Throws an Error for the user when the name is invalid. */
+/** Returns the directory of a snapshot. Throws an error for the user if the name is invalid. */
 export function snapshotPath(directory: string, name: string): string {
   checkSnapshotName(name)
   return `${directory}/snapshots/${name}`
 }
 
-/** Without unfinished copies and the user's own files. */
+/** Lists the names of the snapshots, skipping unfinished copies and files that the user has put there. */
 function snapshotsOf(directory: string): string[] {
   const isSnapshot = (name: string): boolean => {
     if (fileNameFault(name, "portable") !== null) return false
@@ -90,7 +97,10 @@ function snapshotsOf(directory: string): string[] {
   return existsSync(`${directory}/snapshots`) ? readdirSync(`${directory}/snapshots`).filter(isSnapshot) : []
 }
 
-/** Makes a data directory for `belvedere start` from a snapshot. Resolves with the numbers of its nodes. Throws an Error for the user. */
+/**
+ * Copies a snapshot to `target`, as a data directory for `belvedere start` with a new cluster id. Resolves with the
+ * numbers of its nodes. Error messages are meant for the user.
+ */
 export async function copySnapshot(directory: string, name: string, target: string): Promise<number[]> {
   const source = snapshotPath(directory, name)
   const all = snapshotsOf(directory)
@@ -111,7 +121,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
   const nodes = nodesIn(unfinished).map((number) => `node${number}`)
   for (const node of nodes) {
     const membership = readMembership(disk, `${unfinished}/${node}`)
-    // One that had not joined yet joins whatever it finds.
+    // A node that had not joined yet has no cluster id to change. It will join the cluster that it finds.
     if (membership === null) continue
     const { state, unfinished: next } = membership
     await writeMembership(disk, `${unfinished}/${node}`, {
@@ -125,7 +135,7 @@ export async function copySnapshot(directory: string, name: string, target: stri
 }
 
 function copy(from: string, to: string): void {
-  // Locks are of processes, not of data. Where the file system can, blocks are shared until one side writes.
+  // Skip lock files, which belong to the running processes. Use copy-on-write clones if the file system supports them.
   const filter = (path: string): boolean => path === from || !/(^|[/\\.])lock(\.takeover)?$/.test(path)
   cpSync(from, to, { recursive: true, mode: constants.COPYFILE_FICLONE, filter })
 }
@@ -137,7 +147,10 @@ export interface ClusterPlace {
   readonly adminPort: number
 }
 
-/** Where another cluster of so many nodes has room beside those that run: the next addresses, or the next ports where there is one address. */
+/**
+ * Finds addresses and ports for a cluster of `nodes` nodes that do not clash with running clusters. It tries the next
+ * blocks of loopback addresses, or of ports if only 127.0.0.1 exists.
+ */
 export async function freePlace(nodes: number): Promise<ClusterPlace> {
   const { nativePort, listenPort, adminPort } = DEFAULTS
   const hasOwnAddresses = await canBind("127.0.0.11")

@@ -1,24 +1,30 @@
-// A local cluster at one moment, for `belvedere watch` and the page: what each node says of itself (admin/node-watch.ts), put together
-// with what the process that runs them knows. Counters grow since each node's start; whoever watches makes rates of them.
+// Collects the current state of a local cluster for `belvedere watch` and the status page. It combines each node's own
+// report (node/admin/node-watch.ts) with what the supervising process knows. Counters are cumulative since the node's
+// start; the viewer computes rates from them.
+//
+// The exported interfaces are serialized as JSON by the control server; property names are part of the format.
 import type { JournalLine } from "./journal.ts"
 import type { LocalCluster } from "../../node/local/local-cluster.ts"
 import type { LocalNode } from "../../node/local/local-node.ts"
 import type { KeyPlace, NodeWatch } from "../../node/admin/node-watch.ts"
 
-/** Levels in the order in which they are lost. */
+/** The consistency levels that are displayed, in the order in which they become unavailable as nodes go down. */
 export const WATCHED_LEVELS = ["ALL", "QUORUM", "ONE"] as const
 
 export interface WatchedNode {
   readonly name: string
   readonly address: string
   readonly nativePort: number
-  /** Of its admin port, where the page is. */
+  /** The URL of the node's admin port, which serves the status page. */
   readonly admin: string
   readonly state: "stopped" | "starting" | "running" | "stopping" | "paused" | "failed"
-  /** Null when it does not answer. */
+  /** The node's statistics, or null if it does not respond or has failed. */
   readonly figures:
     | (Omit<NodeWatch, "ring"> & {
-        /** What it can serve for every key, with three copies, or as many as there are nodes. */
+        /**
+         * The consistency levels that the node can serve for every key, assuming a replication factor of 3 (or the
+         * number of nodes, if that is less).
+         */
         readonly levels: readonly string[]
       })
     | null
@@ -29,27 +35,30 @@ export interface WatchedLink {
   readonly to: string
   readonly isCut: boolean
   readonly delayMs: number
+  /** The fraction of messages that are dropped, from 0 to 1. */
   readonly dropShare: number
 }
 
 export interface FaultReport {
-  /** Null for a node that is paused: `resume` and `heal` end that. */
+  /** The fault's number, or null for a paused node, which `resume` or `heal` resumes. */
   readonly number: number | null
+  /** The fault, written as the arguments of `belvedere fault`. */
   readonly words: string
 }
 
 export interface ClusterWatch {
   readonly atMs: number
   readonly nodes: readonly WatchedNode[]
-  /** Those with a fault. */
+  /** Only the links that have an injected fault. */
   readonly links: readonly WatchedLink[]
+  /** Each token's position on the ring, from 0 to 1, with the name of the node that owns it. */
   readonly ring: readonly (readonly [number, string])[]
   readonly faults: readonly FaultReport[]
-  /** What happened behind the line asked for. */
+  /** The events after the line number that the request gave. */
   readonly events: readonly JournalLine[]
 }
 
-/** A busy machine is no broken node. */
+/** The timeout of a request to a node. It is long enough that a node on a busy machine is not shown as unresponsive. */
 const NODE_TIMEOUT_MS = 2000
 const COPIES = 3
 const MOST_VIEW_KEYS = 3
@@ -83,7 +92,10 @@ export async function watchCluster(cluster: LocalCluster): Promise<Omit<ClusterW
   }
 }
 
-/** With the worst keys in mind: those whose copies are just where nobody answers. */
+/**
+ * Returns the consistency levels that are available with `up` of `nodes` nodes up. It assumes the worst case: a key
+ * whose replicas are the nodes that are down.
+ */
 export function levelsOf(nodes: number, up: number): readonly string[] {
   const copies = Math.min(COPIES, nodes)
   const left = copies - (nodes - up)
@@ -106,23 +118,26 @@ function linksOf({ nodes, faults }: LocalCluster): readonly WatchedLink[] {
   )
 }
 
+/** Returns a function that maps a node's "address:port" to its name. */
 function names(nodes: readonly LocalNode[]): (place: string) => string {
   const byPlace = new Map(nodes.map(({ address, listenPort, name }) => [`${address}:${listenPort}`, name]))
   return (place) => byPlace.get(place) ?? place
 }
 
-/** Why the node serves nobody though its process runs. Null: it serves, or does not answer. */
+/**
+ * Returns why the node rejects clients although its process is running, or null if it is serving or does not respond.
+ */
 export async function failureOf(node: LocalNode): Promise<string | null> {
   return (await askNode(node))?.stoppedBy ?? null
 }
 
-/** Null when it does not answer. */
+/** Fetches the node's own report. Returns null if the node is not running or does not respond. */
 async function askNode(node: LocalNode): Promise<NodeWatch | null> {
   if (node.state !== "running" || node.isPaused) return null
   return (await get(node, "/watch").catch(() => null)) as NodeWatch | null
 }
 
-/** Throws an Error with what the node says is wrong. */
+/** Fetches JSON from the node's admin port. Throws the node's error message if the request is rejected. */
 async function get({ address, adminPort }: LocalNode, path: string): Promise<unknown> {
   const response = await fetch(`http://${address}:${adminPort}${path}`, {
     signal: AbortSignal.timeout(NODE_TIMEOUT_MS),
@@ -135,11 +150,15 @@ async function get({ address, adminPort }: LocalNode, path: string): Promise<unk
 export interface FoundKey {
   readonly table: string
   readonly key: string
+  /** The key's position on the ring, from 0 to 1. */
   readonly place: number
   readonly replicas: readonly string[]
 }
 
-/** The replicas of a partition, and those of its rows in each view. `key`: as people write it, see findKey. Throws an Error for the user. */
+/**
+ * Finds the replicas of a partition, and the replicas of its rows in each view. `key` is the partition key as a user
+ * types it (see findKey). Error messages are meant for the user.
+ */
 export async function findCopies(cluster: LocalCluster, table: string, key: string): Promise<readonly FoundKey[]> {
   const node = cluster.nodes.find(({ state, isPaused }) => state === "running" && !isPaused)
   if (node === undefined) throw new Error("no node runs")
@@ -183,7 +202,7 @@ export async function findCopies(cluster: LocalCluster, table: string, key: stri
       const keys = new Set(rows.map((row) => JSON.stringify(row.values())))
       for (const viewKey of [...keys].slice(0, MOST_VIEW_KEYS)) {
         const values = JSON.parse(viewKey) as string[]
-        // A row without a value for a key column is not in the view.
+        // A row with a null in a view key column is not in the view.
         if (!values.includes("null")) found.push((await find(name, values)).found)
       }
     }

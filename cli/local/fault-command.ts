@@ -1,4 +1,5 @@
-// `belvedere fault`: breaks a local cluster that runs in another terminal, and mends it. What can be said: faults/fault-words.ts.
+// The `belvedere fault` command: injects faults into a local cluster that is running in another terminal, and heals
+// them. The fault syntax is defined in node/faults/fault-words.ts.
 import { maxOf } from "../../data/arrays.ts"
 import { UsageError, ask, dataOf, run, tell } from "./cluster-command.ts"
 import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
@@ -12,7 +13,7 @@ const OTHERS: readonly (readonly [string, string])[] = [
   ["heal", "end everything, paused nodes included; `heal 3`: only number 3"],
 ]
 
-/** Runs the words behind `fault`; sets the exit code. */
+/** Runs the command with the arguments that follow `fault`, and sets the exit code. */
 export async function runFaultCommand(given: readonly string[]): Promise<void> {
   await run(async () => {
     const { data, words } = dataOf(given)
@@ -23,7 +24,7 @@ export async function runFaultCommand(given: readonly string[]): Promise<void> {
     if (verb === "list") return showFaults(data)
     if (verb === "pause" || verb === "resume" || verb === "kill") {
       if (rest.length === 0) throw new UsageError(`expected a node, as in \`fault ${verb} node2\``)
-      // All are tried, whatever becomes of one.
+      // Try every node, even if the command fails for one of them.
       await Promise.all(rest.map((name) => run(() => tell(data, `/nodes/${encodeURIComponent(name)}/${verb}`))))
       return
     }

@@ -1,10 +1,11 @@
-// The newest lines of something that goes on: what the nodes of a local cluster print, what was done to them. Readers in other
-// processes ask again and again for what came after the last line that they have.
+// A bounded in-memory log of numbered lines. A local cluster keeps one for its nodes' output and one for its events.
+// Readers in other processes poll for the lines after the last one that they have seen.
+/** Serialized as JSON; property names are part of the format. */
 export interface JournalLine {
-  /** Grows by one with each line. */
+  /** The sequence number, which increases by one with each line. */
   readonly number: number
   readonly atMs: number
-  /** Whom it concerns, "node1"; null: the cluster. */
+  /** The name of the node that the line is about, such as "node1", or null for the whole cluster. */
   readonly node: string | null
   readonly text: string
 }
@@ -15,7 +16,7 @@ export class Journal {
   #last = 0
   #waiting: (() => void)[] = []
 
-  /** Keeps at least the newest `most` lines, and less than twice as many. */
+  /** Keeps at least the newest `capacity` lines, and fewer than twice as many. */
   constructor(most: number) {
     this.#most = most
   }
@@ -32,12 +33,12 @@ export class Journal {
     for (const wake of waiting) wake()
   }
 
-  /** What came after line `number` and is still there. */
+  /** Returns the retained lines after line `number`. */
   after(number: number): readonly JournalLine[] {
     return this.#lines.slice(Math.max(0, this.#lines.length - Math.max(0, this.#last - number)))
   }
 
-  /** As `after`, but waits for the next line when there is none yet; an empty list after `mostMs`. */
+  /** Like `after`, but waits for the next line if there is none yet. Resolves with an empty list after `timeoutMs`. */
   async next(number: number, mostMs: number): Promise<readonly JournalLine[]> {
     if (this.#last <= number) {
       await new Promise<void>((resolve) => {

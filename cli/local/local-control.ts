@@ -1,27 +1,30 @@
-// How other terminals command a local cluster. The process that runs the nodes (`npm start`) serves HTTP on a free loopback
-// port, and writes into the data directory where that is. `belvedere cluster` (cluster-command.ts) is the other end.
+// The control server of a local cluster, through which other terminals control it. The process that runs the nodes
+// (`npm start`) serves HTTP on a free loopback port and writes the URL into the data directory. The client is
+// `belvedere cluster` (cluster-command.ts).
 //
-//   DATA/cluster.lock   held by that process: one data directory has one cluster
+//   DATA/cluster.lock   held by that process, so that only one cluster uses a data directory
 //   DATA/cluster.json   {"url": "http://127.0.0.1:PORT", "token": "…", "pid": N}
 //
 //   GET  /nodes               {"nodes": [NodeReport, …]}
-//   POST /nodes               adds a node: as the following
-//   POST /nodes/node2/VERB    start, stop, kill, restart, replace, pause, resume, remove: answers {"done": "…"} when it is done
-//                             start and restart take ?on-stale-data=replace or keep, for that one start
-//   POST /reset               all nodes begin anew, without data: as above
-//   POST /snapshots/NAME      cluster-copies.ts: as above
-//   GET  /logs?after=N        {"lines": [JournalLine, …]} behind line N, waiting for one if there is none
-//   GET  /watch?after=N       a ClusterWatch (cluster-watch.ts), with the events behind line N
+//   POST /nodes               adds a node
+//   POST /nodes/node2/VERB    start, stop, kill, restart, replace, pause, resume or remove
+//                             start and restart accept ?on-stale-data=replace or keep, for that start only
+//   POST /reset               restarts all nodes without data
+//   POST /snapshots/NAME      takes a snapshot (cluster-copies.ts)
+//   GET  /logs?after=N        {"lines": [JournalLine, …]} after line N; waits for a line if there is none
+//   GET  /watch?after=N       a ClusterWatch (cluster-watch.ts), with the events after line N
 //   GET  /copies?table=&key=  {"copies": [FoundKey, …]}
 //   GET  /faults              {"faults": [FaultReport, …]}
-//   POST /faults              a list of words (faults/fault-words.ts), also ["heal"] and ["heal", "3"]: as above
+//   POST /faults              the body is a list of arguments (faults/fault-words.ts), ["heal"] or ["heal", "3"]
 //
-// Errors are {"error": "…"} with 404 for a node or verb that does not exist, 400 for words that mean nothing, and 409 for what cannot be done. Every request
-// bears the token, so that only who can read the data directory commands the cluster: no other user, no web page.
+// A POST responds with {"done": "…"} when the operation has finished. Errors are {"error": "…"}, with status 404 for an
+// unknown node or verb, 400 for invalid arguments, and 409 for an operation that failed.
 //
-// The pages that nodes serve come with the token as well, and with the header x-page, which says whose they are (admin/page-http.ts).
+// Every request must carry the token, so that only a user who can read the data directory can control the cluster;
+// other users and arbitrary web pages cannot. Requests from the nodes' status pages carry the token too, and an x-page
+// header that names the page's node (admin/page-http.ts).
 //
-// A port and not a socket file, because the path of a socket file has at most about a hundred letters.
+// The server uses a port because the path of a Unix socket is limited to about a hundred characters.
 import { randomUUID, timingSafeEqual } from "node:crypto"
 import { rmSync, writeFileSync } from "node:fs"
 import type { IncomingMessage, ServerResponse } from "node:http"
@@ -39,6 +42,7 @@ import { type Target, askNode } from "../../node/admin/admin-client.ts"
 const LOG_WAIT_MS = 5000
 const MEMBER_POLL_MS = 200
 
+/** One node in the response to GET /nodes. Serialized as JSON; property names are part of the format. */
 export interface NodeReport {
   readonly name: string
   readonly address: string
@@ -46,9 +50,9 @@ export interface NodeReport {
   readonly state: LocalNodeState
   readonly isPaused: boolean
   readonly pid: number | null
-  /** The failure of its disk since which it serves nobody. */
+  /** Why the node rejects clients although its process is running (a disk failure, for example), or null. */
   readonly stoppedBy: string | null
-  /** Of the process before this one. */
+  /** How the node's previous process ended. `wasAsked` is false if it exited unexpectedly. */
   readonly lastEnd: {
     readonly code: number | null
     readonly signal: string | null
@@ -60,7 +64,9 @@ export interface NodeReport {
 export const NODE_VERBS = ["start", "stop", "kill", "restart", "replace", "pause", "resume", "remove"] as const
 export type NodeVerb = (typeof NODE_VERBS)[number]
 
-/** Resolves with a sentence about the result. `words`: further options for a node that is started. */
+/**
+ * Performs one verb on a node and resolves with a result message. `args` are extra options for a node that it starts.
+ */
 type NodeAction = (node: LocalNode, cluster: LocalCluster, words: readonly string[]) => Promise<string>
 
 const DO: Readonly<Record<NodeVerb, NodeAction>> = {
@@ -79,7 +85,7 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     return `${node.name} is stopped`
   },
   async kill(node) {
-    // Unlike stop, this is something that happens, not a state: without a process it did not.
+    // Stopping is idempotent, but a kill is an event: without a process to kill, report an error.
     if (node.state === "stopped") throw new Error(`${node.name} is not running`)
     await node.kill()
     return `${node.name} is killed`
@@ -93,7 +99,7 @@ const DO: Readonly<Record<NodeVerb, NodeAction>> = {
     const others = othersAwake(cluster, node)
     if (others.length === 0) throw new Error(`nobody is there to copy the data of ${node.name} from`)
     const voters = await askVoters(others)
-    // Nothing is awaited between this count and the replacement: several may be asked for at once.
+    // Do not await between this count and the replacement, or concurrent replace commands could all pass the check.
     const left = cluster.nodes.filter(
       (each) => each !== node && cluster.isIntact(each) && voters.includes(`${each.address}:${each.listenPort}`),
     )
@@ -133,7 +139,7 @@ function targetOf({ address, adminPort }: LocalNode): Target {
   return { host: address, port: String(adminPort) }
 }
 
-/** Of whichever answers first: another command may be ending some of them. */
+/** Fetches the metadata voters from the first node that responds, since another command may be stopping some nodes. */
 async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string | null)[]> {
   const { voters } = await Promise.any(nodes.map((node) => askNode(targetOf(node), "voters", []))).catch(
     ({ errors }: AggregateError) => Promise.reject(errors[0] as Error),
@@ -141,7 +147,10 @@ async function askVoters(nodes: readonly LocalNode[]): Promise<readonly (string 
   return voters as readonly (string | null)[]
 }
 
-/** Resolves when the others own what the node had. One that is not there is removed by another. Done again after an interruption, it goes on. */
+/**
+ * Removes the node from the ring and resolves when the other nodes own its ranges. A running node is decommissioned;
+ * otherwise `other` runs removenode for it. Calling this again after an interruption continues the removal.
+ */
 async function leave(node: LocalNode, other: LocalNode): Promise<void> {
   const [own, others] = [targetOf(node), targetOf(other)]
   const isMember = async (): Promise<boolean> => {
@@ -156,7 +165,7 @@ async function leave(node: LocalNode, other: LocalNode): Promise<void> {
   while (await isMember()) await new Promise((resolve) => setTimeout(resolve, MEMBER_POLL_MS))
 }
 
-/** Serves until `close` is called. REQUIRES: this process holds cluster.lock. */
+/** Starts the control server, which runs until `close` is called. REQUIRES: this process holds cluster.lock. */
 export async function serveControl(parts: ControlParts): Promise<{ close(): void }> {
   const { directory } = parts
   const token = randomUUID()
@@ -185,7 +194,7 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
     pid: process.pid,
   }
   const path = `${directory}/${CONTROL_FILE}`
-  // A file that a killed cluster left may have other rights.
+  // Delete a file left by a killed cluster: it may have other permissions, which overwriting would keep.
   rmSync(path, { force: true })
   writeFileSync(path, JSON.stringify(place) + "\n", { mode: 0o600 })
   return {
@@ -200,11 +209,11 @@ export async function serveControl(parts: ControlParts): Promise<{ close(): void
 export interface ControlParts {
   readonly cluster: LocalCluster
   readonly directory: string
-  /** What the nodes print. */
+  /** The nodes' log output. */
   readonly logs: Journal
-  /** What happened to the cluster. */
+  /** The cluster's events, such as commands and node failures. */
   readonly events: Journal
-  /** Gets what others have done. */
+  /** Prints the result of each command in the terminal that runs the cluster. */
   readonly say: (line: string) => void
 }
 
@@ -234,7 +243,7 @@ async function answer(parts: ControlParts, request: IncomingMessage): Promise<An
       await cluster.reset()
       return done(parts, `all data are gone, and ${cluster.nodes.length} nodes run`)
     case "POST snapshots/NAME":
-      // Loaded now: it brings all of the metadata with it, which would delay every start.
+      // Import lazily: this module pulls in all the metadata code, which would slow down every start.
       await (await import("./cluster-copies.ts")).takeSnapshot(cluster.nodes, directory, name as string)
       return done(parts, `snapshot ${name} is taken`)
     case "GET logs":

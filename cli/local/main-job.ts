@@ -1,4 +1,4 @@
-// What `npm start` does with the cluster it started: load the cities, create views, show what can be asked.
+// The demo that `npm start` runs on its cluster: it loads the cities, creates views and shows sample queries.
 import { Client, types } from "cassandra-driver"
 import { Presets, SingleBar } from "cli-progress"
 import { KEYSPACE, createAtlas, createViews, isLoaded, loadCities, readCities } from "./atlas.ts"
@@ -9,9 +9,9 @@ import { commandText } from "./command-text.ts"
 
 const CONCURRENCY = 256
 
-/** A driver session on a local cluster. */
+/** Creates a cassandra-driver client for a local cluster. */
 export function connect(cluster: LocalCluster): Client {
-  // Nodes that ask for a password have got it the same way.
+  // If the nodes require a password, they read it from the same environment variable.
   const password = process.env["CASSANDRA_SUPERUSER_PASSWORD"] ?? ""
   return new Client({
     ...(password === "" ? {} : { credentials: { username: SUPERUSER, password } }),
@@ -71,7 +71,7 @@ async function createViewsWithFigures(
   cluster: LocalCluster,
   say: (line: string) => void,
 ): Promise<void> {
-  // A node that could not start, or ended meanwhile, builds its share when it is back.
+  // Wait only for running nodes. A node that failed to start or has exited builds its ranges when it is back.
   const running = (): number => cluster.nodes.filter(isRunning).length
   const startedMs = performance.now()
   let waited = false

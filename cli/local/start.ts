@@ -1,7 +1,11 @@
-// `npm start`: a local cluster in the foreground; with the data set unless --empty. It outlives its nodes: one that ends is
-// reported and not started again by itself, and other terminals command the nodes (local-control.ts). It goes on without any
-// node, since somebody may have stopped them all to start them again. Ctrl-C, SIGTERM and SIGHUP drain and end all of it.
-// With --exit-on-node-failure, so does a node that exits without having been stopped or killed by a command.
+// `npm start`: runs a local cluster in the foreground, and loads the sample data set unless --empty is given.
+//
+// This process supervises the nodes. It reports a node that exits, but does not restart it; other terminals control the
+// nodes through local-control.ts. It keeps running even when no node does, because the user may have stopped all nodes
+// in order to start them again.
+//
+// Ctrl-C, SIGTERM and SIGHUP drain and stop the cluster. With --exit-on-node-failure, so does a node that exits without
+// having been stopped or killed by a command.
 import { mkdirSync } from "node:fs"
 import { resolve } from "node:path"
 import { takeLockFile } from "../../runtime/real/lock-file.ts"
@@ -24,11 +28,11 @@ export interface StartOptions extends Partial<Layout> {
   readonly firstAddress: string
   readonly verbose: boolean
   readonly exitOnNodeFailure?: boolean
-  /** Further words for every node's command line. */
+  /** Additional arguments for every node's command line. */
   readonly nodeArguments: readonly string[]
 }
 
-/** Of all nodes together, for `belvedere cluster logs`. */
+/** The number of log lines kept for `belvedere cluster logs`, across all nodes. */
 const LOG_LINES = 2000
 const EVENTS = 500
 
@@ -40,15 +44,18 @@ interface Run {
   readonly options: StartOptions
   readonly say: Say
   readonly complain: Say
-  /** Every node has been tried once. */
+  /** True once the first attempt to start every node has finished. */
   areTried: boolean
   /** Stops all nodes and makes `start` return 1. */
   fail(): void
 }
 
-/** Resolves with the process's exit code once everything is stopped: 1 when nothing could be started, or after `fail`. */
+/**
+ * Runs the cluster until it is stopped, and resolves with the process's exit code. The code is 1 if nothing could be
+ * started, or if a node failure stopped the cluster under --exit-on-node-failure.
+ */
 export async function start(options: StartOptions): Promise<number> {
-  // Who read the output may be gone: that does not concern the cluster.
+  // Keep the cluster running if the reader of its output has closed the pipe.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined)
   const complain: Say = (line) => process.stderr.write(line + "\n")
   const say: Say = options.json ? () => undefined : (line) => process.stdout.write(line + "\n")
@@ -69,7 +76,8 @@ export async function start(options: StartOptions): Promise<number> {
     ...options,
     layout,
     directory,
-    // What keeps a node from starting is among its last lines. Of one that runs, nobody else would see what went wrong.
+    // Print the errors of running nodes, which the user would otherwise not see. The errors of a node that fails to
+    // start are printed with its last lines by reportEnd.
     output: (node, line) => {
       logs.add(`node${node}`, line)
       const event = eventOf(line, cluster)
@@ -86,7 +94,7 @@ export async function start(options: StartOptions): Promise<number> {
   const { promise: stopped, resolve: setExitCode } = Promise.withResolvers<number>()
   const stop = (exitCode: number): void => {
     stopping.abort()
-    // Ctrl-C reaches the nodes as well, and they must not be reported as having ended by themselves.
+    // Ctrl-C also reaches the nodes, and their exits must not be reported as unexpected.
     cluster.retire()
     setExitCode(exitCode)
   }
@@ -110,7 +118,7 @@ export async function start(options: StartOptions): Promise<number> {
   }
 }
 
-/** What of a node's log is worth a place in the history of the cluster; null: nothing. */
+/** Returns the cluster event for a node's log line (a peer marked up or down, or an error), or null for other lines. */
 function eventOf(line: string, { nodes }: LocalCluster): string | null {
   const [, level, text = ""] = /^(\w+) +\[.*?\] \S+ \S+ - (.*)$/.exec(line) ?? []
   const [, place, seen = ""] = /^(\S+) is now (UP|DOWN)$/.exec(text) ?? []
@@ -119,7 +127,7 @@ function eventOf(line: string, { nodes }: LocalCluster): string | null {
   return level === "ERROR" ? text.slice(0, 200) : null
 }
 
-/** Makes the directory when it is missing. Null: it cannot be used, and the user was told why. */
+/** Creates the data directory if necessary and locks it. If that fails, prints the reason and returns null. */
 function lockDirectory(directory: string, complain: Say): ReturnType<typeof takeLockFile> | null {
   try {
     mkdirSync(directory, { recursive: true })
@@ -133,11 +141,12 @@ function lockDirectory(directory: string, complain: Say): ReturnType<typeof take
   }
 }
 
-/** Starts what can be started, and loads the data set. Says nothing more once it is to stop. */
+/** Starts the nodes and loads the data set. Prints nothing further once `stopping` is aborted. */
 async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing started"> {
   const { cluster, directory, options, say, complain } = run
   const startedMs = performance.now()
-  // Node1 may have begun the cluster when a start failed: the others cannot join it without node1 either.
+  // Ignore node1's own data here. An earlier, failed start may have let node1 create the cluster, but the other nodes
+  // still cannot join without it.
   const needFirst = isNew(cluster.nodes.slice(1))
   await startNodes(cluster, needFirst, complain)
   if (stopping.aborted) return "up"
@@ -169,14 +178,14 @@ async function bringUp(run: Run, stopping: AbortSignal): Promise<"up" | "nothing
   return "up"
 }
 
-/** Resolves when every node serves clients or has failed to. Those that end are reported by reportEnd. */
+/** Resolves when every node accepts clients or has failed to start. Nodes that exit are reported by reportEnd. */
 async function startNodes(cluster: LocalCluster, needFirst: boolean, complain: Say): Promise<void> {
   const [first] = cluster.nodes
   await Promise.all(
     cluster.nodes.map((node) =>
       node.start().catch(async (error: unknown) => {
         if (node.state !== "stopped") complain((error as Error).message)
-        // A new cluster begins at node1. Without it the others would wait without end.
+        // Node1 creates a new cluster, so without it the other nodes would wait forever.
         else if (node === first && needFirst) await cluster.stop()
       }),
     ),
@@ -195,7 +204,7 @@ function reportEnd(run: Run, node: LocalNode, end: NodeEnd): void {
     complain("Stopping the other nodes (--exit-on-node-failure)")
     return run.fail()
   }
-  // Before that it may be that there is no cluster to start it in.
+  // During the initial start, do not suggest restarting the node: the whole cluster may be about to exit.
   if (!run.areTried) return
   complain(againText(run, [node]))
   if (cluster.nodes.every(({ state }) => state === "stopped"))

@@ -1,5 +1,6 @@
-// `belvedere watch`: a local cluster in the terminal, drawn anew every second: nodes, whom each one reaches, what it can serve, what it
-// is asked for and what it owes, what is broken, and what happened last.
+// The `belvedere watch` command: a terminal view of a local cluster, redrawn every second. For each node it shows the
+// consistency levels that it can serve, its request rate, its pending hints and view updates, and the peers that it can
+// reach. The active faults and the latest events follow.
 import { stripVTControlCharacters, styleText } from "node:util"
 import { maxOf, pushAll } from "../../data/arrays.ts"
 import { ask, run } from "./cluster-command.ts"
@@ -9,7 +10,7 @@ import type { JournalLine } from "./journal.ts"
 const PERIOD_MS = 1000
 const MOST_EVENTS = 12
 
-/** Until Ctrl-C, or once; sets the exit code. */
+/** Shows the cluster until Ctrl-C, or only once if `isOnce` is set. Sets the exit code. */
 export async function runWatch(data: string, isOnce: boolean): Promise<void> {
   await run(async () => {
     const events: JournalLine[] = []
@@ -20,7 +21,7 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
       pushAll(events, watch.events)
       events.splice(0, events.length - MOST_EVENTS)
       const text = watchText(watch, before, events)
-      // Each line is cleared behind its end, then what is left of a longer picture.
+      // Redraw in place: move the cursor home, clear the end of each line, and clear the screen below the last line.
       process.stdout.write(isScreen ? `\x1b[H${text.replaceAll("\n", "\x1b[K\n")}\x1b[J` : text)
       if (isOnce) return
       before = watch
@@ -29,7 +30,9 @@ export async function runWatch(data: string, isOnce: boolean): Promise<void> {
   })
 }
 
-/** `before`: an earlier watch, for what passes in a second; null: there is none. */
+/**
+ * Renders one screen. `before` is the previous sample, from which request rates are computed, or null if there is none.
+ */
 export function watchText(watch: ClusterWatch, before: ClusterWatch | null, events: readonly JournalLine[]): string {
   const header = ["", "", "serves", "requests/s", "hints", "view updates", "reaches"]
   const rows = watch.nodes.map((node) => rowOf(node, watch, before))
@@ -64,7 +67,7 @@ function rowOf({ name, state, figures }: WatchedNode, watch: ClusterWatch, befor
   if (figures === null)
     return [styleText("bold", name), styleText("yellow", state === "running" ? "no answer" : state), "", "", "", "", ""]
   const earlier = before?.nodes.find((node) => node.name === name)?.figures ?? null
-  // A node that was started again counts from the beginning.
+  // Clamp at zero, because a restarted node's counter starts from zero again.
   const perSecond =
     before === null || earlier === null
       ? null

@@ -1,4 +1,5 @@
-// `npm run standalone [-- FILE]`: this Node.js with the built program and its packages in it, as one executable for this platform.
+// `npm run standalone [-- FILE]`: builds a single executable for this platform, by injecting the built program and its
+// dependencies into a copy of the running Node.js binary (a Node.js single executable application).
 // REQUIRES: `npm run build` has run.
 import { execFileSync } from "node:child_process"
 import { hash } from "node:crypto"
@@ -20,7 +21,7 @@ import { dirname, join, relative, resolve } from "node:path"
 import { zstdCompressSync } from "node:zlib"
 
 const ROOT = resolve(import.meta.dirname, "../..")
-/** What Node.js looks for in its own file. */
+/** The sentinel in the Node.js binary that postject flips to mark that an application has been injected. */
 const FUSE = "NODE_SEA_FUSE_fce680ab2cc467b6e072b8b5df1996b2"
 
 const output = resolve(
@@ -37,7 +38,7 @@ await inject(output, "NODE_SEA_BLOB", blobOf(programFiles()), { sentinelFuse: FU
 if (process.platform === "darwin") execFileSync("codesign", ["--sign", "-", output])
 console.log(`${output}: ${(statSync(output).size / 1e6).toFixed(1)} MB`)
 
-/** What an installation has, from the root, without Node.js, types and source maps. */
+/** Lists the files of an installed package, relative to the root, without Node.js itself, types and source maps. */
 function programFiles(): string[] {
   const json = (name: string): unknown => JSON.parse(readFileSync(join(ROOT, name), "utf8"))
   const { files } = json("package.json") as { files: string[] }
@@ -57,7 +58,7 @@ function filesOf(path: string): string[] {
   return statSync(path).isDirectory() ? readdirSync(path).flatMap((name) => filesOf(join(path, name))) : [path]
 }
 
-/** With the assets that unpack.cjs reads. */
+/** Builds the blob to inject: unpack.cjs as the main script, and the compressed files as the assets that it reads. */
 function blobOf(names: readonly string[]): Buffer {
   const contents = names.map((name) => readFileSync(join(ROOT, name)))
   const content = zstdCompressSync(Buffer.concat(contents))

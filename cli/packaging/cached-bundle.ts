@@ -1,20 +1,22 @@
-// The bundle of a checkout: made when it is first needed, and again when one of its sources has changed.
+// Caches the bundled program in a checkout. The bundle is built on first use, and rebuilt when a source file changes.
 //
-// Several processes may do so at once. Each writes a directory of its own and then puts the index in place by a rename, so nobody
-// sees half a bundle. Older bundles stay for a while, since processes that run from them load more of them later.
+// Several processes may build it concurrently. Each writes its own directory and then installs the index with an atomic
+// rename, so no process sees a partial bundle. Older bundles are kept for a while, because processes that are running
+// from them load further chunks lazily.
 import { basename, join } from "node:path"
 import { type SourceStamp, isUnchanged } from "./source-stamps.ts"
 
-// Not imported: an import reads every export, and so loads all that lies behind them.
+// Avoid `import` here: importing a built-in module reads every export, which loads all its lazy dependencies.
 const { existsSync, mkdirSync, mkdtempSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } =
   process.getBuiltinModule("node:fs")
 
-/** ENTRY and MODULE of write-bundle.ts. */
+/** The ENTRY and MODULE arguments of write-bundle.ts. */
 type Program = readonly [entry: string, module?: string]
 
+/** Describes the current bundle. Serialized as JSON in index.json; property names are part of the format. */
 interface Index {
   readonly entry: string
-  /** Of the bundle's directory. */
+  /** The name of the bundle's directory. */
   readonly name: string
   readonly sources: readonly SourceStamp[]
 }
@@ -23,8 +25,9 @@ const INDEX = "index.json"
 const KEPT_BUNDLES = 20
 
 /**
- * The directory of the program's bundle under `cache`; null where none can be made (no bundler, no right to write, or a mistake in a
- * source, which Node.js reports when it runs them). All paths are absolute.
+ * Returns the directory of the program's bundle under `cache`, and builds the bundle first if necessary. Returns null
+ * if it cannot be built: the bundler is missing, the cache is not writable, or a source has an error (which Node.js
+ * reports when it runs the sources). All paths are absolute.
  */
 export async function cachedBundle(program: Program, cache: string): Promise<string | null> {
   return freshBundle(program[0], cache) ?? newBundle(program, cache).catch(() => null)
@@ -38,13 +41,13 @@ function freshBundle(entry: string, cache: string): string | null {
       ? directory
       : null
   } catch {
-    // No index yet.
+    // There is no index yet.
     return null
   }
 }
 
 async function newBundle([entry, module]: Program, cache: string): Promise<string> {
-  // Throws in a checkout that was installed without the packages for development.
+  // This throws in a checkout that was installed without development dependencies.
   import.meta.resolve("rolldown")
   const { execFileSync } = await import("node:child_process")
   mkdirSync(cache, { recursive: true })

@@ -1,4 +1,4 @@
-// Prints the compiled modules of a directory again, indented with tabs. The compiler's four spaces a level make up
+// Reformats the compiled modules of a directory with tab indentation. The compiler's four spaces per level make up
 // about a tenth of their size. Names and line structure stay, so stack traces remain readable.
 //
 //   node reindent.ts DIRECTORY

@@ -1,9 +1,9 @@
-// Whether the sources of a bundle are still what they were.
+// Detects whether a bundle's source files have changed, by their size and change time.
 const { statSync } = process.getBuiltinModule("node:fs")
 
 export type SourceStamp = readonly [path: string, size: number, changedAtMs: number]
 
-/** Throws when there is no such file. */
+/** Returns the file's current stamp. Throws if the file does not exist. */
 export function stampOf(path: string): SourceStamp {
   const { size, ctimeMs } = statSync(path)
   return [path, size, ctimeMs]

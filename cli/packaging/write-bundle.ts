@@ -1,18 +1,24 @@
-// Joins the modules of a program into a few scripts, for runtime/real/run-script.ts (docs/decisions/0060-bundle.md).
+// Bundles the modules of a program into a few scripts, which runtime/real/run-script.ts loads
+// (docs/decisions/0060-bundle.md).
 //
 //   node write-bundle.ts ENTRY DIRECTORY [MODULE] [--stamps]
 //
-// writes DIRECTORY/main.cjs, which exports what ENTRY does, and what that loads later. With MODULE, one that ENTRY would load later, there
-// is a whole.cjs too: the same, but MODULE and all it needs are in one script, in which a call is no look-up in another one's exports.
-// main.cjs then leaves MODULE out: whoever needs it runs whole.cjs.
-// --stamps prints those of the sources as JSON. A process of its own, because the bundler never gives its 280 MB back.
+// This writes DIRECTORY/main.cjs, which has the exports of ENTRY, and the chunks that it loads lazily.
+//
+// MODULE names a module that ENTRY imports lazily. If it is given, main.cjs leaves it out, and a process that needs it
+// runs whole.cjs instead. That has the same exports, but holds MODULE and all its dependencies in one script, so that
+// calls between them do not go through another script's exports.
+//
+// --stamps prints the stamps of the sources (source-stamps.ts) as JSON.
+//
+// This runs as a separate process because the bundler never releases its 280 MB of memory.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { basename, dirname, isAbsolute, join, relative, resolve, sep } from "node:path"
 import { parseArgs } from "node:util"
 import { build } from "rolldown"
 import { type SourceStamp, stampOf } from "./source-stamps.ts"
 
-/** Packages that every start needs, with theirs. All others stay where they are. */
+/** The packages that every start needs, and their dependencies. All other packages stay external. */
 const INCLUDED = ["commander", "ws", "msgpack-lite", "event-lite", "ieee754", "int64-buffer", "isarray"]
 const ROOT = "\0root"
 
@@ -31,7 +37,7 @@ async function write(name: string, root: string, without?: string): Promise<void
   await build({
     input: { [name]: ROOT },
     platform: "node",
-    // The simulator's commands never run from the command line's bundle, and would cut it into more files.
+    // Leave out the simulator's commands: they never run from this bundle, and would split it into more chunks.
     external: (id, from) =>
       (id !== ROOT && !id.startsWith(".") && !isAbsolute(id) && !INCLUDED.includes(id)) ||
       id.startsWith("./simulate/") ||
@@ -46,7 +52,7 @@ async function write(name: string, root: string, without?: string): Promise<void
       strict: true,
       dynamicImportInCjs: false,
       comments: false,
-      // Scripts that have a whole node go without white space, for the size of the package. Names stay.
+      // Strip whitespace from the scripts that contain a whole node, to keep the package small. Names are kept.
       minify: without === undefined && { compress: false, mangle: false, codegen: { removeWhitespace: true } },
       entryFileNames: "[name].cjs",
       chunkFileNames: `${name}-[name].cjs`,
@@ -57,14 +63,18 @@ async function write(name: string, root: string, without?: string): Promise<void
 
 function load(path: string): string | null {
   if (!isAbsolute(path)) return null
-  // Stamped before it is first read: a change in between makes the bundle look old, never new.
+  // Take the stamp before the first read, so that a concurrent change makes the bundle appear stale, never fresh.
   if (!stamps.has(path)) stamps.set(path, stampOf(path))
-  // msgpack-lite calls it when it is loaded, and Node.js keeps quiet about that only below node_modules.
+  // msgpack-lite calls the deprecated Buffer constructor on load, and Node.js suppresses the warning only for code in
+  // node_modules.
   const source = readFileSync(path, "utf8").replace("new Buffer(size)", "Buffer.alloc(size)")
   return withOwnPlace(source, relative(directory, path).replaceAll(sep, "/"))
 }
 
-/** Modules find workers and files beside themselves, so `import.meta` goes on saying where they were: at `path` from the bundle. */
+/**
+ * Rewrites `import.meta.url` and `import.meta.dirname` to point to the module's original location, which is `path`
+ * relative to the bundle. Modules use them to find their workers and data files.
+ */
 function withOwnPlace(source: string, path: string): string {
   return source.replaceAll(/\bimport\.meta\.(?:url|dirname)\b/g, (property) =>
     property.endsWith("url")
@@ -73,7 +83,7 @@ function withOwnPlace(source: string, path: string): string {
   )
 }
 
-/** Of the packages whose code is in the scripts. */
+/** Returns the licence texts of the bundled packages. */
 function licenses(): string {
   const packages = new Set([...stamps.keys()].flatMap((path) => /^.*[\\/]node_modules[\\/][^\\/]+/.exec(path) ?? []))
   return [...packages]

@@ -1,5 +1,5 @@
-// What `simulate` and `scenario` share: seeds one after the other, and what is said and written about one that fails.
-// Exit codes: 0 all held, 1 something did not, 2 wrong usage.
+// Shared by the `simulate` and `scenario` commands: runs a range of seeds in order, and reports the first that fails.
+// Exit codes: 0 if all runs passed, 1 if one failed, 2 for a usage error.
 import { writeFileSync } from "node:fs"
 import { Command } from "commander"
 import { integer } from "../options/integer-option.ts"
@@ -16,12 +16,13 @@ export interface SeedOptions {
   readonly html?: string
 }
 
+/** The test that `runSeeds` runs for each seed. */
 export interface Subject {
   title(seed: number): string
-  /** The scenario's file, or the operator's plan. */
+  /** The text of the scenario file, or of the operator workload's plan. */
   text(seed: number): string
   run(text: string, seed: number): Promise<RunResult | SimulationResult>
-  /** Behind `belvedere`, without the seed. */
+  /** The arguments after `belvedere` that replay a run, without --seed. */
   readonly words: readonly string[]
 }
 
@@ -36,14 +37,14 @@ export function seedCommand(name: string, description: string): Command {
     .exitOverride(({ exitCode }) => process.exit(exitCode === 0 ? 0 : 2))
 }
 
-/** What the action throws is the user's to mend. */
+/** Parses the arguments and runs the command. Anything that its action throws is reported as a usage error. */
 export async function runCommand(command: Command, words: readonly string[]): Promise<void> {
   await command
     .parseAsync(words, { from: "user" })
     .catch((error: unknown) => command.error(`error: ${(error as Error).message}`))
 }
 
-/** False: one has failed, and the exit code is set. */
+/** Runs the seeds in order until one fails. If one does, reports it, sets the exit code and returns false. */
 export async function runSeeds(subject: Subject, options: SeedOptions): Promise<boolean> {
   const lastSeed = options.seed + options.seeds - 1
   for (let seed = options.seed; seed <= lastSeed; seed++) {

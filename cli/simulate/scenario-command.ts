@@ -1,4 +1,4 @@
-// `belvedere scenario`: scenario files on the simulator, on processes or on containers.
+// The `belvedere scenario` command: runs scenario files on the simulator, on processes or on containers.
 import { readFileSync } from "node:fs"
 import { Option } from "commander"
 import { onStopSignal } from "../../node/process/stop-signals.ts"
@@ -14,7 +14,7 @@ interface ScenarioOptions extends SeedOptions {
   readonly image: string
 }
 
-/** Sets the exit code. */
+/** Runs the command with the arguments that follow `scenario`, and sets the exit code. */
 export function runScenarioCommand(words: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("scenario", "run scenario files, each on a cluster of its own, until one fails")
@@ -30,7 +30,7 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
   const { on, image } = options
   if (options.minimise !== undefined && on !== "simulator")
     throw new Error("only runs of the simulator can be minimised")
-  // A mistake in the last file is told before the first one runs.
+  // Parse all files first, so that a syntax error in the last one is reported before the first one runs.
   const texts = new Map(files.map((file) => [file, readScenario(file)]))
   const where = on === "simulator" ? [] : ["--on", on, ...(on === "containers" ? ["--image", image] : [])]
   let run: Subject["run"] = (text, seed) => simulate(parseScenario(text), seed)
@@ -49,7 +49,7 @@ async function runFiles(files: readonly string[], options: ScenarioOptions): Pro
     }
     if (!(await runSeeds(subject, options))) break
   }
-  // The step that was interrupted may still be waiting.
+  // Exit explicitly, because the interrupted step may still be waiting and would keep the process alive.
   if (isInterrupted) process.exit(1)
 }
 

@@ -1,4 +1,4 @@
-// `belvedere simulate`: the scenario that a seed draws, on the simulator.
+// The `belvedere simulate` command: generates a scenario from each seed and runs it on the simulator.
 import { integer } from "../options/integer-option.ts"
 import { knobsOf } from "../../simulation/cluster/environment.ts"
 import { type Plan, drawPlan, planText } from "../../simulation/operator/plan.ts"
@@ -9,9 +9,11 @@ import { simulate } from "../../simulation/scenario/simulate.ts"
 import { WORKLOADS } from "../../simulation/workloads/find-workload.ts"
 import { type SeedOptions, runCommand, runSeeds, seedCommand } from "./run-seeds.ts"
 
-/** The options that decide what a seed draws. */
+/** The options that affect the generated scenario, and that the replay command must therefore repeat. */
 const DRAWING = ["nodes", "workload", "faults", "knobs"] as const
-/** It draws its own faults as it runs, so it is not one of the workloads that a scenario can load. */
+/**
+ * The operator workload chooses its own faults as it runs, so it is not one of the workloads that a scenario can load.
+ */
 const OPERATOR = "operator"
 
 interface SimulateOptions extends SeedOptions {
@@ -22,7 +24,7 @@ interface SimulateOptions extends SeedOptions {
   readonly print?: boolean
 }
 
-/** Sets the exit code. */
+/** Runs the command with the arguments that follow `simulate`, and sets the exit code. */
 export function runSimulateCommand(words: readonly string[]): Promise<void> {
   return runCommand(
     seedCommand("simulate", "run a whole cluster in this process, with load and faults drawn from a seed")

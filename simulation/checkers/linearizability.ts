@@ -1,20 +1,24 @@
-// Whether what clients were told about one object can have happened in some order that respects time: an operation takes effect at
-// one instant between its call and its answer (Herlihy and Wing, 1990; the search is that of Wing and Gong with Lowe's memory).
+// A linearizability checker for the history of one object. A history is linearizable if its responses can be explained
+// by an order in which each operation takes effect at one instant between its call and its response (Herlihy and Wing,
+// 1990). The search is Wing and Gong's, with Lowe's memoization.
 //
-// An operation without an answer may take effect at any time after its call, or never.
+// An operation without a response may take effect at any time after its call, or never.
 export interface Operation<State> {
   readonly calledMs: number
-  /** Infinity: nobody knows whether it took effect. */
+  /** The time of the response, or Infinity if the outcome is unknown. */
   readonly answeredMs: number
-  /** For people. */
+  /** A description for failure messages. */
   readonly text: string
-  /** The state after it; null: from this state it would not have been answered as it was. */
+  /** Returns the state after the operation, or null if the observed response is impossible in the given state. */
   readonly apply: (state: State) => State | null
 }
 
 const MAX_STEPS = 2_000_000
 
-/** Null: there is such an order. Otherwise the operations of the longest one, and what could not follow. Throws when the search takes too long. */
+/**
+ * Returns null if the history is linearizable. Otherwise returns a report with the longest valid order that was found,
+ * followed by all operations. Throws if the search exceeds MAX_STEPS.
+ */
 export function whyNotLinearizable<State>(history: readonly Operation<State>[], initial: State): string | null {
   const operations = history.toSorted((a, b) => a.calledMs - b.calledMs)
   const certain = operations.filter(({ answeredMs }) => answeredMs < Infinity).length
@@ -24,14 +28,14 @@ export function whyNotLinearizable<State>(history: readonly Operation<State>[], 
   let longest: string[] = []
   let steps = 0
 
-  /** `left`: answered operations that are not placed yet. */
+  /** Tries to extend `order` from `state`. `left` counts the operations with a response that are not in it yet. */
   const search = (state: State, left: number): boolean => {
     if (left === 0) return true
     const place = `${Buffer.from(done).toString("latin1")}${JSON.stringify(state)}`
     if (seen.has(place)) return false
     seen.add(place)
     if (++steps > MAX_STEPS) throw new Error(`no answer after ${MAX_STEPS} steps about ${operations.length} operations`)
-    // Nothing that was called after another's answer can come before it.
+    // Real-time order: the next operation must have been called before the earliest response among the remaining ones.
     let firstAnswerMs = Infinity
     operations.forEach(({ answeredMs }, index) => {
       if (done[index] === 0) firstAnswerMs = Math.min(firstAnswerMs, answeredMs)

@@ -1,12 +1,12 @@
-// Answers of a server as the lines that golden files hold:
+// Formats native protocol responses as lines of text, as used in golden files:
 //
-//   warning: ...                          before everything else
-//   k int | v text                        columns and their types; an answer of rows
-//   1 | 'a'                               a row; a line within a text is indented
-//   ok                                    an answer of nothing
+//   warning: ...                          warnings come first
+//   k int | v text                        the columns and types of a ROWS result
+//   1 | 'a'                               a row; line breaks within a value are followed by an indent
+//   ok                                    a VOID result
 //   created table ks.t                    a schema change
-//   keyspace ks                           USE
-//   error invalid: ...                    with what else its code carries
+//   keyspace ks                           the result of USE
+//   error invalid: ...                    an error, with the additional fields of its error code
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { FRAME_FLAG } from "../../cql/protocol/frame.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
@@ -20,11 +20,11 @@ import { type WireType, readWireType, wireTypeText, wireValueText } from "./wire
 export interface AnswerText {
   readonly lines: readonly string[]
   readonly kind: "void" | "rows" | "schema" | "keyspace" | "prepared" | "error"
-  /** Of rows: where the next page begins. */
+  /** The paging state of a ROWS result that has more pages, otherwise null. */
   readonly pagingState: Buffer | null
-  /** Serialised values. */
+  /** The rows, as serialized values. */
   readonly rows: readonly (readonly (Buffer | null)[])[]
-  /** Of rows their columns, of a prepared statement its bind variables. */
+  /** The columns of a ROWS result, or the bind variables of a prepared statement. */
   readonly columns?: readonly Column[]
   readonly prepared: PreparedAnswer | null
 }
@@ -110,7 +110,9 @@ function readColumns(reader: ByteReader, flags: number, count: number): Column[]
   })
 }
 
-/** Bind variables, which of them are the partition key, and what the rows will be. */
+/**
+ * Formats a PREPARED result: the bind variables, the indexes of the partition key among them, and the result columns.
+ */
 function preparedText(reader: ByteReader): AnswerText {
   const id = reader.bytes(reader.uint16("size"), "id")
   const resultMetadataId = reader.bytes(reader.uint16("size"), "id")

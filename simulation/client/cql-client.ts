@@ -1,5 +1,6 @@
-// A client of the native protocol, version 5, over anything that carries bytes: the same client asks simulated nodes and
-// a real Cassandra, so that what differs is the server. One request at a time.
+// A minimal client for version 5 of the native protocol, over any byte transport. Tests use the same client for
+// simulated nodes and for real Cassandra, so that any difference comes from the server. It handles one request at a
+// time.
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { SegmentDecoder } from "../../cql/protocol/segment.ts"
 import {
@@ -27,7 +28,7 @@ export interface Login {
 }
 const SUPERUSER: Login = { name: "cassandra", password: "cassandra" }
 
-/** The server does not want this client. */
+/** Thrown when the server responds to STARTUP or to authentication with an error. */
 export class RefusedError extends Error {
   readonly answer: Answer
   constructor(answer: Answer) {
@@ -45,12 +46,12 @@ export class CqlClient {
   #waiting: { resolve(answer: Answer): void; reject(error: Error): void } | null = null
   #failure: Error | null = null
 
-  /** `send` takes what the client says; `received` is to be called with what it hears. */
+  /** The client writes its bytes to `send`. The caller must pass the server's bytes to `received`. */
   constructor(send: (bytes: Buffer) => void) {
     this.#send = send
   }
 
-  /** `login` is used where the server asks for it. */
+  /** Performs the STARTUP handshake, and logs in if the server requires authentication. */
   async start({ name, password }: Login = SUPERUSER): Promise<void> {
     const hello = await this.#ask(startupFrame(undefined, FRAME))
     this.#isSegmented = hello.opcode !== OPCODE.error
@@ -97,7 +98,7 @@ export class CqlClient {
     return this.#failure !== null
   }
 
-  /** The connection is gone. */
+  /** Call this when the connection has closed. It rejects the request in flight and all later ones. */
   closed(): void {
     this.#failure = new Error("the server has closed the connection")
     this.#waiting?.reject(this.#failure)

@@ -1,4 +1,5 @@
-// The client of users' workloads. cassandra-driver itself needs real sockets and timers, so only its values and their encoding are used.
+// Implements the `Client` that user-written workloads get. cassandra-driver needs real sockets and timers and so cannot
+// run in a simulation; only its value types and its encoder are used.
 import { inspect } from "node:util"
 import driver from "cassandra-driver"
 import type { Consistency } from "../../cql/errors.ts"
@@ -13,7 +14,7 @@ interface DriverType {
   readonly code: number
   readonly info?: unknown
 }
-/** The driver exports it without declaring it. */
+/** cassandra-driver exports this class at run time, but omits it from its type declarations. */
 interface Encoder {
   encode(value: unknown, type: DriverType): Buffer | null
   decode(bytes: Buffer | null, type: DriverType): unknown

@@ -1,4 +1,4 @@
-// A CqlClient over a socket.
+// Connects a CqlClient to a server over TCP.
 import { type Socket, createConnection } from "node:net"
 import { CqlClient, type Login } from "./cql-client.ts"
 
@@ -9,7 +9,7 @@ export interface SocketClient {
   end(): void
 }
 
-/** `address`: an address, or address:port. Resolves once the server has answered STARTUP. */
+/** Connects to `address`, which is "host" or "host:port". Resolves once the STARTUP handshake is complete. */
 export async function connect(address: string, login?: Login): Promise<SocketClient> {
   const [host = "", port = String(NATIVE_PORT)] = address.split(":")
   const socket: Socket = createConnection({ host, port: Number(port), noDelay: true })

@@ -1,4 +1,4 @@
-// Types and values as they come over the wire, as text: `map<int, text>` and `{1: 'a'}`.
+// Decodes native protocol types and values, and formats them as text, such as `map<int, text>` and `{1: 'a'}`.
 import { nativeText } from "../../cql/values/value-text.ts"
 import { readString } from "../../cql/protocol/client-side.ts"
 import type { ByteReader } from "../../data/bytes.ts"
@@ -8,7 +8,10 @@ import { unpackTuple } from "../../data/types/tuples.ts"
 import { validate } from "../../data/types/type-operations.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 
-/** What the protocol tells of a type: nothing of frozen, and a class name for those it has no number for. */
+/**
+ * A CQL type as the native protocol describes it. The protocol does not indicate whether a type is frozen, and uses a
+ * class name for types that have no type id.
+ */
 export type WireType =
   | { readonly kind: "native"; readonly name: NativeTypeName }
   | { readonly kind: "custom"; readonly name: string }
@@ -94,7 +97,10 @@ export function wireTypeText(type: WireType): string {
   }
 }
 
-/** `null`, `empty` for the value of no bytes of a type that has no such literal, else much like a literal; what cannot be read as hex. */
+/**
+ * Formats a value much like a CQL literal. A missing value is `null`, a zero-length value is `empty` unless its type
+ * has a literal for it, and a value that cannot be decoded is shown in hex.
+ */
 export function wireValueText(type: WireType, bytes: Buffer | null): string {
   if (bytes === null) return "null"
   try {

@@ -19,7 +19,9 @@ export class Loan {
     return copy
   }
 
-  /** Copies plain objects and arrays with all their buffers. Schemas and instances of classes are shared. */
+  /**
+   * Lends a deep copy of plain objects and arrays, including their buffers. Schemas and class instances are not copied.
+   */
   deep<T>(value: T): T {
     if (typeof value !== "object" || value === null) return value
     if (value instanceof Uint8Array) return (value.length === 0 ? value : this.bytes(value)) as T
@@ -47,7 +49,9 @@ export function lending<T>(call: (loan: Loan) => T): T {
 
 type Method = (...parameters: unknown[]) => unknown
 
-/** Replaces the method on this instance, if it has one, with one that passes it what `lend` makes of the arguments. */
+/**
+ * Wraps the named method of this instance, if it has one, so that `lend` can replace its arguments with lent copies.
+ */
 function lendTo<Target extends object, Name extends keyof Target>(
   target: Target,
   name: Name,
@@ -62,7 +66,9 @@ function lendTo<Target extends object, Name extends keyof Target>(
     })) as Target[Name]
 }
 
-/** A RowSink or DirectSink that borrows the rows, keys and tombstones that it gets. Other members pass through. */
+/**
+ * Wraps a RowSink or DirectSink so that it gets lent copies of rows, keys and tombstones. Other members pass through.
+ */
 function borrowingSink<Sink extends object>(sink: Sink): Sink {
   const members = sink as Record<string | symbol, Method>
   const call = (name: string | symbol, ...parameters: unknown[]): unknown => members[name]?.(...parameters)
@@ -99,11 +105,12 @@ function borrowingDerive(derive: Derive): Derive {
   return Object.assign(borrowing, derive)
 }
 
+/** Patches the store so that the buffers passed to it and to its sinks are valid only during the call. */
 export function lendToStore<Store extends LocalStore>(store: Store): Store {
   const local: LocalStore = store
   lendTo(local, "apply", (loan, parameters) => {
     const [mutation, , derive] = parameters
-    // What follows the mutation in its buffer may be large.
+    // Copy only the mutation itself, because the rest of its buffer may be large.
     const size = mutation.length < 4 ? 4 : new DataView(mutation.buffer, mutation.byteOffset).getUint32(0)
     parameters[0] = loan.bytes(mutation.subarray(0, size))
     if (derive !== null) parameters[2] = borrowingDerive(derive)
@@ -123,7 +130,7 @@ export function lendToStore<Store extends LocalStore>(store: Store): Store {
   return store
 }
 
-/** Covers what is built on writes, too: hints, the batchlog and counters. */
+/** Lends buffers to the coordinator's reads and writes. This also covers hints, the batchlog and counters. */
 export function lendToCoordinator(coordinator: NodeCoordinator): void {
   lendTo(coordinator, "write", (loan, parameters) => void (parameters[1] = loan.bytes(parameters[1])))
   lendTo(coordinator, "writeCounters", (loan, parameters) => void (parameters[1] = loan.bytes(parameters[1])))

@@ -1,11 +1,12 @@
-// A whole cluster under one seed.
+// A whole cluster in one process, simulated deterministically from one seed.
 //
 //   const cluster = await SimulatedCluster.start({ seed: 42, nodes: 3, schema })
 //   await cluster.write(1, mutation, CONSISTENCY.quorum)
 //   cluster.partition([1], [2, 3]); cluster.heal(); cluster.kill(2); await cluster.restart(2)
 //   await cluster.converged("ks", "t")
 //
-// Simulated time passes only while one of these promises is waited for. A failure names the seed and how to run it again.
+// Simulated time advances only while one of these promises is awaited. A failure message includes the seed and how to
+// replay the run.
 import type { Consistency, RequestError } from "../../cql/errors.ts"
 import type { InternalSizes } from "../../data/internal-sizes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -25,35 +26,41 @@ import { MemoryStore } from "./memory-store.ts"
 import { SimulatedClient } from "./simulated-client.ts"
 import { SimulatedNode, type SimulatedNodeOptions } from "./simulated-node.ts"
 
-/** Obligations that may be looked at after each event, on average. */
+/** The average number of obligations (pending view updates) that the outbox invariant check may examine per event. */
 const OWED_PER_EVENT = 50
 
 export interface ClusterOptions {
   readonly seed: number
   readonly nodes: number
-  /** Made once all nodes have joined; left out or without keyspaces: none. */
+  /** The schema to create once all nodes have joined. Nothing is created if it is absent or has no keyspaces. */
   readonly schema?: SchemaDescriptor
   readonly simulation?: SimulationOptions
-  /** Objects in memory instead of the engine on a simulated disk; they outlive a kill. */
+  /** Use a MemoryStore instead of the storage engine on a simulated disk. Its contents survive a kill. */
   readonly inMemory?: boolean
-  /** Small segments, say, so that something happens. */
+  /** Overrides for the store, such as small commit log segments so that a short test fills some. */
   readonly storeOptions?: Partial<StoreOptions>
-  /** Of every node, unless `configure` gives it others; unset: as in production. See shrunken-sizes.ts. */
+  /**
+   * The internal sizes of every node, unless `configure` overrides them. Defaults to the production sizes. See
+   * shrunken-sizes.ts.
+   */
   readonly sizes?: InternalSizes
-  /** Gets what nodes log as errors; unset: that fails the run. */
+  /** Receives the nodes' error log lines. If unset, they go to `warned`, and without that they fail the run. */
   readonly onError?: (line: string) => void
-  /** See SimulatedNodeOptions. */
+  /** The maximum delay of a sync of a node's identity and metadata files. */
   readonly metadataLagMs?: number
-  /** Fewer make a run faster, and find a broken invariant of the outbox later. */
+  /** Overrides OBLIGATION_CHECKS_PER_EVENT. A lower value runs faster, but detects a broken outbox invariant later. */
   readonly owedPerEvent?: number
   readonly ports?: SimulatedNodeOptions["ports"]
-  /** What differs from a node of datacenter1 on a rack of its own; asked at each start. */
+  /**
+   * Returns a node's configuration overrides, and is called at each start. By default, each node is in datacenter1, on
+   * its own rack.
+   */
   readonly configure?: (node: number) => Partial<NodeConfig>
-  /** Takes what nodes log as warnings or worse; unset: it fails the run. */
+  /** Receives the nodes' warnings, and their errors unless `onError` is set. If unset, such a line fails the run. */
   readonly warned?: (node: number, line: string) => void
 }
 
-/** The node that begins the cluster. */
+/** The node that creates the cluster. This class also proposes its metadata changes there. */
 const LEADER = 1
 const STEP_LIMITS = { maxMs: 600_000 }
 
@@ -67,8 +74,9 @@ export class SimulatedCluster {
   constructor(options: ClusterOptions) {
     this.#options = options
     this.simulation = createSimulation(options.seed, options.simulation ?? {})
-    // A check looks at all that is owed. Where that is much it waits for as many events, or a long backlog would take minutes.
-    // An event of one node changes nothing in the others.
+    // Check the outbox invariants after events. A check examines every pending obligation, so the next one is postponed
+    // in proportion to their number; otherwise a long backlog would take minutes. An event of one node cannot change
+    // another node, so only that node is checked.
     const { scheduler } = this.simulation
     const eventsLeft: number[] = []
     const check = ({ node, views }: SimulatedNode): void => {
@@ -110,18 +118,19 @@ export class SimulatedCluster {
     return this.#newest
   }
 
-  /** Changes the metadata through the node that orders changes. Others may not have followed when it resolves. */
+  /** Proposes a metadata change through node 1. Other nodes may not have applied it yet when this resolves. */
   async change(change: Change): Promise<void> {
     await this.wait(this.node(LEADER).metadata.propose(change))
   }
 
-  /** Makes this the schema, as soon as the node that orders changes is up, and without letting time pass. */
+  /** Installs the schema as soon as node 1 is running. It does not advance simulated time; the caller must. */
   async startSchema(schema: SchemaDescriptor): Promise<void> {
     const { clock } = this.simulation
     for (let isMade = false; !isMade;) {
       while (!this.isRunning(LEADER)) await clock.sleep(10)
       const { metadata } = this.node(LEADER)
-      // It may die meanwhile, be slow, or hear of no majority. Made twice it changes nothing; the second time it may be refused until the first is known.
+      // Retry, because the node may die, be slow or lack a majority. Applying the schema twice is harmless, but the
+      // retry may be rejected as stale until the node has learned of the first attempt.
       const made = metadata.propose({ kind: "schema", expected: metadata.current().schemaEpoch, schema }).then(
         () => true,
         (error: unknown) => {
@@ -133,7 +142,7 @@ export class SimulatedCluster {
     }
   }
 
-  /** Everybody who runs is up for all others and knows the newest metadata. */
+  /** True if all running nodes see each other as up and have the newest metadata epoch. */
   get isWhole(): boolean {
     const { epoch } = this.state
     return this.running.every(
@@ -149,7 +158,7 @@ export class SimulatedCluster {
     return table
   }
 
-  /** Runs simulated time until the promise settles. */
+  /** Advances simulated time until the promise settles. */
   async wait<T>(work: Promise<T>): Promise<T> {
     let isSettled = false
     const settled = work.then(
@@ -169,12 +178,12 @@ export class SimulatedCluster {
     await this.simulation.run(this.simulation.scheduler.nowMicros / 1000 + ms)
   }
 
-  /** Rejects with the RequestError a client would get. */
+  /** Writes through the node as coordinator. Rejects with the RequestError that a client would get. */
   write(node: number, mutation: Buffer, consistency: Consistency): Promise<void> {
     return this.wait(this.startWrite(node, mutation, consistency))
   }
 
-  /** As `write`, without letting time pass. */
+  /** Like `write`, but does not advance simulated time. */
   startWrite(node: number, mutation: Buffer, consistency: Consistency): Promise<void> {
     return new Promise((resolve, reject) => {
       const done = (error: RequestError | null): void => (error === null ? resolve() : reject(error))
@@ -193,7 +202,7 @@ export class SimulatedCluster {
     })
   }
 
-  /** A client of one node. */
+  /** Returns a new client that sends its statements to this node. */
   client(node: number): SimulatedClient {
     return new SimulatedClient(this.node(node).parts.handler)
   }
@@ -215,7 +224,7 @@ export class SimulatedCluster {
   restart(node: number): Promise<void> {
     return this.wait(this.startNode(node))
   }
-  /** As `restart`, without letting time pass. */
+  /** Like `restart`, but does not advance simulated time. */
   async startNode(node: number): Promise<void> {
     const { configure, storeOptions = {}, warned = null, onError, metadataLagMs, ports, sizes } = this.#options
     const config = { ...(sizes === undefined ? {} : { sizes }), ...configure?.(node) }
@@ -233,7 +242,7 @@ export class SimulatedCluster {
     )
   }
 
-  /** All there is of a table on one node, as bytes. */
+  /** Returns the table's complete local contents on one node, in serialized form. */
   async contents(node: number, table: TableSchema): Promise<Buffer> {
     const writer = new ResponseWriter()
     const reading = this.node(node).store.read(wholeTable(table), writer)
@@ -241,7 +250,10 @@ export class SimulatedCluster {
     return writer.out.take()
   }
 
-  /** Lets time pass until all replicas of each partition hold the same of it, those that hold nothing included. */
+  /**
+   * Advances time until all replicas of every partition hold identical data. A replica that lacks the partition counts
+   * as different. Throws after `maxMs`.
+   */
   async converged(keyspace: string, name: string, maxMs = 120_000): Promise<void> {
     const table = this.table(keyspace, name)
     for (let passedMs = 0; ; passedMs += 500) {
@@ -255,7 +267,7 @@ export class SimulatedCluster {
     }
   }
 
-  /** Says which replicas of some partition differ; null: none. */
+  /** Describes a partition whose replicas differ, or returns null if there is none. */
   async #differing(table: TableSchema): Promise<string | null> {
     const contents = new Map<number, Partitions>()
     for (const { node, store } of this.running) {
@@ -295,7 +307,7 @@ export class SimulatedCluster {
   }
 }
 
-/** A whole table, partition by partition, as bytes. */
+/** A sink that collects the serialized contents of each partition. */
 class Partitions extends ResponseWriter {
   readonly found = new Map<string, { readonly token: Token; readonly bytes: string }>()
   #key = ""

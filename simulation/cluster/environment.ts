@@ -1,17 +1,18 @@
-// What the cluster under a workload is like: how many nodes, how many copies, where they stand, what their disks, links and
-// clocks do. All of it is drawn from the seed, here and nowhere else; every randomised test takes an Environment.
+// The environment of a randomized test: the number of nodes, the replication factor, the topology, and how disks, links
+// and clocks misbehave. Each of these settings is called a knob. All knobs are drawn from the seed in this file only,
+// and every randomized test takes an Environment.
 //
 //   const environment = new Environment(seed)
 //   const cluster = await environment.start({ schema })
-//   environment.begin(cluster)                          // from now on disks and links are as the knobs say
-//   ... clients, kills, cuts ...
-//   await environment.settle(cluster)                   // everybody up, nothing lost or late any more
+//   environment.startBackgroundFaults(cluster)          // from here on, disks and links misbehave as the knobs say
+//   ... clients, kills, partitions ...
+//   await environment.settle(cluster, ms)               // all nodes are up, and nothing is lost or delayed
 //
-// Each knob is drawn from a generator of its own name: one that is changed changes no other.
+// Each knob has its own random generator, named after it, so that changing one knob does not change the others.
 //
 //   SIMULATION_SEED=42 SIMULATION_KNOBS="nodes=3 diskStallMs=0" npx vitest run cluster-tests/simulated/counters.test.ts
 //
-// A failure names the knobs, so that one can be turned at a time until it is clear which matters.
+// A failure message lists the knobs, so that you can change them one at a time to find the one that matters.
 import type { CommitLogSync } from "../../storage/log/commit-log.ts"
 import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -21,40 +22,44 @@ import { Stalls } from "../../runtime/simulated/stalls.ts"
 import { type ClusterOptions, SimulatedCluster } from "./cluster.ts"
 import { type SizesMode, drawSizes } from "./shrunken-sizes.ts"
 
+/** The property names are public: users write them in --knobs, in SIMULATION_KNOBS and in scenario files. */
 export interface Knobs {
   readonly nodes: number
-  /** Nodes with odd numbers stand in dc1, the others in dc2 when there are two. */
+  /** With two data centres, odd-numbered nodes are in dc1 and even-numbered nodes in dc2. */
   readonly dataCenters: number
-  /** In each data centre. */
+  /** The number of racks per data centre. */
   readonly racks: number
-  /** Copies in each data centre; no more than it has nodes. */
+  /** The replication factor per data centre, capped at its number of nodes. */
   readonly copies: number
   readonly sync: CommitLogSync
-  /** Of a log segment. */
+  /** The size of a commit log segment. */
   readonly segmentBytes: number
-  /** Each node's clock is off by up to so much. */
+  /** The maximum error of each node's clock. */
   readonly skewMs: number
-  /** How long a message takes at most when nothing is wrong. */
+  /** The maximum message delay when no fault is injected. */
   readonly linkDelayMs: number
-  /** Messages in a thousand that are lost, and that come twice, when nothing is wrong. */
+  /** Messages lost, and messages duplicated, per thousand when no fault is injected. */
   readonly lostPerMille: number
   readonly twicePerMille: number
-  /** The longest stall of a disk and of one direction of a link; 0: none. */
+  /** The maximum duration of a stall of a disk, and of one direction of a link. Zero disables those stalls. */
   readonly diskStallMs: number
   readonly linkStallMs: number
-  /** From one stall to the next, on average. */
+  /** The mean interval between stalls. */
   readonly stallEveryMs: number
-  /** Of writes that one replica may leave unanswered: a write takes a thousand and its own. One batch must fit. */
+  /**
+   * The limit on unacknowledged write bytes per replica. Each write counts as its size plus about 1,000 bytes. The
+   * limit must be large enough for one batch.
+   */
   readonly unansweredBytes: number
-  /** Replicas are repaired by themselves so often; 0: as usual, which no run is long enough for. */
+  /** The interval of automatic repair. Zero means the default interval, which is longer than any run. */
   readonly repairEverySeconds: number
-  /** Of internal pages, chunks and batches: see shrunken-sizes.ts. */
+  /** The sizes of internal pages, chunks and batches. See shrunken-sizes.ts. */
   readonly sizes: SizesMode
-  /** `slow`: the store waits for each block that is not in its small cache, so requests outlive their buffers. */
+  /** With `slow`, the store waits for each block that is not in its tiny cache, so requests outlive their buffers. */
   readonly diskReads: "fast" | "slow"
 }
 
-/** For tests that ask for answers, not for what faults do: every request is answered in time. */
+/** Knobs under which every request completes in time, for tests that check results and not fault handling. */
 export const PATIENT: Partial<Knobs> = {
   lostPerMille: 0,
   linkDelayMs: 0.5,
@@ -63,7 +68,7 @@ export const PATIENT: Partial<Knobs> = {
   unansweredBytes: 32 << 20,
 }
 
-/** Three nodes to which nothing happens by itself. */
+/** Three nodes without any background faults. */
 export const CALM_KNOBS: Knobs = {
   nodes: 3,
   dataCenters: 1,
@@ -84,10 +89,10 @@ export const CALM_KNOBS: Knobs = {
   diskReads: "fast",
 }
 
-/** Store options that send reads of SSTables down the path for a slow disk. */
+/** Store options that make SSTable reads take the code path for a slow disk. */
 export const SLOW_DISK: Partial<StoreOptions> = { alwaysWaitForDisk: true, blockCacheBytes: 1 }
 
-/** Knobs that are whole numbers: the least and the greatest. */
+/** The minimum and maximum of the knobs that must be integers. */
 const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number] } = {
   nodes: [1, 50],
   dataCenters: [1, 2],
@@ -97,12 +102,12 @@ const WHOLE_RANGES: { readonly [Name in keyof Knobs]?: readonly [number, number]
   stallEveryMs: [1, 1 << 30],
 }
 
-/** Repeated: that much likelier. */
+/** The values from which each knob is drawn. A repeated value is proportionally more likely. */
 const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
   nodes: [1, 2, 3, 3, 3, 4, 4, 5, 5, 6, 7],
   dataCenters: [1, 1, 1, 2],
   racks: [1, 2, 3, 7],
-  // With one copy nothing hides a mistake: with three, what one replica forgets the others tell.
+  // A single replica exposes bugs that three would hide, because the other replicas supply what one of them loses.
   copies: [1, 1, 2, 3, 3, 3, 4, 5],
   sync: ["periodic", "periodic", "batch", "group"],
   segmentBytes: [16 << 10, 256 << 10, 32 << 20],
@@ -122,10 +127,10 @@ const CHOICES: { readonly [Name in keyof Knobs]: readonly Knobs[Name][] } = {
 export class Environment {
   readonly seed: number
   readonly knobs: Knobs
-  /** Numbers of the nodes. */
+  /** The node numbers, starting at 1. */
   readonly nodes: readonly number[]
 
-  /** `fixed`: what the workload cannot do without. */
+  /** `fixed` sets the knobs that the test requires. SIMULATION_KNOBS overrides even those. */
   constructor(seed: number, fixed: Partial<Knobs> = {}) {
     this.seed = seed
     const drawn = draw(new SimulatedRandom(`environment ${seed}`))
@@ -135,21 +140,21 @@ export class Environment {
     this.nodes = Array.from({ length: knobs.nodes }, (_, index) => index + 1)
   }
 
-  /** Of a keyspace: as in a schema. */
+  /** The replication options of a keyspace, in the form that a schema descriptor uses. */
   get replication(): Readonly<Record<string, string>> {
     const { dataCenters, copies } = this.knobs
     if (dataCenters === 1)
       return { class: "org.apache.cassandra.locator.SimpleStrategy", replication_factor: String(copies) }
     return { class: "org.apache.cassandra.locator.NetworkTopologyStrategy", dc1: String(copies), dc2: String(copies) }
   }
-  /** Of a keyspace: as in CREATE KEYSPACE. */
+  /** The replication options as a CQL map literal, for CREATE KEYSPACE. */
   get replicationText(): string {
     return `{${Object.entries(this.replication)
       .map(([name, value]) => `'${name}': '${value}'`)
       .join(", ")}}`
   }
 
-  /** Messages when nothing is wrong. */
+  /** The link conditions that the knobs specify, before any injected fault. */
   get usual(): LinkConditions {
     const { linkDelayMs, lostPerMille, twicePerMille } = this.knobs
     return {
@@ -160,12 +165,12 @@ export class Environment {
     }
   }
 
-  /** In calm, so that a schema can be made. */
+  /** Starts a cluster with the background faults still off, so that the schema can be created. */
   start(options: Omit<ClusterOptions, "seed" | "nodes">): Promise<SimulatedCluster> {
     return SimulatedCluster.start(this.clusterOptions(options))
   }
 
-  /** The options with what the knobs say added. */
+  /** Returns `options` combined with the settings that the knobs imply. */
   clusterOptions(options: Omit<ClusterOptions, "seed" | "nodes">): ClusterOptions {
     const { knobs } = this
     return {
@@ -193,6 +198,7 @@ export class Environment {
     }
   }
 
+  /** Turns on the message loss, delays and stalls that the knobs specify. */
   begin({ simulation }: SimulatedCluster): void {
     const { diskStallMs, linkStallMs, stallEveryMs } = this.knobs
     const { hub, clock } = simulation
@@ -207,14 +213,14 @@ export class Environment {
     }
   }
 
-  /** Mends links and disks, starts who is down; then so much time passes. */
+  /** Heals links and disks, restarts the nodes that are down, and then advances time by `ms`. */
   async settle(cluster: SimulatedCluster, ms: number): Promise<void> {
     this.calm(cluster)
     for (const node of this.nodes) if (!cluster.isRunning(node)) await cluster.restart(node)
     await cluster.sleep(ms)
   }
 
-  /** Mends links and disks. */
+  /** Heals partitions, and ends all message loss, long delays and stalls. */
   calm(cluster: SimulatedCluster): void {
     const { hub } = cluster.simulation
     cluster.heal()
@@ -223,7 +229,7 @@ export class Environment {
     for (const node of this.nodes) cluster.simulation.disk(node).stalls = null
   }
 
-  /** In the form that SIMULATION_KNOBS takes. */
+  /** Formats the knobs in the syntax of SIMULATION_KNOBS. */
   toString(): string {
     return Object.entries(this.knobs)
       .map(([name, value]) => `${name}=${value}`)
@@ -238,7 +244,7 @@ function draw(random: Random): Knobs {
   ) as unknown as Knobs
 }
 
-/** "nodes=3 sync=batch". Throws on a name or a value that is none. */
+/** Parses knobs such as "nodes=3 sync=batch". Throws on an unknown name or an invalid value. */
 export function knobsOf(text: string): Partial<Knobs> {
   const words = text.split(" ").filter((word) => word !== "")
   return Object.fromEntries(

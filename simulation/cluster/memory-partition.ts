@@ -1,4 +1,4 @@
-// One partition of the memory store: plain objects, merged when they are written.
+// One partition of the MemoryStore. Rows are plain objects, and are merged on write.
 import {
   compareDeletions,
   coveringDeletion,
@@ -27,7 +27,7 @@ export class MemoryPartition {
   deletion: Deletion | null = null
   tombstones: RangeTombstone[] = []
   #static: Row | null = null
-  /** In clustering order. */
+  /** The regular rows, in clustering order. */
   #rows: Row[] = []
 
   constructor(token: Token, key: Buffer) {
@@ -63,7 +63,10 @@ export class MemoryPartition {
     if (merged !== null) this.#rows.splice(at < 0 ? this.#rows.length : at, 0, merged)
   }
 
-  /** What a Derive is told of a row: with the strongest deletion that covers it; null when there is no trace. */
+  /**
+   * Returns the row as a Derive callback sees it, merged with the strongest deletion that covers it. Returns null if
+   * there is neither a row nor a deletion.
+   */
   view(clustering: Uint8Array, table: TableSchema): RowView | null {
     const row = this.#rows.find((other) => compare(table, other.clustering, clustering) === 0) ?? null
     const covering = this.#covering(clustering, table)
@@ -76,14 +79,17 @@ export class MemoryPartition {
     return merged === null ? null : { row: merged, key: this.key, token: this.token }
   }
 
-  /** Clusterings of the rows that exist and that the bounds hold. */
+  /** Returns the clustering keys of the stored rows that lie within the slices. */
   clusterings(slices: readonly ClusteringSlice[], table: TableSchema): Uint8Array[] {
     return this.#rows
       .filter((row) => slices.some((slice) => holds(slice, row.clustering, table)))
       .map(({ clustering }) => clustering)
   }
 
-  /** Reads on behind `after`; returns the live rows, -1 when the sink had enough. */
+  /**
+   * Sends the partition to the sink, starting after the clustering key `after`. Returns the number of live rows, or -1
+   * if the sink stopped the read.
+   */
   read(command: ReadCommand, after: Uint8Array | null, limit: number, sink: RowSink): number {
     const { table, reversed } = command
     const slices = command.slices ?? EVERYTHING

@@ -1,8 +1,9 @@
-// A LocalStore of plain objects and sorted lists: what the distributed half can be tested on without the engine, and what
-// the engine can be compared with. Nothing is ever flushed, and nothing is lost: an owner that "restarts" keeps the object
-// and calls `reopen`, which reports all obligations again, as replay would.
+// An in-memory LocalStore made of plain objects and sorted arrays. Tests use it to exercise the distributed layer
+// without the storage engine, and as a reference model for the engine.
 //
-// What it does not do: hold files, purge anything, or wait for a disk.
+// Nothing is ever flushed or lost. A node that restarts keeps the same object and calls `reopen`, which reports all
+// obligations (pending view updates) again, as commit log replay would. The store has no files, never purges tombstones
+// and never waits for a disk.
 import { ByteReader } from "../../data/bytes.ts"
 import { indexEntries } from "../../data/index-terms.ts"
 import type {
@@ -29,7 +30,7 @@ import type { Token, TokenRange } from "../../data/topology.ts"
 import { Buffer, type Maybe, assert } from "../../runtime/pure.ts"
 import { MemoryPartition } from "./memory-partition.ts"
 
-/** One update of a mutation, decoded. */
+/** The decoded update to one table within a mutation. */
 interface Update {
   readonly table: TableId
   readonly deletion: Deletion | null
@@ -55,7 +56,7 @@ export class MemoryStore implements LocalStore {
     this.setTables(tables)
   }
 
-  /** A new process on the same data. */
+  /** Simulates a process restart on the same data, and reports every obligation again. */
   reopen(events: StoreEvents, tables: readonly TableSchema[]): void {
     this.#events = events
     this.setTables(tables)
@@ -256,7 +257,9 @@ function decodeUpdates(mutation: Buffer): Update[] {
   return updates
 }
 
-/** Rows that the update writes, and rows that exist and that it covers with a deletion. */
+/**
+ * Returns the clustering keys of the rows that the update writes, and of the existing rows that its deletions cover.
+ */
 function touchedRows(partition: MemoryPartition, update: Update, schema: TableSchema): Uint8Array[] {
   const touched = update.rows.filter(({ isStatic }) => !isStatic).map(({ clustering }) => clustering)
   const slices = update.deletion !== null ? EVERY_ROW : update.tombstones

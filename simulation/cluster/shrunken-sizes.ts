@@ -1,15 +1,18 @@
-// Internal sizes (data/internal-sizes.ts) that are drawn from a seed, so that small data reaches the code that large
-// data would.
+// Draws small internal sizes (data/internal-sizes.ts) from a seed, so that tests with little data reach the code paths
+// that large data would.
 import { DEFAULT_SIZES, type InternalSizes } from "../../data/internal-sizes.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 
-/** `mixed`: each size is small or as in production, at even odds. `small`: all are small. */
+/**
+ * With `mixed`, each size is either small or at its production value, with equal probability. With `small`, all are
+ * small.
+ */
 export type SizesMode = "production" | "mixed" | "small"
 
 const SMALL_COUNTS = [1, 2, 3, 5, 8]
 const SMALL_BYTES = [1, 60, 200, 1000]
 
-/** Each size has a generator of its own name, so that a new size changes no other. */
+/** Draws the sizes. Each has its own generator, named after it, so that adding a size does not change the others. */
 export function drawSizes(seed: number | string, mode: SizesMode = "small"): InternalSizes {
   const sizes = { ...DEFAULT_SIZES }
   if (mode === "production") return sizes

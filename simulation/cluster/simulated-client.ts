@@ -1,4 +1,5 @@
-// A client of one simulated node, without bytes on a wire: statements in, results as plain objects out.
+// A client that calls a simulated node's request handler directly, bypassing the native protocol. It takes CQL text and
+// returns results as plain objects.
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { PreparedDescription, ResultMetadata } from "../../cql/metadata.ts"
 import type {
@@ -19,7 +20,7 @@ export interface ClientResult {
   readonly kind: "void" | "rows" | "keyspace" | "prepared" | "schema"
   readonly metadata: ResultMetadata | null
   readonly metadataChanged: boolean
-  /** Serialised values. */
+  /** The rows, as serialized values. */
   readonly rows: readonly (readonly (Buffer | null)[])[]
   readonly pagingState: Buffer | null
   readonly prepared: PreparedDescription | null

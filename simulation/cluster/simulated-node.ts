@@ -1,5 +1,5 @@
-// One node of a simulated cluster: wired, started and joined as a real one is, on simulated ports; over the real store or one
-// in memory.
+// One node of a simulated cluster. It is wired, started and joined by the same code as a real node, but gets simulated
+// clock, disk and network ports. It uses either the real storage engine or a MemoryStore.
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { Log } from "../../node/support/log.ts"
@@ -16,24 +16,24 @@ import type { MemoryStore } from "./memory-store.ts"
 
 const USUAL_LAG_MS = 200
 
-/** How long the file of a node's metadata takes; null: drawn for each change. */
+/** The delay of each sync of a node's metadata file. While `ms` is null, a random delay is drawn for each sync. */
 export interface MetadataLag {
   ms: number | null
 }
 
 export interface SimulatedNodeOptions {
-  /** What differs from `configOf`. */
+  /** Overrides for the defaults from `configOf`. */
   readonly config?: Partial<NodeConfig>
   readonly storeOptions: Partial<StoreOptions>
-  /** How long the files of identity and metadata take at most. */
+  /** The maximum delay of a sync of the identity and metadata files. */
   readonly metadataLagMs?: number
-  /** Puts other ports in the place of simulated ones. */
+  /** Replaces or wraps the simulated ports (clock, disk, network and so on). */
   readonly ports?: (ports: NodePorts, process: SimulatedProcess) => NodePorts
-  /** Takes the place of the engine. */
+  /** The store to use instead of the storage engine, if any. */
   readonly memory: MemoryStore | null
-  /** Gets what the node logs as an error; unset: that fails the run. */
+  /** Receives the node's error log lines. If unset, errors are treated like warnings (see `warned`). */
   readonly onError?: (line: string) => void
-  /** What a node logs as a warning or worse fails the run, unless this says otherwise. */
+  /** Receives the node's warnings, and its errors unless `onError` is set. If null, such a line fails the run. */
   readonly warned: ((node: number, line: string) => void) | null
 }
 
@@ -100,7 +100,9 @@ export class SimulatedNode {
     return this.parts.executor
   }
 
-  /** Opens the data directory, which may hold what an earlier process wrote. Resolves once clients are served. */
+  /**
+   * Starts a node on its data directory, which may hold data from an earlier process. Resolves once it accepts clients.
+   */
   static async start(process: SimulatedProcess, options: SimulatedNodeOptions): Promise<SimulatedNode> {
     const { storeOptions } = options
     const config = configOf(process.node)
@@ -109,7 +111,7 @@ export class SimulatedNode {
     const storage = { ...config.storage, commitlogSync, commitlogSegmentSizeBytes: commitlogSegmentBytes }
     const lag: MetadataLag = { ms: null }
     const given = { ...config, storage, ...options.config }
-    // Hints and deadlines go by the mode of the log, too: a whole configuration must not put it back.
+    // Hints and deadlines also depend on the commit log sync mode, so a complete `options.config` must not reset it.
     if (storeOptions.commitlogSync !== undefined) given.storage = { ...given.storage, commitlogSync }
     const ports = portsOf(process, given, options, lag)
     const parts = await wireNode(options.ports?.(ports, process) ?? ports, given, logOf(process, options), NODE_EVENTS)
@@ -150,8 +152,9 @@ function portsOf(
 }
 
 /**
- * The disk, where the files of identity and metadata take their time, as on a machine that is busy: nodes are behind each other's metadata
- * by up to `maxLagMs`, and requests meet coordinators and replicas that have not heard of a change yet.
+ * Wraps the disk so that syncs of the identity and metadata files are slow, as on a busy machine. Nodes then lag behind
+ * each other's metadata by up to `maxLagMs`, and requests reach coordinators and replicas that have not seen a change
+ * yet.
  */
 function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: MetadataLag, maxLagMs: number): Disk {
   const delays = random.child("metadata")
@@ -181,14 +184,15 @@ function lateMetadataDisk({ disk, clock, random }: SimulatedProcess, lag: Metada
 
 function logOf(process: SimulatedProcess, { warned, onError }: SimulatedNodeOptions): Log {
   const fail = (line: string): void => {
-    // What unwinds after a crash is no process any more.
+    // Ignore lines from code that is still unwinding after the process has crashed.
     if (!process.clock.isAlive) return
     if (line.startsWith("Whoever reaches ")) return
     if (warned !== null) {
       warned(process.node, line)
       return
     }
-    // A loss of power tears a file that nobody waited for: hints are a second chance, not a proof.
+    // After a restart a damaged hint file is expected. Hints are best-effort and writes do not wait for their sync, so
+    // a power loss can tear the file.
     if (process.incarnation === 1 || !/hint file .* damaged/.test(line))
       throw new Error(`node ${process.node} says: ${line}`)
   }

@@ -1,4 +1,5 @@
-// The thread of an embedded cluster. A message is a method of EmbeddedNodes with its arguments; the answer is its value or error.
+// The thread of an embedded cluster. A message is a method of EmbeddedNodes with its arguments; the answer is its value
+// or error.
 import { enableCompileCache, flushCompileCache } from "node:module"
 import { join } from "node:path"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"

@@ -37,7 +37,9 @@ export async function freePlaces(nodes: number): Promise<Place[]> {
   throw new Error("no free port was found")
 }
 
-/** The methods are those of EmbeddedCluster. REQUIRES: each is called inside an event of the pacer, and one at a time. */
+/**
+ * The methods are those of EmbeddedCluster. REQUIRES: each is called inside an event of the pacer, and one at a time.
+ */
 export class EmbeddedNodes {
   readonly pacer: Pacer
   readonly #bed: SimulatedTestbed

@@ -1,4 +1,5 @@
-// Real client sockets of a simulated process. What comes from them waits while the process is paused, and is lost once it is dead.
+// Real client sockets of a simulated process. What comes from them waits while the process is paused, and is lost once
+// it is dead.
 import type { ByteConnection, ByteHandlers, ByteListener } from "../../runtime/byte-listener.ts"
 import { RealByteListener } from "../../runtime/real/real-byte-listener.ts"
 

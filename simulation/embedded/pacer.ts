@@ -1,7 +1,7 @@
 // Runs a scheduler in step with the real clock, and lets what really happens into it as events.
 //
-// Simulated time is never ahead of real time. Where computing has taken long it catches up event by event, so a busy machine
-// makes answers late but causes no timeouts between nodes.
+// Simulated time is never ahead of real time. Where computing has taken long it catches up event by event, so a busy
+// machine makes answers late but causes no timeouts between nodes.
 import type { Owner, Scheduler } from "../../runtime/simulated/scheduler.ts"
 
 export class Pacer {

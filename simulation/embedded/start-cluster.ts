@@ -24,7 +24,9 @@ export interface ClusterOptions {
   readonly activity?: boolean
 }
 
-/** Calls take effect in the order in which they are made. Each rejects with an Error that says what is wrong with it. */
+/**
+ * Calls take effect in the order in which they are made. Each rejects with an Error that says what is wrong with it.
+ */
 export interface EmbeddedCluster extends AsyncDisposable {
   /** "address:port" of each node, node1 first. */
   readonly contactPoints: string[]
@@ -49,7 +51,9 @@ export interface EmbeddedCluster extends AsyncDisposable {
   start(node: NodeName): Promise<void>
   pause(node: NodeName): Promise<void>
   resume(node: NodeName): Promise<void>
-  /** Time passes at once for all nodes: milliseconds, or "90s", "1h", "2d". It never goes back, not by `reset` either. */
+  /**
+   * Time passes at once for all nodes: milliseconds, or "90s", "1h", "2d". It never goes back, not by `reset` either.
+   */
   advance(time: number | string): Promise<void>
   /** Heals, starts who is down, and empties all tables and the activity log. `dropSchema`: keyspaces go as well. */
   reset(options?: { readonly dropSchema?: boolean }): Promise<void>

@@ -1,5 +1,6 @@
 // The operator workload: a sequence of operations over simulated weeks, under client traffic, with every quorum checked
-// after each operation. The same plan gives the same run, event for event. docs/guides/scenarios.md describes it for users.
+// after each operation. The same plan gives the same run, event for event. docs/guides/scenarios.md describes it for
+// users.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"

@@ -1,5 +1,6 @@
-// The operator's routine, as docs/operations/recovery.md describes it: it repeats commands until they take effect, restarts nodes
-// that have ended, and answers each refusal. Operations only state what is wanted; `attend` works towards it.
+// The operator's routine, as docs/operations/recovery.md describes it: it repeats commands until they take effect,
+// restarts nodes that have ended, and answers each refusal. Operations only state what is wanted; `attend` works
+// towards it.
 //
 //   what it sees                                  what it does
 //   a machine that is on has no process           starts it

@@ -1,4 +1,5 @@
-// The scenario of a seed. As in swarm testing (Groce and others, 2012), a seed first draws which kinds of fault there are at all:
+// The scenario of a seed. As in swarm testing (Groce and others, 2012), a seed first draws which kinds of fault there
+// are at all:
 // a few kinds again and again reach states that an even mix of all does not.
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

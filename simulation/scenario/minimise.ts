@@ -1,6 +1,8 @@
-// Makes a scenario that fails smaller for as long as it fails in the same way: steps are left out, knobs set to calm, waits halved.
+// Makes a scenario that fails smaller for as long as it fails in the same way: steps are left out, knobs set to calm,
+// waits halved.
 //
-// Any change shifts all later events, so a smaller scenario may need another seed to show the same failure. A few are tried.
+// Any change shifts all later events, so a smaller scenario may need another seed to show the same failure. A few are
+// tried.
 import { CALM_KNOBS, type Knobs } from "../cluster/environment.ts"
 import { type Scenario, ScenarioSyntaxError, parseScenario, scenarioText } from "./parse-scenario.ts"
 import { type SimulationResult, simulate } from "./simulate.ts"
@@ -38,7 +40,10 @@ export async function minimise(failing: FailingRun): Promise<FailingRun> {
   return best
 }
 
-/** A failure without its numbers, which differ from run to run. That of a statement is the same only at the same statement. */
+/**
+ * A failure without its numbers, which differ from run to run. That of a statement is the same only at the same
+ * statement.
+ */
 function signature({ failure }: SimulationResult): string | null {
   if (failure === null) return null
   const { message, step } = failure

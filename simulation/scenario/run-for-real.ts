@@ -12,7 +12,9 @@ export interface RealOptions {
   readonly interrupted?: Promise<unknown>
 }
 
-/** Of the knobs only nodes, copies and sync count. Nothing is left behind. Rejects when the scenario cannot be run here. */
+/**
+ * Of the knobs only nodes, copies and sync count. Nothing is left behind. Rejects when the scenario cannot be run here.
+ */
 export async function runForReal(
   scenario: Scenario,
   seed: number,

@@ -1,4 +1,5 @@
-// Does the steps of a scenario on a testbed, one after the other. Clients of workloads run beside them from `load` to `check`.
+// Does the steps of a scenario on a testbed, one after the other. Clients of workloads run beside them from `load` to
+// `check`.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -28,7 +29,10 @@ export interface RunResult {
 
 type Makers = ReadonlyMap<string, () => Workload>
 
-/** Loads the scenario's workloads, which takes real time and so cannot wait until a simulation runs. Throws an Error for the user. */
+/**
+ * Loads the scenario's workloads, which takes real time and so cannot wait until a simulation runs. Throws an Error for
+ * the user.
+ */
 export async function workloadsOf({ steps }: Scenario): Promise<Makers> {
   const names = steps.flatMap(({ action }) => (action.kind === "load" ? action.workloads : []))
   return new Map(await Promise.all(names.map(async (name) => [name, await findWorkload(name)] as const)))

@@ -1,5 +1,5 @@
-// A client that outlives its servers: it asks one node until that ends, then another. Every statement gets an answer or loses
-// its node. It never gives up earlier, so that nothing of it can still wait in a socket when it goes on.
+// A client that outlives its servers: it asks one node until that ends, then another. Every statement gets an answer or
+// loses its node. It never gives up earlier, so that nothing of it can still wait in a socket when it goes on.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
 import type { Answer } from "../../cql/protocol/client-side.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -13,8 +13,8 @@ import { driverClient } from "../client/driver-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 
 /**
- * What a server may answer while others fail. The statement may still take effect, but for those of NOT_DONE. A failure is a replica
- * that cannot follow the schema for a while; one that met a bug logs it.
+ * What a server may answer while others fail. The statement may still take effect, but for those of NOT_DONE. A failure
+ * is a replica that cannot follow the schema for a while; one that met a bug logs it.
  */
 const EXPECTED = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
 const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
@@ -59,7 +59,10 @@ export class RoamingSession implements Session {
     return { kind: outcome, rows: [] }
   }
 
-  /** One statement and its answer without warnings, noted in the history. A lost connection is the answer "error closed". */
+  /**
+   * One statement and its answer without warnings, noted in the history. A lost connection is the answer "error
+   * closed".
+   */
   async exchange(
     text: string,
     consistency: Consistency,

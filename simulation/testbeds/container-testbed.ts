@@ -1,8 +1,9 @@
 // Containers of the image as a testbed: a network of their own, and for each node a fixed address and a volume.
 //
-// `disconnect` takes a container off the network, and `blackhole` drops its packets by routing rules: the nodes know of neither.
-// A node that starts again is a new container on the old volume. Nodes are reached at their own addresses, which takes an engine
-// whose networks the host can see, as on Linux.
+// `disconnect` takes a container off the network, and `blackhole` drops its packets by routing rules: the nodes know of
+// neither.
+// A node that starts again is a new container on the old volume. Nodes are reached at their own addresses, which takes
+// an engine whose networks the host can see, as on Linux.
 import { execFile } from "node:child_process"
 import { randomInt, randomUUID } from "node:crypto"
 import { promisify } from "node:util"

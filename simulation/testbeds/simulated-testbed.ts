@@ -1,5 +1,5 @@
-// A simulated cluster as a testbed. Nothing here lets simulated time pass: somebody else runs the scheduler meanwhile, as fast as it
-// goes (scenario/simulate.ts) or in step with the real clock (embedded/pacer.ts).
+// A simulated cluster as a testbed. Nothing here lets simulated time pass: somebody else runs the scheduler meanwhile,
+// as fast as it goes (scenario/simulate.ts) or in step with the real clock (embedded/pacer.ts).
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"

@@ -57,7 +57,9 @@ export const REAL_TIME: Time = {
 
 /** Longer than any timeout, replay and reconnection of the nodes together. */
 export const PATIENCE_MS = 90_000
-/** Enough for hints, batches and views to catch up. Much more, and the scrub would mend a wrong view before it is seen. */
+/**
+ * Enough for hints, batches and views to catch up. Much more, and the scrub would mend a wrong view before it is seen.
+ */
 const EVENTUALLY_MS = 60_000
 
 export function sleep(time: Time, delayMs: number): Promise<void> {

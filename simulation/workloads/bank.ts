@@ -1,4 +1,5 @@
-// Money moves between the accounts of one partition, by batches on condition that both balances are what the client has read.
+// Money moves between the accounts of one partition, by batches on condition that both balances are what the client has
+// read.
 //
 // Law 1: in every serial read, and in the end, the balances add up to what there was at first.
 // Law 2: no balance is negative.

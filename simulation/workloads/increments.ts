@@ -1,6 +1,7 @@
 // Clients count together by UPDATE ... IF, and each leaves its mark in a list.
 //
-// Law 1: an update that was told as applied is there exactly once; one of unknown outcome at most once; any other never.
+// Law 1: an update that was told as applied is there exactly once; one of unknown outcome at most once; any other
+// never.
 // Law 2: the number is how many were applied: no two of them started from the same value.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"

@@ -1,4 +1,5 @@
-// Whether two answers hold the same rows, in whatever order: a view and its query recomputed, or the same read through two nodes.
+// Whether two answers hold the same rows, in whatever order: a view and its query recomputed, or the same read through
+// two nodes.
 import { type Rows, differing } from "./workload.ts"
 
 /** A line for each row that `found` lacks or should not have. Empty: they are the same. */

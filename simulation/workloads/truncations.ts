@@ -1,10 +1,12 @@
 // A table under a view that is truncated again and again while rows come in. Ids are never used twice.
 //
-// Law 1: an insert that had ended, however it ended, when a TRUNCATE was asked for is not there after that was answered.
+// Law 1: an insert that had ended, however it ended, when a TRUNCATE was asked for is not there after that was
+// answered.
 // Law 2: an insert that was begun after the answer and acknowledged is there until the next TRUNCATE is asked for.
 // Law 3: a view row for every row of the base, and no other.
 //
-// A TRUNCATE of unknown outcome may happen at any later time: from then on law 2 says nothing, and the next round has a new table.
+// A TRUNCATE of unknown outcome may happen at any later time: from then on law 2 says nothing, and the next round has a
+// new table.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pushAll } from "../../data/arrays.ts"

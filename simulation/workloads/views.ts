@@ -1,4 +1,5 @@
-// Few rows that all clients change at ONE and QUORUM, with timestamps that tie and come out of order, under four kinds of view.
+// Few rows that all clients change at ONE and QUORUM, with timestamps that tie and come out of order, under four kinds
+// of view.
 //
 // Law 1: in the end each view is its query, computed from the base table.
 import { CONSISTENCY } from "../../cql/errors.ts"

@@ -1,4 +1,5 @@
-// What a load under faults consists of: clients that do one step after the other, and a judge that knows what they were told.
+// What a load under faults consists of: clients that do one step after the other, and a judge that knows what they were
+// told.
 import type { Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Client } from "../public-types.ts"
