@@ -24,7 +24,7 @@ test("maxOf and minOf agree with Math.max and Math.min", () => {
   )
 })
 
-test("arrays too large for the stack", () => {
+test("handles arrays too large to spread onto the stack", () => {
   const large = Array.from({ length: 300_000 }, (_, index) => index)
   const target = [-1, -2]
   replaceRange(target, 1, 1, large)

@@ -34,7 +34,7 @@ const column: fc.Arbitrary<Column> = fc
   .map(([[type, values], reversed]) => ({ type, values, reversed }))
 const columns = fc.array(column, { minLength: 1, maxLength: 3 })
 
-/** Two clusterings (or prefixes) of the columns. */
+/** A list of columns, with two clusterings or clustering prefixes for them. */
 const cases = columns.chain((list) => {
   const values = fc
     .tuple(...list.map((item) => item.values))
@@ -48,7 +48,7 @@ const sign = (list: readonly Column[], a: Buffer, b: Buffer): number =>
   Math.sign(clusteringComparator(list)(a, 0, a.length, b, 0, b.length)) + 0
 
 describe("clusterings", () => {
-  test("sort by their values, each column in its direction; a prefix equals what starts with it", () => {
+  test("sort by value in each column's direction, and a prefix equals the clusterings that start with it", () => {
     fc.assert(
       fc.property(cases, ([list, left, right]) => {
         let expected = 0
@@ -64,7 +64,7 @@ describe("clusterings", () => {
     )
   })
 
-  test("come first when they lack their last values, in either direction; their prefixes hold them all the same", () => {
+  test("with missing trailing values sort first in either direction, and still match their prefixes", () => {
     const list: Column[] = [false, true, false].map((reversed) => ({
       type: nativeType("int"),
       reversed,
@@ -90,7 +90,7 @@ describe("clusterings", () => {
     expect(encodeClustering(decodeClustering(row(1, null, null)))).toEqual(row(1, null, null))
   })
 
-  test("inside larger buffers", () => {
+  test("compare the same inside larger buffers", () => {
     fc.assert(
       fc.property(cases, ([list, left, right]) => {
         const a = encode(list, left)
@@ -103,7 +103,7 @@ describe("clusterings", () => {
     )
   })
 
-  test("the empty prefix equals everything, the empty value comes first", () => {
+  test("equal the empty prefix, and an empty value sorts first", () => {
     for (const [type] of TYPES) {
       const list = [{ type, reversed: false, values: fc.constant(0) }]
       const value = encodeClustering([
@@ -122,7 +122,7 @@ describe("clusterings", () => {
     }
   })
 
-  test("no clustering columns: all rows are one", () => {
+  test("are all equal in a table without clustering columns", () => {
     expect(clusteringComparator([])(Buffer.alloc(0), 0, 0, Buffer.alloc(0), 0, 0)).toBe(0)
   })
 

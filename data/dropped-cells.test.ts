@@ -33,7 +33,7 @@ const drops = fc.array(fc.record({ id: fc.integer({ min: 1, max: 4 }), at: fc.in
 })
 const clustering = fc.constant(Buffer.alloc(0))
 
-test("cells are left out of the merged row as of its parts, and what is gone is hidden", () => {
+test("filtering dropped cells commutes with merging, and every removable cell is also hidden", () => {
   fc.assert(
     fc.property(
       drops,
@@ -52,7 +52,7 @@ test("cells are left out of the merged row as of its parts, and what is gone is 
           const parts = rows.map((row) => filter.filter(row)).filter((row) => row !== null)
           expect(bytesOf(left(filter, merged))).toBe(bytesOf(parts.length === 0 ? null : mergeRows(parts, null)))
           for (const row of rows) {
-            // At another place than the start, as in a block.
+            // Place the row at a non-zero offset, as in an SSTable block.
             const bytes = Buffer.concat([Buffer.from([1, 2, 3]), rowBytes(row)])
             expect(filter.touches(bytes, 3)).toBe(filter.filter(row) !== row)
             expect(bytesOf(filter.filterAt(bytes, 3))).toBe(bytesOf(filter.filter(row)))
@@ -65,7 +65,7 @@ test("cells are left out of the merged row as of its parts, and what is gone is 
   )
 })
 
-test("a column that is dropped twice stays without what the later drop by time removed", () => {
+test("a column that is dropped twice loses its cells up to the greater drop timestamp", () => {
   const { hidden, gone, again } = droppedCells([dropped(1, 30), dropped(1, 20), dropped(2, 5)], [column(1)])!
   expect([20, 30, 31].map((at) => [hidden.has(1, 0, at), gone.has(1, 0, at)])).toEqual([
     [true, true],

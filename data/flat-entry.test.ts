@@ -1,4 +1,5 @@
-// FlatRows and the entries made of them, held to what reconcile.ts and view-entry.ts make of the same rows as objects.
+// Checks FlatRow, and the view entries derived from it, against the object-based code in reconcile.ts and
+// view-entry.ts.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
@@ -24,7 +25,7 @@ const P = Buffer.from("p1")
 const CLUSTERING = encodeClustering([Buffer.from("q1")])
 const COLUMNS = [BASE_ID.a, BASE_ID.b, BASE_ID.c, BASE_ID.u]
 
-// Few different values, so that everything ties with everything.
+// The generators use few distinct values, so that ties are frequent.
 const stamp = fc.constantFrom([0, 1], [0, 2], [0, 0xffffffff], [-1, 5], [3, 0x80000000]) as fc.Arbitrary<
   [number, number]
 >
@@ -58,7 +59,7 @@ const marker = fc
     ttlSeconds: ttlSeconds!,
     expiresAt: expiresAt!,
   }))
-/** Any row of one write: what its deletion removes may still be in it. */
+/** An arbitrary row of a single write. It may still contain cells that its own deletion shadows. */
 const anyRow: fc.Arbitrary<Row> = fc
   .record({
     cells: fc.tuple(...COLUMNS.map((column) => fc.option(cell(column)))),
@@ -72,7 +73,7 @@ const anyRow: fc.Arbitrary<Row> = fc
     cells: cells.filter((each) => each !== null),
     ...rest,
   }))
-/** One write's cells usually share a timestamp. */
+/** A row whose cells share one timestamp, as in most writes. */
 const simpleRow: fc.Arbitrary<Row> = fc
   .tuple(
     stamp,
@@ -104,7 +105,7 @@ const row = fc
 
 function flat(source: Row): FlatRow {
   const result = new FlatRow()
-  // Not at the start of its buffer, as on its way through the store.
+  // Place the row at a non-zero offset, as in the storage engine's buffers.
   const bytes = Buffer.concat([Buffer.alloc(3, 0xee), rowBytes(source), Buffer.alloc(2, 0xee)])
   expect(readFlatRow(result, bytes, 3)).toBe(true)
   return result
@@ -124,7 +125,7 @@ describe("a FlatRow", () => {
     const merged = new FlatRow()
     fc.assert(
       fc.property(row, row, fc.constantFrom("q1", "q1", "q", "q10", "q2"), (first, other, form) => {
-        // Equal clusterings may have other bytes.
+        // Clusterings that compare as equal may have different bytes.
         const second = { ...other, clustering: encodeClustering([Buffer.from(form)]) }
         const a = mergeRows([first], null) as Row
         merged.merge(flat(a), flat(second), true)
@@ -136,7 +137,7 @@ describe("a FlatRow", () => {
     )
   })
 
-  test("takes more cells than it has room for, and is not disturbed by what it held before", () => {
+  test("grows to hold more cells, and can be reused for another row", () => {
     const large: Row = {
       isStatic: false,
       clustering: CLUSTERING,
@@ -161,7 +162,7 @@ describe("a FlatRow", () => {
     expect(bytesOf(reused)).toEqual(rowBytes(small))
   })
 
-  test("says no to collections, static rows and range tombstones", () => {
+  test("declines collections, static rows and range tombstones", () => {
     const withPath = (flat(SIMPLE), { ...SIMPLE, cells: [{ ...SIMPLE.cells[0]!, path: Buffer.from("k") }] })
     const target = new FlatRow()
     expect(readFlatRow(target, rowBytes(withPath), 0)).toBe(false)
@@ -178,7 +179,7 @@ describe("a FlatRow", () => {
     ).toBe(false)
   })
 
-  test("refuses rows that are cut or lie about their sizes", () => {
+  test("throws only CorruptionError for a damaged row, and only if decodeRow fails too", () => {
     fc.assert(
       fc.property(row, fc.nat(), fc.nat(255), (each, at, value) => {
         const bytes = rowBytes(each)
@@ -192,7 +193,7 @@ describe("a FlatRow", () => {
         }
         const target = new FlatRow()
         try {
-          // What the plain way reads, this one reads or leaves to it.
+          // If decodeRow accepts the bytes, readFlatRow must either read them or return false.
           readFlatRow(target, bytes, 0)
         } catch (error) {
           expect(error).toBeInstanceOf(CorruptionError)
@@ -229,7 +230,7 @@ interface Entry {
   readonly row: Buffer
 }
 
-/** Entries by view-entry.ts. */
+/** Derives view entries with the object-based code in view-entry.ts. */
 function plainly(
   base: TableSchema,
   view: TableSchema,
@@ -247,7 +248,7 @@ function plainly(
   )
 }
 
-/** Entries by flat-entry.ts. */
+/** Derives view entries with flat-entry.ts. */
 function flatly(base: TableSchema, view: TableSchema, p: Buffer, existing: Row | null, incoming: Row): Entry[] {
   const shape = flatViewOf(base, view)!
   const old = existing === null ? null : flat(existing)
@@ -289,7 +290,7 @@ function entryOf(view: TableSchema, mutation: Buffer): Entry {
     item: (bytes, from, to) => (found = bytes.subarray(from, to)),
   })
   const entry = decodeRow(new ByteReader(found!))
-  // Canonical: encoding again what was decoded changes nothing.
+  // The encoding is canonical: decoding and re-encoding gives the same bytes.
   expect(rowBytes(entry)).toEqual(found)
   const values =
     view.partitionKey.length === 1
@@ -311,8 +312,8 @@ const DEFINITIONS: readonly ViewDefinition[] = [
   { keys: ["u"], select: [] },
 ]
 
-describe("entries of usual rows", () => {
-  test.each(DEFINITIONS)("are the same bytes as view-entry.ts makes: %o", (definition) => {
+describe("view entries derived from flat rows", () => {
+  test.each(DEFINITIONS)("have the same bytes as those from view-entry.ts: %o", (definition) => {
     const view = makeView(definition)
     fc.assert(
       fc.property(fc.option(row), row, (first, incoming) => {
@@ -324,7 +325,7 @@ describe("entries of usual rows", () => {
     )
   })
 
-  test("are the same bytes when the new key column names partitions by value", () => {
+  test("have the same bytes when equal values of the new key column share a partition", () => {
     const typed = ({ columns, ...table }: TableDescriptor): TableDescriptor => ({
       ...table,
       columns: columns.map((each) => (each.name.endsWith("a") ? { ...each, type: VARINT } : each)),
@@ -353,7 +354,7 @@ describe("entries of usual rows", () => {
     )
   })
 
-  test("keys of several columns, in the base and in the view", () => {
+  test("support composite partition keys in the base table and the view", () => {
     const base = resolveTable({
       ...BASE_DESCRIPTOR,
       columns: BASE_DESCRIPTOR.columns.map((column) =>
@@ -385,7 +386,7 @@ describe("entries of usual rows", () => {
     )
   })
 
-  test("a value that is too long to be a key tells nobody", () => {
+  test("are not created for a value that is too long to be a key", () => {
     const view = makeView({ keys: ["a"], select: ["b"] })
     for (const size of [0xffff, 0x10000]) {
       const incoming: Row = { ...SIMPLE, cells: [{ ...SIMPLE.cells[0]!, value: Buffer.alloc(size, 1) }] }
@@ -396,7 +397,7 @@ describe("entries of usual rows", () => {
   })
 })
 
-test("views with filters or several new key columns are not usual, and neither is a table with one of them", () => {
+test("the flat path excludes views with filters or several new key columns, and tables with such a view", () => {
   const usual = makeView({ keys: ["a"], select: ["b"] })
   const filtered = makeView(
     { keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "on" }] },

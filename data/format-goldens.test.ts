@@ -1,5 +1,5 @@
-// Golden annotated hexdumps of the binary formats: every byte with what it means. UPDATE_GOLDENS=1 rewrites them; commit
-// only what you can explain.
+// Golden hexdumps of the binary formats, in which every byte is annotated with its meaning. UPDATE_GOLDENS=1 rewrites
+// them. Commit only differences that you can explain.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"

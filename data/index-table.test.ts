@@ -100,7 +100,10 @@ const row = (cells: Cell[], extra: Partial<Row> = {}): Row => ({
   ...extra,
 })
 
-/** Terms in hex, each with where it points. */
+/**
+ * Returns the index entries of a row, each as text: the term in hex, whether it points to a row or a partition, its
+ * timestamp and its expiry time.
+ */
 function entriesOf(index: IndexDescriptor, given: Row): string[] {
   const table = resolveTable({ ...BASE, indexes: [index] })
   const found: string[] = []
@@ -122,7 +125,7 @@ function entriesOf(index: IndexDescriptor, given: Row): string[] {
   return found
 }
 
-test("the bytes of an entry", () => {
+test("an entry has the expected bytes", () => {
   expect(
     encodeEntry(Buffer.from("ab"), { high: -2, low: 1 }, int(7), Buffer.concat([int(4), int(3)]))
       .toString("hex")
@@ -139,14 +142,14 @@ test("the bytes of an entry", () => {
   )
 })
 
-test("an entry gives back what it was made of, as far as it fits", () => {
+test("an entry round-trips, omitting the parts that are too long", () => {
   const bytes = fc.uint8Array({ maxLength: 20 }).map((value) => Buffer.from(value))
   fc.assert(
     fc.property(bytes, bytes, bytes, fc.integer(), fc.nat(), (term, key, clustering, high, low) => {
       const position = decodeEntry(encodeEntry(term, { high, low }, key, clustering))
       expect(position.token).toEqual({ high, low })
       expect(position.key).toEqual(key)
-      // Without a key it is unknown which partition the row is in.
+      // An entry without a partition key cannot identify a row, so its clustering is dropped too.
       expect(position.clustering).toEqual(key.length === 0 ? Buffer.alloc(0) : clustering)
     }),
   )
@@ -157,7 +160,7 @@ test("an entry gives back what it was made of, as far as it fits", () => {
   expect(termPrefix(Buffer.alloc(8192)).subarray(0, KNOWN_TERMS.length)).toEqual(KNOWN_TERMS)
 })
 
-test("entries lie in the order of the ring within their term, and shards in the order of the ring", () => {
+test("the entries of a term, and the shards, are in token order", () => {
   const { columns } = indexTableDescriptor(BASE, indexOn("v"))
   const compare = clusteringComparator(columns.filter(({ kind }) => kind === "clustering"))
   const token = fc.record({ high: fc.integer(), low: fc.nat() })
@@ -180,11 +183,11 @@ test("entries lie in the order of the ring within their term, and shards in the 
   const tokens = allShards().map(shardToken)
   expect(tokens.map(shardOf)).toEqual(allShards())
   expect(tokens.toSorted(compareTokens)).toEqual(tokens)
-  // SSTables work tokens out of keys.
+  // SSTables compute tokens from keys, so each shard's key must hash to its token.
   expect(tokens).toEqual(allShards().map((shard) => tokenOf(shardKey(shard))))
 })
 
-test("what a row adds to an index", () => {
+test("a row produces the right entries for each kind of index", () => {
   const given = row([
     cell(4, Buffer.from("x")),
     cell(5, Buffer.from("one"), { path: int(1) }),
@@ -207,7 +210,7 @@ test("what a row adds to an index", () => {
   ])
 })
 
-test("deletions add nothing, and what expires leaves with its cell", () => {
+test("tombstones produce no entries, and an entry expires with its cell", () => {
   const gone = cell(4, Buffer.alloc(0), { kind: CELL_KIND.tombstone, value: null, expiresAt: 5 })
   expect(entriesOf(indexOn("v"), row([gone]))).toEqual([])
   expect(entriesOf(indexOn("c"), row([gone]))).toEqual([])
@@ -222,21 +225,21 @@ test("deletions add nothing, and what expires leaves with its cell", () => {
   ).toEqual(["00000003 row 500 0"])
 })
 
-test("entries that are dated by the log are not kept in windows of time", () => {
+test("an index whose timestamps are commit log positions does not use time window compaction", () => {
   const windowed = { ...BASE, options: { ...BASE.options, compaction: { class: "TimeWindowCompactionStrategy" } } }
   const isWindowed = (index: IndexDescriptor): boolean =>
     indexTableDescriptor(windowed, index).options.compaction === windowed.options.compaction
   expect([indexOn("v"), indexOn("c"), indexOn("m", "values")].map(isWindowed)).toEqual([true, false, false])
 })
 
-test("the hidden table is compacted like its base and never repaired", () => {
+test("the hidden table is compacted like its base table and is never read-repaired", () => {
   const table = resolveTable(indexTableDescriptor(BASE, indexOn("v")))
   expect(table.kind).toBe("index")
   expect(table.options.readRepair).toBe("NONE")
   expect([table.descriptor.epoch, table.descriptor.truncationEpoch, table.descriptor.indexOf]).toEqual([4, 2, 1000])
 })
 
-test("texts as an index compares them", () => {
+test("the analyzer folds case, normalizes and converts to ASCII", () => {
   const folded = (text: string, options: { caseSensitive?: boolean; normalize?: boolean; ascii?: boolean }): string => {
     const analyzer = { caseSensitive: true, normalize: false, ascii: false, ...options }
     return Buffer.from(analyze({ analyzer, sasi: null }, Buffer.from(text))).toString()

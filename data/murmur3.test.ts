@@ -19,7 +19,7 @@ function tokenText(bytes: Uint8Array, from = 0, length = bytes.length): string {
 const MASK = (1n << 64n) - 1n
 const rotate = (value: bigint, by: bigint): bigint => ((value << by) | (value >> (64n - by))) & MASK
 
-/** MurmurHash3 written down once more, in BigInt and for clarity only. */
+/** A reference implementation of Cassandra's MurmurHash3 token, written with BigInt for clarity rather than speed. */
 function reference(bytes: Uint8Array): string {
   if (bytes.length === 0) return (-(1n << 63n)).toString()
   const c1 = 0x87c37b91114253d5n
@@ -61,13 +61,13 @@ function reference(bytes: Uint8Array): string {
 }
 
 describe("murmur3Token", () => {
-  test("the tokens Cassandra gives", () => {
+  test("returns the same tokens as Cassandra", () => {
     expect(tokenText(Buffer.from("hello"))).toBe("-3758069500696749310")
     expect(tokenText(Buffer.from([0, 0, 0, 1]))).toBe("-4069959284402364209")
     expect(tokenText(Buffer.alloc(0))).toBe("-9223372036854775808")
   })
 
-  test("equals the BigInt form for every length, with bytes of either sign", () => {
+  test("matches the BigInt reference for every length, with bytes of either sign", () => {
     for (let length = 0; length <= 64; length++) {
       fc.assert(
         fc.property(fc.uint8Array({ minLength: length, maxLength: length }), (bytes) => {
@@ -80,7 +80,7 @@ describe("murmur3Token", () => {
     }
   })
 
-  test("equals the driver's", () => {
+  test("matches the driver's tokenizer", () => {
     const driver = new Murmur3Tokenizer()
     fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 200 }), (bytes) => {

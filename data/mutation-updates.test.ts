@@ -16,11 +16,11 @@ function mutation(...tables: number[]): Buffer {
   return Buffer.from(writer.end())
 }
 
-test("the tables a mutation writes, in order", () => {
+test("lists the tables that a mutation writes, in order", () => {
   expect([firstTable(mutation(7, 8)), tablesOf(mutation(7, 8, 9)), tablesOf(mutation())]).toEqual([7, [7, 8, 9], []])
 })
 
-test("updates that are not kept are cut out, the rest is a whole mutation", () => {
+test("keepUpdates removes the rejected updates and leaves a valid mutation", () => {
   const whole = mutation(7, 8, 9)
   expect(keepUpdates(whole, () => true)).toBe(whole)
   expect(keepUpdates(whole, () => false)).toBe(null)

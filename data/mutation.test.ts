@@ -98,7 +98,7 @@ const mutation: fc.Arbitrary<Mutation> = fc.record(
 )
 
 describe("mutations", () => {
-  test("round trip, one behind the other, with the key's token", () => {
+  test("round-trip back to back, with the key's token", () => {
     fc.assert(
       fc.property(fc.array(mutation, { minLength: 1, maxLength: 3 }), (mutations) => {
         const writer = new MutationWriter(16)
@@ -117,7 +117,7 @@ describe("mutations", () => {
     )
   })
 
-  test("cut at any byte: corrupt", () => {
+  test("are reported as corrupt when truncated at any byte", () => {
     fc.assert(
       fc.property(mutation, (item) => {
         const bytes = Buffer.from(write(new MutationWriter(), item))
@@ -163,7 +163,7 @@ describe("mutations", () => {
     }
   })
 
-  test("damaged bytes are corrupt or another mutation, never another error", () => {
+  test("damaged bytes either decode or throw CorruptionError", () => {
     fc.assert(
       fc.property(mutation, fc.nat(), fc.integer({ min: 1, max: 255 }), (item, place, mask) => {
         const bytes = Buffer.from(write(new MutationWriter(), item))
@@ -179,7 +179,7 @@ describe("mutations", () => {
     )
   })
 
-  test("a simple row written without objects has the bytes of the row", () => {
+  test("a simple row written without objects has the same bytes as its object form", () => {
     const whole = arbitraryClustering.filter(({ length }) => length === 16)
     fc.assert(
       fc.property(arbitrarySimpleRow(whole), (row) => {
@@ -208,7 +208,7 @@ describe("mutations", () => {
 
 // ---- Combining.
 
-/** A table whose clustering is two ints, as the arbitrary rows have it. */
+/** Returns a table with two int clustering columns, to match the generated rows. */
 function table(id: number): TableSchema {
   const columns = BASE.descriptor.columns.filter((column) => column.kind !== "clustering")
   const clustering = [0, 1].map((position) => ({
@@ -231,7 +231,10 @@ function table(id: number): TableSchema {
 const tables = new Map([1000, 1001].map((id) => [id, table(id)]))
 const schema = { tableById: (id: number): TableSchema | null => tables.get(id) ?? null }
 
-/** What a replica holds after the mutations: bytes by key, table and place. */
+/**
+ * Returns the state of a replica after it applies the mutations, indexed by partition key, table and position in the
+ * partition.
+ */
 function effect(mutations: readonly Mutation[]): Map<string, string> {
   const found = new Map<string, string>()
   const groups = Map.groupBy(
@@ -271,7 +274,7 @@ function effect(mutations: readonly Mutation[]): Map<string, string> {
 }
 
 describe("combining", () => {
-  test("one mutation per key, in order, that does what all of them do", () => {
+  test("yields one mutation per key, in order, with the same effect as the originals", () => {
     fc.assert(
       fc.property(fc.array(mutation, { minLength: 1, maxLength: 5 }), (mutations) => {
         const writer = new MutationWriter()
@@ -301,7 +304,7 @@ describe("combining", () => {
     )
   })
 
-  test("what a deletion of the batch removes is not written", () => {
+  test("omits rows that a deletion in the same batch shadows", () => {
     const clustering = encodeClustering([Buffer.from([0, 0, 0, 1]), Buffer.from([0, 0, 0, 1])])
     const row = (timestampLow: number): Row => ({
       isStatic: false,
@@ -337,7 +340,7 @@ describe("combining", () => {
     }
   })
 
-  test("distinct keys come back as they are", () => {
+  test("returns mutations with distinct keys unchanged", () => {
     const writer = new MutationWriter()
     for (const key of ["a", "b"]) write(writer, { key: Buffer.from(key), updates: [] })
     const bytes = writer.out.take()
@@ -345,7 +348,7 @@ describe("combining", () => {
     expect(combineMutations(bytes, 2, schema).bytes).toBe(bytes)
   })
 
-  test("mutations of an unknown table stay apart", () => {
+  test("does not combine mutations of an unknown table", () => {
     const writer = new MutationWriter()
     for (let index = 0; index < 2; index++)
       write(writer, {

@@ -48,7 +48,7 @@ const tombstone: fc.Arbitrary<RangeTombstone> = fc.record({
 })
 const POINTS = [0, 1, 2, 3].flatMap((a) => [3, 2, 1, 0].map((b) => prefix(a, b)))
 
-/** The definition: inside by comparing prefixes, nothing else. */
+/** The reference definition of coverage, which only compares the row with the two bounds. */
 function covers(
   { start, startInclusive, end, endInclusive }: Omit<RangeTombstone, "deletion">,
   point: Buffer,
@@ -62,7 +62,7 @@ function rank({ deletion }: RangeTombstone): number {
   return deletion.timestampHigh * 1000 + deletion.timestampLow * 10 + deletion.localDeletionTime
 }
 
-test("the disjoint form covers every row with the strongest deletion, in order, and is the same for every order of arrival", () => {
+test("the disjoint form is sorted, gives each row its strongest deletion, and ignores the order of arrival", () => {
   fc.assert(
     fc.property(
       fc.array(tombstone, { maxLength: 30, size: "max" }),
@@ -90,7 +90,7 @@ test("the disjoint form covers every row with the strongest deletion, in order, 
   )
 })
 
-test("what the partition's deletion covers is left out", () => {
+test("tombstones that the partition deletion shadows are dropped", () => {
   fc.assert(
     fc.property(fc.array(tombstone, { maxLength: 6 }), (tombstones) => {
       const covering = { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 }
@@ -106,14 +106,15 @@ test("a tombstone touches a slice when a row could lie in both", () => {
   fc.assert(
     fc.property(tombstone, tombstone, (each, slice) => {
       const common = POINTS.some((point) => covers(each, point) && covers(slice, point))
-      // Between two rows of this test there is room for others, which a bound may divide: touching may be more, never less.
+      // A bound may fall between two rows of POINTS, so a tombstone can touch a slice without a common row among them.
+      // Only the other direction can be checked.
       if (common) expect(tombstoneTouches(each, slice, compare)).toBe(true)
     }),
     { numRuns: 500 },
   )
 })
 
-test("one more tombstone makes the list that all together make", () => {
+test("adding one tombstone gives the same list as rebuilding it", () => {
   fc.assert(
     fc.property(fc.array(tombstone, { maxLength: 8 }), tombstone, fc.boolean(), (tombstones, added, isCovered) => {
       const covering = isCovered ? { timestampHigh: 0, timestampLow: 1, localDeletionTime: 1 } : null
@@ -125,7 +126,7 @@ test("one more tombstone makes the list that all together make", () => {
   )
 })
 
-test("of disjoint tombstones, those that touch a slice lie together", () => {
+test("the disjoint tombstones that touch a slice are contiguous", () => {
   fc.assert(
     fc.property(fc.array(tombstone, { maxLength: 8 }), tombstone, (tombstones, slice) => {
       const disjoint = disjointRangeTombstones(tombstones, null, compare)

@@ -1,4 +1,4 @@
-// The laws of docs/internals/reconcile.md, by their numbers.
+// Tests the merge laws of docs/internals/reconcile.md. Each title starts with the number of its law.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
@@ -31,7 +31,7 @@ import {
 } from "./testdata/arbitrary-rows.ts"
 
 const row = arbitraryRow()
-/** Versions of one row whose clusterings are equal and may have other bytes. */
+/** Versions of one row. Their clusterings compare as equal but may have different bytes. */
 const rows = fc.array(arbitraryRow(fc.constantFrom("1.5", "1.50", "1.500").map((form) => Buffer.from(form))), {
   minLength: 1,
   maxLength: 5,
@@ -40,7 +40,7 @@ const covering = fc.option(arbitraryDeletion, { freq: 3 })
 
 const text = (merged: Row | null): string => (merged === null ? "nothing" : rowBytes(merged).toString("hex"))
 
-/** Merges by a random tree of merges. */
+/** Merges the rows in a random grouping. */
 function mergeGrouped(parts: readonly Row[], random: () => number): Row | null {
   const pool = [...parts]
   while (pool.length > 1) {
@@ -70,7 +70,7 @@ describe("laws", () => {
     )
   })
 
-  test("M2 associative: nor does their grouping", () => {
+  test("M2 associative: the grouping of versions does not matter", () => {
     fc.assert(
       fc.property(rows, randomness, (list, random) => {
         expect(text(mergeGrouped(list, random))).toBe(text(mergeRows(list, null)))
@@ -89,7 +89,7 @@ describe("laws", () => {
     )
   })
 
-  test("M4 canonical: merged rows that say the same have the same bytes, also through the format", () => {
+  test("M4 canonical: equal merged rows have the same bytes, also after a round trip", () => {
     fc.assert(
       fc.property(rows, (list) => {
         const merged = mergeRows(list, null)
@@ -101,10 +101,10 @@ describe("laws", () => {
     )
   })
 
-  test("M5 a covering deletion is like one of the row, but is not part of the result", () => {
+  test("M5 a covering deletion acts like a row deletion, but is not part of the result", () => {
     fc.assert(
       fc.property(rows, arbitraryDeletion, (list, over) => {
-        // A covering deletion has no clustering, and so no say in which form of it is shown.
+        // A covering deletion has no clustering, so it must not affect which encoding of the clustering the result has.
         const first = { ...(list[0] as Row), clustering: Buffer.from(shownClustering(list)) }
         const inside = mergeRows(
           [...list, { ...first, marker: null, deletion: over, complexDeletions: [], cells: [] }],
@@ -125,7 +125,7 @@ describe("laws", () => {
     )
   })
 
-  test("M6 nothing that is removed stays, and the rest stays", () => {
+  test("M6 the result has exactly the winning cells and marker that no deletion shadows", () => {
     fc.assert(
       fc.property(rows, covering, (list, over) => {
         const merged = mergeRows(list, over)
@@ -166,7 +166,7 @@ describe("laws", () => {
     )
   })
 
-  test("M7 a single version of which nothing is removed is the result itself", () => {
+  test("M7 a single version with nothing to remove is returned as the same object", () => {
     fc.assert(
       fc.property(rows, covering, (list, over) => {
         const merged = mergeRows(list, over)
@@ -191,7 +191,7 @@ describe("laws", () => {
     )
   })
 
-  test("M9 the difference is what lacks: no more, no less", () => {
+  test("M9 the difference is exactly what the existing row lacks", () => {
     fc.assert(
       fc.property(row, fc.array(row, { minLength: 1, maxLength: 5 }), (raw, others) => {
         const existing = mergeRows([raw], null)
@@ -306,7 +306,7 @@ describe("M11 range tombstones", () => {
     { type: nativeType("int"), reversed: false },
     { type: nativeType("int"), reversed: true },
   ])
-  /** Straight from the definition. */
+  /** The reference definition of coverage. */
   const covers = (tombstone: RangeTombstone, place: Buffer): boolean => {
     const start = compare(place, 0, place.length, tombstone.start, 0, tombstone.start.length)
     const end = compare(place, 0, place.length, tombstone.end, 0, tombstone.end.length)
@@ -362,7 +362,7 @@ describe("M11 range tombstones", () => {
     )
   })
 
-  test("what a partition deletion covers is left out", () => {
+  test("tombstones that a partition deletion shadows are dropped", () => {
     fc.assert(
       fc.property(
         lists,

@@ -34,7 +34,7 @@ describe("a resolved schema", () => {
     expect(resolved.keyspaces.get("k")?.types.get("t")?.name).toBe("t")
   })
 
-  test("views hang on their base by name, as the same objects", () => {
+  test("attaches the same view objects to their base table, sorted by name", () => {
     const table = resolved.table("k", "base")
     expect(table?.views.map((item) => item.name)).toEqual(["y", "z"])
     expect(table?.views[0]).toBe(resolved.table("k", "y"))
@@ -42,7 +42,7 @@ describe("a resolved schema", () => {
     expect(table?.views[0]?.views).toEqual([])
   })
 
-  test("takes over the tables that are as before, unless they have or had views", () => {
+  test("reuses unchanged tables from the previous schema, unless they have or had views", () => {
     const [plain, altered] = [
       { ...base, id: 1003, name: "plain" },
       { ...base, id: 1004, name: "altered" },
@@ -57,7 +57,7 @@ describe("a resolved schema", () => {
     expect(after(second, base).table("k", "base")?.views).toEqual([])
   })
 
-  test("system keyspaces are part of it, but not of its version", () => {
+  test("includes system keyspaces, which do not affect its version", () => {
     const system = {
       name: "system",
       durableWrites: true,
@@ -78,7 +78,7 @@ describe("a resolved schema", () => {
 })
 
 describe("a resolved table", () => {
-  test("sorts its columns: keys by position, the others by name, hidden ones apart", () => {
+  test("sorts key columns by position and others by name, and lists hidden ones separately", () => {
     const column = (id: number, name: string, kind: ColumnDescriptor["kind"], position: number): ColumnDescriptor => ({
       id,
       name,
@@ -107,7 +107,7 @@ describe("a resolved table", () => {
     expect(table.columnByName.has("h")).toBe(false)
   })
 
-  test("a column id that is used twice is a bug", () => {
+  test("rejects a duplicate column id", () => {
     expect(() =>
       resolveTable({
         ...base,
@@ -131,7 +131,7 @@ describe("the version", () => {
     expect(schemaVersion(changed)).not.toBe(version)
   })
 
-  test("reads a table once, however many schemas have it, and tells a table that differs", () => {
+  test("hashes a table once across schemas, and changes when a table changes", () => {
     let reads = 0
     const watched = new Proxy(base, { ownKeys: (table) => (reads++, Reflect.ownKeys(table)) })
     const versionOf = (...tables: TableDescriptor[]): string =>
@@ -146,7 +146,7 @@ describe("the version", () => {
     expect(reads).toBe(1)
   })
 
-  test("canonical JSON", () => {
+  test("uses canonical JSON", () => {
     expect(canonicalJson({ b: [1, { d: null, c: "x" }], a: true, u: undefined })).toBe(
       '{"a":true,"b":[1,{"c":"x","d":null}]}',
     )

@@ -38,7 +38,7 @@ function tombstoneBytes(tombstone: RangeTombstone): Buffer {
   return out.take()
 }
 
-/** Decodes; null for a CorruptionError. Any other error fails the test. */
+/** Runs `decode`, and returns null if it throws CorruptionError. Any other error fails the test. */
 function tryDecode<T>(decode: () => T): T | null {
   try {
     return decode()
@@ -49,7 +49,7 @@ function tryDecode<T>(decode: () => T): T | null {
 }
 
 describe("rows", () => {
-  test("round trip, one behind the other", () => {
+  test("round-trip back to back", () => {
     fc.assert(
       fc.property(fc.array(anyRow, { minLength: 1, maxLength: 3 }), (rows) => {
         const out = new ByteWriter(8)
@@ -62,8 +62,8 @@ describe("rows", () => {
     )
   })
 
-  // Elements of sets and keys of maps: 65,535 bytes have a size of 16 bits, more have one of 32.
-  test.each([65_535, 65_536, 200_000])("a path of %i bytes, and the cell behind it", (size) => {
+  // A cell path is a set element or a map key. Its length takes 16 bits up to 65,535 bytes, and 32 bits above that.
+  test.each([65_535, 65_536, 200_000])("a cell path of %i bytes round-trips and can be skipped", (size) => {
     const time = { timestampHigh: 0, timestampLow: 5, ttlSeconds: 0 }
     const cells = [
       { ...time, column: 3, path: Buffer.alloc(size, 1), kind: CELL_KIND.tombstone, expiresAt: 7, value: null },
@@ -80,7 +80,7 @@ describe("rows", () => {
     }
     const bytes = rowBytes(row)
     expect(decodeRow(new ByteReader(bytes))).toEqual(row)
-    // As those walk the cells who do not decode them.
+    // Step over the cells in the same way as the code that scans rows without decoding them.
     const first = clusteringEnd(bytes, 0) + 6
     const second = behindPath(bytes, first + 15, bytes[first + 2] as number)
     const third = behindPath(bytes, second + 11, bytes[second + 2] as number)
@@ -91,7 +91,7 @@ describe("rows", () => {
     ])
   })
 
-  test("a row cut at any byte is corrupt", () => {
+  test("a row truncated at any byte is corrupt", () => {
     fc.assert(
       fc.property(anyRow, (row) => {
         const bytes = rowBytes(row)
@@ -102,7 +102,7 @@ describe("rows", () => {
     )
   })
 
-  test("damaged bytes are corrupt or another row, never another error", () => {
+  test("damaged bytes either decode or throw CorruptionError", () => {
     fc.assert(
       fc.property(anyRow, fc.nat(), fc.integer({ min: 1, max: 255 }), (row, place, mask) => {
         const bytes = rowBytes(row)
@@ -146,7 +146,7 @@ describe("rows", () => {
     expect(() => decodeRow(new ByteReader(bytes))).toThrow("expected a cell kind, found 3")
   })
 
-  test("a row is SIMPLE whenever it can be", () => {
+  test("a row uses the SIMPLE encoding whenever it can", () => {
     fc.assert(
       fc.property(arbitrarySimpleRow(arbitraryClustering), (row) => {
         expect(itemFlags(rowBytes(row), 0) & FLAG.simple).toBe(FLAG.simple)
@@ -185,7 +185,7 @@ describe("rows", () => {
     )
   })
 
-  test("a range tombstone is no row", () => {
+  test("a range tombstone does not decode as a row", () => {
     fc.assert(
       fc.property(arbitraryRangeTombstone, (tombstone) => {
         expect(() => decodeRow(new ByteReader(tombstoneBytes(tombstone)))).toThrow(CorruptionError)
@@ -202,7 +202,7 @@ describe("range tombstones", () => {
       }),
     )
   })
-  test("cut at any byte, or a row: corrupt", () => {
+  test("are reported as corrupt when truncated at any byte, or when the bytes are a row", () => {
     fc.assert(
       fc.property(arbitraryRangeTombstone, anyRow, (tombstone, row) => {
         const bytes = tombstoneBytes(tombstone)
@@ -215,7 +215,7 @@ describe("range tombstones", () => {
   })
 })
 
-test("clusterings", () => {
+test("clusterings round-trip", () => {
   fc.assert(
     fc.property(fc.array(fc.uint8Array({ maxLength: 5 }), { maxLength: 4 }), (values) => {
       expect(decodeClustering(encodeClustering(values)).map((value) => [...value])).toEqual(

@@ -26,7 +26,7 @@ const small = fc.bigInt({ min: -4n, max: 4n })
 const tokenFor = (value: bigint): Token => ({ high: highOfBigInt(value), low: lowOfBigInt(value) })
 
 describe("64-bit halves", () => {
-  test("compare as the numbers do, and give their text", () => {
+  test("compare and print like the 64-bit numbers", () => {
     fc.assert(
       fc.property(int64, int64, (a, b) => {
         const sign = compareInt64(highOfBigInt(a), lowOfBigInt(a), highOfBigInt(b), lowOfBigInt(b))
@@ -47,7 +47,7 @@ describe("64-bit halves", () => {
 })
 
 describe("tokens", () => {
-  test("text round trip, and what is not a token", () => {
+  test("round-trip as text, and invalid text is rejected", () => {
     fc.assert(
       fc.property(int64, (value) => {
         expect(formatToken(tokenFor(value))).toBe(value.toString())
@@ -60,7 +60,7 @@ describe("tokens", () => {
     expect(formatToken(tokenOf(Buffer.from("hello")))).toBe("-3758069500696749310")
   })
 
-  test("a range holds what lies in (start, end], around the end of the ring too", () => {
+  test("a range contains the tokens in (start, end], also when it wraps around", () => {
     fc.assert(
       fc.property(small, small, small, (start, end, value) => {
         const range = { start: tokenFor(start), end: tokenFor(end) }
@@ -73,7 +73,7 @@ describe("tokens", () => {
     )
   })
 
-  test("the full range and ranges that end with the ring", () => {
+  test("the full range contains every token, and a range that ends at MIN_TOKEN does not wrap", () => {
     const everything: Token[] = [-5n, 0n, (1n << 63n) - 1n].map(tokenFor)
     for (const token of everything) {
       expect(rangeContains(FULL_RANGE, token.high, token.low)).toBe(true)
@@ -110,7 +110,7 @@ describe("tokens", () => {
 })
 
 describe("partition keys", () => {
-  test("values come back, for one column and for several", () => {
+  test("round-trip with one column and with several", () => {
     fc.assert(
       fc.property(fc.array(fc.uint8Array({ maxLength: 20 }), { minLength: 1, maxLength: 4 }), (values) => {
         const key = serializePartitionKey(values)
@@ -120,10 +120,10 @@ describe("partition keys", () => {
       }),
     )
   })
-  test("the composite form is Cassandra's", () => {
+  test("use Cassandra's composite encoding", () => {
     expect(serializePartitionKey([Buffer.from("ab"), Buffer.from([7])]).toString("hex")).toBe("000261620000010700")
   })
-  test("a key cut anywhere is corrupt", () => {
+  test("a key truncated at any byte is corrupt", () => {
     const key = serializePartitionKey([Buffer.from("abc"), Buffer.from("de")])
     for (let size = 0; size < key.length; size++)
       expect(() => splitPartitionKey(2, key.subarray(0, size))).toThrow(CorruptionError)

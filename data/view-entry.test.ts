@@ -1,5 +1,8 @@
-// The rules of docs/internals/views.md on real rows: the golden vectors in every order of mutations, law L1 against a model of the
-// merge in plain objects, and visibility against the query recomputed from the base row.
+// Tests the rules of docs/internals/views.md on real rows, in three ways:
+//
+// - The golden vectors are applied in every order of their mutations.
+// - The merge of entries (law L1) is compared with a model that uses plain objects.
+// - The visible rows (law L2) are compared with the view's query, evaluated on the base row.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../runtime/pure.ts"
@@ -34,7 +37,7 @@ interface Replica {
   readonly sent: Sends
 }
 
-/** A base replica applies a write and sends an entry to every key that must hear of it. */
+/** Simulates a base replica that applies a write and sends an entry to every affected view key. */
 function apply(view: TableSchema, replica: Replica, incoming: Row): Replica {
   const merged = mergeRows(replica.row === null ? [incoming] : [replica.row, incoming], null) as Row
   const sent = new Map(replica.sent)
@@ -54,7 +57,7 @@ function apply(view: TableSchema, replica: Replica, incoming: Row): Replica {
   return { row: merged, sent }
 }
 
-/** Merges entries by a random tree of merges, in random order. */
+/** Merges the entries in a random order and grouping. */
 function mergeGrouped(view: TableSchema, entries: readonly Row[], random: () => number): Row {
   const pool = [...entries]
   for (let at = pool.length - 1; at > 0; at--) {
@@ -69,7 +72,7 @@ function mergeGrouped(view: TableSchema, entries: readonly Row[], random: () => 
   return pool[0] as Row
 }
 
-/** A small generator with a seed, for loops where fast-check would be too slow. */
+/** A small seeded random generator (xorshift), for loops in which fast-check would be too slow. */
 function generator(seed: number): () => number {
   let state = seed >>> 0 || 1
   return () => {
@@ -80,7 +83,7 @@ function generator(seed: number): () => number {
   }
 }
 
-/** What readers see at the time, as the golden file writes it. */
+/** Returns the view rows that readers see at time `now`, in the format of the golden file. */
 function shown(
   view: TableSchema,
   keys: number,
@@ -103,7 +106,7 @@ function shown(
   return result
 }
 
-/** The definition: the view's rows straight from the merged base row. */
+/** The oracle: evaluates the view's query directly on the merged base row. */
 function evaluate(definition: ViewDefinition, base: Row | null, now: number): Shown {
   if (base === null) return {}
   const value = (name: BaseColumn): string | null => {
@@ -178,7 +181,7 @@ describe("golden vectors", () => {
     )
   })
 
-  test("with two base replicas that meet the writes in different orders and send at random times", () => {
+  test("with two base replicas that receive the writes in different orders and send at random times", () => {
     const random = generator(4711)
     for (const { definition, mutations, expected } of VECTORS) {
       const view = makeView(definition)
@@ -192,7 +195,7 @@ describe("golden vectors", () => {
             sent: new Map(),
           })
           for (const [text, { key, entries }] of replica.sent) {
-            // Coalesced obligations: of the entries for a key only the last is sure to be sent.
+            // Obligations are coalesced, so only the last entry for a key is guaranteed to be sent.
             const last = projectEntry(BASE, view, rowView(replica.row as Row), key)
             const delivered = [...entries.filter(() => random() < 0.5), last]
             all.set(text, { key, entries: [...(all.get(text)?.entries ?? []), ...delivered] })
@@ -210,7 +213,10 @@ describe("golden vectors", () => {
 
 // ---- Law L1, against the model in testing-view-model.ts.
 
-/** The model's row on the real side. Its clock's zero is at timestamp 10, so that D = -1 is no deletion. */
+/**
+ * Converts a model row to a real row. Timestamps are shifted by 10. In the model, D = -1 means that the row has no
+ * deletion.
+ */
 function realRow(row: ModelRow): Row {
   const stamp = (ts: number): { timestampHigh: number; timestampLow: number } => ({
     timestampHigh: 0,
@@ -242,7 +248,7 @@ function realRow(row: ModelRow): Row {
   }
 }
 
-/** What an entry says, in the model's terms. */
+/** Converts an entry to the model's representation. */
 function describeEntry(view: TableSchema, entry: Row): unknown {
   const descriptor = view.view!
   const baseName = (id: number): string => Object.entries(BASE_ID).find(([, column]) => column === id)?.[0] as string
@@ -339,7 +345,7 @@ describe.each(SHAPES)("L1 with %s", (_name, definition) => {
   const viewKey = definition.keys.length > 0 ? [...key.map((value) => Buffer.from(value)), P, Q] : [Q, P]
   const project = (row: ModelRow): Row => projectEntry(BASE, view, rowView(realRow(row)), viewKey)
 
-  test("projection and merge are the model's", () => {
+  test("projection and merge match the model", () => {
     fc.assert(
       fc.property(fc.array(modelRow, { minLength: 1, maxLength: 4 }), (rows) => {
         const models = rows.map((row) => modelProject(definition, row, key))
@@ -351,7 +357,7 @@ describe.each(SHAPES)("L1 with %s", (_name, definition) => {
     )
   })
 
-  test("commutative, associative, idempotent, to the byte", () => {
+  test("the merge is commutative, associative and idempotent, byte for byte", () => {
     fc.assert(
       fc.property(fc.array(modelRow, { minLength: 1, maxLength: 5 }), fc.integer(), (rows, seed) => {
         const entries = rows.map(project)
@@ -366,7 +372,7 @@ describe.each(SHAPES)("L1 with %s", (_name, definition) => {
   })
 })
 
-// ---- Convergence: after all writes have reached a base replica, the view is the query.
+// ---- Convergence: once all writes have reached a base replica, the view equals its query.
 
 const mutation: fc.Arbitrary<Row> = fc
   .record({
@@ -450,7 +456,7 @@ const CONVERGING: readonly (readonly [string, ViewDefinition])[] = [
 describe.each(CONVERGING)("L2 with %s", (_name, definition) => {
   const view = makeView(definition)
 
-  test("what base replicas have sent shows the query's rows, at every time", () => {
+  test("the entries sent by base replicas show the query's rows at any read time", () => {
     fc.assert(
       fc.property(fc.array(mutation, { minLength: 1, maxLength: 7 }), fc.integer(), (writes, seed) => {
         const random = generator(seed)
@@ -506,24 +512,24 @@ describe("keys to notify", () => {
     return keysToNotify(BASE, table, old === null ? null : rowView(old), rowView(toRow(incoming)), rowView(merged))
   }
 
-  test("the old key and the new one", () =>
+  test("include the old key and the new key", () =>
     expect(texts(keys(view, { ts: 1, set: { a: 1 } }, { ts: 2, set: { a: 2 } }), 1)).toEqual(["1", "2"]))
-  test("rule L: also the key of a write that loses, and of one that a deletion covers", () => {
+  test("rule L: include the key of a write that loses or that a deletion shadows", () => {
     expect(texts(keys(view, { ts: 5, set: { a: 1 } }, { ts: 2, set: { a: 2 } }), 1)).toEqual(["1", "2"])
     expect(texts(keys(view, { ts: 5, deleteRow: true }, { ts: 2, set: { a: 2 } }), 1)).toEqual(["2"])
   })
-  test("R3: a write that changes nothing", () =>
+  test("R3: include the key of a write that changes nothing", () =>
     expect(texts(keys(view, { ts: 1, set: { a: 1 } }, { ts: 1, set: { a: 1 } }), 1)).toEqual(["1"]))
-  test("two new key columns: every mixture of old and new", () =>
+  test("include every combination of old and new values of two new key columns", () =>
     expect(texts(keys(two, { ts: 5, set: { a: 1, b: 1 } }, { ts: 2, set: { a: 2, b: 2 } }), 2)).toEqual([
       "1,1",
       "1,2",
       "2,1",
       "2,2",
     ]))
-  test("the whole key in the view's order", () =>
+  test("are whole keys, in the view's column order", () =>
     expect(keys(view, null, { ts: 1, set: { a: 1 } }).map((key) => key.map(String))).toEqual([["1", "p1", "q1"]]))
-  test("none when no version satisfies the filter, all when one does", () => {
+  test("are empty if no version satisfies the filter, and complete if one does", () => {
     const filtered = makeView({ keys: ["a"], select: ["b"], filters: [{ column: "f", operator: "=", value: "on" }] })
     expect(texts(keys(filtered, { ts: 1, set: { a: 1, f: "off" } }, { ts: 2, set: { a: 2 } }), 1)).toEqual([])
     expect(texts(keys(filtered, { ts: 1, set: { a: 1, f: "on" } }, { ts: 2, set: { a: 2, f: "off" } }), 1)).toEqual([
@@ -535,7 +541,7 @@ describe("keys to notify", () => {
       "2",
     ])
   })
-  test("a static row has none", () => {
+  test("are empty for a static row", () => {
     const row = { ...toRow({ ts: 1, set: { a: 1 } }), isStatic: true, clustering: Buffer.alloc(0) }
     expect(keysToNotify(BASE, view, null, rowView(row), rowView(row))).toEqual([])
   })
@@ -548,7 +554,7 @@ test("an entry of a simple base row is a simple row", () => {
   expect(rowBytes(entry)[4]! & 2).toBe(2)
 })
 
-test("an entry with garbage in its context is not shown", () => {
+test("an entry is hidden if its context does not match or its witness is missing", () => {
   const view = makeView({ keys: ["a"], select: ["b"] })
   const key = [Buffer.from("1"), P, Q]
   const entry = projectEntry(BASE, view, rowView(toRow({ ts: 5, set: { a: 1, b: 2 } })), key)

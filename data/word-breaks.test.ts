@@ -18,7 +18,7 @@ test.each([
   expect(splitWords(text)).toEqual(words)
 })
 
-test("words lie in the text one behind the other, and between them are no letters or digits", () => {
+test("words appear in text order, with no letters or digits between them", () => {
   const character = fc.oneof(
     fc.constantFrom(..."abZ19_.,:;'\" -"),
     fc.constantFrom(..."éßΑ日カひไב٠\u0301\u200b😀"),

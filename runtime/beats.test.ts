@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { Scheduler } from "./simulated/scheduler.ts"
 import { SimulatedClock } from "./simulated/simulated-clock.ts"
 
-test("periods that began at different times wake a process together", async () => {
+test("periodic timers started at different times fire together", async () => {
   const clock = new SimulatedClock()
   const calls: string[] = []
   for (const periodMs of [200, 400, 1000]) {
@@ -23,7 +23,7 @@ test("periods that began at different times wake a process together", async () =
   expect(clock.scheduler.eventCount).toBe(5)
 })
 
-test("processes beat by the time of day at their start, whatever is done to it later", async () => {
+test("ticks are aligned to the wall clock at process start, and ignore later clock changes", async () => {
   const scheduler = new Scheduler()
   await scheduler.run(70)
   const [right, ahead] = [new SimulatedClock({ scheduler }), new SimulatedClock({ scheduler, skewMicros: 30_000 })]
@@ -34,7 +34,7 @@ test("processes beat by the time of day at their start, whatever is done to it l
   expect(times).toEqual([170, 200, 370, 400])
 })
 
-test("after a pause there is one call, which says how late it is, and none right behind it", async () => {
+test("after a pause a timer fires once, reports its delay, and skips a tick that would follow too soon", async () => {
   const clock = new SimulatedClock()
   const calls: (readonly number[])[] = []
   clock.every(200, (lateMs) => calls.push([clock.monotonicMs(), lateMs]))
@@ -48,13 +48,13 @@ test("after a pause there is one call, which says how late it is, and none right
   ])
 })
 
-test("nothing is left to wait for when all are cancelled", () => {
+test("no wake-up remains scheduled after all timers are cancelled", () => {
   const clock = new SimulatedClock()
   for (const timer of [clock.every(200, () => undefined), clock.every(1000, () => undefined)]) clock.cancel(timer)
   expect(clock.scheduler.nextMicros).toBe(Infinity)
 })
 
-test("a call that takes long makes those behind it late, and they are told so", async () => {
+test("a slow callback delays the following ones, which are passed the delay", async () => {
   const clock = new SimulatedClock()
   const late: number[] = []
   clock.every(1000, () => clock.scheduler.jump(4_000_000))
@@ -63,7 +63,7 @@ test("a call that takes long makes those behind it late, and they are told so", 
   expect(late.slice(0, 5)).toEqual([0, 0, 0, 0, 4000])
 })
 
-test("at rest short periods come once a second, and are back at once afterwards", async () => {
+test("short periods slow to one second while quiescent, and resume immediately afterwards", async () => {
   const clock = new SimulatedClock()
   const calls: string[] = []
   for (const periodMs of [200, 3000])

@@ -1,4 +1,4 @@
-// One suite for client sockets of the operating system and those in memory.
+// One suite that runs against both the real client sockets and the simulated ones.
 import * as net from "node:net"
 import { afterEach, describe, expect, it } from "vitest"
 import type { ByteConnection, ByteHandlers, ByteListener } from "./byte-listener.ts"
@@ -8,7 +8,7 @@ import { SimulatedByteHub } from "./simulated/simulated-byte-listener.ts"
 import { SimulatedClock } from "./simulated/simulated-clock.ts"
 import { SimulatedRandom } from "./simulated/simulated-random.ts"
 
-/** What one side of a connection has seen. */
+/** One end of a connection. It records the events that it receives. */
 class Side implements ByteHandlers {
   connection: ByteConnection | null = null
   received = ""
@@ -130,7 +130,7 @@ describe.each([
     expect(client.received).toBe("answer")
   })
 
-  it("is told to wait when the peer does not read, and told when it may go on", async () => {
+  it("write returns false when the peer does not read, and drain follows when it reads again", async () => {
     const { server, client, until } = await connected(create)
     client.connection!.pause()
     const piece = Buffer.alloc(64 * 1024, "x")
@@ -146,7 +146,7 @@ describe.each([
     await until(() => server.drains === 1 && client.receivedBytes === written)
   })
 
-  it("stops and restarts data", async () => {
+  it("pauses and resumes reading", async () => {
     const { server, client, until } = await connected(create)
     server.onData = () => server.connection!.pause()
     client.write("a")
@@ -176,7 +176,7 @@ describe.each([
     expect(server.callsAfterClose).toBe(0)
   })
 
-  it("closes when the client does, once", async () => {
+  it("closes once when the client closes", async () => {
     const { server, client, until } = await connected(create)
     client.write("bye")
     client.connection!.end()
@@ -196,7 +196,7 @@ describe.each([
     expect(server.callsAfterClose).toBe(0)
   })
 
-  it("destroys at once, and calls close all the same", async () => {
+  it("destroys a connection immediately, and still calls close", async () => {
     const { server, client, until } = await connected(create)
     server.connection!.destroy()
     server.connection!.destroy()
@@ -209,7 +209,7 @@ describe.each([
     await expect(another().listen("127.0.0.1", port, () => new Side())).rejects.toMatchObject({ code: "EADDRINUSE" })
   })
 
-  it("stops: nobody can connect, and what is open is destroyed; the port is free again", async () => {
+  it("stop refuses new connections, destroys open ones and frees the port", async () => {
     const { listener, another, server, client, until, port, connect } = await connected(create)
     await listener.stop()
     await until(() => client.closes === 1 && server.closes === 1)
@@ -226,7 +226,7 @@ describe.each([
 })
 
 describe("simulated byte listener", () => {
-  it("cuts the stream at arbitrary places", async () => {
+  it("splits the stream at arbitrary offsets", async () => {
     const { server, client, until } = await connected(simulated)
     const pieces: number[] = []
     server.onData = (text) => pieces.push(text.length)
@@ -238,7 +238,7 @@ describe("simulated byte listener", () => {
     expect(server.received).toBe("0123456789".repeat(50))
   })
 
-  it("closes the clients of a process that dies, and calls nothing in it", async () => {
+  it("closes the client connections of a killed process without calling its handlers", async () => {
     const { hub, until } = simulated()
     const clock = new SimulatedClock({ scheduler: hub.scheduler })
     const listener = hub.listener(clock)

@@ -1,4 +1,4 @@
-// One suite for the real and the simulated clock, then what only simulated time can do.
+// One suite that runs against every clock, followed by tests specific to each implementation.
 import { afterEach, describe, expect, it } from "vitest"
 import type { Clock } from "./clock.ts"
 import { MovableClock } from "./real/movable-clock.ts"
@@ -31,7 +31,7 @@ describe.each([
   ["movable", () => real(new MovableClock())],
   ["simulated", simulated],
 ] as const)("%s clock", (_name, create) => {
-  it("tells exact integer microseconds of wall time", () => {
+  it("returns wall time as integer microseconds", () => {
     const { clock } = create()
     const now = clock.nowMicros()
     expect(Number.isSafeInteger(now)).toBe(true)
@@ -53,11 +53,12 @@ describe.each([
     }
   })
 
-  it("calls back once, and not before the time", async () => {
+  it("calls back once, and never early", async () => {
     const { clock, until } = create()
     const start = clock.monotonicMs()
     const calledAfterMs: number[] = []
-    // Some of the delay is used up before the timer is set within the turn: it counts from the call all the same.
+    // Spend time in this event loop iteration before setting the timers. Their delays must count from the call, not
+    // from the start of the iteration.
     while (!(clock instanceof SimulatedClock) && clock.monotonicMs() < start + 5) {
       /* computing */
     }
@@ -68,7 +69,7 @@ describe.each([
     for (const lateMs of calledAfterMs) expect(lateMs).toBeGreaterThanOrEqual(0)
   })
 
-  it("calls back in the order of the times", async () => {
+  it("calls back in deadline order", async () => {
     const { clock, until } = create()
     const order: number[] = []
     for (const delayMs of [30, 10, 20]) clock.after(delayMs, () => order.push(delayMs))
@@ -76,7 +77,7 @@ describe.each([
     expect(order).toEqual([10, 20, 30])
   })
 
-  it("does not call what was cancelled, and takes a second cancel", async () => {
+  it("does not call a cancelled timer, and allows cancelling twice", async () => {
     const { clock, until } = create()
     const called: string[] = []
     const timer = clock.after(1, () => called.push("cancelled"))
@@ -88,7 +89,7 @@ describe.each([
     expect(called).toEqual(["kept"])
   })
 
-  it("runs the end of a turn after the promise jobs and before any timer", async () => {
+  it("runs atTurnEnd callbacks in order, after promise jobs", async () => {
     const { clock, until } = create()
     const order: string[] = []
     clock.after(0, () => order.push("timer"))
@@ -99,11 +100,11 @@ describe.each([
       .then(() => order.push("job of a job"))
     order.push("now")
     await until(() => order.length === 6)
-    // A real timer may be due before the check phase; everything else is in order.
+    // A real timer may fire before Node's check phase, so only the order of the other callbacks is asserted.
     expect(order.filter((what) => what !== "timer")).toEqual(["now", "job", "job of a job", "turn end 1", "turn end 2"])
   })
 
-  it("calls what is asked for at the end of a turn within one, in a later one", async () => {
+  it("defers an atTurnEnd callback that another one registers", async () => {
     const { clock, until } = create()
     const order: string[] = []
     clock.atTurnEnd(() => {
@@ -114,7 +115,7 @@ describe.each([
     expect(order).toEqual(["first", "later"])
   })
 
-  it("ends one turn after the other, calling each callback once", async () => {
+  it("calls each atTurnEnd callback once over successive event loop iterations", async () => {
     const { clock, until } = create()
     const order: number[] = []
     for (const turn of [1, 2, 3]) {
@@ -124,7 +125,7 @@ describe.each([
     expect(order).toEqual([1, 2, 3])
   })
 
-  it("calls again and again until that is cancelled, also from within", async () => {
+  it("repeats a periodic timer until it is cancelled, even from its own callback", async () => {
     const { clock, until } = create()
     const counts = { cancelled: 0, kept: 0 }
     const cancelled = clock.every(2, () => {
@@ -154,7 +155,7 @@ describe("real clock", () => {
     Date.now = realNow
   })
 
-  it("follows the wall clock when somebody sets it", () => {
+  it("follows a change of the system clock", () => {
     const clock = new RealClock()
     const before = clock.nowMicros()
     Date.now = () => realNow() + 3_600_000
@@ -163,7 +164,7 @@ describe("real clock", () => {
     expect(clock.nowMicros() - before).toBeLessThan(60_000_000)
   })
 
-  it("is not put back by a pause between its looks at the two clocks", () => {
+  it("is not set back by a pause between reading the wall clock and the monotonic clock", () => {
     Date.now = () => {
       Date.now = realNow
       const wallMs = realNow()
@@ -175,13 +176,13 @@ describe("real clock", () => {
     expect(clock.nowMicros() / 1000).toBeGreaterThan(wallMs - 1.5)
   })
 
-  it("takes a delay longer than setTimeout does", async () => {
+  it("supports delays beyond the limit of setTimeout", async () => {
     const clock = new RealClock()
     let called = false
     const timer = clock.after(40 * 86_400_000, () => {
       called = true
     })
-    // setTimeout would take such a delay for 1 ms.
+    // setTimeout would treat such a delay as 1 ms.
     await clock.sleep(10)
     clock.cancel(timer)
     expect(called).toBe(false)
@@ -189,7 +190,7 @@ describe("real clock", () => {
 })
 
 describe("movable clock", () => {
-  it("is off by what it is told, and goes on as before otherwise", () => {
+  it("shifts wall time by the given offset without affecting monotonic time", () => {
     const clock = new MovableClock()
     const [wall, monotonic] = [clock.nowMicros(), clock.monotonicMs()]
     clock.move(-3000, 0)
@@ -199,7 +200,7 @@ describe("movable clock", () => {
     expect(clock.nowMicros()).toBeGreaterThanOrEqual(wall)
   })
 
-  it("calls what was due in time that it is told has passed, in order, and the rest when it is due", async () => {
+  it("fires timers in order when moved past their deadlines, and keeps later ones", async () => {
     const clock = new MovableClock()
     const [wall, monotonic] = [clock.nowMicros(), clock.monotonicMs()]
     const called: string[] = []
@@ -223,7 +224,7 @@ describe("movable clock", () => {
 })
 
 describe("simulated clock", () => {
-  it("starts at a fixed time and stands still while there is something to compute", async () => {
+  it("starts at a fixed time and does not advance while promise jobs are pending", async () => {
     const clock = new SimulatedClock()
     expect(clock.nowMicros()).toBe(SIMULATION_START_MICROS)
     const seen: number[] = []
@@ -237,7 +238,7 @@ describe("simulated clock", () => {
     expect(clock.monotonicMs()).toBe(20)
   })
 
-  it("ends the turn once for all events of one microsecond", async () => {
+  it("runs atTurnEnd callbacks after all events of the same microsecond", async () => {
     const clock = new SimulatedClock()
     const order: string[] = []
     for (const name of ["a", "b"]) {
@@ -250,7 +251,7 @@ describe("simulated clock", () => {
     expect(order).toEqual(["a", "b", "end a", "end b"])
   })
 
-  it("fires nothing of a killed process", async () => {
+  it("does not fire the timers of a killed process", async () => {
     const clock = new SimulatedClock()
     const other = new SimulatedClock({ scheduler: clock.scheduler })
     const called: string[] = []
@@ -261,7 +262,7 @@ describe("simulated clock", () => {
     expect(called).toEqual(["alive"])
   })
 
-  it("says that a condition can no longer come true", async () => {
+  it("throws when a condition can no longer become true", async () => {
     const clock = new SimulatedClock()
     clock.after(5, () => {})
     await expect(clock.run(() => false)).rejects.toThrow(SimulationStuck)
@@ -271,7 +272,7 @@ describe("simulated clock", () => {
     await expect(clock.run(() => false, { maxMs: 0.5, maxEvents: 100_000 })).rejects.toThrow("the time is up")
   })
 
-  it("tells its own wall time", () => {
+  it("applies its skew to wall time only", () => {
     const clock = new SimulatedClock({ skewMicros: -250 })
     expect(clock.nowMicros()).toBe(SIMULATION_START_MICROS - 250)
     expect(clock.monotonicMs()).toBe(0)

@@ -1,4 +1,5 @@
-// One suite for the real and the simulated disk, then the lock files of real processes. Faults: simulated/simulated-disk.test.ts.
+// One suite that runs against the real and the simulated disk, followed by tests of lock files with real processes.
+// Simulated faults are tested in simulated/simulated-disk.test.ts.
 import { spawn } from "node:child_process"
 import * as fs from "node:fs"
 import * as os from "node:os"
@@ -15,7 +16,7 @@ interface Subject {
   readonly disk: Disk
   /** An empty directory. */
   readonly at: string
-  /** Waits for the call of `done`. */
+  /** Calls `start`, and resolves when it calls `done`. */
   finish<T>(
     start: (done: (error: DiskError | null, value?: T) => void) => void,
   ): Promise<{ error: DiskError | null; value: T | undefined }>
@@ -40,7 +41,7 @@ function real(): Subject {
   }
 }
 
-/** With no fault set. */
+/** A FaultyDisk with no fault set. */
 function faulty(): Subject {
   const subject = real()
   return { ...subject, disk: new FaultyDisk(subject.disk) }
@@ -94,7 +95,7 @@ describe.each([
   ["faulty", faulty],
   ["simulated", simulated],
 ] as const)("%s disk", (_name, create) => {
-  it("appends, and takes the bytes before it returns", () => {
+  it("appends, and copies the bytes before it returns", () => {
     const { disk, at } = create()
     const file = disk.appendFile(`${at}/log`)
     const bytes = Buffer.from("one")
@@ -111,7 +112,7 @@ describe.each([
     expect(read(disk, `${at}/log`)).toBe("one two!")
   })
 
-  it("cuts a file at opening, and fills up to a length beyond its end", () => {
+  it("truncates or zero-extends a file when opening it", () => {
     const { disk, at } = create()
     write(disk, `${at}/log`, "0123456789")
     const file = disk.appendFile(`${at}/log`, { truncateTo: 4 })
@@ -122,7 +123,7 @@ describe.each([
     expect(read(disk, `${at}/log`)).toBe("0123x\0\0")
   })
 
-  it("writes at any place, over what is there and behind it", async () => {
+  it("writes at any offset, overwriting or extending the file", async () => {
     const { disk, at, finish } = create()
     write(disk, `${at}/segment`, "0123456789")
     const file = disk.writeFile(`${at}/segment`)
@@ -146,7 +147,7 @@ describe.each([
     made.close()
   })
 
-  it("reads parts, and fewer bytes at the end only", async () => {
+  it("reads ranges, with a short read only at the end of the file", async () => {
     const { disk, at, finish } = create()
     write(disk, `${at}/file`, "0123456789")
     const file = disk.readFile(`${at}/file`)
@@ -223,7 +224,7 @@ describe.each([
     expect(disk.list(`${at}/c`)).toEqual(["d"])
   })
 
-  it("makes directories with parents, again and again", () => {
+  it("creates directories with their parents, idempotently", () => {
     const { disk, at } = create()
     disk.makeDirectory(`${at}/a/b/c`)
     disk.makeDirectory(`${at}/a/b/c`)
@@ -241,7 +242,7 @@ describe.each([
     disk.rename(`${at}/a`, `${at}/b`)
     expect(disk.list(at)).toEqual(["b"])
     expect(read(disk, `${at}/b`)).toBe("new")
-    // Who has the old file open still reads it.
+    // A reader that already has the old file open can still read it.
     const into = Buffer.alloc(3)
     open.readNow(into, 0)
     expect(into.toString()).toBe("old")
@@ -266,7 +267,7 @@ describe.each([
     expect(disk.exists(`${at}/a`)).toBe(false)
   })
 
-  it("removes trees, and nothing without complaint", () => {
+  it("removes directory trees, and ignores missing ones", () => {
     const { disk, at } = create()
     disk.makeDirectory(`${at}/a/b`)
     write(disk, `${at}/a/b/c`, "x")
@@ -315,7 +316,7 @@ describe.each([
 })
 
 describe("real disk", () => {
-  it("holds the lock against another process while that lives, and takes it over when that is dead", async () => {
+  it("respects the lock of a live process, and takes over that of a dead one", async () => {
     const at = temporaryDirectory()
     const disk = new RealDisk()
     const script = `import { RealDisk } from ${JSON.stringify(new URL("./real/real-disk.ts", import.meta.url).href)}
@@ -332,26 +333,24 @@ describe("real disk", () => {
     expect(disk.list(at)).toEqual([])
   })
 
-  it.runIf(process.platform === "linux")(
-    "takes over the lock of an earlier process that had the id of a live one",
-    () => {
-      const at = temporaryDirectory()
-      // This process lives, but has not started at that time; nor has anything in the machine's last life.
-      for (const text of [
-        `${process.pid} 1 x\n`,
-        `${process.pid} 12345 ${fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1")}`,
-        "garbage",
-        "",
-      ]) {
-        fs.writeFileSync(`${at}/lock`, text)
-        new RealDisk().lock(`${at}/lock`).release()
-      }
-      fs.writeFileSync(`${at}/lock`, `${process.pid} ? -\n`)
-      expect(codeOf(() => new RealDisk().lock(`${at}/lock`))).toBe("EBUSY")
-    },
-  )
+  it.runIf(process.platform === "linux")("takes over a stale lock whose process id has been reused", () => {
+    const at = temporaryDirectory()
+    // The process id is live, but the recorded boot id or start time does not match it. Unreadable lock files are
+    // stale too.
+    for (const text of [
+      `${process.pid} 1 x\n`,
+      `${process.pid} 12345 ${fs.readFileSync("/proc/sys/kernel/random/boot_id", "latin1")}`,
+      "garbage",
+      "",
+    ]) {
+      fs.writeFileSync(`${at}/lock`, text)
+      new RealDisk().lock(`${at}/lock`).release()
+    }
+    fs.writeFileSync(`${at}/lock`, `${process.pid} ? -\n`)
+    expect(codeOf(() => new RealDisk().lock(`${at}/lock`))).toBe("EBUSY")
+  })
 
-  it("takes over from a process of the same id that died before it had removed its draft", () => {
+  it("takes over from a process with the same id that died before removing its temporary lock file", () => {
     const at = temporaryDirectory()
     fs.writeFileSync(`${at}/lock`, "999999999 1 x\n")
     fs.linkSync(`${at}/lock`, `${at}/lock.${process.pid}`)
@@ -359,7 +358,7 @@ describe("real disk", () => {
     expect(fs.readdirSync(at)).toEqual([])
   })
 
-  it("takes over although somebody died while taking over", () => {
+  it("takes over even if another process died during its own takeover", () => {
     const at = temporaryDirectory()
     fs.writeFileSync(`${at}/lock`, "999999999 1 x\n")
     fs.writeFileSync(`${at}/lock.takeover`, "999999998 1 x\n")
@@ -368,7 +367,7 @@ describe("real disk", () => {
   })
 })
 
-it("a faulty disk refuses what it is told to, until it is mended", async () => {
+it("a faulty disk fails the configured operations until the faults are cleared", async () => {
   const { at, finish } = real()
   const disk = new FaultyDisk(new RealDisk())
   for (const [name, open] of [
@@ -390,7 +389,7 @@ it("a faulty disk refuses what it is told to, until it is mended", async () => {
     disk.set([])
     file.write(Buffer.from("x"), 0)
     if (name === "written") {
-      // What has its place is written on a full disk, and refused by a broken one.
+      // Overwriting existing bytes succeeds on a full disk (ENOSPC), but fails on a broken one (EIO).
       disk.set([{ kind: "write", code: "ENOSPC", delayMs: 0, path: name }])
       file.write(Buffer.from("x"), 0)
       expect(codeOf(() => file.write(Buffer.from("xy"), 0))).toBe("ENOSPC")
@@ -403,7 +402,7 @@ it("a faulty disk refuses what it is told to, until it is mended", async () => {
   }
 })
 
-it("a slow disk answers late, and right", async () => {
+it("a slow disk delays operations but returns correct results", async () => {
   const { at, finish } = real()
   const disk = new FaultyDisk(new RealDisk())
   disk.set([
@@ -421,7 +420,7 @@ it("a slow disk answers late, and right", async () => {
   expect(into.toString()).toBe("x")
 })
 
-it("a real disk has free space, unless it is told to be full", () => {
+it("a real disk reports free space, unless an ENOSPC fault is set", () => {
   const { at } = real()
   const disk = new FaultyDisk(new RealDisk())
   expect(disk.freeBytes(at)).toBeGreaterThan(0)

@@ -1,4 +1,4 @@
-// TLS for clients and between nodes, and what keeps strangers out of a cluster.
+// Tests client and internode TLS, and the authentication that keeps foreign nodes out of a cluster.
 import { readFileSync, writeFileSync } from "node:fs"
 import { createConnection } from "node:net"
 import { type ConnectionOptions, type TLSSocket, connect } from "node:tls"
@@ -29,7 +29,7 @@ async function until(what: string, condition: () => boolean): Promise<void> {
 }
 
 describe("clients", () => {
-  /** A server that says everything again. */
+  /** Starts an echo server. */
   async function serve(
     options: Partial<TlsOptions> = {},
     log: string[] = [],
@@ -48,7 +48,7 @@ describe("clients", () => {
     })
     return { port, connections }
   }
-  /** What comes back, or the error. */
+  /** Sends `text` and returns the response or the error. With null options, it connects without TLS. */
   function say(port: number, options: ConnectionOptions | null, text = "\x04hello"): Promise<string> {
     return new Promise((resolve) => {
       const socket =
@@ -66,7 +66,7 @@ describe("clients", () => {
   }
   const own = (path: string): ConnectionOptions => ({ cert: readFileSync(path), key: readFileSync(path) })
 
-  test("are served encrypted, and not otherwise", async () => {
+  test("are served only over TLS", async () => {
     const { port, connections } = await serve()
     expect(await say(port, {})).toBe("\x04hello")
     expect(connections[0]!.encryption).toMatchObject({
@@ -78,14 +78,14 @@ describe("clients", () => {
     expect(connections).toHaveLength(1)
   })
 
-  test("may come either way where encryption is optional", async () => {
+  test("may connect with or without TLS when encryption is optional", async () => {
     const { port, connections } = await serve({ isOptional: true })
     expect(await say(port, null)).toBe("\x04hello")
     expect(await say(port, {})).toBe("\x04hello")
     expect(connections.map(({ encryption }) => encryption?.protocol ?? null)).toEqual([null, "TLSv1.3"])
   })
 
-  test("need a certificate, or may have one; one that proves nothing is refused", async () => {
+  test("are checked for required or optional certificates, and untrusted ones are rejected", async () => {
     const { port } = await serve({ clientCertificates: "required" })
     expect(await say(port, own(certificates.client))).toBe("\x04hello")
     for (const options of [{}, own(certificates.stranger)]) expect(await say(port, options)).not.toContain("hello")
@@ -95,7 +95,7 @@ describe("clients", () => {
     expect(await say(relaxed, own(certificates.stranger))).not.toContain("hello")
   })
 
-  test("meet new certificates without a restart; files that are no use change nothing", async () => {
+  test("see renewed certificates without a restart, and invalid files are ignored", async () => {
     const keystore = certificates.path("renewed.pem")
     writeFileSync(keystore, readFileSync(certificates.server))
     const log: string[] = []
@@ -124,7 +124,10 @@ describe("nodes", () => {
     stops.push(() => files.stop())
     return { tls: files, verifiesEndpoint: true, needsCertificates: true }
   }
-  /** Two nodes that dial each other; resolves with what is up after one has been, or after both have been refused. */
+  /**
+   * Starts two nodes that dial each other. Resolves with the messages and the log, once both have received a message or
+   * two log lines report the rejection.
+   */
   async function link(
     one: Partial<LinkSecurity>,
     other: Partial<LinkSecurity>,
@@ -171,25 +174,25 @@ describe("nodes", () => {
   const secret = "a secret of this cluster"
   const both = ["1: hello 2", "2: hello 1"]
 
-  test("with one secret are a cluster", async () => {
+  test("connect when they share a secret", async () => {
     expect((await link({ secret }, { secret })).received).toEqual(both)
   })
   test.each([
     [{ secret }, { secret: "another" }],
     [{ secret }, {}],
     [{}, { secret }],
-  ])("without it are not, whoever dials: %j %j", async (one, other) => {
+  ])("are rejected without the same secret, in either direction: %j %j", async (one, other) => {
     const { received, log } = await link(one, other)
     expect(received).toEqual([])
     expect(log).toMatch(/does not know this cluster's secret/)
   })
-  test("with certificates of one authority are a cluster, also with a secret", async () => {
+  test("connect with certificates from the same authority, with or without a secret", async () => {
     expect((await link(tls(certificates.server), tls(certificates.client))).received).toEqual(both)
     expect(
       (await link({ ...tls(certificates.server), secret }, { ...tls(certificates.client), secret })).received,
     ).toEqual(both)
   })
-  test("with another certificate, or none, are refused", async () => {
+  test("are rejected with an untrusted certificate or none", async () => {
     for (const other of [tls(certificates.stranger), {}])
       expect((await link(tls(certificates.server), other)).received).toEqual([])
   })

@@ -1,4 +1,4 @@
-// One suite for jobs in worker threads and jobs in line.
+// One suite that runs against both worker thread jobs and simulated jobs, which run inline.
 import * as fs from "node:fs"
 import * as os from "node:os"
 import * as path from "node:path"
@@ -13,7 +13,10 @@ import type { JobBodies } from "./simulated/simulated-jobs.ts"
 import { run } from "./testdata/test-job.ts"
 import type { TestJobResult, TestJobSpec } from "./testdata/test-job.ts"
 
-/** Jobs with the tests' own kind, which is not added to JobSpecs: the kinds of the product are everywhere. */
+/**
+ * The Jobs interface for a test-only job kind. The kind is not added to JobSpecs, because that would make it visible
+ * throughout the product.
+ */
 interface TestJobs {
   run(kind: "testJob", spec: TestJobSpec, signal: AbortSignal): Promise<TestJobResult>
   stop(): Promise<void>
@@ -69,7 +72,7 @@ describe.each([
   ["worker thread", real],
   ["simulated", simulated],
 ] as const)("%s jobs", (_name, create) => {
-  it("give their result", async () => {
+  it("return their result", async () => {
     const { jobs, settle } = create()
     const results = await settle(Promise.all([1, 2, 3, 4, 5].map((i) => start(jobs, { text: `job ${i}` }))))
     expect(results.map((result) => result.text)).toEqual(["job 1", "job 2", "job 3", "job 4", "job 5"])
@@ -89,7 +92,7 @@ describe.each([
     new Int32Array(shared)[1] = 42
     expect(new Int32Array(result.shared as SharedArrayBuffer)[1]).toBe(42)
     await expect(settle(start(jobs, { text: (() => {}) as unknown as string }))).rejects.toThrow("could not be cloned")
-    // The thread is none the worse.
+    // The worker is still usable after the error.
     expect((await settle(start(jobs, { text: "ok" }))).text).toBe("ok")
   })
 
@@ -116,7 +119,7 @@ describe.each([
     expect((await settle(start(jobs, { text: "next" }))).text).toBe("next")
   })
 
-  it("stop: what runs is aborted, what comes is refused", async () => {
+  it("are aborted by stop, and rejected afterwards", async () => {
     const { jobs, settle } = create()
     const running = [
       start(jobs, { untilAborted: true }),
@@ -131,7 +134,7 @@ describe.each([
     await settle(jobs.stop())
   })
 
-  it("take no kind that nobody knows", async () => {
+  it("reject an unknown kind", async () => {
     const { jobs } = create()
     const unknown = async (): Promise<unknown> => await jobs.run("nothing" as "testJob", {}, never)
     await expect(unknown()).rejects.toThrow(AssertionError)
@@ -168,7 +171,7 @@ describe("worker thread jobs", () => {
 })
 
 describe("simulated jobs", () => {
-  it("take simulated time before and after", async () => {
+  it("take simulated time before and after their body runs", async () => {
     const { jobs, settle, clock } = simulated()
     await settle(start(jobs, { text: "x" }))
     expect(clock.monotonicMs()).toBeCloseTo(0.2)

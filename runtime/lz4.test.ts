@@ -1,4 +1,4 @@
-// Our LZ4 against another implementation, and against blocks that lie.
+// Tests our LZ4 against an independent implementation (lz4-napi), and against malformed blocks.
 import { createRequire } from "node:module"
 import * as fc from "fast-check"
 import { expect, test } from "vitest"
@@ -17,7 +17,7 @@ function decompressed(block: Uint8Array, size: number): Buffer | number {
   return count === size ? target : count
 }
 
-/** Bytes as data has them: runs, repeats of what came before at any distance, and noise. */
+/** Generates data-like bytes: runs, repeats of earlier bytes at any distance, and noise. */
 const plain = fc
   .array(
     fc.oneof(
@@ -48,7 +48,7 @@ const plain = fc
     return bytes
   })
 
-test("what one implementation compresses, the other decompresses", () => {
+test("each implementation decompresses the other's output", () => {
   fc.assert(
     fc.property(plain, (bytes) => {
       const ours = Buffer.from(lz4.compress(bytes))
@@ -58,14 +58,14 @@ test("what one implementation compresses, the other decompresses", () => {
       expect(other.uncompressSync(Buffer.concat([size, ours])).equals(bytes)).toBe(true)
       const theirs = other.compressSync(bytes).subarray(4)
       expect(decompressed(theirs, bytes.length)).toEqual(bytes)
-      // No worse than theirs by more than a little.
+      // Our output may be only slightly larger than theirs.
       expect(ours.length).toBeLessThanOrEqual(theirs.length * 1.1 + 32)
     }),
     { numRuns: 300 },
   )
 })
 
-test("lengths around every limit of the format", () => {
+test("lengths around every limit of the format round-trip", () => {
   for (const literals of [0, 1, 14, 15, 16, 269, 270, 271, 525]) {
     for (const match of [0, 4, 18, 19, 20, 273, 274, 275, 65_535, 65_536]) {
       const bytes = Buffer.alloc(literals + 1 + match, 7)
@@ -77,17 +77,17 @@ test("lengths around every limit of the format", () => {
 })
 
 test.each([65_535, 65_536])(
-  "a match is never further back than the format can say, nor before the first byte: %i",
+  "a match never exceeds the maximum offset or starts before the first byte: %i",
   (distance) => {
     const bytes = Buffer.alloc(distance + 100)
-    // Four zeros are also what an empty slot of the table points at.
+    // The input starts with four zeros, because an empty slot of the hash table also points to offset 0.
     bytes[4] = 1
     for (const at of [20, 20 + distance]) bytes.write("the same words twice", at)
     expect(decompressed(Buffer.from(lz4.compress(bytes)), bytes.length)).toEqual(bytes)
   },
 )
 
-test("a damaged block is refused or gives other bytes, and writes nothing outside its target", () => {
+test("a damaged block never writes outside its target", () => {
   fc.assert(
     fc.property(
       plain,
@@ -109,11 +109,12 @@ test("a damaged block is refused or gives other bytes, and writes nothing outsid
   )
 })
 
-test("noise is no block that reads or writes out of bounds", () => {
+test("random bytes never cause an out-of-bounds access", () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 300 }), fc.integer({ min: 0, max: 5000 }), (noise, size) => {
       const result = decompressed(noise, size)
-      // The same verdict as the other implementation, which is stricter only about the end of a block.
+      // If both implementations accept the block, they must agree. The other one is stricter only about the end of a
+      // block.
       const header = Buffer.alloc(4)
       header.writeUInt32LE(size)
       let theirs: Buffer | null = null
@@ -128,7 +129,7 @@ test("noise is no block that reads or writes out of bounds", () => {
   )
 })
 
-test("distances of 1 to 20 repeat what was just written", () => {
+test("overlapping matches at offsets 1 to 20 repeat the preceding bytes", () => {
   for (let offset = 1; offset <= 20; offset++) {
     for (const length of [4, 7, 8, 15, 16, 17, 100]) {
       const literals = Buffer.from(Array.from({ length: offset }, (_, index) => index + 1))
@@ -150,7 +151,7 @@ test("distances of 1 to 20 repeat what was just written", () => {
   }
 })
 
-test("large blocks go another way to the same result", () => {
+test("blocks larger than MAX_BYTES round-trip through the fallback path", () => {
   const bytes = Buffer.alloc(MAX_BYTES + 100_000)
   for (let index = 0; index < bytes.length; index++) bytes[index] = (index >>> 5) * 31 + (index & 7)
   const block = lz4Compress(bytes)
@@ -170,14 +171,14 @@ test.each([
   ["offset 0", [0x10, 1, 0, 0, 0x10, 1], 6],
   ["an offset before the first byte", [0x10, 1, 2, 0, 0x10, 1], 6],
   ["a match longer than the target", [0x1f, 1, 1, 0, 200, 0x10, 1], 30],
-] as const)("refused: %s", (_what, block, size) => {
+] as const)("rejects a block with %s", (_what, block, size) => {
   expect(decompressed(Uint8Array.from(block), size)).toBe(-1)
 })
 
-test("a block is the same whatever was compressed before it", () => {
+test("the output does not depend on what was compressed before", () => {
   fc.assert(
     fc.property(plain, plain, plain, (dictionary, earlier, bytes) => {
-      // Begins as the dictionary ends, so that its last positions count.
+      // The input begins with the dictionary's last bytes, so that matches at the end of the dictionary matter.
       const source = Buffer.concat([
         dictionary.subarray(-5),
         bytes.subarray(0, 3),
@@ -192,7 +193,7 @@ test("a block is the same whatever was compressed before it", () => {
   )
 })
 
-test("a dictionary saves what it holds, and only whoever has it can decompress", () => {
+test("a dictionary shrinks the output, and is required to decompress it", () => {
   fc.assert(
     fc.property(plain, plain, (dictionary, bytes) => {
       const block = Buffer.from(lz4.compress(bytes, dictionary))

@@ -1,4 +1,4 @@
-// The frame codec of the internode transport: golden bytes, round trips, and that no damage gets through.
+// Tests the frame codec of the internode transport: golden bytes, round trips and the detection of corruption.
 import * as fs from "node:fs"
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
@@ -8,7 +8,7 @@ import { crc32 } from "./pure.ts"
 import { Frame, FRAME_OVERHEAD, FRAME_SIZE, FrameError, frameOf, readFrame } from "./real/network-frame.ts"
 import { encodeHandshake, readHandshake } from "./real/network-handshake.ts"
 
-/** The bytes of an annotated hexdump: what stands left of "#". */
+/** Reads the bytes of an annotated hexdump, ignoring everything after a "#" on each line. */
 function golden(name: string): Buffer {
   const lines = fs.readFileSync(new URL(`./testdata/${name}.hex`, import.meta.url), "utf8").split("\n")
   return Buffer.from(lines.map((line) => line.replace(/#.*/, "").replaceAll(" ", "")).join(""), "hex")
@@ -41,7 +41,7 @@ const HANDSHAKE = {
 }
 
 describe("frame", () => {
-  it("has these bytes", () => {
+  it("matches the golden file", () => {
     const bytes = build(
       LANE.data,
       ["first", "", "2nd"].map((text) => Buffer.from(text)),
@@ -50,7 +50,7 @@ describe("frame", () => {
     expect(read(golden("network-frame"))).toEqual({ lane: LANE.data, messages: ["first", "", "2nd"] })
   })
 
-  it("gives back what was put in (law)", () => {
+  it("round-trips any messages", () => {
     const lane = fc.constantFrom<Lane>(0, 1, 2)
     fc.assert(
       fc.property(
@@ -64,7 +64,7 @@ describe("frame", () => {
     )
   })
 
-  it("refuses itself truncated anywhere, or with any bit flipped, without delivering a message (law)", () => {
+  it("is rejected without delivering a message if truncated or if any bit is flipped", () => {
     const whole = golden("network-frame")
     const never = (): never => {
       throw new Error("delivered")
@@ -90,14 +90,14 @@ describe("frame", () => {
       (bytes: Buffer) => bytes.writeUInt32BE(0xffffffff, 4),
       "a message of 4294967295 bytes, 16 are left",
     ],
-  ])("refuses %s under a right CRC", (_name, change, reason) => {
+  ])("is rejected for %s, even with a valid CRC", (_name, change, reason) => {
     const bytes = golden("network-frame")
     change(bytes)
     bytes.writeUInt32BE(crc32(bytes.subarray(0, -4)), bytes.length - 4)
     expect(() => readFrame(bytes, () => {})).toThrow(reason)
   })
 
-  it("is at most FRAME_SIZE, and is used again", () => {
+  it("holds at most FRAME_SIZE bytes, and can be reused", () => {
     const frame = new Frame()
     let count = 0
     for (; frame.hasRoom(1000); count++) frame.add(Buffer.alloc(1000, count))
@@ -110,7 +110,7 @@ describe("frame", () => {
     expect(read(frame.seal(LANE.control)).messages).toEqual(["again"])
   })
 
-  it("is as long as one great message needs", () => {
+  it("exceeds FRAME_SIZE to hold a single large message", () => {
     const message = Buffer.alloc(FRAME_SIZE * 3, 7)
     const bytes = frameOf(LANE.bulk, message)
     expect(bytes.length).toBe(message.length + FRAME_OVERHEAD)
@@ -119,29 +119,29 @@ describe("frame", () => {
 })
 
 describe("handshake", () => {
-  it("has these bytes", () => {
+  it("matches the golden file", () => {
     expect(encodeHandshake(HANDSHAKE).toString("hex")).toBe(golden("network-handshake").toString("hex"))
     expect(readHandshake(golden("network-handshake"), { ...HANDSHAKE, self: 1 })).toEqual(HANDSHAKE)
   })
 
-  it("names what differs", () => {
+  it("reports which field does not match", () => {
     const own = { ...HANDSHAKE, self: 1 }
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterName: "other" }), own)).toBe(
       'cluster name "other", ours is "test"',
     )
     expect(readHandshake(encodeHandshake(HANDSHAKE, 1), own)).toBe("transport version 1, ours is 4")
-    // The next release, which still works with this one, and the one after it.
+    // The next release is still compatible with this one, but the release after it is not.
     expect(readHandshake(encodeHandshake(HANDSHAKE, 5, 4), own)).toEqual(HANDSHAKE)
     expect(readHandshake(encodeHandshake(HANDSHAKE, 6, 5), own)).toBe("transport version 6, ours is 4")
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "another" }), own)).toBe(
       `cluster id another, ours is ${own.clusterId}`,
     )
-    // A node that has not joined knows no id.
+    // A node that has not joined yet has no cluster id.
     expect(readHandshake(encodeHandshake({ ...HANDSHAKE, clusterId: "" }), own)).toMatchObject({ self: 3 })
     expect(readHandshake(encodeHandshake(HANDSHAKE), { ...own, clusterId: "" })).toMatchObject({ self: 3 })
   })
 
-  it("refuses anything else", () => {
+  it("rejects malformed bytes", () => {
     const whole = encodeHandshake(HANDSHAKE)
     for (let length = 0; length < whole.length; length++)
       expect(typeof readHandshake(whole.subarray(0, length), HANDSHAKE)).toBe("string")

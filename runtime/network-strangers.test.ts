@@ -1,4 +1,5 @@
-// The internode port and callers that are not nodes of the cluster: browsers, other clusters, malformed handshakes.
+// Tests how the internode port treats callers that are not nodes of the cluster: browsers, other clusters and malformed
+// handshakes.
 import { once } from "node:events"
 import msgpack from "msgpack-lite"
 import { afterEach, expect, test, vi } from "vitest"
@@ -43,7 +44,7 @@ async function listening(clusterName = "test"): Promise<{ network: WsNetwork; po
   return { network, log, port: (await network.listen()).port }
 }
 
-/** The node's response to a handshake: "accepted", the reason for its refusal, or the HTTP error. */
+/** Sends a handshake and returns the node's response: "accepted", the reason for the rejection, or the HTTP error. */
 function respondsTo(port: number, handshake: Buffer, options: ClientOptions = {}): Promise<string> {
   const socket = new WebSocket(`ws://127.0.0.1:${port}`, options)
   return new Promise<string>((resolve) => {
@@ -71,7 +72,7 @@ test.each<ClientOptions>([
   expect(await respondsTo(port, encodeHandshake(PEER))).toBe("accepted")
 })
 
-test("the reason for a refusal is cut to the bytes of a close frame, between characters", async () => {
+test("a rejection reason is truncated at a character boundary to fit a close frame", async () => {
   const { port } = await listening(LONG_NAME)
   for (const padding of ["", "a", "aa", "aaa"]) {
     const reason = await respondsTo(port, encodeHandshake({ ...PEER, clusterName: padding + "🏭".repeat(30) }))
@@ -79,7 +80,7 @@ test("the reason for a refusal is cut to the bytes of a close frame, between cha
   }
 })
 
-test("the dialling side cuts its reason as well", async () => {
+test("the dialling side truncates its reason as well", async () => {
   const { network } = await listening(LONG_NAME)
   const server = new WebSocketServer({ host: "127.0.0.1", port: 0 })
   server.on("connection", (socket) => socket.send(encodeHandshake({ ...PEER, clusterName: `${LONG_NAME}!` })))
@@ -105,7 +106,7 @@ test("a peer whose address cannot be dialled is reported as unreachable", async 
   await vi.waitFor(() => expect(log).toEqual([expect.stringContaining("link to node 2 at a b:7000: Invalid URL")]))
 })
 
-test("a question that its handler cannot read closes that connection only", async () => {
+test("a request that its handler cannot parse closes only that connection", async () => {
   const { port, log } = await listening()
   const { network } = await listening()
   const ask = (text: string): Promise<Buffer> => network.requestByAddress("127.0.0.1", port, Buffer.from(text), 5000)

@@ -1,4 +1,4 @@
-// One suite for the WebSocket network and the simulated one, then what each can do alone.
+// One suite that runs against the WebSocket network and the simulated one, followed by tests specific to each.
 import * as net from "node:net"
 import { afterEach, describe, expect, it } from "vitest"
 import { WebSocket, WebSocketServer } from "ws"
@@ -69,7 +69,7 @@ const kinds: readonly (readonly [string, (count: number) => Promise<Cluster>])[]
   ["simulated", simulatedCluster],
 ]
 describe.each(kinds)("%s network", (_name, create) => {
-  it("brings messages from each node to each other, with lane and sender", async () => {
+  it("delivers messages between all nodes, with lane and sender", async () => {
     const { nodes, until } = await linked(create(3))
     for (const from of nodes) {
       for (const to of nodes) {
@@ -101,7 +101,7 @@ describe.each(kinds)("%s network", (_name, create) => {
     expect(nodes[1]!.received.toSorted()).toEqual(["1/1:a", "1/1:b", "1/1:c"])
   })
 
-  it("answers from within the handler", async () => {
+  it("allows sending from within the handler", async () => {
     const { nodes, until } = await linked(create(2))
     nodes[1]!.onMessage = (from, lane, bytes) => nodes[1]!.network.send(from, lane, bytes)
     for (let i = 0; i < 100; i++) nodes[0]!.send(2, `m${i}`)
@@ -119,7 +119,7 @@ describe.each(kinds)("%s network", (_name, create) => {
     }
   })
 
-  it("refuses what is over the bound, and takes messages again when the queue has gone", async () => {
+  it("rejects messages over the queue limit, and accepts them again once the queue drains", async () => {
     const { nodes, until } = await linked(create(2))
     const message = Buffer.alloc(10_000)
     expect(nodes[0]!.network.send(2, LANE.data, Buffer.alloc(MAX_QUEUE_BYTES + 1))).toBe(false)
@@ -131,18 +131,18 @@ describe.each(kinds)("%s network", (_name, create) => {
     await until(() => nodes[0]!.network.send(2, LANE.data, message))
   })
 
-  it("has no link to a node that is not there", async () => {
+  it("has no link to an unknown node", async () => {
     const { nodes } = await linked(create(1))
     expect(nodes[0]!.send(2, "x")).toBe(false)
     expect(nodes[0]!.links).toEqual([])
   })
 
-  it("takes a message to oneself for a mistake", async () => {
+  it("asserts that a node does not send to itself", async () => {
     const { nodes } = await linked(create(1))
     expect(() => nodes[0]!.send(1, "x")).toThrow(AssertionError)
   })
 
-  it("tells when a peer is gone, and sends nothing more", async () => {
+  it("reports when a peer is gone, and stops sending to it", async () => {
     const { nodes, until } = await linked(create(3))
     await nodes[1]!.network.stop()
     await until(() => !nodes[0]!.isUp(2) && !nodes[2]!.isUp(2))
@@ -152,7 +152,7 @@ describe.each(kinds)("%s network", (_name, create) => {
     expect(nodes[1]!.send(1, "after stop")).toBe(false)
   })
 
-  it("loses in silence what is sent over a cut, both ways, until it is restored", async () => {
+  it("silently drops messages in both directions until a cut link is restored", async () => {
     const { nodes, until, cut, heal } = await linked(create(3))
     cut(1, 2)
     nodes[0]!.send(2, "lost")
@@ -169,7 +169,7 @@ describe.each(kinds)("%s network", (_name, create) => {
     expect(nodes[1]!.received).toEqual(["1/1:after"])
   })
 
-  it("lets a node without a number ask by address", async () => {
+  it("lets a node without a node id send requests by address", async () => {
     const cluster = await linked(create(1))
     const outsider = await cluster.outsider()
     cluster.nodes[0]!.network.onAnonymous((bytes, reply) => reply(Buffer.from(`you said ${bytes.toString()}`)))
@@ -187,10 +187,10 @@ describe.each(kinds)("%s network", (_name, create) => {
     await outsider.network.stop()
   })
 
-  it("gives up on an address that does not answer", async () => {
+  it("fails a request to an address that does not respond", async () => {
     const cluster = await linked(create(1))
     const outsider = await cluster.outsider()
-    // It takes questions, but has no answer.
+    // The node accepts requests but never responds.
     cluster.nodes[0]!.network.onAnonymous(() => {})
     const failures: string[] = []
     const ask = async (port: number): Promise<void> => {
@@ -209,7 +209,7 @@ describe.each(kinds)("%s network", (_name, create) => {
 })
 
 describe("WebSocket network", () => {
-  it("refuses a node of another cluster, and says so on both sides", async () => {
+  it("rejects a node of another cluster, and logs it on both sides", async () => {
     const cluster = await linked(realCluster(1))
     const other = cluster.create(2, { clusterName: "other" })
     other.setPeers([{ node: 1, hostId: hostIdOf(1), address: "127.0.0.1", port: cluster.nodes[0]!.port }])
@@ -221,7 +221,7 @@ describe("WebSocket network", () => {
     ])
   })
 
-  it("refuses a node of another cluster with the same name, or another host in a peer's place, and says so on both sides", async () => {
+  it("rejects a wrong cluster id or host id, and logs it on both sides", async () => {
     const cluster = await linked(realCluster(2))
     const dial = { node: 1, hostId: hostIdOf(1), address: "127.0.0.1", port: cluster.nodes[0]!.port }
     const stranger = cluster.create(2, { clusterId: "cluster-two" })
@@ -233,7 +233,7 @@ describe("WebSocket network", () => {
     for (const network of [stranger, double, deceived])
       network.start({ message: () => {}, link: () => expect.fail("no link") })
     await cluster.until(() => cluster.log.length >= 5)
-    // They dial on. Each refusal is said once.
+    // The nodes keep dialling, but each rejection is logged only once.
     await cluster.until(() =>
       [stranger, double, deceived].every((network) => (network.linkFigures()[0]?.outgoing.attempts ?? 0) >= 3),
     )
@@ -247,7 +247,7 @@ describe("WebSocket network", () => {
     expect(cluster.nodes[0]!.isUp(2)).toBe(true)
   })
 
-  it("tells a node without a number who dials it", async () => {
+  it("notifies a node without a node id of the peer that dials it", async () => {
     const cluster = await linked(realCluster(1))
     const empty = await cluster.outsider()
     const dialled: string[] = []
@@ -259,7 +259,7 @@ describe("WebSocket network", () => {
     expect(cluster.nodes[0]!.isUp(2)).toBe(false)
   })
 
-  it("follows a peer that has moved to where its handshake says, and no old process back", async () => {
+  it("follows a peer to the address in its handshake, and does not go back to an older incarnation", async () => {
     const cluster = await linked(realCluster(2))
     const [one, two] = cluster.nodes as [Node, Node]
     await two.network.stop()
@@ -271,7 +271,7 @@ describe("WebSocket network", () => {
     moved.start({ message: () => {}, link: () => {} })
     await cluster.until(() => one.isUp(2))
     expect(one.network.peerAddress(2)).toMatchObject({ port })
-    // The metadata do not know yet, and say the old address again.
+    // The metadata is not up to date yet, and supplies the old address again.
     one.network.setPeers([{ node: 2, hostId: hostIdOf(2), address: "127.0.0.1", port: two.port }])
     expect(one.isUp(2)).toBe(true)
     const old = cluster.create(2)
@@ -281,7 +281,7 @@ describe("WebSocket network", () => {
     expect(one.network.peerAddress(2)).toMatchObject({ port })
   })
 
-  it("does not link to a node of another number than it was told, and survives what is no handshake", async () => {
+  it("does not link to a node with an unexpected id, and survives a malformed handshake", async () => {
     const cluster = await linked(realCluster(1))
     const confused = cluster.create(2)
     confused.setPeers([{ node: 7, hostId: hostIdOf(7), address: "127.0.0.1", port: cluster.nodes[0]!.port }])
@@ -292,7 +292,7 @@ describe("WebSocket network", () => {
     await new Promise((resolve) => socket.once("close", resolve).resume())
   })
 
-  it("refuses an older process with the number of a newer one", async () => {
+  it("rejects an older incarnation of a node", async () => {
     const cluster = await linked(realCluster(1))
     const peers = [{ node: 1, hostId: hostIdOf(1), address: "127.0.0.1", port: cluster.nodes[0]!.port }]
     let up = 0
@@ -329,7 +329,7 @@ describe("WebSocket network", () => {
     expect(one.links.slice(-1)).toEqual(["2 down"])
   })
 
-  it("lets control messages overtake what waits in the other lanes, and bulk not starve", async () => {
+  it("sends control messages ahead of the other lanes, and does not starve the bulk lane", async () => {
     const { nodes, until } = await linked(realCluster(2))
     const [one, two] = nodes as [Node, Node]
     for (let i = 0; i < 15; i++) one.network.send(2, LANE.data, Buffer.alloc(10_000))
@@ -340,7 +340,7 @@ describe("WebSocket network", () => {
     expect(two.received.indexOf("1/2:10001")).toBeLessThan(two.received.lastIndexOf("1/1:10000"))
   })
 
-  it("goes on sending what did not fit into the socket's window", async () => {
+  it("resumes sending messages that did not fit into the socket's window", async () => {
     const cluster = await linked(realCluster(0))
     const nodes: Node[] = []
     for (const self of [1, 2]) {
@@ -363,7 +363,7 @@ describe("WebSocket network", () => {
     await cluster.until(() => nodes[1]!.received.length === 150)
   })
 
-  it("gives up a connection that answers no ping, and dials again", async () => {
+  it("closes a connection that does not respond to pings, and dials again", async () => {
     const clock = new RealClock()
     const fast: Clock = {
       nowMicros: () => clock.nowMicros(),
@@ -375,7 +375,7 @@ describe("WebSocket network", () => {
       every: (periodMs, fn) => clock.every(periodMs / 100, fn),
       rest: (isResting) => clock.rest(isResting),
     }
-    // A node whose process is stopped: the connection stands, and nothing comes.
+    // This server acts like a suspended process: the connection stays open, but nothing arrives.
     const server = new WebSocketServer({ host: "127.0.0.1", port: 0, autoPong: false })
     const answer = encodeHandshake(HANDSHAKE)
     let dials = 0
@@ -440,7 +440,7 @@ describe("WebSocket network", () => {
 describe("simulated network", () => {
   const hundred = Array.from({ length: 100 }, (_, i) => `m${i}`)
 
-  it("drops its share", async () => {
+  it("drops the configured fraction of messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
     hub.conditions = { ...CALM, dropRate: 0.3 }
     for (const text of hundred) nodes[0]!.send(2, text)
@@ -449,7 +449,7 @@ describe("simulated network", () => {
     expect(nodes[1]!.received.length).toBeLessThan(90)
   })
 
-  it("duplicates its share", async () => {
+  it("duplicates the configured fraction of messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
     hub.setConditions(1, 2, { ...CALM, duplicateRate: 0.3 })
     for (const text of hundred) nodes[0]!.send(2, text)
@@ -458,7 +458,7 @@ describe("simulated network", () => {
     expect(new Set(nodes[1]!.received).size).toBe(100)
   })
 
-  it("delays and so reorders", async () => {
+  it("delays and reorders messages", async () => {
     const { nodes, hub } = await linked(simulatedCluster(2))
     hub.conditions = { ...CALM, delayMinMs: 5, delayMaxMs: 50 }
     const start = hub.scheduler.nowMicros
@@ -472,7 +472,7 @@ describe("simulated network", () => {
     expect(order.length).toBe(100)
   })
 
-  it("falls into parts and heals: links go down after a while and come up again", async () => {
+  it("takes links down some time after a partition, and up again when it heals", async () => {
     const { nodes, hub, until } = await linked(simulatedCluster(3))
     hub.partition([1], [2, 3])
     expect(nodes[0]!.send(2, "lost")).toBe(true)
@@ -495,7 +495,7 @@ describe("simulated network", () => {
     expect(nodes[0]!.links).toEqual(["2 up"])
   })
 
-  it("loses one direction only, and the link with it", async () => {
+  it("drops messages in one direction of a one-way cut, and then takes the link down", async () => {
     const { nodes, hub, until } = await linked(simulatedCluster(2))
     hub.cutOneWay(1, 2)
     nodes[0]!.send(2, "lost")
@@ -505,7 +505,7 @@ describe("simulated network", () => {
     expect(nodes[1]!.received).toEqual([])
   })
 
-  it("brings a new process nothing that was meant for the old one", async () => {
+  it("does not deliver messages for an old process to its successor", async () => {
     const { nodes, hub, clocks, until } = await linked(simulatedCluster(2))
     hub.conditions = { ...CALM, delayMinMs: 100, delayMaxMs: 100 }
     nodes[0]!.send(2, "for the old one")
@@ -531,7 +531,7 @@ describe("simulated network", () => {
     expect(kept.toString("hex")).toBe("dddddd")
   })
 
-  it("does the same for the same seed, and else for another", async () => {
+  it("is deterministic for a seed, and differs between seeds", async () => {
     const runOnce = async (seed: number): Promise<string> => {
       const { nodes, hub, trace } = await linked(simulatedCluster(3, seed))
       hub.conditions = { delayMinMs: 0, delayMaxMs: 20, dropRate: 0.1, duplicateRate: 0.1 }

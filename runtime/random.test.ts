@@ -1,4 +1,4 @@
-// One suite for both generators, then that a seed brings everything back.
+// One suite that runs against both generators, followed by tests that a seed reproduces the same values.
 import { describe, expect, it } from "vitest"
 import { AssertionError } from "./pure.ts"
 import { RealRandom } from "./real/real-random.ts"
@@ -22,7 +22,7 @@ describe.each([
     expect(and).toBe(0)
   })
 
-  it("gives floats in [0, 1) around one half", () => {
+  it("gives floats in [0, 1) with a mean near one half", () => {
     const random = create()
     let sum = 0
     for (let i = 0; i < 10_000; i++) {
@@ -30,7 +30,7 @@ describe.each([
       expect(value >= 0 && value < 1).toBe(true)
       sum += value
     }
-    // Ten standard deviations wide.
+    // The tolerance is ten standard deviations.
     expect(Math.abs(sum / 10_000 - 0.5)).toBeLessThan(0.03)
   })
 
@@ -43,7 +43,7 @@ describe.each([
     expect(counts.reduce((sum, count) => sum + count)).toBe(rounds)
   })
 
-  it("takes bounds beyond 32 bits, and none below 1", () => {
+  it("accepts bounds beyond 32 bits, and rejects invalid ones", () => {
     const random = create()
     expect(Array.from({ length: 100 }, () => random.below(2 ** 50)).some((value) => value >= 2 ** 40)).toBe(true)
     expect(random.below(2 ** 32)).toBeLessThan(2 ** 32)
@@ -55,7 +55,7 @@ describe.each([
     const bytes = random.bytes(count)
     expect(bytes.length).toBe(count)
     if (count >= 1000) expect(new Set(bytes).size).toBeGreaterThan(200)
-    // What was given out stays as it was.
+    // Later calls must not overwrite a buffer that was already returned.
     const copy = Buffer.from(bytes)
     random.bytes(5000)
     expect(bytes).toEqual(copy)
@@ -69,7 +69,7 @@ describe.each([
     expect(new Set(uuids).size).toBe(1000)
   })
 
-  it("has children that go their own way", () => {
+  it("has independent child generators", () => {
     const random = create()
     const [a, b] = [random.child("a"), random.child("b")]
     expect(a.bytes(16)).not.toEqual(b.bytes(16))
@@ -77,7 +77,7 @@ describe.each([
 })
 
 describe("simulated random", () => {
-  it("gives the same for the same seed, and a child the same whatever was drawn before", () => {
+  it("is deterministic for a seed, and a child does not depend on earlier draws", () => {
     const one = new SimulatedRandom("seed")
     const other = new SimulatedRandom("seed")
     const before = one.child("n1").bytes(32)
@@ -88,7 +88,7 @@ describe("simulated random", () => {
     expect(new SimulatedRandom(1).bytes(32)).not.toEqual(new SimulatedRandom(2).bytes(32))
   })
 
-  it("gives these numbers for seed 1 for ever: a recorded seed must bring its run back", () => {
+  it("always gives the same numbers for seed 1, so that recorded seeds stay reproducible", () => {
     const random = new SimulatedRandom(1)
     expect([random.uint32(), random.uint32(), random.uint32()]).toEqual([1586462748, 4008308565, 3737353512])
   })

@@ -6,7 +6,10 @@ import { expect, onTestFinished, test } from "vitest"
 
 const MODULE = new URL("real/run-script.ts", import.meta.url).href
 
-/** Each run is a process: within one, V8 remembers scripts by itself. */
+/**
+ * Creates a two-file program with a code cache directory. Each run is a new process, because V8 caches compiled scripts
+ * within a process.
+ */
 function program() {
   const root = mkdtempSync(join(tmpdir(), "belvedere-scripts-"))
   onTestFinished(() => rmSync(root, { recursive: true }))
@@ -33,7 +36,7 @@ function program() {
   return { cache, say, run, cached }
 }
 
-test("what is compiled is written once, and again only by a program that has come further", () => {
+test("the code cache is written once, and rewritten only by a run that gets further", () => {
   const { run, cached } = program()
   const files = ["ended", "ended", "started", "started", "ended"].map((moment) => {
     expect(run(moment)).toBe("first")
@@ -42,14 +45,14 @@ test("what is compiled is written once, and again only by a program that has com
   expect(files.map((file) => files.indexOf(file))).toEqual([0, 0, 2, 2, 2])
 })
 
-test("a source that has changed and kept its length does not run as it was", () => {
+test("a changed source of the same length does not run stale cached code", () => {
   const { say, run } = program()
   run("started")
   say("other")
   expect(run("started")).toBe("other")
 })
 
-test("a cache that is damaged, cut short or gone changes nothing", () => {
+test("a damaged, truncated or missing cache does not affect the result", () => {
   const { cache, run, cached } = program()
   run("started")
   const file = readFileSync(cached())

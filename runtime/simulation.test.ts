@@ -1,4 +1,4 @@
-// Determinism itself, a node that dies and comes back, and the stubs that keep real time and randomness out.
+// Tests the simulator: determinism, node crashes and restarts, and the stubs that keep real time and randomness out.
 import { randomBytes } from "node:crypto"
 import { describe, expect, it } from "vitest"
 import { LANE } from "./network.ts"
@@ -8,7 +8,10 @@ import type { SimulatedProcess, Simulation } from "./simulated/simulation.ts"
 
 const NODES = [1, 2, 3]
 
-/** A small program on every port: writes what it hears to disk, syncs, and tells the others. */
+/**
+ * Starts a small program that uses the clock, disk, network and random ports. It writes each message to disk, syncs,
+ * and sometimes responds.
+ */
 function boot(process: SimulatedProcess): void {
   const { clock, disk, network, random } = process
   disk.makeDirectory("/log")
@@ -63,7 +66,7 @@ async function faults(simulation: Simulation): Promise<void> {
 }
 
 describe("simulation", () => {
-  it("does the same twice for the same seed, to the last event and the next random number", async () => {
+  it("is identical for the same seed, including every event and the next random number", async () => {
     const one = await run(7, faults)
     const other = await run(7, faults)
     expect(other.lines).toEqual(one.lines)
@@ -73,7 +76,7 @@ describe("simulation", () => {
       expect(one.lines.some((line) => line.includes(what))).toBe(true)
   })
 
-  it("does something else for another seed, or when one thing happens otherwise", async () => {
+  it("differs for another seed, or when a single event differs", async () => {
     const hashes = new Set<string>()
     for (const seed of [1, 2, 3]) hashes.add((await run(seed, faults)).hash)
     expect(hashes.size).toBe(3)
@@ -86,7 +89,7 @@ describe("simulation", () => {
     expect(touched.hash).not.toBe(quiet.hash)
   })
 
-  it("keeps a node's disk from process to process, and nothing else", async () => {
+  it("keeps only a node's disk across restarts", async () => {
     const simulation = createSimulation("disk")
     const one = simulation.start(1)
     const file = one.disk.appendFile("/a")
@@ -106,7 +109,7 @@ describe("simulation", () => {
     expect(simulation.start(1).disk.list("/").length).toBeLessThanOrEqual(1)
   })
 
-  it("gives each clock its own error, and the same error again for the same seed", () => {
+  it("gives each clock its own skew, determined by the seed", () => {
     const nows = (seed: number): number[] => {
       const simulation = createSimulation(seed, { maxSkewMs: 50 })
       return NODES.map((node) => simulation.start(node).clock.nowMicros() - simulation.clock.nowMicros())
@@ -116,7 +119,7 @@ describe("simulation", () => {
     for (const skewMicros of nows(1)) expect(Math.abs(skewMicros)).toBeLessThanOrEqual(50_000)
   })
 
-  it("ends with what an event throws or a promise rejects with, unless it is the death of a process", async () => {
+  it("fails on a thrown error or a rejected promise, but not on a simulated crash", async () => {
     const simulation = createSimulation(4)
     const { clock, disk } = simulation.start(1)
     clock.after(1, () => {
@@ -164,22 +167,22 @@ describe("ambient stubs", () => {
     () => process.hrtime.bigint(),
   ]
 
-  it("leave alone what the simulation did not start", async () => {
+  it("do not affect code that the simulation did not start", async () => {
     const stranger = new Promise((resolve) => setTimeout(resolve, 1)).then(() => calls.map((call) => call()))
     expect(await withAmbientStubs(() => stranger)).toHaveLength(calls.length)
   })
 
-  it("reach into every event", () =>
+  it("apply inside every simulated event", () =>
     withAmbientStubs(async () => {
       const simulation = createSimulation(1)
       simulation.clock.after(5, () => simulation.clock.after(5, () => Math.random()))
       await expect(simulation.run(() => false)).rejects.toThrow("random in a simulation")
     }))
 
-  it("make real time and randomness throw, and take nothing else away", async () => {
+  it("make only real time and randomness throw", async () => {
     const before = [Date, setTimeout, Math.random, performance.now, randomBytes]
     await withAmbientStubs(async () => {
-      // The simulator runs all the same.
+      // The simulator itself still works under the stubs.
       expect((await run(7, faults)).hash).toMatch(/^[0-9a-f]{16}$/)
       for (const call of calls) expect(call, call.toString()).toThrow(AmbientError)
       expect(new Date(0).toISOString()).toBe("1970-01-01T00:00:00.000Z")

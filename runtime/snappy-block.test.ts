@@ -2,7 +2,7 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { Buffer, snappyCompress, snappyDecompress } from "./pure.ts"
 
-test("whatever is compressed comes back", () => {
+test("any data round-trips", () => {
   const piece = fc
     .tuple(fc.uint8Array({ maxLength: 3000, size: "max" }), fc.nat(40))
     .map(([bytes, times]) => Buffer.concat(Array(times).fill(bytes)))
@@ -14,7 +14,7 @@ test("whatever is compressed comes back", () => {
   )
 })
 
-test("a distance may have four bytes", () => {
+test("a copy may have a four-byte offset", () => {
   expect(snappyDecompress(Buffer.from("0300610701000000", "hex"), 100).toString()).toBe("aaa")
 })
 
@@ -24,6 +24,6 @@ test.each([
   ["a copy that is cut off", "05006101"],
   ["a distance with its highest bit set", "02006103ffffffff"],
   ["a literal that leads back to itself", "01fcfaffffff00"],
-])("a block is refused that has %s", (_, block) => {
+])("a block with %s is rejected", (_, block) => {
   expect(() => snappyDecompress(Buffer.from(block, "hex"), 100)).toThrow("Snappy")
 })

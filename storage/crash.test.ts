@@ -1,8 +1,8 @@
-// A scripted history on the simulated disk, ended by a crash at every one of its disk operations in turn, in each mode of
-// commitlog_sync. After each crash the store must open and hold a prefix of the history: after a kill at least everything that was
-// written out, after a power loss at least everything that was synced, which in the modes batch and group is everything that was
-// acknowledged; mutations of several tables wholly or not at all. Then the same history under disks that cannot be read and bits
-// that flip.
+// A scripted history on the simulated disk, ended by a crash at every one of its disk operations in turn, in each mode
+// of commitlog_sync. After each crash the store must open and hold a prefix of the history: after a kill at least
+// everything that was written out, after a power loss at least everything that was synced, which in the modes batch and
+// group is everything that was acknowledged; mutations of several tables wholly or not at all. Then the same history
+// under disks that cannot be read and bits that flip.
 import { expect, test } from "vitest"
 import { DiskError } from "../runtime/disk.ts"
 import type { SimulatedDisk } from "../runtime/simulated/simulated-disk.ts"

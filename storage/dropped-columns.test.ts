@@ -1,5 +1,5 @@
-// Columns that are dropped and added again: readers see the same wherever the cells lie, whatever was flushed, compacted and replayed
-// in between; and what a drop removed leaves the disk.
+// Columns that are dropped and added again: readers see the same wherever the cells lie, whatever was flushed,
+// compacted and replayed in between; and what a drop removed leaves the disk.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { resolveTable } from "../data/resolve-schema.ts"

@@ -1,5 +1,5 @@
-// Golden annotated hexdumps of the commit log, the SSTable and the manifest. UPDATE_GOLDENS=1 rewrites them; commit only
-// what you can explain.
+// Golden annotated hexdumps of the commit log, the SSTable and the manifest. UPDATE_GOLDENS=1 rewrites them; commit
+// only what you can explain.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { createSimulation } from "../runtime/simulated/simulation.ts"
@@ -20,7 +20,10 @@ function expectGolden(name: string, dump: string): void {
   expect(dump).toBe(readFileSync(file, "utf8"))
 }
 
-/** The files of a node that took three writes in two turns, the second with an obligation and an entry, and flushed them. */
+/**
+ * The files of a node that took three writes in two turns, the second with an obligation and an entry, and flushed
+ * them.
+ */
 async function files(): Promise<{ log: Buffer; sstable: Buffer; manifest: Buffer }> {
   const simulation = createSimulation(1, { bodies: { flush, compact } })
   const { disk, clock, jobs } = simulation.start(1)

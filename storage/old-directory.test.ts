@@ -1,5 +1,6 @@
-// A directory of format 1, as nodes wrote it before the first release, opens and holds what it held. testdata/node-directory-1.json.gz has
-// its files by path, in base64 or as the hard link of another; node-directory-1.txt what the store of that time read from them.
+// A directory of format 1, as nodes wrote it before the first release, opens and holds what it held.
+// testdata/node-directory-1.json.gz has its files by path, in base64 or as the hard link of another;
+// node-directory-1.txt what the store of that time read from them.
 // What was written, and what a whole node makes of it: cluster-tests/processes/old-directory.test.ts.
 // A change that fails here needs a new format version, and code that still reads this one.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"

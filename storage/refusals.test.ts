@@ -1,7 +1,8 @@
-// A scripted history on the simulated disk with everything that touches files, in which one disk operation is refused: every one of
-// them in turn, with every error that a disk has, a write also half-way. Then the store goes on: it takes writes and flushes, unless
-// its log has failed, which it says. After that the process is killed, loses power or is restarted, and after each of it the store
-// opens, with everything that was acknowledged, nothing that was deleted, and every obligation that is still owed.
+// A scripted history on the simulated disk with everything that touches files, in which one disk operation is refused:
+// every one of them in turn, with every error that a disk has, a write also half-way. Then the store goes on: it takes
+// writes and flushes, unless its log has failed, which it says. After that the process is killed, loses power or is
+// restarted, and after each of it the store opens, with everything that was acknowledged, nothing that was deleted, and
+// every obligation that is still owed.
 import { expect, test } from "vitest"
 import type { LogPosition, SegmentHold } from "../data/local-store.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -143,7 +144,10 @@ class History {
     expect(isDone || this.logHasFailed, "a truncation ends").toBe(true)
   }
 
-  /** Takes a snapshot, clears another one, and restores the first into a table of its own; what is refused is done again. */
+  /**
+   * Takes a snapshot, clears another one, and restores the first into a table of its own; what is refused is done
+   * again.
+   */
   async snapshots(): Promise<void> {
     const { operations } = this.store
     const attempt = async (work: () => Promise<unknown>): Promise<boolean> => {
@@ -311,7 +315,8 @@ const WANTED_KINDS = [
   "lock",
 ]
 
-// In every run each kind of operation on each kind of file, the first time and some later ones; each operation in the long one.
+// In every run each kind of operation on each kind of file, the first time and some later ones; each operation in the
+// long one.
 const SWEEPS = Number(process.env["REFUSAL_SWEEPS"] ?? 0)
 const FIRST = Number(process.env["REFUSAL_SWEEP"] ?? 1)
 const TIMES = 4

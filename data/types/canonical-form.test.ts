@@ -11,7 +11,7 @@ import { operationsOf, validate } from "./type-operations.ts"
 
 const INT = nativeType("int")
 
-/** Types up to three deep. */
+/** Types nested up to three levels deep. */
 const types = fc.letrec<{ type: CqlType }>((tie) => ({
   type: fc.oneof(
     { maxDepth: 3, withCrossShrink: true },
@@ -24,7 +24,7 @@ const types = fc.letrec<{ type: CqlType }>((tie) => ({
   ),
 })).type
 
-/** Valid bytes of the type as some client might make them: elements in any order, and often twice. */
+/** Generates valid values of the type as a client might send them, with elements unsorted and often duplicated. */
 function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
   switch (type.kind) {
     case "native":
@@ -47,7 +47,7 @@ function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
   }
 }
 
-/** The same value from a client that sends everything backwards. */
+/** Returns the same value with all set elements and map entries in reverse order. */
 function reversed(type: CqlType, bytes: Buffer): Buffer {
   switch (type.kind) {
     case "native":
@@ -93,7 +93,7 @@ function packed(parts: readonly Buffer[], stride: number): Buffer {
   return packCollection(parts.length / stride, parts)
 }
 
-test("a value has one form, in whatever order its parts come", () => {
+test("a value has one canonical form, regardless of the order of its elements", () => {
   const cases = types.chain((type) => fc.tuple(fc.constant(type), bytesOf(type)))
   fc.assert(
     fc.property(cases, ([type, bytes]) => {
@@ -108,7 +108,7 @@ test("a value has one form, in whatever order its parts come", () => {
   )
 })
 
-test("elements ascend, each once, at every depth", () => {
+test("elements are sorted and deduplicated at every depth", () => {
   const inner: CqlType = { kind: "set", element: INT, frozen: true }
   const type: CqlType = { kind: "tuple", elements: [{ kind: "map", key: inner, value: inner, frozen: true }] }
   const [one, two] = [1, 2].map((value) => operationsOf(INT).encode(value)) as [Buffer, Buffer]
@@ -119,7 +119,7 @@ test("elements ascend, each once, at every depth", () => {
   expect(canonicalFormOf(type)?.(Buffer.from("fffffff9", "hex"))).toEqual(packTuple([null]))
 })
 
-test("of equal keys the first stays, with the last value; of equal elements the first", () => {
+test("duplicate set elements and map keys keep the first encoding, and a map keeps the last value", () => {
   const decimal = nativeType("decimal")
   const one = Buffer.from("0000000001", "hex")
   const oneWithZeros = Buffer.from("000000010a", "hex")
@@ -132,7 +132,7 @@ test("of equal keys the first stays, with the last value; of equal elements the 
   )
 })
 
-test("types of one form cost nothing", () => {
+test("types with one encoding need no conversion, and canonical values are not copied", () => {
   expect(canonicalFormOf(INT)).toBeNull()
   expect(canonicalFormOf({ kind: "list", element: INT, frozen: true })).toBeNull()
   expect(canonicalFormOf({ kind: "vector", element: INT, dimension: 2 })).toBeNull()

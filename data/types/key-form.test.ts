@@ -43,7 +43,7 @@ const types = fc.letrec<{ type: CqlType }>((tie) => ({
   ),
 })).type
 
-/** Valid bytes from so few values that equal ones are common, in every form that there is. */
+/** Generates valid values in all their encodings. It draws from few values, so that equal ones are common. */
 function bytesOf(type: CqlType): fc.Arbitrary<Buffer> {
   switch (type.kind) {
     case "native":

@@ -1,17 +1,18 @@
-// Texts are looked at in words where they are long: damage is found wherever it is, and neighbours do not matter.
+// Long texts are validated a machine word at a time. These tests check that an invalid byte is found at any position,
+// and that the bytes around the text are ignored.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { TEXT } from "./texts.ts"
 
 const PROBLEM = "String didn't validate."
 
-test("a damaged byte is found at every place of texts of every size and alignment", () => {
+test("an invalid byte is found at every position, for every size and alignment", () => {
   const memory = Buffer.alloc(160)
   for (let start = 0; start < 4; start++) {
     const bytes = memory.subarray(start, start + 150)
     for (let size = 1; size <= 70; size++) {
       const from = 8 + (size % 5)
-      // What lies around is no text.
+      // Surround the text with invalid UTF-8.
       bytes.fill(0xff)
       bytes.fill(0x61, from, from + size)
       expect(TEXT.validate(bytes, from, from + size)).toBe(null)
@@ -24,7 +25,7 @@ test("a damaged byte is found at every place of texts of every size and alignmen
   }
 })
 
-test("letters of several bytes are fine, whole ones", () => {
+test("multi-byte characters are valid unless they are cut off", () => {
   const bytes = Buffer.from("Zürich, Genève, 東京 and a few more letters")
   expect(TEXT.validate(bytes, 0, bytes.length)).toBe(null)
   expect(TEXT.validate(bytes, 2, bytes.length)).toBe(PROBLEM)

@@ -8,7 +8,7 @@ const quoted = { keyspace: "k", name: 'My "Type"', fields: [] }
 const lookup = (name: string): typeof address | typeof quoted | null =>
   name === address.name ? address : name === quoted.name ? quoted : null
 
-/** Types as Cassandra resolves them: all that is nested in a frozen one is frozen. */
+/** Generates types as Cassandra resolves them: everything nested in a frozen type is frozen too. */
 function types(frozen: boolean, depth: number): fc.Arbitrary<CqlType> {
   const native = fc.constantFrom(...NATIVE_TYPE_NAMES).map(nativeType)
   if (depth === 0) return native
@@ -27,8 +27,8 @@ function types(frozen: boolean, depth: number): fc.Arbitrary<CqlType> {
   )
 }
 
-describe("type texts", () => {
-  test("what is printed is read back", () => {
+describe("type names", () => {
+  test("a printed type parses to the same type", () => {
     fc.assert(
       fc.property(fc.oneof(types(false, 3), types(true, 3)), (type) => {
         expect(parseType(typeName(type), lookup)).toEqual(type)
@@ -65,7 +65,7 @@ describe("type texts", () => {
     "nobody",
     "int int",
     "frozen<>",
-  ])("%s is none", (text) => {
+  ])("%s is rejected", (text) => {
     expect(() => parseType(text, lookup)).toThrow(TypeSyntaxError)
   })
 

@@ -123,7 +123,7 @@ describe.each(ALL)("%s", (_name, type, values) => {
     )
   })
 
-  test("bytes cut anywhere are refused or are a value", () => {
+  test("truncated bytes are either rejected or decode as a value", () => {
     fc.assert(
       fc.property(values, (value) => {
         const bytes = encodeValue(type, value)
@@ -137,7 +137,7 @@ describe.each(ALL)("%s", (_name, type, values) => {
     )
   })
 
-  test("arbitrary bytes never crash validation, and what passes has a place in the order", () => {
+  test("arbitrary bytes never crash validation, and valid ones can be compared", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 24 }), values, (bytes, value) => {
         const candidate = Buffer.from(bytes)
@@ -149,7 +149,7 @@ describe.each(ALL)("%s", (_name, type, values) => {
     )
   })
 
-  test("a total order, on parts of larger buffers too", () => {
+  test("values are totally ordered, also inside larger buffers", () => {
     const compare = operationsOf(type).compare
     fc.assert(
       fc.property(values, values, values, (x, y, z) => {
@@ -167,7 +167,7 @@ describe.each(ALL)("%s", (_name, type, values) => {
   })
 })
 
-describe("orders", () => {
+describe("sort order", () => {
   const sorts = (type: CqlType, values: readonly CqlValue[]): void => {
     const encoded = values.map((value) => encodeValue(type, value))
     for (let at = 0; at + 1 < encoded.length; at++)
@@ -283,7 +283,7 @@ describe("orders", () => {
   })
 })
 
-describe("Cassandra's words for invalid values", () => {
+describe("validation errors match Cassandra's messages", () => {
   const message = (type: CqlType, bytes: string): string | null => validate(type, hex(bytes))
   test.each([
     ["ascii", "6180", "Invalid byte for ascii: -128"],
@@ -339,7 +339,7 @@ describe("Cassandra's words for invalid values", () => {
   })
 })
 
-test("values are the driver's bytes", () => {
+test("values have the same bytes as in the driver", () => {
   const { types } = createRequire(import.meta.url)("cassandra-driver") as {
     types: {
       Duration: { fromString(text: string): { toBuffer(): Buffer } }
@@ -366,7 +366,7 @@ test("values are the driver's bytes", () => {
   }
 })
 
-test("vints", () => {
+test("vints round-trip", () => {
   fc.assert(
     fc.property(fc.bigInt({ min: 0n, max: (1n << 64n) - 1n }), int64, (unsigned, signed) => {
       const bytes = writeUnsignedVint(unsigned)
@@ -381,7 +381,7 @@ test("vints", () => {
   expect(writeUnsignedVint((1n << 64n) - 1n).toString("hex")).toBe("ffffffffffffffffff")
 })
 
-test("addresses", () => {
+test("IP addresses are parsed and formatted", () => {
   for (const [text, expected] of [
     ["::", "::"],
     ["::1", "::1"],

@@ -9,7 +9,7 @@ const received: string[][] = [[], [], []]
 let networks: WsNetwork[]
 let ports: number[]
 
-/** Three nodes, all linked. */
+/** Starts three fully connected nodes. */
 beforeEach(async () => {
   networks = [1, 2, 3].map(
     (self) =>
@@ -47,7 +47,7 @@ async function until(condition: () => boolean): Promise<void> {
   while (!condition()) await new Promise((resolve) => setTimeout(resolve, 1))
 }
 
-/** How long a message takes to arrive. */
+/** Sends a message and returns how long it takes to arrive. */
 async function travelMs(from: number, to: number): Promise<number> {
   const start = performance.now()
   const before = received[to - 1]!.length
@@ -60,7 +60,7 @@ function fault(of: Partial<LinkFault>): void {
   networks[0]!.setFaults(new Map([[`${ADDRESS}:${ports[1]}`, { ...NO_LINK_FAULT, ...of }]]))
 }
 
-test("what is sent to the peer is held back, and what others send is not", async () => {
+test("a delay affects only the messages sent to that peer", async () => {
   fault({ delayMs: 500, jitterMs: 100 })
   const held = travelMs(1, 2)
   await Promise.all([travelMs(1, 3), travelMs(2, 1)])
@@ -68,7 +68,7 @@ test("what is sent to the peer is held back, and what others send is not", async
   expect(await held).toBeGreaterThanOrEqual(399)
 })
 
-test("one way: what is sent is lost, what comes arrives, and the connections stay", async () => {
+test("a one-way fault drops one direction and keeps the connections open", async () => {
   fault({ losesSent: true })
   expect(networks[0]!.send(2, LANE.data, Buffer.from("lost"))).toBe(true)
   await travelMs(2, 1)
@@ -81,7 +81,7 @@ test("one way: what is sent is lost, what comes arrives, and the connections sta
   expect(networks[0]!.linkFigures()[0]?.outgoing).toMatchObject({ attempts: 1, isUp: true })
 })
 
-test("some of what is sent is lost", async () => {
+test("a partial fault drops a fraction of the sent messages", async () => {
   fault({ dropShare: 0.5 })
   for (let count = 0; count < 1000; count++) networks[0]!.send(2, LANE.data, Buffer.from("half"))
   fault({})

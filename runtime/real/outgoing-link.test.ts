@@ -22,7 +22,7 @@ function networkOf(self: number, clock: Clock): WsNetwork {
   })
 }
 
-test("what has waited in a link for so long that nobody needs it any more is dropped, and nothing else", async () => {
+test("a link drops only the queued messages whose timeout has expired", async () => {
   const clock = new RealClock()
   let passedMs = 0
   const later: Clock = {
@@ -46,7 +46,8 @@ test("what has waited in a link for so long that nobody needs it any more is dro
   await new Promise<void>((up) => {
     sender.start({ message: () => undefined, link: () => up() })
   })
-  // Each in a frame of its own. The last one might be followed by newer messages: it is not judged.
+  // Each message is large enough for a frame of its own. The last frame is never expired, because newer messages could
+  // still be added to it.
   const sizes = [
     [70_001, 1000],
     [70_002, 5000],

@@ -3,7 +3,7 @@ import { loadQuickJs } from "./quickjs-module.ts"
 
 const MEBIBYTE = 1024 * 1024
 
-/** The message of what the code throws, or its value. */
+/** Runs the code in a new engine. Returns its value or the message of its error, and the engine's memory size. */
 function run(code: string, memoryBytes: number): { readonly result: unknown; readonly memoryBytes: number } {
   const engine = loadQuickJs(memoryBytes)
   const runtime = engine.newRuntime()
@@ -17,7 +17,7 @@ function run(code: string, memoryBytes: number): { readonly result: unknown; rea
   }
 }
 
-test("is there at once, and computes", () => {
+test("loads synchronously and evaluates code", () => {
   expect(run("6 * 7", 16 * MEBIBYTE).result).toBe(42)
 })
 
@@ -25,13 +25,13 @@ test.each([
   "const all = []; for (;;) all.push(new Uint8Array(1e6))",
   "const all = []; for (;;) all.push({ a: 1 })",
   "let s = 'x'; for (;;) s += s + s",
-])("never takes more memory than it may: %s", (code) => {
+])("stays within its memory limit: %s", (code) => {
   const { result, memoryBytes } = run(code, 24 * MEBIBYTE)
   expect(result).toMatch(/out of memory|string too long|invalid string length/i)
   expect(memoryBytes).toBeLessThanOrEqual(24 * MEBIBYTE)
 })
 
-test("knows neither the time nor the time zone", () => {
+test("exposes neither the real time nor the time zone", () => {
   expect(
     run(
       "[Date.now(), new Date(2024, 6, 1).getTimezoneOffset(), new Date(2024, 6, 1).toISOString()].join()",

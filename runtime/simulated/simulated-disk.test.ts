@@ -1,4 +1,5 @@
-// What only the simulated disk can do: die, lose power, crash, refuse. What it shares with the real one: ../disk.test.ts.
+// Tests the faults that only the simulated disk has: process kills, power loss, crashes and failed operations. The
+// behaviour that it shares with the real disk is tested in ../disk.test.ts.
 import * as fc from "fast-check"
 import { describe, expect, it } from "vitest"
 import { DiskError } from "../disk.ts"
@@ -12,7 +13,7 @@ interface Subject {
   readonly clock: SimulatedClock
   readonly disk: SimulatedDisk
   readonly at: string
-  /** Waits for the call of `done`. */
+  /** Calls `start`, and resolves when it calls `done`. */
   finish(start: (done: DiskDone) => void): Promise<{ error: DiskError | null }>
 }
 
@@ -59,7 +60,7 @@ function codeOf(fn: () => unknown): string {
 }
 
 describe("simulated disk: the process is killed", () => {
-  it("keeps everything written, and ends handles, locks and callbacks", async () => {
+  it("keeps everything written, and invalidates handles, locks and callbacks", async () => {
     const { disk, at, clock } = simulated()
     const file = disk.appendFile(`${at}/log`)
     const lock = disk.lock(`${at}/lock`)
@@ -80,7 +81,7 @@ describe("simulated disk: the process is killed", () => {
   })
 })
 
-/** The outcomes of many power losses of the same history. */
+/** Runs the same operations followed by a power loss under many seeds, and returns the distinct resulting states. */
 async function outcomes(
   history: (subject: Subject) => Promise<void>,
   look: (disk: SimulatedDisk) => string,
@@ -92,7 +93,7 @@ async function outcomes(
     await history(subject)
     subject.disk.powerLoss(new SimulatedRandom(seed))
     seen.add(look(subject.disk))
-    // What a power loss has left is safe against the next one.
+    // The state left by a power loss must survive a second one unchanged.
     const left = look(subject.disk)
     subject.disk.powerLoss(new SimulatedRandom(seed + 1))
     expect(look(subject.disk)).toBe(left)
@@ -108,7 +109,7 @@ function look(disk: SimulatedDisk): string {
 }
 
 describe("simulated disk: the machine loses power", () => {
-  it("keeps what was synced, content and name", async () => {
+  it("keeps synced content and names", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       const file = disk.appendFile("/data/log")
       file.write(Buffer.from("safe"))
@@ -118,7 +119,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["log=safe"]))
   })
 
-  it("loses the name of a synced file whose directory was not", async () => {
+  it("may lose a synced file whose directory was not synced", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       const file = disk.appendFile("/data/log")
       file.write(Buffer.from("safe"))
@@ -127,7 +128,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["", "log=safe"]))
   })
 
-  it("keeps any part of what was appended since the sync, and the bytes of it may be wrong", async () => {
+  it("keeps any prefix of an unsynced append, possibly with wrong bytes", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       const file = disk.appendFile("/data/log")
       file.write(Buffer.from("safe"))
@@ -142,7 +143,7 @@ describe("simulated disk: the machine loses power", () => {
       expect(outcome.startsWith("log=safe") && outcome.length <= "log=safe123456".length).toBe(true)
   })
 
-  it("makes safe what was written before the sync began, not what came after", async () => {
+  it("makes durable only the bytes written before the sync began", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       const file = disk.appendFile("/data/log")
       await finish((done) => disk.syncDirectory("/data", done))
@@ -157,7 +158,7 @@ describe("simulated disk: the machine loses power", () => {
     for (const outcome of seen) expect(outcome.startsWith("log=before")).toBe(true)
   })
 
-  it("makes safe the names there were when the directory sync began", async () => {
+  it("makes durable only the names that existed when the directory sync began", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       disk.appendFile("/data/before").close()
       await finish((done) => {
@@ -168,7 +169,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["before=", "before= during="]))
   })
 
-  it("takes no sync that was under way when the file was cut for one of what came after", async () => {
+  it("does not let a sync that began before a truncation cover later writes", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       const file = disk.appendFile("/data/log")
       await finish((done) => disk.syncDirectory("/data", done))
@@ -183,7 +184,7 @@ describe("simulated disk: the machine loses power", () => {
     for (const outcome of seen) expect(outcome.length).toBeLessThanOrEqual("log=01new".length)
   })
 
-  it("may undo a cut, and never keeps both the cut tail and what came instead", async () => {
+  it("may undo a truncation, but never keeps both the old tail and its replacement", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       write(disk, "/data/log", "0123456789")
       const file = disk.appendFile("/data/log")
@@ -199,7 +200,7 @@ describe("simulated disk: the machine loses power", () => {
       expect(outcome === "log=0123456789" || outcome.length <= "log=0123new".length).toBe(true)
   })
 
-  it("does a rename as a whole or not at all", async () => {
+  it("keeps or undoes a rename atomically", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       write(disk, "/data/current", "old")
       write(disk, "/data/draft", "new")
@@ -211,7 +212,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["current=old draft=new", "current=new"]))
   })
 
-  it("brings back a removed name that was not synced away, and loses unsynced names one by one", async () => {
+  it("may undo an unsynced removal, and loses unsynced names independently", async () => {
     const seen = await outcomes(async ({ disk, finish }) => {
       write(disk, "/data/a", "")
       await finish((done) => disk.syncDirectory("/data", done))
@@ -221,7 +222,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["", "a=", "b=", "a= b="]))
   })
 
-  it("keeps an operation only with those before it on the same name", async () => {
+  it("keeps an operation only if it keeps the earlier ones on the same name", async () => {
     const seen = await outcomes(async ({ disk }) => {
       write(disk, "/data/a", "")
       disk.rename("/data/a", "/data/b")
@@ -230,7 +231,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["", "a=", "b=", "c="]))
   })
 
-  it("makes safe with a directory what its changes build on elsewhere", async () => {
+  it("makes a directory sync cover the changes it depends on in other directories", async () => {
     const seen = await outcomes(
       async ({ disk, finish }) => {
         disk.makeDirectory("/tmp")
@@ -244,7 +245,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["a= | "]))
   })
 
-  it("loses a directory that its parent was not synced for, with all that is in it", async () => {
+  it("may lose a directory and its contents if its parent was not synced", async () => {
     const seen = await outcomes(
       async ({ disk, finish }) => {
         disk.makeDirectory("/data/sub")
@@ -256,7 +257,7 @@ describe("simulated disk: the machine loses power", () => {
     expect(seen).toEqual(new Set(["gone", "a"]))
   })
 
-  it("never loses a byte that was synced, whatever was done (law)", async () => {
+  it("never loses a synced byte, for any sequence of operations", async () => {
     const step = fc.oneof(
       fc.record({ kind: fc.constant("write"), size: fc.integer({ min: 0, max: 1500 }) }),
       fc.record({ kind: fc.constant("sync") }),
@@ -295,7 +296,7 @@ describe("simulated disk: the machine loses power", () => {
 })
 
 describe("simulated disk: faults", () => {
-  it("refuses the next operation of a kind, once", async () => {
+  it("fails the next operation of a kind, once", async () => {
     const { disk, at, finish } = simulated()
     const file = disk.appendFile(`${at}/log`)
     disk.failNext("write", "EIO")
@@ -310,7 +311,7 @@ describe("simulated disk: faults", () => {
     expect(codeOf(() => disk.rename(`${at}/new`, `${at}/other`))).toBe("EACCES")
   })
 
-  it("does not make safe what a failed sync was to", async () => {
+  it("does not make data durable when a sync fails", async () => {
     const { disk, at, finish } = simulated()
     const file = disk.appendFile(`${at}/log`)
     await finish((done) => disk.syncDirectory(at, done))
@@ -326,7 +327,7 @@ describe("simulated disk: faults", () => {
     expect(Math.min(...lengths)).toBeLessThan(4)
   })
 
-  it("fills up: takes what fits and throws ENOSPC", () => {
+  it("writes what fits and throws ENOSPC when full", () => {
     const { disk, at } = simulated()
     disk.capacityBytes = 5
     const file = disk.appendFile(`${at}/log`)
@@ -344,7 +345,7 @@ describe("simulated disk: faults", () => {
     expect(read(disk, `${at}/log`)).toBe("acc")
   })
 
-  it("crashes inside any operation, after which nothing of the process does anything", async () => {
+  it("can crash in any operation, after which the process has no further effect", async () => {
     const names = new Set<string>()
     for (let number = 1; number <= 6; number++) {
       const clock = new SimulatedClock()
@@ -380,7 +381,7 @@ describe("simulated disk: faults", () => {
     expect(names).toEqual(new Set(["none", "", "a torn", "a", "b"]))
   })
 
-  it("shows every operation before it happens, and can say their order", () => {
+  it("reports every operation before it happens, and records their order", () => {
     const clock = new SimulatedClock()
     const disk = new SimulatedDisk({ clock, keepOperations: true })
     const numbers: number[] = []
@@ -405,7 +406,7 @@ describe("simulated disk: faults", () => {
   })
 })
 
-describe("simulated disk: files that are written over", () => {
+describe("simulated disk: overwritten files", () => {
   const SIZE = 2048
 
   async function withUnsynced(writes: readonly { letter: string; at: number; size: number }[]): Promise<Subject> {
@@ -420,7 +421,7 @@ describe("simulated disk: files that are written over", () => {
     return subject
   }
 
-  it("a loss of power leaves each block with some state it has had since the last sync, independently", async () => {
+  it("a power loss leaves each block, independently, in any state it had since the last sync", async () => {
     const seen = new Set<string>()
     for (let seed = 0; seed < 200; seed++) {
       const { disk, at } = await withUnsynced([
@@ -466,7 +467,7 @@ describe("simulated disk: files that are written over", () => {
     expect([...seen].map((text) => text[0]).toSorted()).toEqual(["a", "b"])
   })
 
-  it("a write over what is there fits a full disk, one behind it does not", async () => {
+  it("a full disk allows overwriting a file, but not extending it", async () => {
     const { disk, at } = await withUnsynced([])
     disk.capacityBytes = SIZE + 10
     const file = disk.writeFile(`${at}/segment`)

@@ -4,7 +4,7 @@ import { SimulatedRandom } from "./simulated-random.ts"
 import { createSimulation } from "./simulation.ts"
 import { Stalls } from "./stalls.ts"
 
-test("most stalls are short, some last nearly as long as they may, and looking changes nothing", () => {
+test("most stalls are short, some approach the maximum, and polling does not affect them", () => {
   const options = { everyMs: 1000, longestMs: 3000 }
   const often = new Stalls(new SimulatedRandom(1), options, 0)
   const seldom = new Stalls(new SimulatedRandom(1), options, 0)
@@ -21,7 +21,7 @@ test("most stalls are short, some last nearly as long as they may, and looking c
   expect(lengths.filter((length) => length < 200).length).toBeGreaterThan(lengths.length / 2)
 })
 
-test("a message waits for the end of its direction's stall, a sync for its disk's", async () => {
+test("a network stall delays messages, and a disk stall delays syncs", async () => {
   const simulation = createSimulation(5, { conditions: CALM })
   simulation.hub.setStalls({ everyMs: 1000, longestMs: 2000 })
   const received: number[] = []

@@ -1,4 +1,5 @@
-// Writes to tables with views: what a Derive is called with, and what becomes of what it answers.
+// Tests writes to tables with views: the arguments with which the store calls the Derive callback, and how it stores
+// the callback's output.
 import { expect, test } from "vitest"
 import { type Simulation, createSimulation } from "../../runtime/simulated/simulation.ts"
 import { isPromise } from "../../runtime/pure.ts"
@@ -21,7 +22,7 @@ import {
 } from "../testing.ts"
 
 const SIDE = testTable({ id: 1001 })
-// Storage asks only whether there are views; what they are is the Derive's business.
+// The store only checks whether a table has views. Their definitions matter only to the Derive callback.
 const BASE = testTable({ id: 1000, views: [SIDE] })
 
 interface Obligation {
@@ -60,7 +61,7 @@ function viewText(view: RowView | null): string {
   return view === null ? "nothing" : rowText(view.row)
 }
 
-/** Writes down every call. */
+/** Returns a Derive callback that records every call in `lines`. */
 function recorder(lines: string[]): Derive {
   return (table, existing, incoming, merged) => {
     expect(table).toBe(BASE)
@@ -69,7 +70,7 @@ function recorder(lines: string[]): Derive {
   }
 }
 
-test("a Derive sees what was there, what comes, and what both make, in memory and on the disk", async () => {
+test("Derive receives the existing, incoming and merged rows, from the memtable and from disk", async () => {
   const machine = new Machine()
   const store = await machine.open(1)
   const lines: string[] = []
@@ -83,7 +84,7 @@ test("a Derive sees what was there, what comes, and what both make, in memory an
   const third = store.apply(put(1, 3, COLUMN.a, "z"), "client", derive)
   expect(isPromise(third), "the row is on the disk").toBe(true)
   await machine.settle(third)
-  // What loses is told as well.
+  // Derive is also called for a write that loses to existing data.
   await machine.settle(store.apply(put(1, 1, COLUMN.a, "late"), "client", derive))
   expect(lines).toEqual([
     "nothing + 1 3=x@1 = 1 3=x@1",
@@ -94,7 +95,7 @@ test("a Derive sees what was there, what comes, and what both make, in memory an
   await machine.settle(store.close())
 })
 
-test("partition and range deletions call it for each row that is there and covered, with the deletion", async () => {
+test("partition and range deletions call Derive for each existing row that they cover", async () => {
   const machine = new Machine()
   const store = await machine.open()
   for (let clustering = 1; clustering <= 4; clustering++)
@@ -114,7 +115,8 @@ test("partition and range deletions call it for each row that is there and cover
     "2 marker@2 3=v@2 + 2 deleted@2 = 2 deleted@2",
     "3 marker@3 3=v@3 + 3 deleted@2 = 3 deleted@2 marker@3 3=v@3".replace("deleted@2 marker@3", "marker@3 deleted@2"),
   ])
-  // Row 2 is gone: there is nothing left of it that a view could show. One row of the mutation survives its deletion.
+  // Row 2 is already deleted, so no view can show it and Derive is not called for it. The row in this mutation survives
+  // the mutation's own deletion.
   const mutation = mutationOf({
     key: "k",
     deletion: 4,
@@ -127,13 +129,14 @@ test("partition and range deletions call it for each row that is there and cover
     "4 marker@4 3=v@4 + 4 deleted@4 = 4 deleted@4",
     "5 marker@5 3=v@5 + 5 deleted@4 = 5 marker@5 deleted@4 3=v@5",
   ])
-  // A write under the deletion: the deletion is all that exists, and what comes is told although it loses.
+  // For a write that the deletion shadows, the existing row is just the deletion. Derive is called even though the
+  // write loses.
   await machine.settle(store.apply(simplePut("k", 7, 3, "under"), "client", recorder(lines)))
   expect(lines).toEqual(["7 deleted@4 + 7 marker@3 3=under@3 = 7 deleted@4"])
   await machine.settle(store.close())
 })
 
-test("static rows, and tables without a Derive, call nothing", async () => {
+test("Derive is not called for static rows or tables without views", async () => {
   const machine = new Machine()
   const store = await machine.open()
   const lines: string[] = []
@@ -151,7 +154,7 @@ test("static rows, and tables without a Derive, call nothing", async () => {
   await machine.settle(store.close())
 })
 
-test("obligations and entries are one record with the mutation, and come back from the log", async () => {
+test("obligations and entries share a log record with the mutation, and are replayed", async () => {
   const machine = new Machine()
   const store = await machine.open()
   const derive: Derive = (_table, _existing, incoming, _merged, out) => {
@@ -179,11 +182,12 @@ test("obligations and entries are one record with the mutation, and come back fr
   store.hold(position)
   await machine.settle(store.flush())
   machine.simulation.kill(1)
-  // Flushed, but held when the process ended: the obligations are there again, at the place where they were.
+  // The record was flushed but still held when the process died, so its obligations are replayed at their original
+  // position.
   let again = await machine.open()
   expect(machine.obligations.splice(0)).toEqual(texts.map((text) => ({ text, position, replayed: true })))
   expect(await entries(again)).toEqual(["entry 1", "entry 2"])
-  // Nobody has taken them over: a flush does not let go of them.
+  // obligationsTaken has not been called yet, so a flush must not release the replayed obligations.
   again.apply(simplePut("k", 9, 9, "v"), "client", null)
   await machine.settle(again.flush())
   machine.simulation.kill(1)
@@ -196,7 +200,7 @@ test("obligations and entries are one record with the mutation, and come back fr
   await machine.settle(again.close())
 })
 
-test("a Derive that throws changes nothing, and an entry of an unknown table is refused as a whole", async () => {
+test("a write changes nothing if Derive throws or produces an entry for an unknown table", async () => {
   const machine = new Machine()
   const store = await machine.open()
   const bug = new Error("bug")
@@ -218,7 +222,7 @@ test("a Derive that throws changes nothing, and an entry of an unknown table is 
   await machine.settle(store.close())
 })
 
-test("a write that waited for the disk sees what was written meanwhile", async () => {
+test("a write that waited for a disk read sees the writes applied meanwhile", async () => {
   const machine = new Machine()
   const store = await machine.open(1)
   store.apply(simplePut("k", 1, 1, "old"), "client", null)
@@ -232,7 +236,7 @@ test("a write that waited for the disk sees what was written meanwhile", async (
   await machine.settle(store.close())
 })
 
-test("a write that waits for the disk while its table is dropped is refused", async () => {
+test("a write is rejected if its table is dropped while it waits for a disk read", async () => {
   const machine = new Machine()
   const store = await machine.open(1)
   const write = mutationOf({ key: "k", rows: [{ clustering: 1, timestamp: 1, marker: true, cells: [] }] })

@@ -1,4 +1,4 @@
-// View entries that a store has already: every base replica sends the same.
+// Tests duplicate view entries, which are common because every base replica sends the same entry.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { run as compact } from "../jobs/compact.ts"
@@ -35,19 +35,19 @@ async function open(): Promise<{ store: Store; settle<T>(promise: T | Promise<T>
   return { store, settle }
 }
 
-test("an entry that is there already is not written again, and is as durable as the log", async () => {
+test("a duplicate entry is not written again, and returns the last log position", async () => {
   const { store, settle } = await open()
   const first = await store.apply(simplePut("k", 1, 5, "x"), "view", null)
   const bytes = store.stats(TABLE.id).memtableBytes
   const other = await store.apply(simplePut("k", 2, 6, "y"), "view", null)
   expect(store.apply(simplePut("k", 1, 5, "x"), "view", null)).toEqual(store.lastPosition())
   expect(store.lastPosition()).toEqual(other)
-  // An older fragment of the row counts too.
+  // The duplicate is still recognized after another fragment has been added to the row.
   await store.apply(simplePut("k", 1, 4, "older"), "view", null)
   const last = store.lastPosition()
   expect(store.apply(simplePut("k", 1, 5, "x"), "view", null)).toEqual(last)
   expect([first.segment, store.stats(TABLE.id).memtableBytes]).toEqual([last.segment, bytes])
-  // What differs in anything is written.
+  // An entry that differs in any way is written.
   for (const mutation of [
     simplePut("k", 1, 5, "y"),
     simplePut("k", 1, 7, "x"),
@@ -62,7 +62,7 @@ test("an entry that is there already is not written again, and is as durable as 
   const sink = new TextSink()
   await settle(store.read(commandOf({ table: TABLE, key: "k" }), sink))
   expect(sink.lines.join("\n")).toContain("x@7")
-  // After a flush nobody looks at the disk for it: it is written once more, which changes nothing.
+  // The store does not search SSTables for duplicates. After a flush, the entry is written again, which is harmless.
   await settle(store.flush())
   const flushed = store.lastPosition()
   await store.apply(simplePut("k", 1, 7, "x"), "view", null)

@@ -1,5 +1,7 @@
-// Deletions of more rows than one turn tells the views of: never more than a share in a turn, each row as it was, and nothing lost
-// whatever happens between two shares. What views make of it is in cluster-tests/engine/large-deletions.test.ts.
+// Tests deferred deletions, which cover too many rows to derive their view updates in one event loop iteration. Each
+// iteration must process at most one chunk, Derive must see each row as it was before the deletion, and nothing may be
+// lost whatever happens between two chunks. The effect on views is tested in
+// cluster-tests/engine/large-deletions.test.ts.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import type { DirectRead } from "../../data/direct-read.ts"
@@ -19,9 +21,9 @@ const SHARE = 7
 const OPTIONS = { tables: [BASE, SIDE], deletedRowsPerShare: SHARE, commitlogSegmentBytes: 4096 }
 const DELETION = mutationOf({ key: "k", deletion: 5 })
 
-/** Writes down what it is called with, by turn of the event loop. */
+/** Provides a Derive callback that records its calls, and counts them per event loop iteration. */
 class Told {
-  /** Of each row with its clustering: "what was + what came". */
+  /** The text "existing row + incoming row" for each clustering value. */
   readonly rows = new Map<number, string>()
   readonly perTurn = new Map<number, number>()
   readonly derive: Derive
@@ -59,7 +61,9 @@ async function untilTold(machine: Machine, store: Store): Promise<void> {
   await machine.simulation.run(() => store.untoldDeletions() === 0, { maxMs: 20_000 })
 }
 
-/** A store with ROWS rows, on the disk and in memory, and their deletion, which is not told wholly. */
+/**
+ * Opens a store with ROWS rows, on disk and in memory, and deletes them. Returns while the deletion is still deferred.
+ */
 async function halfTold(machine: Machine): Promise<{ store: Store; told: Told; answer: Promise<unknown> }> {
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)
@@ -72,7 +76,7 @@ async function halfTold(machine: Machine): Promise<{ store: Store; told: Told; a
   return { store, told, answer }
 }
 
-test("no turn tells more than a share, others are served in between, and the write is answered behind the last", async () => {
+test("derives one chunk per iteration, serves other writes in between, and acknowledges after the last", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)
@@ -107,7 +111,7 @@ test("no turn tells more than a share, others are served in between, and the wri
   await machine.settle(store.close())
 })
 
-test("several large deletions at once share the turns", async () => {
+test("concurrent large deletions process only one chunk per iteration in total", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)
@@ -124,7 +128,7 @@ test("several large deletions at once share the turns", async () => {
   for (const key of [...keys, ...keys]) {
     void store.apply(mutationOf({ key, deletion: 5 }), "client", told.derive)
     await machine.pass(0.1)
-    // What a call looks at before it knows how much there is is a turn's work as well.
+    // Do not count the rows that apply itself derives before it finds that the deletion is large.
     told.perTurn.clear()
   }
   await untilTold(machine, store)
@@ -132,7 +136,7 @@ test("several large deletions at once share the turns", async () => {
   expect(rowsOf(store, null)).toBe(0)
 })
 
-test("everybody reads the deletion at once, by every way", async () => {
+test("every read path sees a deferred deletion immediately", async () => {
   const machine = new Machine()
   const { store } = await halfTold(machine)
   expect(store.untoldDeletions()).toBe(1)
@@ -158,7 +162,7 @@ test("everybody reads the deletion at once, by every way", async () => {
   expect([rowsOf(store, "k"), rowsOf(store, null)]).toEqual([0, 0])
 })
 
-test("a write to a covered row says what the row was before the deletion, and brings the deletion with it", async () => {
+test("a write to a covered row is derived from the row before the deletion, and includes the deletion", async () => {
   const machine = new Machine()
   const { store, told } = await halfTold(machine)
   for (const clustering of [0, 40])
@@ -176,7 +180,7 @@ test("a write to a covered row says what the row was before the deletion, and br
 })
 
 test.each(["kill", "losePower"] as const)(
-  "whatever is flushed and compacted meanwhile, a start after a %s tells all of it",
+  "a restart after %s derives the whole deletion, despite flushes and compactions",
   async (end) => {
     const machine = new Machine()
     const { store, answer } = await halfTold(machine)
@@ -192,7 +196,7 @@ test.each(["kill", "losePower"] as const)(
     await untilTold(machine, again)
     if (isHalfTold) expect(told.rows.size).toBe(ROWS)
     expect(rowsOf(again, "k")).toBe(0)
-    // Then it is like any other: flushed, and its log not needed.
+    // Once derived, the deletion is flushed like any other write and no longer needs its log segment.
     await machine.settle(again.flush())
     machine.kill()
     const last = await machine.open(OPTIONS)
@@ -200,7 +204,7 @@ test.each(["kill", "losePower"] as const)(
   },
 )
 
-test("a start finds it in the log though everything else is flushed, and later segments are full", async () => {
+test("a restart replays a deferred deletion from an old segment, although everything else was flushed", async () => {
   const machine = new Machine()
   const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
   fill(store, 300)
@@ -223,13 +227,13 @@ test("a start finds it in the log though everything else is flushed, and later s
   again.obligationsTaken(told.derive)
   await untilTold(machine, again)
   expect(told.rows.size).toBe(300)
-  // Then nobody needs the old segments.
+  // Once the deletion is complete, the old segments are released.
   await machine.settle(again.flush())
   await machine.settle(again.flush())
   expect(Number(logs(machine)[0]?.slice(0, 10))).toBeGreaterThan(before + 1)
 })
 
-test("when it is told its log segment stays until the memtable that got it is flushed", async () => {
+test("a completed deletion keeps its log segment until its memtable is flushed", async () => {
   const machine = new Machine()
   const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
   const { derive } = new Told(machine)
@@ -239,13 +243,13 @@ test("when it is told its log segment stays until the memtable that got it is fl
   expect(store.untoldDeletions()).toBe(1)
   await untilTold(machine, store)
   await machine.settle(new Promise<void>((resolve) => store.onDurable(store.lastPosition(), resolve)))
-  // Lets go of all segments that nobody needs.
+  // This releases all segments that are no longer needed.
   store.obligationsTaken(derive)
   machine.kill()
   expect(rowsOf(await machine.open(OPTIONS), "k")).toBe(0)
 })
 
-test("a start finds it when its log file did not take it, and it went to the next one", async () => {
+test("a restart replays a deletion that moved to the next segment after a failed write", async () => {
   const machine = new Machine()
   const options = { ...OPTIONS, commitFailurePolicy: "ignore", deletedRowsPerShare: 1 } as const
   const store = await machine.open(options)
@@ -261,7 +265,7 @@ test("a start finds it when its log file did not take it, and it went to the nex
   expect(rowsOf(again, "k")).toBe(0)
 })
 
-test("a start with less memory flushes between two of them, and the next one finds both", async () => {
+test("two deferred deletions survive a replay that flushes between them", async () => {
   const machine = new Machine()
   const other = testTable({ id: 1002 })
   const store = await machine.open({
@@ -285,7 +289,8 @@ test("a start with less memory flushes between two of them, and the next one fin
   await machine.settle(store.flush(BASE.id))
   expect(store.untoldDeletions()).toBe(2)
   expect(rowsOf(store, null)).toBe(0)
-  // Its view is dropped meanwhile, so that the first of them goes to the memtable, which is flushed at once.
+  // The view is dropped before the restart, so the first deletion goes straight into the memtable, which the small
+  // memory limit flushes at once.
   const options = { tables: [testTable({ id: 1000 }), other], nextTableId: 2000, memtableSpaceBytes: 4000 }
   for (let start = 0; start < 3; start++) {
     machine.kill()
@@ -293,7 +298,7 @@ test("a start with less memory flushes between two of them, and the next one fin
   }
 })
 
-test("a start brings nothing else back that was flushed since, and purged", async () => {
+test("replaying a deferred deletion does not resurrect other data that was flushed and purged", async () => {
   const machine = new Machine()
   const table = tableWith(
     { gcGraceSeconds: 10, compaction: strategyOf("SizeTiered", { enabled: "false" }) },
@@ -305,7 +310,7 @@ test("a start brings nothing else back that was flushed since, and purged", asyn
   void store.apply(mutationOf({ key: "other", rows: [{ clustering: 1, timestamp: 9, deletion: 9 }] }), "client", null)
   await machine.settle(store.flush())
   void store.apply(DELETION, "client", new Told(machine).derive)
-  // Deleted before it came, as a hint may be.
+  // This write is already shadowed when it arrives, as a hint can be.
   void store.apply(mutationOf({ key: "other", rows: [{ clustering: 1, timestamp: 8, marker: true }] }), "hint", null)
   await machine.settle(store.flush())
   expect(store.untoldDeletions()).toBe(1)
@@ -321,7 +326,7 @@ test("a start brings nothing else back that was flushed since, and purged", asyn
   expect([sink.lines, rowsOf(again, "k"), again.stats(table.id).memtableRows]).toEqual([[], 0, 0])
 })
 
-test("TRUNCATE, DROP of the table, and DROP of its last view end it", async () => {
+test("TRUNCATE, DROP TABLE and dropping the last view end a deferred deletion", async () => {
   for (const end of ["truncate", "drop", "drop view"] as const) {
     const machine = new Machine()
     const { store, told, answer } = await halfTold(machine)
@@ -334,7 +339,7 @@ test("TRUNCATE, DROP of the table, and DROP of its last view end it", async () =
   }
 })
 
-test("what a full disk refuses of a share is told again", async () => {
+test("a chunk that a full disk rejects is retried", async () => {
   const machine = new Machine()
   let kept = 0
   const store = await machine.open({ ...OPTIONS, commitlogSegmentBytes: 1024 }, { obligation: () => kept++ })
@@ -350,7 +355,7 @@ test("what a full disk refuses of a share is told again", async () => {
   expect(kept).toBe(ROWS)
 })
 
-test("a write that would be waited for too long is answered before", async () => {
+test("a very large deletion is acknowledged after one second, before it completes", async () => {
   const machine = new Machine()
   const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
   fill(store, 3000)
@@ -361,7 +366,7 @@ test("a write that would be waited for too long is answered before", async () =>
   await untilTold(machine, store)
 })
 
-test("a snapshot has no rows that were deleted before it", async () => {
+test("a snapshot contains no rows that were deleted before it", async () => {
   const machine = new Machine()
   const { store } = await halfTold(machine)
   await machine.settle(store.operations.snapshot("s", [{ id: BASE.id, createStatement: null }], { isFlushed: true }))
@@ -370,7 +375,7 @@ test("a snapshot has no rows that were deleted before it", async () => {
     store.operations.importSnapshot("s", BASE.id, BASE.id, (mutation) => store.apply(mutation, "stream", null)),
   )
   expect(rowsOf(store, "k")).toBe(0)
-  // One that would have them is refused.
+  // If the deletion cannot complete, the snapshot is rejected, because it would contain the deleted rows.
   fill(store, ROWS, 6)
   let calls = 0
   const stuck: Derive = () => {
@@ -382,7 +387,7 @@ test("a snapshot has no rows that were deleted before it", async () => {
   ).rejects.toThrow("take the snapshot later")
 })
 
-test("nor has it what came behind a deletion without the deletion, when that came while it waited for another one", async () => {
+test("a snapshot also includes a deletion that arrives while it waits for an earlier one", async () => {
   const machine = new Machine()
   const store = await machine.open({ ...OPTIONS, deletedRowsPerShare: 1 })
   const { derive } = new Told(machine)
@@ -414,7 +419,7 @@ test("nor has it what came behind a deletion without the deletion, when that cam
   expect([rowsOf(store, "first"), rowsOf(store, "second")]).toEqual([0, 1])
 })
 
-test("a share that cannot read the disk is tried again", async () => {
+test("a chunk whose disk read fails is retried", async () => {
   const machine = new Machine()
   const store = await machine.open({
     ...OPTIONS,
@@ -448,7 +453,7 @@ test("a share that cannot read the disk is tried again", async () => {
   expect([told.rows.size, machine.failures.length]).toEqual([3000, 2])
 })
 
-test("ranges: only what they cover is told, and rows of the same mutation with it", async () => {
+test("range deletions derive only the rows that they cover and the rows of the same mutation", async () => {
   const machine = new Machine()
   const store = await machine.open(OPTIONS)
   const told = new Told(machine)

@@ -1,4 +1,4 @@
-// What a memtable may overwrite without a merge: entries of views, held to mergeEntries.
+// Checks replacesEntry, which lets a memtable overwrite a view entry without merging, against mergeEntries.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
@@ -52,7 +52,7 @@ const write = fc
     }),
   }))
 
-test.each(DEFINITIONS)("an entry that replaces another is what the two merge to: %o", (definition) => {
+test.each(DEFINITIONS)("an entry that replaces another equals the merge of the two: %o", (definition) => {
   const view = makeView(definition)
   const viewKey = [...definition.keys.map(() => Buffer.from("x")), ...(definition.keys.length > 0 ? [P, Q] : [Q, P])]
   let replaced = 0

@@ -16,7 +16,7 @@ function replacement(rig: StoreRig, clustering: number, mutation: Buffer | null)
   }
 }
 
-test("a watch sees what reaches its row, and nothing else", async () => {
+test("a watch detects only the writes that affect its row", async () => {
   const rig = await new StoreRig([TABLE]).open()
   const isSeen = (item: Item, key = "k"): boolean => {
     const watch = rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(1))
@@ -32,7 +32,7 @@ test("a watch sees what reaches its row, and nothing else", async () => {
     true,
     true,
   ])
-  // Known to the byte, so that neither the log nor a memtable gets it.
+  // The watch also detects an exact duplicate, which reaches neither the commit log nor a memtable.
   rig.write(itemMutation("k", 9, value(1, "y")))
   const watch = rig.store.scrub.watch(TABLE.id, KEY, clusteringOf(1))
   const before = rig.store.lastPosition()
@@ -40,11 +40,11 @@ test("a watch sees what reaches its row, and nothing else", async () => {
   expect([rig.store.lastPosition(), watch.isUntouched]).toEqual([before, false])
 })
 
-test("a watch sees a purge and a truncation of its row", async () => {
+test("a watch detects a purge and a truncation of its row", async () => {
   const purging = tableWith({ gcGraceSeconds: 0 })
   const rig = await new StoreRig([purging]).open()
   rig.write(itemMutation("k", 5, { kind: "row", clustering: 1, column: 3, second: 1 }))
-  // Otherwise the whole SSTable would go, and every watch with it.
+  // Without a live row, the whole SSTable would be dropped, which would trigger every watch.
   rig.write(itemMutation("living", 5, value(1, "x")))
   await rig.flush()
   const [one, other] = [
@@ -57,7 +57,7 @@ test("a watch sees a purge and a truncation of its row", async () => {
   expect(other.isUntouched).toBe(false)
 })
 
-test("rows are replaced by older ones wherever they lie; those that something reaches meanwhile are not", async () => {
+test("rows in memtables and SSTables are replaced by older versions, unless they are written meanwhile", async () => {
   const rig = await new StoreRig([TABLE]).open()
   rig.write(itemMutation("k", 50, value(1, "wrong")))
   rig.write(itemMutation("k", 50, value(2, "wrong")))
@@ -76,10 +76,10 @@ test("rows are replaced by older ones wherever they lie; those that something re
   expect(rig.visible(0)).toEqual(left)
 })
 
-test("a crash at any moment of it leaves what was there, or what is to be there", async () => {
+test("a crash at any point of a replacement leaves either the old row or the new row", async () => {
   const seen = new Set<string>()
   const replaced = { isDone: false }
-  // Later each time, until the crash comes behind the end.
+  // Crash later in each round, until the replacement finishes first.
   for (let step = 0; !replaced.isDone; step++) {
     expect(step).toBeLessThan(1000)
     const rig = await new StoreRig([TABLE], { seed: step + 1 }).open()
@@ -104,7 +104,7 @@ test("a crash at any moment of it leaves what was there, or what is to be there"
   expect(seen.size).toBe(2)
 })
 
-test("rows are taken out of a file of many small partitions", async () => {
+test("rows are removed from an SSTable of many small partitions", async () => {
   const rig = await new StoreRig([TABLE]).open()
   for (const key of ["k", ...Array.from({ length: 30 }, (_, index) => `other ${index}`)])
     rig.write(itemMutation(key, 50, value(1, "x")))

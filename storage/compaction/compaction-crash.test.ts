@@ -1,11 +1,15 @@
-// A crash at every disk operation of a compaction: afterwards the old SSTables are live or the new ones, never both or
-// neither; no file is left that nobody knows; readers see the same; and the next compaction goes through.
+// Crashes a compaction at each of its disk operations. After the restart, exactly one of the old and the new set of
+// SSTables must be live, no orphaned file may remain, reads must return the same rows, and the next compaction must
+// succeed.
 import { describe, expect, test } from "vitest"
 import { Manifest } from "../directory/manifest.ts"
 import { COLUMN } from "../testing.ts"
 import { StoreRig, itemMutation, strategyOf, tableWith } from "../testing-store.ts"
 
-/** What each compaction does besides merging: cut its output, purge, drop whole tables, move one to another level. */
+/**
+ * The scenarios: a compaction that splits its output, one that purges, a background one, and one that drops expired
+ * SSTables.
+ */
 const SCENES: Readonly<
   Record<string, { readonly compaction: Readonly<Record<string, string>>; readonly isMajor: boolean }>
 > = {
@@ -28,7 +32,7 @@ const SCENES: Readonly<
 }
 
 const GRACE = 10
-/** A sample in every run; each operation in the long one. */
+/** A normal run crashes at every sixth operation. The long run, which sets CRASH_SEEDS, crashes at every one. */
 const STRIDE = process.env["CRASH_SEEDS"] === undefined ? 6 : 1
 
 async function prepared(scene: string, seed: number): Promise<StoreRig> {
@@ -66,7 +70,7 @@ async function prepared(scene: string, seed: number): Promise<StoreRig> {
   return rig
 }
 
-/** Runs until the compaction is done, or the process dead. */
+/** Runs until the compaction finishes or the process crashes. */
 async function compactOnce(rig: StoreRig, isMajor: boolean): Promise<void> {
   await rig.open()
   if (isMajor) await rig.settle(rig.store.compact(1000))
@@ -98,7 +102,7 @@ describe.each(Object.keys(SCENES))("%s", (scene) => {
     const strided = Array.from({ length: operations }, (_, index) => index + 1).filter(
       (operation) => operation % STRIDE === (1 + scene.length) % STRIDE,
     )
-    // What is new is safe only with the last ones.
+    // Always include the last operation, because the new SSTables become durable only at the end.
     for (const operation of new Set([...strided, operations])) {
       const rig = await prepared(scene, 1)
       rig.simulation.disk(1).crashAt(start + operation)
@@ -108,7 +112,7 @@ describe.each(Object.keys(SCENES))("%s", (scene) => {
       if (kind === "kill") rig.simulation.kill(1)
       else rig.simulation.powerLoss(1)
       rig.process = rig.simulation.start(1)
-      // The dead process may have complained.
+      // Ignore the failures that the crashed process reported.
       rig.failures.length = 0
       const where = `${kind} at operation ${operation} of ${operations}`
       const live = liveNumbers(rig)

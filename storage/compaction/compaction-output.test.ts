@@ -1,4 +1,5 @@
-// Many small partitions that lie in one input each, of which most are copied as they are: the output is that of a merge.
+// Compaction copies most small partitions unchanged if they occur in only one input. This test checks that the output
+// is identical to that of a real merge.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import type { TableOptions } from "../../data/schema.ts"
@@ -36,7 +37,7 @@ const content = fc.oneof(
   fc.constant({ rows: [{ clustering: 1, timestamp: 9, deletion: 8, cells: [{ column: COLUMN.b }] }] }),
 )
 
-/** The files that are left of the inputs. */
+/** Flushes each list of mutations to an SSTable, compacts them, and returns the contents of the resulting files. */
 async function compacted(inputs: readonly (readonly Buffer[])[], options: Partial<TableOptions>): Promise<Buffer[]> {
   const rig = await new StoreRig([tableWith({ ...options, compaction: BY_HAND })]).open()
   for (const mutations of inputs) {
@@ -57,7 +58,7 @@ async function compacted(inputs: readonly (readonly Buffer[])[], options: Partia
 test.each([
   ["kept", 2 ** 31 - 1],
   ["purged", 0],
-])("the same bytes as when each partition is in two inputs, with tombstones %s", async (_, gcGraceSeconds) => {
+])("copied partitions have the same bytes as merged ones, with tombstones %s", async (_, gcGraceSeconds) => {
   await fc.assert(
     fc.asyncProperty(
       fc.array(content, { minLength: 100, maxLength: 200 }),

@@ -1,4 +1,4 @@
-// A compaction keeps to its rate, also when that changes, and stops when it is told to.
+// Tests that a compaction follows its rate limit, even when the limit changes, and that it can be stopped.
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
@@ -40,10 +40,10 @@ async function rig(): Promise<{
   return { clock, control, pace, read }
 }
 
-test("what is read keeps to the rate, whatever it is", async () => {
+test("reads follow the current rate limit", async () => {
   const { control, read } = await rig()
   expect(await read(0, MIB, 5000)).toBeLessThan(1)
-  // Within what is read ahead: a quarter of a MiB, counted when it is read.
+  // The tolerance allows for the read-ahead of 256 KiB, which is counted when it is read.
   control.bytesPerSecond = 2 * MIB
   expect(Math.abs((await read(MIB, 2 * MIB, 5000)) - 500)).toBeLessThan(140)
   control.bytesPerSecond = MIB
@@ -51,7 +51,7 @@ test("what is read keeps to the rate, whatever it is", async () => {
   expect(control.bytesRead).toBeGreaterThanOrEqual(4 * MIB)
 })
 
-test("reads that do not follow on each other, and the end of the file", async () => {
+test("non-sequential reads and reads at the end of the file return the right bytes", async () => {
   const { read } = await rig()
   await read(4 * MIB - 100, 4 * MIB, 100)
   await read(0, 8, 8)
@@ -61,7 +61,7 @@ test("reads that do not follow on each other, and the end of the file", async ()
   await read(4 * MIB - 3000, 4 * MIB, 700)
 })
 
-test("it stops when it is told to", async () => {
+test("a pause fails once the compaction is stopped", async () => {
   const { control, pace } = await rig()
   control.stop()
   await expect(pace.rest()).rejects.toThrow("the compaction was stopped")

@@ -1,5 +1,8 @@
-// The fences that purging keeps for views (section 7 of docs/internals/views.md), on a store: F2, nothing goes about which a view is
-// still owed something; F3, a view waits until messages that left before are too old; F6, late writes are marked.
+// Tests, on a store, the purge fences that protect views (see docs/internals/views.md):
+//
+// - F2: a base partition with pending view updates is not purged.
+// - F3: a view is not purged until the messages that were sent earlier have expired.
+// - F6: late writes are marked for the view scrub.
 import { describe, expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -22,7 +25,7 @@ const TOMBSTONE = { kind: "row", clustering: 1, column: COLUMN.a, second: 1 } as
 const VALUE = { kind: "value", clustering: 1, column: COLUMN.a, value: "x" } as const
 const side = testTable({ id: 1001 })
 
-/** A base table with a view, and a store that is told what is owed. */
+/** Opens a store with a base table and a view. `pending` returns the tokens that have pending view updates. */
 async function rigOf(
   owed: (() => readonly Token[] | "all") | null,
   compaction = strategyOf("SizeTiered", { enabled: "false" }),
@@ -35,7 +38,7 @@ async function compacted(rig: StoreRig): Promise<string[]> {
   return rig.raw()
 }
 
-describe("writes that come while a compaction runs", () => {
+describe("writes that arrive during a compaction", () => {
   const table = tableWith({ gcGraceSeconds: 1, compaction: strategyOf("SizeTiered", { enabled: "false" }) })
   const DEAD = 3000
 
@@ -53,9 +56,9 @@ describe("writes that come while a compaction runs", () => {
   }
   const value = { ...VALUE, clustering: 2 }
 
-  // Timestamps of the application's own are all old.
+  // Client-supplied timestamps can be arbitrarily old.
   test.each([false, true])(
-    "of other partitions, however old, and newer ones of the same keep nothing from being purged (flushed: %s)",
+    "do not prevent purging if they are newer or in other partitions (flushed: %s)",
     async (isFlushed) => {
       const writes = (rig: StoreRig): void => {
         for (let number = 0; number < 20; number++) rig.write(itemMutation(`live ${number}`, 1, value))
@@ -66,7 +69,7 @@ describe("writes that come while a compaction runs", () => {
   )
 
   test.each(["value", "range", "partition", "static"] as const)(
-    "one as old as what was purged from its partition does: %s",
+    "prevent purging if they are no newer than what was purged from their partition: %s",
     async (kind) => {
       const old = {
         value: itemMutation("dead 7", 10, value),
@@ -83,8 +86,8 @@ describe("writes that come while a compaction runs", () => {
   )
 })
 
-describe("F2", () => {
-  test("a partition about which something is owed keeps what is dead, others do not", async () => {
+describe("F2: pending view updates", () => {
+  test("only partitions with pending view updates keep their tombstones", async () => {
     const rig = await rigOf(() => [tokenOf(Buffer.from("owed")), tokenOf(Buffer.from("not here"))])
     for (const key of ["owed", "free"]) rig.write(itemMutation(key, 5, TOMBSTONE))
     await rig.flush()
@@ -94,14 +97,14 @@ describe("F2", () => {
   test.each([
     ["everything is owed", (): "all" => "all"],
     ["nobody knows what is owed", null],
-  ] as const)("when %s, nothing goes", async (_, owed) => {
+  ] as const)("nothing is purged when %s", async (_, owed) => {
     const rig = await rigOf(owed)
     rig.write(itemMutation("k", 5, TOMBSTONE))
     await rig.flush()
     expect(await compacted(rig)).not.toEqual([])
   })
 
-  test("what comes to be owed while the job runs is waited for", async () => {
+  test("a compaction waits for view updates that become pending while it runs", async () => {
     let owed: Token[] = []
     const rig = await rigOf(() => owed)
     rig.write(itemMutation("k", 5, TOMBSTONE))
@@ -117,7 +120,7 @@ describe("F2", () => {
     expect(rig.raw()).toEqual([])
   })
 
-  test("but not for ever: the result is thrown away, and the table compacted without purging for a while", async () => {
+  test("if the wait times out, the output is discarded and purging is suspended for a minute", async () => {
     let owed: Token[] = []
     const rig = await rigOf(() => owed)
     rig.write(itemMutation("k", 5, TOMBSTONE))
@@ -134,7 +137,7 @@ describe("F2", () => {
     expect(await compacted(rig)).toEqual([])
   })
 
-  test("expired tables are not dropped while something about one of their partitions is owed", async () => {
+  test("an expired SSTable is not dropped while one of its partitions has pending view updates", async () => {
     let owed = [tokenOf(Buffer.from("k"))]
     const rig = await rigOf(() => owed, strategyOf("TimeWindow", { expired_sstable_check_frequency_seconds: "60" }))
     rig.write(
@@ -149,7 +152,7 @@ describe("F2", () => {
   })
 })
 
-describe("F3", () => {
+describe("F3: view messages in flight", () => {
   const plain = makeView({ keys: ["a"], select: ["b"] })
   const view = resolveTable({
     ...plain.descriptor,
@@ -179,14 +182,14 @@ describe("F3", () => {
   }
   const files = (rig: StoreRig): number => rig.store.stats(view.id).sstables
 
-  test("what is dead stays for twice the age of a message after it arrived, however long ago it died", async () => {
+  test("a tombstone stays for twice the maximum message age after it arrives, however old it is", async () => {
     const rig = await new StoreRig([view]).open()
     await rig.settle(Promise.resolve(rig.store.apply(mask(), "view", null)))
     await rig.flush()
     await rig.pass((2 * VIEW_MESSAGE_MAX_AGE_MS) / 1000 - 5)
     await rig.settle(rig.store.compact(view.id))
     expect(files(rig)).toBe(1)
-    // A table that was compacted keeps the arrival of its youngest part.
+    // A compacted SSTable keeps the latest arrival time of its inputs.
     await rig.restart()
     await rig.pass(10)
     await rig.settle(rig.store.compact(view.id))
@@ -208,7 +211,7 @@ describe("F3", () => {
     expect(files(rig)).toBe(0)
   })
 
-  test("nothing goes while a message that was received in time still waits for room", async () => {
+  test("nothing is purged while an accepted message has waited too long for memtable space", async () => {
     const rig = await new StoreRig([view]).open()
     await rig.pass(1000)
     const table = new TableStore(view, new MemorySpace(1 << 20), new TombstoneSpace(0))
@@ -226,8 +229,8 @@ describe("F3", () => {
   })
 })
 
-describe("F6", () => {
-  test("a write at or below what was purged is marked, also over a restart and a flush, until a scrub has been there", async () => {
+describe("F6: late writes", () => {
+  test("a write no newer than purged data stays marked across restarts and flushes, until it is scrubbed", async () => {
     const rig = await rigOf(() => [])
     rig.write(itemMutation("k", 50, TOMBSTONE))
     await rig.flush()
@@ -240,7 +243,8 @@ describe("F6", () => {
     const token = tokenOf(Buffer.from("late"))
     expect(rig.store.scrub.lateRanges(1000)).toMatchObject([{ end: token }])
     rig.store.writeOut()
-    // Found again in the log, with the other one that is below the mark, then in the manifest.
+    // Replay marks the write again, along with the other write below the purged timestamp. After a flush, the marks
+    // come from the manifest.
     await rig.restart()
     expect(rig.store.scrub.lateRanges(1000).map(({ end }) => end)).toContainEqual(token)
     await rig.flush()
@@ -255,7 +259,7 @@ describe("F6", () => {
     expect(rig.store.scrub.lateRanges(1000)).toEqual([])
   })
 
-  test("a table without views is not watched", async () => {
+  test("late writes are not tracked for a table without views", async () => {
     const rig = await new StoreRig([
       tableWith({ gcGraceSeconds: GRACE, compaction: strategyOf("SizeTiered", { enabled: "false" }) }),
     ]).open()

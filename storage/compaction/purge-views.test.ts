@@ -1,7 +1,7 @@
-// Purging and views (section 7 of docs/internals/views.md), on the real rules for rows and entries: two base replicas, two view
-// replicas, messages that are late, doubled and out of order, and purges wherever the fences F2, F3 and F4 allow them. In the
-// end the views show what the base table says, now and later. With a fence taken away some history must go wrong, or the
-// test could not see it.
+// Purging and views (section 7 of docs/internals/views.md), on the real rules for rows and entries: two base replicas,
+// two view replicas, messages that are late, doubled and out of order, and purges wherever the fences F2, F3 and F4
+// allow them. In the end the views show what the base table says, now and later. With a fence taken away some history
+// must go wrong, or the test could not see it.
 import { expect, test } from "vitest"
 import { isLive, isLiveCell, mergeRows } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"

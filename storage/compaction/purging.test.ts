@@ -1,5 +1,5 @@
-// Purging: readers see the same before and after any compaction, and what can go does go. A store that purges is compared
-// with one that never does; then one thing after the other that a purge must wait for.
+// Purging: readers see the same before and after any compaction, and what can go does go. A store that purges is
+// compared with one that never does; then one thing after the other that a purge must wait for.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { COLUMN } from "../testing.ts"
@@ -7,7 +7,10 @@ import { type Item, StoreRig, itemMutation, strategyOf, tableWith } from "../tes
 
 const START = 1_735_689_600
 const GRACE = 100
-/** Windows of a minute, timestamps in seconds: tables of different windows are never merged, so that each is outside for the others. */
+/**
+ * Windows of a minute, timestamps in seconds: tables of different windows are never merged, so that each is outside for
+ * the others.
+ */
 const WINDOWS = {
   compaction_window_unit: "MINUTES",
   compaction_window_size: "1",

@@ -1,5 +1,5 @@
-// Laws of the strategies, over random tables and random histories of flushes and compactions in which data are not merged
-// but counted: a compaction's output has the bytes of its inputs, cut as the choice says.
+// Laws of the strategies, over random tables and random histories of flushes and compactions in which data are not
+// merged but counted: a compaction's output has the bytes of its inputs, cut as the choice says.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { type Choice, type CompactionTable, overlap, totalBytes } from "./choice.ts"

@@ -1,5 +1,5 @@
-// Snapshots on the simulated disk, with a crash at every operation of it: one that was taken is there and whole until it is
-// cleared, one that was not is not, and none holds anything but what its table held at that moment.
+// Snapshots on the simulated disk, with a crash at every operation of it: one that was taken is there and whole until
+// it is cleared, one that was not is not, and none holds anything but what its table held at that moment.
 import { expect, test } from "vitest"
 import { type Simulation, type SimulatedProcess, createSimulation } from "../../runtime/simulated/simulation.ts"
 import { run as compact } from "../jobs/compact.ts"

@@ -8,7 +8,8 @@ function header(segment: number): { segment: number; generation: number; previou
   return { segment, generation: 1, previous: 0, previousBytes: 0 }
 }
 
-// Found by crashes at every operation: the second rename came too late for the sync of names, and was taken for safe with it.
+// Found by crashes at every operation: the second rename came too late for the sync of names, and was taken for safe
+// with it.
 test("a spare is used once its name is durable, not with a sync of names that began before it", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })

@@ -1,4 +1,5 @@
-// Memory that flushed memtables give back is taken again, whatever is in it, and never more of it is kept than the limit.
+// Memory that flushed memtables give back is taken again, whatever is in it, and never more of it is kept than the
+// limit.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { tokenOf } from "../../data/token.ts"

@@ -1,5 +1,6 @@
-// Sizes that the model test does not reach: partitions of thousands of rows (chunked vectors, several blocks), thousands of
-// partitions (shards, cursors over blocks), keys that share a token, rows larger than a slab, many range tombstones.
+// Sizes that the model test does not reach: partitions of thousands of rows (chunked vectors, several blocks),
+// thousands of partitions (shards, cursors over blocks), keys that share a token, rows larger than a slab, many range
+// tombstones.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -195,7 +196,10 @@ function step([h1, h2]: [bigint, bigint], [m1, m2]: [bigint, bigint]): [bigint, 
   return [first, ((rotateLeft(h2 ^ m2, 31n) + first) * 5n + 0x38495ab5n) & MASK]
 }
 
-/** A key of 32 bytes that begins as told and has the token of every other key made here: Murmur3's steps can be undone, so that the second half can be chosen to fit. */
+/**
+ * A key of 32 bytes that begins as told and has the token of every other key made here: Murmur3's steps can be undone,
+ * so that the second half can be chosen to fit.
+ */
 function collidingKey(start: string): Buffer {
   const key = Buffer.alloc(32)
   key.write(start.padEnd(16))

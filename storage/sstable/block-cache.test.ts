@@ -114,7 +114,10 @@ test("a forgotten file leaves the others what they have, and its room", () => {
   expect(cache.bytes).toBe(0)
 })
 
-/** Reads at random, each of a data block and of one of 3,000 index blocks, all of 1 KiB. Returns the share of each that was not found. */
+/**
+ * Reads at random, each of a data block and of one of 3,000 index blocks, all of 1 KiB. Returns the share of each that
+ * was not found.
+ */
 function reads(
   cache: BlockCache,
   dataBlocks: number,

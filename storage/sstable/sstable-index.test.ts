@@ -1,5 +1,5 @@
-// The index in two levels against the plain truth: a table of some thousand blocks, with narrow partitions, wide ones over
-// many index blocks, and one that ends exactly where an index block does.
+// The index in two levels against the plain truth: a table of some thousand blocks, with narrow partitions, wide ones
+// over many index blocks, and one that ends exactly where an index block does.
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"

@@ -1,5 +1,5 @@
-// Rows that come as SSTables from other nodes: whole or not at all, whatever the disk does; never behind a TRUNCATE; and never past a
-// tombstone that was purged while they were on their way.
+// Rows that come as SSTables from other nodes: whole or not at all, whatever the disk does; never behind a TRUNCATE;
+// and never past a tombstone that was purged while they were on their way.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"

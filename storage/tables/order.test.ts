@@ -1,5 +1,6 @@
-// What can fail comes before the manifest's change, and what comes behind it changes nothing that is served: single cases, each of
-// which once lost rows, brought deleted ones back, or kept the next start from succeeding. The sweep over all of them: ../refusals.test.ts.
+// What can fail comes before the manifest's change, and what comes behind it changes nothing that is served: single
+// cases, each of which once lost rows, brought deleted ones back, or kept the next start from succeeding. The sweep
+// over all of them: ../refusals.test.ts.
 import { expect, test } from "vitest"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableSchema } from "../../data/schema.ts"

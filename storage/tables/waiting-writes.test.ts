@@ -1,5 +1,5 @@
-// A disk that does not take memtables for a while: writes wait, in bounded time and memory, are refused with a typed error, and go on
-// when flushes do.
+// A disk that does not take memtables for a while: writes wait, in bounded time and memory, are refused with a typed
+// error, and go on when flushes do.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { MutationWriter } from "../../data/mutation.ts"

@@ -1,4 +1,5 @@
-// A read of one row may stop early: it gives what a read of the whole partition says of that row, and leaves SSTables alone.
+// A read of one row may stop early: it gives what a read of the whole partition says of that row, and leaves SSTables
+// alone.
 import fc from "fast-check"
 import { expect, test, vi } from "vitest"
 import type { ClusteringSlice } from "../../data/read-command.ts"
