@@ -1,13 +1,13 @@
-// Groups of horizontal bars as an SVG file.
+// Renders groups of horizontal bars as SVG.
 
 export interface BarGroup {
   readonly label: string
-  /** One for each series. The longest bar of each group has the full width. */
+  /** One value per series. Each group is scaled separately, so that its longest bar has the full width. */
   readonly values: readonly number[]
 }
 
 const COLORS = ["#0072b2", "#e69f00", "#bbbbbb"]
-/** Pixels. */
+/** Layout dimensions, in pixels. */
 const LINE = 18
 const MARGIN = 12
 const BARS_AT = 210

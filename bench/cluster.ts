@@ -1,11 +1,15 @@
-// Three nodes at replication factor 3, written and read at QUORUM through all of them: what a request costs over the whole
-// cluster. CPU per request of the three processes together is the figure; they share the machine with the load.
+// Measures what a request costs across a cluster: three nodes at replication factor 3, with QUORUM reads and writes
+// that use every node as coordinator. The main result is the combined CPU time of the three processes per request,
+// because they share the machine with the load generator.
 //
-//   npm run bench -- cluster [--only write,view1] [--shapes 3x32] [--seconds 5] [--rounds 1] [--keys 200000] [--profile DIRECTORY] [--address A]
-//     [--nodes 3] [--copies 3]
+//   npm run bench -- cluster [--only write,view1] [--shapes 3x32] [--seconds 5] [--rounds 1] [--keys 200000]
+//     [--profile DIRECTORY] [--address A] [--nodes 3] [--copies 3]
 //
-// A shape of 3x32 is 3 connections to each node with 32 requests in flight on each. Views follow writes: what is still owed when
-// the load ends is waited for, and its CPU time counts ("settled us"), or a faster answer would look like less work.
+// The shape 3x32 means 3 connections to each node, with 32 requests in flight on each. `--copies` is the replication
+// factor.
+//
+// Views are updated asynchronously, so the benchmark waits for pending view updates after the load ends and includes
+// their CPU time in "settled us". Otherwise deferring work would look like saving it.
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { type LoadResult, runLoad } from "./load.ts"
@@ -64,10 +68,11 @@ const SCHEMA = [
   }),
 ]
 
+/** The result of one run. Printed as JSON; property names are part of the output format. */
 export interface ClusterFigure extends LoadResult {
   readonly workload: string
   readonly shape: string
-  /** CPU of all threads of all nodes per request, until nothing is owed any more. */
+  /** CPU time per request, summed over all threads of all nodes, until no view update is pending. */
   readonly settledUs: number
 }
 
@@ -140,13 +145,13 @@ async function measure(
     outstanding,
     consistency: QUORUM,
   }
-  // Warmed apart, so that what is owed after the load belongs to the load.
+  // Warm up in a separate run and drain its view updates, so that they are not charged to the measured run.
   await runLoad({ ...load, seconds: Math.min(2, seconds), warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
   const before = allCpuUs(nodes)
   const result = await runLoad({ ...load, seconds, warmSeconds: 0 })
   await untilNothingIsOwed(nodes)
-  // Conditional updates that meet on a key may be told that their fate is unknown.
+  // Conditional updates that contend for a key may fail with an unknown outcome, so a few errors are allowed.
   if (result.errors > (workload.name === "conditional" ? result.requests / 500 : 0))
     throw new Error(`${workload.name} ${shape}: ${result.errors} errors`)
   const figure = { workload: workload.name, shape, ...result, settledUs: (allCpuUs(nodes) - before) / result.requests }
@@ -154,7 +159,7 @@ async function measure(
   return figure
 }
 
-/** Polls the nodes' own figure of view updates that are not delivered. */
+/** Polls `/health` until no node has undelivered view updates. */
 export async function untilNothingIsOwed(nodes: readonly ServerProcess[]): Promise<void> {
   for (;;) {
     const owed = await Promise.all(
@@ -183,11 +188,13 @@ async function createSchema(node: ServerProcess, copies: number): Promise<void> 
   connection.close()
 }
 
+/** Adds `count` to the last octet of an IPv4 address. */
 export function addressAfter(first: string, count: number): string {
   const parts = first.split(".")
   return [...parts.slice(0, 3), Number(parts[3]) + count].join(".")
 }
 
+/** The fields of a `Load` that spread its connections over all of `nodes`. */
 export function target(nodes: readonly ServerProcess[]): {
   address: string
   port: number

@@ -1,5 +1,6 @@
-// A client connection by hand, for what is not measured itself: DDL, PREPARE, single questions. Protocol v4, one request
-// at a time. A driver would do, but its start alone costs more than some of what is measured here.
+// A minimal CQL client for requests outside the load generator: DDL, PREPARE and single queries. It speaks protocol v4
+// and sends one request at a time. A real driver is avoided because its startup alone costs more than some of the
+// operations being measured.
 import { type Socket, createConnection } from "node:net"
 
 export const OPCODE = {
@@ -21,7 +22,7 @@ export function frame(opcode: number, body: Buffer): Buffer {
 export function startupFrame(): Buffer {
   return frame(OPCODE.startup, Buffer.concat([Buffer.from([0, 1]), shortString("CQL_VERSION"), shortString("3.0.0")]))
 }
-/** As `BENCH_LOGIN=name:password`; the default superuser unless given. */
+/** Builds an AUTH_RESPONSE frame from `BENCH_LOGIN=name:password`, or for the default superuser if that is unset. */
 export function authResponseFrame(): Buffer {
   return frame(
     OPCODE.authResponse,
@@ -41,7 +42,7 @@ function longString(text: string): Buffer {
   return Buffer.concat([int32(bytes.length), bytes])
 }
 
-/** What an ERROR's body says. */
+/** Formats the code and message in the body of an ERROR frame. */
 export function errorText(body: Buffer): string {
   return `error 0x${body.readInt32BE(0).toString(16)}: ${body.toString("utf8", 6, 6 + body.readUInt16BE(4))}`
 }
@@ -66,17 +67,17 @@ export class CqlConnection {
       socket.once("error", reject)
     })
     const connection = new CqlConnection(socket)
-    // READY is empty, AUTHENTICATE is not.
+    // READY has an empty body. A non-empty one is AUTHENTICATE, so the server requires a login.
     if ((await connection.#request(startupFrame())).length > 0) await connection.#request(authResponseFrame())
     return connection
   }
 
-  /** Body of the RESULT. Rejects when the answer is an error. */
+  /** Runs a statement at consistency level ONE and returns the body of the RESULT frame. Rejects on an ERROR frame. */
   query(text: string): Promise<Buffer> {
     return this.#request(frame(OPCODE.query, Buffer.concat([longString(text), Buffer.from([0, 1, 0])])))
   }
 
-  /** The statement's id. */
+  /** Prepares a statement and returns its id. */
   async prepare(text: string): Promise<Buffer> {
     const body = await this.#request(frame(OPCODE.prepare, longString(text)))
     return body.subarray(6, 6 + body.readUInt16BE(4))

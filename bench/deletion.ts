@@ -1,8 +1,9 @@
-// One partition under a view is deleted, and somebody else reads another table all the while: how long the longest read waits.
+// Measures how much a large deletion stalls other clients. It deletes one large partition of a table that has a view,
+// while a second client keeps reading another table, and reports that client's worst latency.
 //
 //   npm run bench -- deletion [--rows 200000] [--address A] [--port P --pid PID] [--profile DIRECTORY]
 //
-// With --port a server that runs already is measured (Cassandra, for instance); its keyspace `bench` is dropped.
+// With --port it measures a server that is already running, such as Cassandra, and drops its keyspace `bench`.
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
 import { cpuTime } from "./process-cpu.ts"
@@ -25,7 +26,7 @@ const SCHEMA = [
 ]
 const ROWS_PER_BATCH = 100
 const VIEW_PARTITIONS = 1000
-/** Reads before and after are counted apart. */
+/** How long the server settles after loading, and then how long the baseline read latency is measured. */
 const QUIET_MS = 2000
 
 export async function benchDeletion(args: readonly string[]): Promise<void> {
@@ -76,13 +77,13 @@ function mainUs(pid: number): number {
   return pid === 0 ? Number.NaN : cpuTime(pid).mainUs
 }
 
-/** The view's last partitions, which are told last. */
+/** Whether the view is empty. Checks only the view partition of the last base row, whose update is sent last. */
 async function isEmpty(connection: CqlConnection): Promise<boolean> {
   const rows = await connection.query(`SELECT p FROM bench.by_x WHERE x = ${VIEW_PARTITIONS - 1} LIMIT 1`)
   return rows.readInt32BE(rows.length - 4) === 0
 }
 
-/** Reads one row of another table, one time after the other. */
+/** A client that reads one row of an unrelated table in a loop and records the worst latency. */
 class Others {
   readonly #connection: CqlConnection
   #longestMs = 0

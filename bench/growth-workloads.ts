@@ -1,4 +1,5 @@
-// The rows of the growth table (growth.ts). In each, input and result are proportional to N, so the work should be too.
+// The workloads of the growth benchmark (growth.ts). In each, the input and the result are proportional to N, so the
+// CPU time should be too.
 import assert from "node:assert/strict"
 import { IndexSweeper } from "../coordinator/indexes/index-sweeper.ts"
 import type { SimulatedCluster } from "../simulation/cluster/cluster.ts"
@@ -14,7 +15,7 @@ export interface GrowthNode {
 
 export interface GrowthWorkload {
   readonly name: string
-  /** N. */
+  /** The base size N. The workload runs at N and at 10 N. */
   readonly size: number
   /** Creates the schema and the data, and returns the work to measure. */
   prepare(node: GrowthNode, size: number): Promise<() => Promise<unknown>>
@@ -172,7 +173,7 @@ export const GROWTH_WORKLOADS: readonly GrowthWorkload[] = [
   },
 ]
 
-/** Creates a view of a table with N clustering columns, which `key` lists. */
+/** Returns a workload that creates a view of a table with N clustering columns. `key` lists those columns. */
 function withLongKey(name: string, select: (key: string, size: number) => string): GrowthWorkload {
   const prepare: GrowthWorkload["prepare"] = async ({ query }, size) => {
     const key = list(size, (i) => `c${i}`)
@@ -183,7 +184,7 @@ function withLongKey(name: string, select: (key: string, size: number) => string
   return { name, size: 500, prepare }
 }
 
-/** One statement on a row with a list and a map of N elements each. */
+/** Returns a workload that runs one statement on a row with a list and a map of N elements each. */
 function onCollections(name: string, statement: (size: number) => string): GrowthWorkload {
   const prepare: GrowthWorkload["prepare"] = async ({ query }, size) => {
     await query("CREATE TABLE ks.t (p int PRIMARY KEY, v int, l list<int>, m map<int, int>)")

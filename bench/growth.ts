@@ -27,7 +27,8 @@ export async function benchGrowth(args: readonly string[]): Promise<void> {
   const rows = []
   for (const workload of chosen) {
     const size = Math.ceil(workload.size * Number(scale))
-    // The large size runs first and warms up the compiler, which would otherwise inflate the small one and hide growth.
+    // The large size runs first and warms up the JIT compiler. Otherwise compilation would inflate the time at the
+    // small size and hide superlinear growth.
     const largeMs = await bestCpuMs(workload, 10 * size)
     const smallMs = await bestCpuMs(workload, size)
     const ratio = largeMs / smallMs
@@ -53,7 +54,7 @@ async function bestCpuMs(workload: GrowthWorkload, size: number): Promise<number
 }
 
 function threadCpuMs(): number {
-  // On Linux a thread's usage lags by up to a scheduler tick. Asking for that of the process brings it up to date.
+  // On Linux a thread's CPU usage lags by up to a scheduler tick. Reading the process's usage brings it up to date.
   process.cpuUsage()
   const { user, system } = process.threadCpuUsage()
   return (user + system) / 1000

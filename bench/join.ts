@@ -1,9 +1,12 @@
-// A fourth node joins three that hold data at replication factor 3: how fast it gets its part, and what clients notice of it.
+// Measures bootstrap: a fourth node joins three that hold data at replication factor 3. Reports the streaming rate and
+// the effect on client latency.
 //
 //   npm run bench -- join [--megabytes 500] [--row 500] [--view] [--rate 2000] [--address A]
 //
-// `--megabytes`: of values in the table, of which the new node gets about three quarters. `--view`: the table has one. `--rate`: reads and
-// writes a second at QUORUM, measured before the node comes and for the first twenty seconds of its join.
+//   --megabytes  total size of the values in the table; the new node receives about three quarters
+//   --row        bytes per value
+//   --view       gives the table a materialized view
+//   --rate       QUORUM reads plus writes per second, measured before the join and during its first twenty seconds
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { CqlConnection } from "./cql-connection.ts"
@@ -93,7 +96,7 @@ export async function benchJoin(args: readonly string[]): Promise<void> {
           warmSeconds: 1,
         }),
       ])
-    // The first is for the compiler.
+    // The first run only warms up the JIT compiler.
     const before = rate === 0 ? [] : await load(LOAD_SECONDS).then(() => load(LOAD_SECONDS))
     const cpuBefore = cpuOf(nodes)
     let during: Promise<LoadResult[]> = Promise.resolve([])
@@ -134,7 +137,9 @@ async function createSchema({ address, port }: ServerProcess, hasView: boolean):
   connection.close()
 }
 
-/** What the loading has left to flush and to compact is no part of a join. */
+/**
+ * Waits until the nodes are nearly idle, so that flushes and compactions left from loading are not charged to the join.
+ */
 async function untilQuiet(nodes: readonly ServerProcess[]): Promise<void> {
   for (
     let left = MOST_SETTLING_SECONDS, before = -Infinity;
@@ -155,7 +160,10 @@ async function membersOf({ address }: ServerProcess): Promise<readonly Member[]>
   return ((await answer.json()) as { members: readonly Member[] }).members
 }
 
-/** Seconds from when the others know of the node until it has all that it owns. */
+/**
+ * Starts the new node and returns the seconds from its appearance in the member list until its state is "normal". Calls
+ * `begun` when it appears.
+ */
 async function joined(start: () => Promise<void>, first: ServerProcess, begun: () => void): Promise<number> {
   let beganMs = 0
   const starting = start()

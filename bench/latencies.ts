@@ -1,4 +1,4 @@
-// Counts of latencies in buckets 3 % wide, from 1 us to over an hour.
+// A latency histogram with logarithmic buckets 3% wide, from 1 us to over an hour.
 const BUCKETS_PER_DOUBLING = 24
 const DOUBLINGS = 32
 
@@ -20,7 +20,7 @@ export class Latencies {
     this.maximumMs = 0
   }
 
-  /** In milliseconds, at most 3 % too high. */
+  /** Returns the latency in milliseconds at a quantile between 0 and 1. Bucketing overestimates it by at most 3%. */
   quantile(share: number): number {
     let left = this.#total * share
     for (let bucket = 0; bucket < this.#counts.length; bucket++) {

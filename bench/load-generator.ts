@@ -1,14 +1,19 @@
-// The load generator: a process of its own, started by load.ts with the load as JSON, printing one line of JSON.
+// The load generator. load.ts starts it as a separate process with a `Load` as JSON, and it prints a `LoadResult` as
+// one line of JSON.
 //
-// It must cost little, since it shares the machine with what it measures (client drivers cost 10 us a request; this
-// one about half a microsecond when requests are pipelined, and it prints what it cost):
-// - sockets read into one buffer of ours (`onread`), and replies are skimmed: only their headers are looked at;
-// - requests are prepared frames (request-template.ts), all those of one read event in one write;
-// - the clock is read once per read event.
+// It shares the machine with the server, so it must be cheap. Client drivers cost 10 us per request. This generator
+// costs about 0.5 us when requests are pipelined, and reports its own cost. To get there:
+// - Each socket reads into one reusable buffer (`onread`), and only the headers of responses are parsed.
+// - Requests are copies of prebuilt frames (request-template.ts). All requests issued during one read event go out in
+//   one write.
+// - The clock is read once per read event.
 //
-// Closed loop: every connection keeps `outstanding` requests in flight. With a rate: open loop, requests are sent when
-// they are due, and a latency counts from then, so that a server that stalls is charged for all that had to wait. Timers are no finer
-// than TICK_MS, so what falls due while the generator means to sleep counts from the end of that; what it oversleeps is charged.
+// By default the load is a closed loop: every connection keeps `outstanding` requests in flight.
+//
+// With `rate` it is an open loop: each request is sent when it is due and its latency counts from that time, so a
+// server that stalls is charged for every request it delayed (no coordinated omission). Timers have a resolution of
+// TICK_MS, so a request that falls due during the generator's sleep counts from the intended end of that sleep. Any
+// oversleeping is included in the latency.
 import { type Socket, type TcpNetConnectOpts, createConnection } from "node:net"
 import { type ConnectionOptions, connect as connectTls } from "node:tls"
 import { CqlConnection, HEADER_BYTES, OPCODE, authResponseFrame, errorText, startupFrame } from "./cql-connection.ts"
@@ -26,7 +31,7 @@ const addresses = [load.address, ...(load.others ?? []).map(({ address }) => add
 const pids = load.pid === undefined ? [] : [load.pid, ...(load.others ?? []).map(({ pid }) => pid)]
 const templates: RequestTemplate[] = []
 for (const { query, values } of [load, ...(load.inTurnWith ?? [])]) {
-  // A prepared statement has the same id everywhere.
+  // A prepared statement has the same id on every node.
   let statement = Buffer.alloc(0)
   for (const address of addresses) {
     const setup = await CqlConnection.connect(address, load.port)
@@ -43,7 +48,7 @@ let answered = 0
 let errors = 0
 let nowMs = performance.now()
 let timestampMicros = Date.now() * 1000
-/** Open loop: sends what has found no free stream so far. */
+/** Sends the overdue requests that were waiting for a free stream id. Set only in an open loop. */
 let sendOverdue: (() => void) | null = null
 
 class FastConnection {
@@ -53,7 +58,7 @@ class FastConnection {
   #out: Buffer
   #outLength = 0
   #isReady = false
-  /** Of a frame that did not come whole: its header so far, and how much of its body is still to come. */
+  /** Parser state for a frame that spans several reads: the header bytes so far, and the body bytes still to come. */
   readonly #header = Buffer.alloc(HEADER_BYTES)
   #headerLength = 0
   #bodyLeft = 0
@@ -88,7 +93,7 @@ class FastConnection {
     return this.#free.length > 0
   }
 
-  /** Fills the connection. */
+  /** Makes all stream ids available and, in a closed loop, sends a request on each. */
   begin(): void {
     for (let stream = load.outstanding - 1; stream >= 0; stream--) this.#free.push(stream)
     if (load.rate === undefined) this.fill()
@@ -161,7 +166,8 @@ class FastConnection {
     if (this.#outLength === 0) return
     this.#socket.write(this.#out.subarray(0, this.#outLength))
     this.#outLength = 0
-    // The kernel took all of it, as it nearly always does: the buffer is ours again.
+    // The buffer can be reused if the kernel accepted the whole write, as it nearly always does. Otherwise the socket
+    // still refers to it, so allocate a new one.
     if (this.#socket.writableLength > 0) this.#out = Buffer.allocUnsafeSlow(this.#out.length)
   }
 }
@@ -178,7 +184,9 @@ function fail(error: Error): void {
   process.exit(1)
 }
 
-/** Open loop: what is due, round robin over connections with a free stream. */
+/**
+ * Starts the open loop, which sends requests as they fall due, round robin over the connections with a free stream id.
+ */
 function startRate(connections: readonly FastConnection[], rate: number): void {
   let dueMs = performance.now()
   let sleptFromMs = dueMs
@@ -190,7 +198,7 @@ function startRate(connections: readonly FastConnection[], rate: number): void {
         const candidate = connections[next++ % connections.length]!
         if (candidate.hasFree) connection = candidate
       }
-      // All are full: what is due stays due, and its latency runs.
+      // Every connection is full. The request stays due, and the wait counts towards its latency.
       if (connection === null) break
       connection.issue(dueMs > sleptFromMs ? Math.max(dueMs, Math.min(sleptFromMs + TICK_MS, nowMs)) : dueMs)
       dueMs += 1000 / rate
@@ -217,7 +225,7 @@ nowMs = performance.now()
 for (const connection of connections) connection.begin()
 if (load.rate !== undefined) startRate(connections, load.rate)
 
-/** Of all servers together; null when they are not measured. */
+/** Returns the CPU time summed over all servers, or null if the load names no server process. */
 function serverCpu(): CpuTime | null {
   if (pids.length === 0) return null
   const times = pids.map(cpuTime)

@@ -1,39 +1,51 @@
-// Runs a load in a process of its own (load-generator.ts).
+// Runs a load against a server from a separate process (load-generator.ts).
 import { spawn } from "node:child_process"
 import { fileURLToPath } from "node:url"
 
 export interface Statement {
   readonly query: string
-  /** One per bind marker: see request-template.ts. */
+  /** Comma-separated value patterns, one per bind marker. See request-template.ts for the syntax. */
   readonly values: string
 }
 
+/** A load to generate. Passed to the generator process as JSON. */
 export interface Load extends Statement {
   readonly address: string
   readonly port: number
-  /** By TLS, with any certificate. REQUIRES: the port takes plain connections too, for PREPARE. */
+  /**
+   * Connects with TLS and accepts any certificate. The port must also accept plain connections, which are used for
+   * PREPARE.
+   */
   readonly isEncrypted?: boolean
-  /** More statements; all are sent in turn. */
+  /** Additional statements. The generator cycles through `query` and these. */
   readonly inTurnWith?: readonly Statement[]
   readonly connections: number
   /** Requests in flight per connection. */
   readonly outstanding: number
-  /** Of measuring, after `warmSeconds` that do not count. */
+  /** The duration of the measurement, which follows `warmSeconds` of unmeasured load. */
   readonly seconds: number
   readonly warmSeconds: number
-  /** Ends after so many requests instead, and measures all of them. */
+  /** If set, the load ends after this many requests instead of after `seconds`, and all of them are measured. */
   readonly count?: number
-  /** Requests per second, open loop; unset: as many as the server takes. */
+  /**
+   * Requests per second for an open loop. If unset, the load is a closed loop and runs as fast as the server responds.
+   */
   readonly rate?: number
-  /** A protocol code; 1 (ONE) when unset. */
+  /** The consistency level as a native protocol code. Defaults to 1 (ONE). */
   readonly consistency?: number
-  /** Of the server, to measure what it uses. */
+  /** The server's process id, for measuring its CPU time. */
   readonly pid?: number
-  /** More servers of the same cluster, on the same port: connections go round all of them, and CPU times are the sum. */
+  /**
+   * Other nodes of the same cluster, on the same port. Connections are spread round robin over all nodes, and their CPU
+   * times are summed.
+   */
   readonly others?: readonly { readonly address: string; readonly pid: number }[]
 }
 
-/** CPU times are per request. */
+/**
+ * The measurements of one load. CPU times are per request. Printed as JSON; property names are part of the output
+ * format.
+ */
 export interface LoadResult {
   readonly requests: number
   readonly requestsPerSecond: number
@@ -43,7 +55,7 @@ export interface LoadResult {
   readonly p999Ms: number
   readonly maximumMs: number
   readonly clientUs: number
-  /** Of the thread that runs requests; null without `pid`. */
+  /** CPU time of the server's main thread, which executes requests. Null if the load has no `pid`. */
   readonly serverMainUs: number | null
   readonly serverAllUs: number | null
 }

@@ -1,5 +1,6 @@
-// `npm run bench -- NAME [options]`: runs one workload and prints its figures. The options are at the top of its file.
-// Workloads are loaded one by one: native modules of one do not count in the memory of another.
+// `npm run bench -- NAME [options]` runs one benchmark and prints its results. Each benchmark documents its options at
+// the top of its file. Benchmarks are imported on demand, so that the native modules of one do not count towards the
+// memory of another.
 const workloads: Readonly<Record<string, (args: readonly string[]) => Promise<unknown>>> = {
   cluster: async (args) => (await import("./cluster.ts")).benchCluster(args),
   deletion: async (args) => (await import("./deletion.ts")).benchDeletion(args),

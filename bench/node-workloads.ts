@@ -1,30 +1,31 @@
-// What the benchmark of one node runs: statements, values (request-template.ts), and shapes of load, which are connections x
-// requests in flight on each.
+// The workloads of the single-node benchmarks. Each has a statement, value patterns (request-template.ts) and load
+// shapes. The shape 8x16 means 8 connections with 16 requests in flight on each.
 import type { Load, Statement } from "./load.ts"
 
 export interface Workload extends Statement, Pick<Load, "inTurnWith"> {
   readonly name: string
   readonly shapes: readonly string[]
-  /** Loaded before, once. */
+  /** Data that is loaded once, before the measurement. */
   readonly fill?: Fill
-  /** Loaded behind `fill`, when that has been flushed. */
+  /** Data that is loaded after `fill` has been flushed, so that it stays in the memtable. */
   readonly afterFlush?: Fill
 }
 
+/** A statement that is executed `count` times to load data. */
 export interface Fill extends Statement {
   readonly count: number
 }
 
-/** About 200 bytes: a key of 10, an int, five texts of 34. */
+/** The five text values of a row. With a 10-byte key and an int, the row has about 200 bytes. */
 const TEXTS = Array.from({ length: 5 }, () => "b34").join(",")
 const INSERT = "(pk, ck, c0, c1, c2, c3, c4) VALUES (?, ?, ?, ?, ?, ?, ?)"
 const SLICE_ROWS = 100
 const SLICE_PARTITIONS = 1000
 
-/** What a client sends of such a row: its values with their lengths. */
+/** The bytes that a client sends for one row: its seven values and their length prefixes. */
 export const ROW_BYTES = 7 * 4 + 10 + 4 + 5 * 34
 
-/** `count` different rows, one after the other. */
+/** Returns a fill that inserts `count` distinct rows with sequential keys. */
 export function rowsInOrder(count: number, table = "rows"): Fill {
   return { query: `INSERT INTO bench.${table} ${INSERT}`, values: `s${count},i1,${TEXTS}`, count }
 }
@@ -67,13 +68,16 @@ export function workloads(keys: number): Workload[] {
   ]
 }
 
-/** Slices of which an SSTable has all rows, and the memtable 63 in 100 again. */
+/**
+ * The slice workload with reads that must merge: an SSTable has all rows, and the memtable has newer versions of about
+ * 63% of them.
+ */
 export function mergedSlice(): Workload {
   const slice = choose(workloads(1), ["slice"])[0] as Required<Workload>
   return { ...slice, name: "merged-slice", afterFlush: { ...slice.fill, count: SLICE_ROWS * SLICE_PARTITIONS } }
 }
 
-/** All, unless some are named. Throws on a name that none has. */
+/** Returns the named workloads, or all of them if `names` is undefined. Throws on an unknown name. */
 export function choose(all: readonly Workload[], names: readonly string[] | undefined): readonly Workload[] {
   return (
     names?.map((wanted) => {
@@ -101,7 +105,10 @@ export const SCHEMA: readonly string[] = [
   }),
 ]
 
-/** What is compared with peers besides; needs MORE_SCHEMA too. `coldKeys`: rows of a table that is larger than the caches. */
+/**
+ * Additional workloads for the comparison with Cassandra (peers.ts). They need MORE_SCHEMA as well as SCHEMA.
+ * `coldKeys` is the row count of a table that is larger than the caches.
+ */
 export function moreWorkloads(keys: number, coldKeys: number): Workload[] {
   const shapes = ["8x16"]
   const fill = rowsInOrder(keys)

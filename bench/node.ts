@@ -1,19 +1,24 @@
-// One node through the native protocol: the workloads of the performance table, each at several shapes of load
-// (connections x requests in flight on each). Server CPU per request is the figure to trust on a shared machine; the
-// bare protocol server is measured in the same run, and what is above it is what the database costs.
+// Measures one node through the native protocol, running each workload at several load shapes (connections x requests
+// in flight on each). On a shared machine the most reliable result is the server's CPU time per request. The bare
+// protocol server (protocol-canned.ts) is measured in the same run, and the difference is the cost of the database
+// itself.
 //
-//   npm run bench -- node [--only write,read,sustained] [--shapes 8x128] [--seconds 5] [--rounds 1] [--keys 200000] [--rows 4000000]
-//     [--profile DIRECTORY] [--address A] [--port P --pid PID] [--peer ADDRESS:PORT[:PID]] [--rate-of SHARE | --rate N] [--no-bare]
+//   npm run bench -- node [--only write,read,sustained] [--shapes 8x128] [--seconds 5] [--rounds 1] [--keys 200000]
+//     [--rows 4000000] [--profile DIRECTORY] [--address A] [--port P --pid PID] [--peer ADDRESS:PORT[:PID]]
+//     [--rate-of FRACTION | --rate N] [--no-bare]
 //
-// Rounds are interleaved: every workload once, then all again; the table has medians. With --port a server that runs already
-// is measured instead of one of its own. --peer measures another server next to it (Cassandra, for instance), workload by
-// workload, who comes first in turns, and the table has the ratio. The keyspace `bench` of servers that run already is dropped.
+// Rounds are interleaved: each runs every workload once. The table shows the medians.
 //
-// With --rate-of the load is open loop: at that share of what the peer took in the closed loop, or this server when there is no
-// peer. --rate says how many requests per second. Latencies count from when a request was due.
+// With --port the benchmark measures a server that is already running instead of starting one. --peer also measures a
+// second server, such as Cassandra, workload by workload. The two alternate in going first, and the table shows their
+// ratio. The keyspace `bench` is dropped on any server that is already running.
 //
-// `sustained` (sustained.ts) is on a node of its own: memory with a million rows, CPU of all threads and bytes written over
-// several flushes and a compaction.
+// --rate and --rate-of make the load an open loop, in which latency counts from the time a request was due. --rate
+// gives the requests per second. --rate-of gives a fraction of the closed-loop throughput of the peer, or of this
+// server if there is no peer.
+//
+// The workload `sustained` (sustained.ts) starts its own node. It measures memory with a million rows, and the CPU time
+// of all threads and the bytes written over several flushes and a compaction.
 import { parseArgs } from "node:util"
 import { type LoadResult, runLoad } from "./load.ts"
 import { SCHEMA, type Workload, choose, mergedSlice, workloads } from "./node-workloads.ts"
@@ -29,17 +34,20 @@ import {
 } from "./server-process.ts"
 import { benchSustained } from "./sustained.ts"
 
+/** The result of one run. Printed as JSON; property names are part of the output format. */
 export interface NodeFigure extends LoadResult {
   readonly server: "node" | "peer"
   readonly workload: string
   readonly shape: string
-  /** Main-thread CPU of the bare protocol server under the same load; null when it was not measured. */
+  /**
+   * Main-thread CPU time per request of the bare protocol server under the same load, or null if it was not measured.
+   */
   readonly bareUs: number | null
 }
 
-/** Requests per second of an open loop. */
+/** The request rate of an open loop. If both fields are null, the load is a closed loop. */
 interface Rate {
-  /** A share of the closed loop's. */
+  /** The rate as a fraction of the closed-loop throughput. */
   readonly share: number | null
   readonly perSecond: number | null
 }
@@ -64,7 +72,7 @@ const OPTIONS = {
 export async function benchNode(args: readonly string[]): Promise<void> {
   const { values } = parseArgs({ args: [...args], options: OPTIONS })
   const only = values.only?.split(",") ?? null
-  // Only a node that was started here can be told to flush.
+  // merged-slice needs a flush, which the benchmark can request only from a node that it started itself.
   const flushing = values.peer === undefined && values.port === undefined ? [mergedSlice()] : []
   const chosen = choose(
     [...workloads(Number(values.keys)), ...flushing],

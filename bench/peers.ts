@@ -1,12 +1,16 @@
-// One node beside one of Apache Cassandra, with the bare protocol server as the ceiling. Prints a table and writes a chart, both
-// with machine, versions and commit. Needs what cluster-tests/oracle/cassandra.ts needs.
+// Compares one Belvedere node with one Apache Cassandra node, with the bare protocol server as the upper bound. Prints
+// a table and writes a chart, both labelled with the machine, versions and commit. It has the same prerequisites as
+// cluster-tests/oracle/cassandra.ts.
 //
-//   npm run bench -- peers [--only write,read] [--shapes 8x16] [--seconds 5] [--rounds 3] [--most-warm-ups 24] [--keys 200000]
-//     [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
+//   npm run bench -- peers [--only write,read] [--shapes 8x16] [--seconds 5] [--rounds 3] [--most-warm-ups 24]
+//     [--keys 200000] [--cold-keys 2900000] [--heap 4G] [--chart peers.svg]
 //
-// For each workload: both servers run it until their rates stand still; then rounds in which they take turns at being first, of which
-// medians count; then as many rounds of LATENCY_SECONDS at 80 % of Cassandra's rate in an open loop, for the latencies. In these the server
-// that is not measured is paused: what one compacts or collects after its turn would be in the other's percentiles.
+// Each workload has three phases:
+// 1. Warm-up. Each server runs the workload until its throughput is steady.
+// 2. Throughput. The servers alternate in going first from round to round, and the medians are reported.
+// 3. Latency. The same number of rounds, LATENCY_SECONDS each, run as an open loop at 80% of Cassandra's throughput.
+//    The server that is not being measured is paused, or its compaction and garbage collection would show up in the
+//    other's percentiles.
 import { execFileSync } from "node:child_process"
 import { writeFileSync } from "node:fs"
 import { availableParallelism, cpus, loadavg, totalmem } from "node:os"
@@ -33,18 +37,21 @@ const OPTIONS = {
   rounds: { type: "string", default: "3" },
   "most-warm-ups": { type: "string", default: "24" },
   keys: { type: "string", default: "200000" },
-  // Five times the block cache of 128 MiB.
+  // This many rows are five times the size of the 128 MiB block cache.
   "cold-keys": { type: "string", default: "2900000" },
   heap: { type: "string", default: "4G" },
   chart: { type: "string", default: "peers.svg" },
 } as const
-/** A rate stands still when so many runs in a row lie within this factor. */
+/** Throughput is steady when STEADY_RUNS consecutive runs are within a factor of STEADY_SPREAD of each other. */
 const STEADY_RUNS = 3
 const STEADY_SPREAD = 1.1
 const LATENCY_SHARE = 0.8
-/** Whatever `--seconds` says: a shorter run may lie between two pauses of a collector. */
+/**
+ * The length of a latency round. It ignores `--seconds`, because a shorter run could fall between two garbage
+ * collection pauses.
+ */
 const LATENCY_SECONDS = 5
-/** For what the saturating rounds have left to do. */
+/** The maximum wait for the background work that the throughput rounds leave behind. */
 const LONGEST_SETTLING_MS = 15_000
 const SERIES = ["Belvedere", "Cassandra", "bare protocol"] as const
 
@@ -153,7 +160,7 @@ async function compare(
   }
 }
 
-/** False: the rate still moved after so many runs. */
+/** Repeats the load until throughput is steady. Returns false if it is still changing after `maxRuns` runs. */
 async function warm({ target }: ServerProcess, load: Shaped, mostRuns: number): Promise<boolean> {
   const rates: number[] = []
   while (rates.length < mostRuns) {
@@ -164,6 +171,7 @@ async function warm({ target }: ServerProcess, load: Shaped, mostRuns: number): 
   return false
 }
 
+/** Describes the machine and the software versions, for the caption of the table and the chart. */
 function circumstances(heap: string): string[] {
   const firstLine = (command: string, ...words: string[]): string =>
     execFileSync(command, words, { cwd: import.meta.dirname, encoding: "utf8" }).split("\n")[0] as string

@@ -1,14 +1,14 @@
-// CPU time of another process, from /proc (Linux).
+// Reads the CPU time, memory use and disk writes of another process from /proc (Linux only).
 import { readFileSync, readdirSync } from "node:fs"
 
 export interface CpuTime {
-  /** Of the thread that runs requests. */
+  /** CPU time of the main thread, which executes requests. */
   readonly mainUs: number
-  /** Of all threads, also those that have ended. */
+  /** CPU time of all threads, including those that have exited. */
   readonly allUs: number
 }
 
-/** Clock ticks of 10 ms: measure over seconds. */
+/** /proc counts CPU time in clock ticks of 10 ms, so a measurement must last seconds to be accurate. */
 const US_PER_TICK = 10_000
 
 export function cpuTime(pid: number): CpuTime {
@@ -18,12 +18,15 @@ export function cpuTime(pid: number): CpuTime {
   }
 }
 
-/** Whether some thread runs or waits for a core. On a busy machine little CPU time does not mean little work. */
+/**
+ * Whether any thread is running or waiting for a core. On a busy machine, low CPU time does not prove that a process is
+ * idle.
+ */
 export function isRunnable(pid: number): boolean {
   try {
     return readdirSync(`/proc/${pid}/task`).some((thread) => fields(`/proc/${pid}/task/${thread}/stat`)[0] === "R")
   } catch {
-    // A thread ended meanwhile.
+    // A thread exited while the list was being read.
     return true
   }
 }
@@ -32,7 +35,7 @@ export function residentMiB(pid: number): number {
   return Number(/^VmRSS:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, "utf8"))?.[1] ?? 0) / 1024
 }
 
-/** What the process has caused to be written to disks. */
+/** Returns the bytes that the process has caused to be written to disk, less cancelled writes. */
 export function writtenBytes(pid: number): number {
   const io = readFileSync(`/proc/${pid}/io`, "utf8")
   const of = (name: string): number => Number(new RegExp(`^${name}: (\\d+)`, "m").exec(io)?.[1] ?? 0)
@@ -44,14 +47,14 @@ export function proportionalKiB(pid: number): number {
   return Number(/^Pss:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/smaps_rollup`, "utf8"))?.[1] ?? 0)
 }
 
-/** The process and all below it. */
+/** Returns the ids of the process `root` and all its descendants. */
 export function descendants(root: number): number[] {
   const parents = new Map<number, number>()
   for (const name of readdirSync("/proc").filter((entry) => /^\d+$/.test(entry))) {
     try {
       parents.set(Number(name), Number(fields(`/proc/${name}/stat`)[1]))
     } catch {
-      // It ended meanwhile.
+      // The process exited after /proc was listed.
     }
   }
   const found = [root]
@@ -65,7 +68,7 @@ function ticks(path: string): number {
   return Number(stat[11]) + Number(stat[12])
 }
 
-/** What follows the name, which may hold anything. */
+/** Returns the fields of a `stat` file after the command name, which may itself contain spaces and parentheses. */
 function fields(path: string): string[] {
   const stat = readFileSync(path, "utf8")
   return stat.slice(stat.lastIndexOf(")") + 2).split(" ")

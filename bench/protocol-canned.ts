@@ -1,11 +1,11 @@
-// The ceiling of the native protocol: the bare server on a real socket, answering every EXECUTE at once. A statement
-// that starts with SELECT gets one row of about 150 bytes, anything else Void. What a request costs here is what the
-// rest of the database comes on top of.
+// The bare protocol server: the native protocol layer on a real socket, with no database behind it. It responds to
+// every EXECUTE immediately, with one row of about 150 bytes if the statement starts with SELECT and with Void
+// otherwise. Its cost per request is the baseline to which the rest of the database adds.
 //
 //   node bench/protocol-canned.ts [--port 9142] [--seconds 0]
 //
-// prints one line when it listens; point any load generator for protocol v4 at it. --seconds ends it by itself, which
-// lets `node --cpu-prof` write its profile.
+// It prints one line once it is listening, and works with any load generator for protocol v4. With --seconds it exits
+// by itself after that time, which lets `node --cpu-prof` write its profile.
 import { parseArgs } from "node:util"
 import { createProtocolServer } from "../cql/protocol/server.ts"
 import type { ColumnSpecification, PreparedDescription, ResultMetadata } from "../cql/metadata.ts"

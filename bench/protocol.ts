@@ -1,5 +1,5 @@
-// The native protocol alone: the bare server (protocol-canned.ts) at the shapes of load of the node's benchmark, and what
-// parsing and compiling a typical statement costs.
+// Measures the native protocol layer alone, by running the bare server (protocol-canned.ts) at the load shapes of the
+// node benchmark. Also measures the cost of parsing a typical statement.
 import { parseStatement } from "../cql/language/parse.ts"
 import { runLoad } from "./load.ts"
 import { printTable } from "./report.ts"

@@ -1,6 +1,6 @@
-// What a benchmark prints: one JSON line per figure as it comes, then a table of all.
+// Output helpers. A benchmark prints one JSON line per measurement as it goes, and then a table of all of them.
 
-/** Columns are the keys of the first row. */
+/** Prints a Markdown table whose columns are the keys of the first row. */
 export function printTable(rows: readonly Readonly<Record<string, string | number | null>>[]): void {
   const columns = Object.keys(rows[0] ?? {})
   const texts = rows.map((row) => columns.map((column) => cell(row[column] ?? null)))
@@ -14,7 +14,7 @@ export function printTable(rows: readonly Readonly<Record<string, string | numbe
   for (const text of texts) console.log(line(text))
 }
 
-/** Middle of an odd number of values; the lower middle of an even one. */
+/** Returns the median. For an even number of values, this is the lower of the two middle ones. */
 export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[Math.floor((values.length - 1) / 2)] ?? Number.NaN
 }

@@ -1,13 +1,16 @@
-// EXECUTE frames for a load: all frames of one load have the same size, so that writing one is a copy of a prepared
-// frame and a few bytes patched (stream, keys, timestamp). About 0.15 us a request.
+// Prebuilt EXECUTE frames for the load generator. All frames of a statement have the same size, so producing a request
+// only takes copying a frame and patching its stream id, keys and timestamp. That costs about 0.15 us.
 //
-// Values, comma separated, one per bind marker:
-//   kN  text key "u000000000" at random out of N        sN  the same, one after the other
-//   iN  int at random below N                           bL  text of L characters, different ones in turn
+// Values are described by comma-separated patterns, one per bind marker:
+//
+//   kN  a text key such as "u000000000", chosen at random from N keys
+//   sN  the same keys, in sequence
+//   iN  a random int below N
+//   bL  a text of L characters, cycling through VARIANTS different ones
 import { randomInt } from "node:crypto"
 import { HEADER_BYTES, OPCODE, frame, int32 } from "./cql-connection.ts"
 
-/** Frames with different texts, so that compression does not get the same row over and over. */
+/** The number of prebuilt frames. They hold different texts, so that compression does not see one row repeated. */
 const VARIANTS = 64
 const KEY_DIGITS = 9
 const ALPHABET = "abcdefghijklmnopqrstuvwxyz0123456789-_"
@@ -15,7 +18,7 @@ const FLAG = { values: 0x01, skipMetadata: 0x02, timestamp: 0x20 } as const
 
 interface Patch {
   readonly kind: "k" | "s" | "i"
-  /** Of the value's bytes in the frame. */
+  /** The offset of the value's bytes in the frame. */
   readonly at: number
   readonly below: number
 }
@@ -27,7 +30,10 @@ export class RequestTemplate {
   readonly #timestampAt: number
   #variant = 0
   #sequence = 0
-  /** xorshift32: Math.random costs three times as much. With a fixed seed each run would find the keys of the last in the caches. */
+  /**
+   * The state of an xorshift32 generator; Math.random costs three times as much. The seed is random, or each run would
+   * find the previous run's keys in the server's caches.
+   */
   #random = randomInt(1, 2 ** 30)
 
   constructor(id: Buffer, values: string, consistency: number) {
@@ -37,7 +43,10 @@ export class RequestTemplate {
     this.#timestampAt = this.size - 8
   }
 
-  /** Writes the next request; `timestampLow` is unsigned. */
+  /**
+   * Writes the next request into `target` at offset `at`. The timestamp is given as two 32-bit halves, of which
+   * `timestampLow` is unsigned.
+   */
   write(target: Buffer, at: number, stream: number, timestampHigh: number, timestampLow: number): void {
     this.#variant = (this.#variant + 1) & (VARIANTS - 1)
     this.#variants[this.#variant]!.copy(target, at)

@@ -1,10 +1,12 @@
-// A node with much data, from the start of its process to the first row read: after a clean stop, and after kill -9 with a commit
-// log to replay.
+// Measures the restart of a node with a large data set, from process start to the first row read. It restarts once
+// after a clean stop, and once after kill -9 with a commit log to replay.
 //
 //   npm run bench -- restart [--gigabytes 5] [--rows 200000] [--unflushed 150000] [--address A]
 //
-// So many rows are really written. Their largest SSTable is then linked under new numbers until the table has the size, so the disk
-// needs no room for it. Each link is opened as a file of its own; all are in the page cache, as after a restart of the process alone.
+// Only --rows rows are actually written. Their largest SSTable is then hard-linked under new file numbers until the
+// table reaches --gigabytes, which takes no disk space. The node opens each link as a separate file. All of them are in
+// the page cache, as they would be after restarting the process without rebooting the machine. --unflushed is the
+// number of rows written just before the kill.
 import { linkSync, readFileSync, statSync, writeFileSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { sstablePath } from "../storage/directory/data-directory.ts"
@@ -72,7 +74,7 @@ async function readRow({ address, port }: ServerProcess): Promise<void> {
   if (!answer.includes(KEY)) throw new Error("a row is missing after the restart")
 }
 
-/** Returns how many. */
+/** Adds `bytes` worth of hard links to the largest SSTable, lists them in the manifest, and returns their count. */
 function addLinks(data: string, bytes: number): number {
   const manifest = `${data}/manifest`
   const state = decode(readFileSync(manifest), manifest)

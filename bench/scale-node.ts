@@ -1,4 +1,5 @@
-// One node with very many tables, and with one very large partition, through the native protocol (scale.ts).
+// The parts of the scale benchmark (scale.ts) that use the native protocol: one node with a very large number of
+// tables, and one node with a very large partition.
 import { CqlConnection } from "./cql-connection.ts"
 import { type Statement, runLoad } from "./load.ts"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
@@ -12,7 +13,7 @@ const REPORTS = 10
 const ROW_BYTES = 4000
 const READ_SECONDS = 5
 
-/** Makes so many tables in one keyspace, one after the other, and starts the node again. */
+/** Creates `count` tables in one keyspace, one at a time, and then measures a restart of the node. */
 export async function largeSchema(count: number): Promise<void> {
   await inDirectory(async (directory) => {
     await withNode(directory, [], (server) => createTables(server, count))
@@ -43,7 +44,7 @@ async function createTables({ address, port, pid }: ServerProcess, count: number
   printTable(figures)
 }
 
-/** Writes one partition of so many bytes, compacts it into one SSTable, and reads from random places in it. */
+/** Writes one partition of `bytes` bytes, compacts it into one SSTable, and reads from random positions in it. */
 export async function widePartition(bytes: number): Promise<void> {
   const rows = Math.ceil(bytes / ROW_BYTES)
   await inDirectory((directory) =>

@@ -1,9 +1,15 @@
-// A node, or its storage engine, at sizes that this machine may have no disk for (docs/reference/scale.md).
+// Measures a node, or its storage engine alone, at sizes that may exceed this machine's disk. See
+// docs/reference/performance.md for the results.
 //
-//   npm run bench -- scale [--only huge,tables,schema,wide] [--gigabytes 500] [--tables 10000] [--rows 100000] [--partition-gigabytes 10]
+//   npm run bench -- scale [--only huge,tables,schema,wide] [--gigabytes 500] [--tables 10000] [--rows 100000]
+//     [--partition-gigabytes 10]
 //
-// huge: one SSTable of so many gigabytes, as a sparse file. tables: so many tables, and so many rows written to them in turn.
-// schema and wide go through CQL (scale-node.ts), take minutes, and run only when they are named.
+//   huge    opens one SSTable of --gigabytes, stored as a sparse file
+//   tables  writes --rows rows round robin to --tables tables
+//   schema  creates --tables tables and restarts the node
+//   wide    writes and reads one partition of --partition-gigabytes
+//
+// `schema` and `wide` go through CQL (scale-node.ts). They take minutes, so they run only when --only names them.
 import { closeSync, openSync, readFileSync, writeSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { resolveTable } from "../data/resolve-schema.ts"

@@ -1,4 +1,5 @@
-// What authorisation and TLS cost: three nodes, measured in turns by the CPU time of their main thread per request.
+// Measures the cost of authorisation and TLS. It starts three independent nodes (open, with authorisation, and with TLS
+// as well), loads them in turn, and compares their main-thread CPU time per request.
 //
 //   npm run bench -- security [--seconds 2] [--rounds 5]
 import { parseArgs } from "node:util"
@@ -16,7 +17,7 @@ const LOGINS = [
   "CassandraAuthorizer",
   "--default-superuser",
 ]
-/** A superuser's permissions are not looked at. */
+/** The load runs as an ordinary role, because a superuser skips the permission checks. */
 const ROLE = ["CREATE ROLE app WITH LOGIN = true AND PASSWORD = 'app'", "GRANT SELECT, MODIFY ON KEYSPACE bench TO app"]
 
 export async function benchSecurity(args: readonly string[]): Promise<void> {

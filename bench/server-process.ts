@@ -1,4 +1,4 @@
-// A server to measure, as a process of its own.
+// Starts and controls the server processes that benchmarks measure.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -15,16 +15,17 @@ export interface ServerProcess {
   readonly address: string
   readonly port: number
   readonly pid: number
-  /** For runLoad. */
+  /** The fields that point a `Load` at this server. */
   readonly target: Pick<Load, "address" | "port" | "pid">
-  /** Its data, when it was started here. */
+  /** The data directory, or null unless the server is a node that the benchmark started. */
   readonly directory: string | null
   stop(): Promise<void>
 }
 
 /**
- * One node. `profile`: a directory for its CPU profile; `more`: further options; `kept`: its data directory, which stays when it
- * stops (null: an empty one, which does not).
+ * Starts one node and resolves when it is ready. `profile` is a directory for its CPU profile, and `more` holds
+ * additional command-line arguments. `kept` is a data directory that outlives the node; if it is null, the node gets a
+ * temporary directory that `stop()` removes.
  */
 export async function startNode(
   address: string,
@@ -58,7 +59,7 @@ export async function startNode(
   return serverAt(address, 9042, child.pid as number, directory, () => stop(child, kept === null ? directory : null))
 }
 
-/** The bare protocol server (protocol-canned.ts). */
+/** Starts the bare protocol server (protocol-canned.ts) on a free port. */
 export async function startBareServer(profile: string | null): Promise<ServerProcess> {
   const child = spawn(process.execPath, [...profiling(profile), CANNED, "--port", "0"], {
     stdio: ["ignore", "pipe", "inherit"],
@@ -77,7 +78,10 @@ export async function startBareServer(profile: string | null): Promise<ServerPro
   return serverAt("127.0.0.1", port, child.pid as number, null, () => stop(child, null))
 }
 
-/** One that runs already: "ADDRESS:PORT[:PID]". Without its pid nothing is known of its CPU time and memory. */
+/**
+ * Describes a server that is already running, given as "ADDRESS:PORT[:PID]". Without a pid, its CPU time and memory
+ * cannot be measured.
+ */
 export function runningServer(text: string): ServerProcess {
   const [address = "", port = "", pid = "0"] = text.split(":")
   return serverAt(address, Number(port), Number(pid), null, () => Promise.resolve())
@@ -99,8 +103,9 @@ export async function createBenchKeyspace(server: ServerProcess, schema: readonl
   connection.close()
 }
 
+/** Runs `work` while the server is suspended with SIGSTOP. */
 export async function whilePaused<T>({ pid }: ServerProcess, work: () => Promise<T>): Promise<T> {
-  // A process that is paused would outlive Ctrl-C.
+  // Resume the server on Ctrl-C. A stopped process does not handle the signal and would outlive the benchmark.
   const interrupted = (): void => {
     process.kill(pid, "SIGCONT")
     process.kill(process.pid, "SIGINT")

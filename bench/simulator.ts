@@ -1,4 +1,5 @@
-// Events of the simulator for each second of CPU time, all threads counted; and what an embedded cluster takes.
+// Measures the simulator in events per second of CPU time, summed over all threads. Also times the basic operations of
+// an embedded cluster.
 import { createSimulation } from "../runtime/simulated/simulation.ts"
 import { startCluster } from "../simulation/embedded/start-cluster.ts"
 import { drawScenario } from "../simulation/scenario/draw-scenario.ts"
@@ -21,7 +22,7 @@ export async function benchSimulator(): Promise<void> {
   }
   const rows = []
   for (const [name, run] of Object.entries(runs)) {
-    // The first times are the compiler's.
+    // The first rounds only warm up the JIT compiler.
     for (let round = 0; round < WARM_UPS; round++) await run()
     const rates: number[] = []
     while (rates.length < ROUNDS) {

@@ -1,11 +1,15 @@
-// Three writes to one read, as fast as a node takes them, through many flushes and compactions. Ends with code 1 unless throughput
-// holds, memory stays flat, compaction keeps up and no request fails.
+// A soak test: three writes to one read, as fast as the node accepts them, through many flushes and compactions. It
+// exits with code 1 unless throughput holds, memory stays flat, compaction keeps up and no request fails.
 //
-//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A] [--filled] [--twin ADDRESS]
+//   npm run bench -- soak [--periods 10] [--seconds 60] [--keys 20000000] [--memtable-space 64] [--address A]
+//     [--filled] [--twin ADDRESS]
 //
-// --filled writes every key first, and lets compaction finish. Without it the table grows, and ever more reads find a row and must fetch its block.
-// --twin is for hosts whose speed changes from minute to minute. A second node is made ready in the same way and paused; then it has its first
-// period while the node has its last, in turns, and these two are compared.
+// --filled writes every key first and lets compaction finish. Without it the table grows during the run, so more and
+// more reads find a row and must fetch its block.
+//
+// --twin is for hosts whose speed varies from minute to minute. A second node, the twin, is prepared in the same way
+// and then paused. It runs its first period while the main node runs its last, in alternating time slices, and those
+// two periods are compared.
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { DEFAULTS } from "../node/settings/config.ts"
@@ -25,13 +29,17 @@ const OPTIONS = {
   filled: { type: "boolean" },
   twin: { type: "string" },
 } as const
+/** The lowest acceptable throughput in the last period, relative to the first. */
 const LEAST_THROUGHPUT = 0.85
-/** Of the last period against the one in the middle: until then caches fill. */
+/** The limit on resident memory in the last period relative to the middle one. Caches are still filling before that. */
 const MOST_GROWTH = 1.1
 const MOST_BEHIND = 20
 const LOOK_EVERY_MS = 1000
 const LONGEST_SETTLING_MS = 600_000
-/** Long for filling the processor's caches again, and short for the moods of a host. */
+/**
+ * The time slice with --twin: long enough to refill the CPU caches, and short enough that a change in the host's speed
+ * affects both nodes alike.
+ */
 const TURN_MS = 500
 
 type Period = Omit<Awaited<ReturnType<typeof runPeriod>>, "p99 ms"> & { readonly "p99 ms": number | null }
@@ -91,13 +99,16 @@ export async function benchSoak(args: readonly string[]): Promise<void> {
   if (checks.some(([, , holds]) => !holds)) process.exitCode = 1
 }
 
-/** A first period that compacted what the filling has left would be slow, and an easy measure for the last. */
+/**
+ * Writes every key and waits for compaction. Leftover compaction would slow down the first period and make it too easy
+ * a baseline for the last.
+ */
 async function fill({ target, pid }: ServerProcess, keys: number): Promise<void> {
   await runLoad({ ...target, ...rowsInOrder(keys), connections: 8, outstanding: 64, seconds: 0, warmSeconds: 0 })
   await untilIdle(pid, LONGEST_SETTLING_MS)
 }
 
-/** Only one of them runs at a time, with all its threads. */
+/** Pauses the two servers alternately until `until` resolves, so that only one of them runs at a time. */
 async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promise<unknown>): Promise<void> {
   for (let turn = 0; ; turn++) {
     if ((await whilePaused(turn % 2 === 0 ? one : other, () => Promise.race([until, sleep(TURN_MS, null)]))) !== null)
@@ -105,12 +116,18 @@ async function takeTurns(one: ServerProcess, other: ServerProcess, until: Promis
   }
 }
 
-/** Its latencies are those of the pauses. */
+/**
+ * Corrects a period in which the server was paused half the time. It doubles the throughput and drops the latency,
+ * which only reflects the pauses.
+ */
 function ofHalfTheTime(period: Period): Period {
   return { ...period, "requests/s": 2 * period["requests/s"], "p99 ms": null }
 }
 
-/** Memory and backlog are the highest that were seen, SSTables the median. The client's work hardly changes: its CPU time shows roughly how fast the host was. */
+/**
+ * Runs one period. Resident memory and compaction backlog are the highest values sampled, and the SSTable count is the
+ * median. The client's work per request is nearly constant, so its CPU time is a rough measure of the host's speed.
+ */
 async function runPeriod(server: ServerProcess, period: string, keys: number, seconds: number) {
   const write = writeRow(keys)
   const statements = { ...write, inTurnWith: [write, write, readRow(keys)] }

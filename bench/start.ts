@@ -1,6 +1,6 @@
-// Time from the start of an empty three-node cluster to its first CQL answer, and the memory of all processes together.
-// The first run fills the compile cache; the second is the figure. The last one stays for some minutes, to show what idle nodes take:
-// more at first, while V8 compiles what they repeat.
+// Measures the time from starting an empty three-node cluster to its first CQL response, and the combined memory of its
+// processes. The first run only fills the compile cache; the following runs count. The last cluster stays up for
+// --idle-minutes to show what idle nodes use, which is higher at first, while V8 compiles their periodic work.
 //
 //   npm run bench -- start [--idle-minutes 1]
 import { spawn } from "node:child_process"
@@ -24,7 +24,7 @@ export interface StartFigures {
   readonly processes: number
 }
 
-/** One line per run and one with the median. */
+/** Prints one line per run, and returns the measurements of all runs but the first. */
 export async function benchStart(args: readonly string[]): Promise<StartFigures[]> {
   const { values } = parseArgs({ args: [...args], options: { "idle-minutes": { type: "string", default: "1" } } })
   const figures: StartFigures[] = []
@@ -62,7 +62,7 @@ async function startOnce(idleMinutes: number): Promise<StartFigures> {
       child.stdout.once("data", () => resolve())
       child.once("exit", (code) => reject(new Error(`the cluster ended with code ${code}`)))
     })
-    // By hand, so that a driver's own start is not measured.
+    // Use the minimal client, so that a driver's own startup is not measured.
     const connection = await CqlConnection.connect(FIRST_ADDRESS, 9042)
     await connection.query("SELECT release_version FROM system.local")
     connection.close()

@@ -1,4 +1,4 @@
-// Belvedere's engine under the work of bench/storage.ts.
+// Runs the workloads of bench/storage.ts on Belvedere's storage engine.
 import { monitorEventLoopDelay } from "node:perf_hooks"
 import { clusteringEnd } from "../data/row-format.ts"
 import type { LocalStore, RowSink } from "../data/local-store.ts"
@@ -13,13 +13,13 @@ import type { Store } from "../storage/store.ts"
 import { type Measure, type StorageWork, inDirectory, inTurns, turn } from "./storage-measure.ts"
 import { benchTable, key, mutationAt, setKey } from "./storage-rows.ts"
 
-/** Files stay as they were flushed. */
+/** Disables automatic compaction, so that SSTables stay as they were flushed. */
 const NOT_COMPACTED = { class: "org.apache.cassandra.db.compaction.SizeTieredCompactionStrategy", enabled: "false" }
 const FILES_MISSED = 10
 const FILES_COMPACTED = 4
 const BATCHES_PER_TURN = 100
 
-/** Takes rows as a reply would: their values in one copy. */
+/** A sink that consumes rows as a client response would, by copying each row's values in one piece. */
 class CopySink implements RowSink {
   rows = 0
   readonly #target = Buffer.allocUnsafe(4096)
@@ -57,7 +57,7 @@ export async function withStoreOptions<T>(
     compact: moduleUrl("../storage/jobs/compact.ts", import.meta.url),
   }
   const jobs = new RealJobs({ modules, workerCount: 1 })
-  // The store's timers and workers keep no process alive, and there is no socket here that would.
+  // The store's timers and workers do not keep the process alive, and no socket is open here that would.
   const alive = setInterval(() => undefined, 1000)
   const store = await openStore({
     disk: new RealDisk(),
@@ -91,7 +91,7 @@ export async function insert(
       if (applied instanceof Promise) await applied
     }
     store.writeOut()
-    // A turn of the event loop now and then, as between reads from sockets: timers and syncs go on.
+    // Yield to the event loop occasionally, as a server does between socket reads, so that timers and syncs run.
     if ((at / batch) % BATCHES_PER_TURN === 0) await turn()
   }
 }
@@ -142,7 +142,8 @@ export async function measureBelvedere(directory: string, measure: Measure, work
   await withStore(directory, table, smallCacheBytes, async (store) => {
     await measure.rounds("read, page cache, compressed", reads, () => read(store, table, true, work))
     await measure.rounds("scan, compressed", rows, () => scan(store, table, rows))
-    // The first is there; all hold keys of the whole range.
+    // One SSTable exists already. Add more, each with keys from the whole token range, so that a miss must consult all
+    // of them.
     for (let file = 1; file < FILES_MISSED; file++) {
       await insert(store, table, file * 1000, file * 1000 + 1000, work)
       await store.flush()
@@ -163,7 +164,10 @@ async function measurePlain(directory: string, measure: Measure, work: StorageWo
   })
 }
 
-/** Merges files that overlap everywhere, while the event loop is idle but for a clock that looks how late it is. */
+/**
+ * Measures the compaction of fully overlapping SSTables. The event loop is otherwise idle, apart from a timer that
+ * measures its delay.
+ */
 async function measureCompaction(directory: string, measure: Measure, work: StorageWork): Promise<void> {
   const table = benchTable({ compaction: NOT_COMPACTED })
   await withStore(directory, table, work.smallCacheBytes, async (store) => {
@@ -181,10 +185,10 @@ async function measureCompaction(directory: string, measure: Measure, work: Stor
     if (store.stats(table.id).sstables !== 1) throw new Error("not compacted")
   })
 }
-/** Of a row and its partition header in a block. */
+/** The uncompressed size of a row and its partition header in a block. */
 const PLAIN_ROW_BYTES = 236
 
-/** Writes files of about 64 MiB until there are so many bytes, then opens them. */
+/** Writes SSTables of about 64 MiB until they total `gigabytes`, then measures how long the store takes to open. */
 export async function measureOpen(
   directory: string,
   measure: Measure,

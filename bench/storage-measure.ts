@@ -1,44 +1,51 @@
-// How the storage benchmark measures: a phase is run several times in one process, each figure is printed as it comes, and
-// the table shows the median. "cpu us" is that of all threads for each row.
+// Measurement helpers for the storage benchmark. A phase runs several times in one process, each measurement is printed
+// as it is taken, and the table shows the median. "cpu us" is the CPU time of all threads per row.
 import { mkdtempSync, readdirSync, rmSync, statSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { median } from "./report.ts"
 
-/** Reads between two turns of the event loop, as when they come from sockets. */
+/** The number of reads between yields to the event loop, which imitates requests that arrive from sockets. */
 export const READS_PER_TURN = 128
 
 export interface StorageWork {
   readonly rows: number
   readonly reads: number
-  /** Inserts that are handed to the operating system together. */
+  /** The number of inserts that are handed to the operating system together. */
   readonly batch: number
   readonly cacheBytes: number
   readonly smallCacheBytes: number
 }
 
+/** One measurement. Printed as JSON; property names are part of the output format. */
 export interface Figure {
   readonly engine: string
   readonly what: string
-  /** Per second, or what the name says. */
+  /** A rate per second, unless `what` names another unit. */
   readonly value: number
   readonly cpuUs: number | null
 }
 
+/** Times the phases of one storage engine and collects the measurements. */
 export class Measure {
   readonly figures: Figure[] = []
   readonly #engine: string
   readonly #rounds: number
   readonly #isQuiet: boolean
 
-  /** `isQuiet`: everything runs once and nothing is kept, so that the code is compiled before it counts. */
+  /**
+   * With `isQuiet` this is a warm-up: every phase runs once and nothing is recorded, so that the JIT compiler has
+   * finished before the real run.
+   */
   constructor(engine: string, rounds: number, isQuiet: boolean) {
     this.#engine = engine
     this.#rounds = isQuiet ? 1 : rounds
     this.#isQuiet = isQuiet
   }
 
-  /** `count` of something, once. */
+  /**
+   * Times one call of `run`, which performs `count` operations, and records the rate and the CPU time per operation.
+   */
   async once(what: string, count: number, run: () => void | Promise<void>): Promise<void> {
     const cpu = process.cpuUsage()
     const startedMs = performance.now()
@@ -48,12 +55,12 @@ export class Measure {
     this.#add({ engine: this.#engine, what, value: count / seconds, cpuUs: (user + system) / count })
   }
 
-  /** The same in every round. */
+  /** Repeats `once` for the configured number of rounds. */
   async rounds(what: string, count: number, run: () => void | Promise<void>): Promise<void> {
     for (let round = 0; round < this.#rounds; round++) await this.once(what, count, run)
   }
 
-  /** A figure that is no rate. */
+  /** Records a measurement that is not a rate. */
   value(what: string, value: number): void {
     this.#add({ engine: this.#engine, what, value, cpuUs: null })
   }
@@ -85,7 +92,7 @@ export function turn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** Calls `read` for each number below `reads`, with turns of the event loop between. */
+/** Calls `read` for each index below `reads`, yielding to the event loop at regular intervals. */
 export async function inTurns(reads: number, read: (index: number) => void | Promise<void>): Promise<void> {
   for (let index = 0; index < reads; index++) {
     const waiting = read(index)

@@ -1,4 +1,4 @@
-// classic-level (LevelDB) and lmdb under the same work as Belvedere in bench/storage.ts.
+// Runs the workloads of bench/storage.ts on classic-level (LevelDB) and lmdb.
 import { ClassicLevel } from "classic-level"
 import { open as openLmdb } from "lmdb"
 import { type Measure, type StorageWork, bytesOnDisk, inTurns } from "./storage-measure.ts"

@@ -1,5 +1,5 @@
-// The rows of the storage benchmark: a key of 10 bytes and five texts of 34, about 200 bytes; engines that know no columns
-// get the texts as one value.
+// The rows of the storage benchmark: a 10-byte key and five texts of 34 bytes, about 200 bytes in all. Key-value
+// engines get the texts as a single value.
 import { encodeColumnsHeader } from "../data/row-format.ts"
 import { MutationWriter } from "../data/mutation.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -12,10 +12,13 @@ const VALUE_BYTES = COLUMNS * (TEXT_BYTES + 4)
 const PRESENT = 0x75
 const ABSENT = 0x76
 
-/** The key that the engine is asked for; written anew by each call. */
+/** The current key. This buffer is shared, and every call of `setKey` overwrites it. */
 export const key = Buffer.from("u000000000")
 
-/** Writes key number `index` of `rows`: a multiplier without a common factor with the count visits every row once, in no order. */
+/**
+ * Sets `key` to key number `index` out of `rows`. Multiplying by a number coprime to `rows` visits every row once, in
+ * scattered order.
+ */
 export function setKey(index: number, rows: number, isPresent = true): void {
   key[0] = isPresent ? PRESENT : ABSENT
   let left = (index * 7_919_993) % rows
@@ -26,8 +29,8 @@ export function setKey(index: number, rows: number, isPresent = true): void {
 }
 
 /**
- * Texts of which each half compresses well and half not at all, as names next to identifiers do. So many that no two rows
- * which lie near each other, in the order of keys or of tokens, share any.
+ * A pool of texts in which one half of each text compresses well and the other half is random, like names next to
+ * identifiers. The pool is large enough that rows which are close in key or token order never share a text.
  */
 const TEXTS = ((): Buffer => {
   const bytes = Buffer.alloc(32 << 20)
@@ -43,7 +46,7 @@ function textsAt(index: number): number {
   return (index * COLUMNS * TEXT_BYTES) % (TEXTS.length - VALUE_BYTES)
 }
 
-/** The row's texts for an engine without columns. */
+/** Returns a row's texts as one value, for key-value engines. */
 export function valueAt(index: number): Buffer {
   const from = textsAt(index)
   return TEXTS.subarray(from, from + VALUE_BYTES)
@@ -77,7 +80,7 @@ export function benchTable(options: Partial<TableOptions> = {}): TableSchema {
 const HEADER = encodeColumnsHeader(Array.from({ length: COLUMNS }, (_, index) => index + 1))
 const writer = new MutationWriter(64 * 1024)
 
-/** The mutation that inserts row number `index`; valid until the next call. */
+/** Returns the mutation that inserts row number `index`. The buffer is valid until the next call. */
 export function mutationAt(table: TableSchema, index: number, rows: number): Buffer {
   setKey(index, rows)
   writer.reset()

@@ -1,14 +1,16 @@
-// The storage engine alone, next to two embedded engines that do the same durable work in the same run: classic-level
-// (LevelDB) and lmdb.
+// Measures the storage engine alone, next to two embedded engines that do the same work with the same durability in the
+// same run: classic-level (LevelDB) and lmdb.
 //
-//   npm run bench -- storage [--rows 1000000] [--reads 200000] [--rounds 3] [--only belvedere,level,lmdb] [--open-gigabytes 0]
+//   npm run bench -- storage [--rows 1000000] [--reads 200000] [--rounds 3] [--only belvedere,level,lmdb]
+//     [--open-gigabytes 0]
 //
-// Durable work: every batch of 100 inserts is with the operating system when the next one begins; nobody waits for the
-// disk (our `periodic` mode, LevelDB's default, lmdb's noSync). Reads copy the row out. Caches have the same bytes in
-// Belvedere and LevelDB: enough for everything ("block cache") or 1 MiB, with the files in the operating system's page
-// cache ("page cache"). LevelDB compresses with Snappy, Belvedere with LZ4, lmdb not at all. Rates are per second.
+// Each batch of 100 inserts is handed to the operating system before the next begins, and no engine waits for fsync
+// (Belvedere's `periodic` mode, LevelDB's default, lmdb's noSync). Reads copy the row out. Belvedere and LevelDB get
+// caches of the same size: either large enough for all data ("block cache"), or 1 MiB with the files in the operating
+// system's page cache ("page cache"). LevelDB compresses with Snappy, Belvedere with LZ4, and lmdb not at all. Rates
+// are per second.
 //
-// --open-gigabytes writes that much and times how long it takes to open it again.
+// --open-gigabytes writes that much data and measures how long the store takes to reopen.
 import { parseArgs } from "node:util"
 import { residentMiB } from "./process-cpu.ts"
 import { printTable } from "./report.ts"

@@ -1,5 +1,6 @@
-// Writes that do not end: memory with a million rows, then as many rows as several flushes and a compaction take. CPU is
-// that of all threads until nothing is left to do, and what reached the disk is set against what the client sent.
+// Measures sustained writes: first the memory use with a million rows, then a load large enough for several flushes and
+// a compaction. CPU time covers all threads until the node is idle again. Write amplification is the bytes written to
+// disk divided by the bytes that the client sent.
 import { readdirSync } from "node:fs"
 import { runLoad } from "./load.ts"
 import { SCHEMA, ROW_BYTES, rowsInOrder } from "./node-workloads.ts"
@@ -10,7 +11,7 @@ import { type ServerProcess, createBenchKeyspace, startNode } from "./server-pro
 const MILLION = 1_000_000
 const SETTLE_POLL_MS = 500
 const SETTLE_LIMIT_MS = 60_000
-/** Of one core: less, twice in a row, and nothing is going on any more. */
+/** A process counts as idle when it uses less than this fraction of one core in two consecutive polls. */
 const IDLE_SHARE = 0.03
 
 export async function benchSustained(address: string, rows: number): Promise<void> {
@@ -53,7 +54,10 @@ export async function benchSustained(address: string, rows: number): Promise<voi
   }
 }
 
-/** SSTables carry numbers that count up: those that are missing were compacted. */
+/**
+ * Counts the SSTables written and those that remain. Their numbers are sequential, so any that are missing were
+ * compacted away.
+ */
 function sstables(server: ServerProcess): { readonly "SSTables written": number; readonly "SSTables left": number } {
   const names = readdirSync(server.directory as string, { recursive: true, encoding: "utf8" }).filter((name) =>
     name.endsWith(".sst"),
@@ -64,7 +68,7 @@ function sstables(server: ServerProcess): { readonly "SSTables written": number;
   }
 }
 
-/** Says so when the process is still busy at the limit. */
+/** Waits until the process is idle. If it is still busy after `limitMs`, prints a warning and returns. */
 export async function untilIdle(pid: number, limitMs = SETTLE_LIMIT_MS): Promise<void> {
   let before = cpuTime(pid).allUs
   let quiet = 0

@@ -1,9 +1,11 @@
-// ORDER BY … ANN OF … LIMIT 10 through the native protocol, one search at a time, and its recall against a sort of all vectors.
+// Measures `ORDER BY … ANN OF … LIMIT 10` through the native protocol, one search at a time, and its recall against an
+// exact search over all vectors.
 //
 //   npm run bench -- vectors [--vectors 20000] [--dimension 384] [--nodes 1] [--replicas 1] [--searches 200]
 //
-// With more than one replica it searches at QUORUM. The vectors are made up to resemble embeddings: a random point of a space of 24
-// dimensions, mapped linearly, plus noise. A graph's recall depends on the data; on pure noise it is far lower.
+// Searches run at QUORUM. The vectors are synthetic and resemble embeddings: each is a random point in 24 dimensions,
+// mapped linearly to the full dimension, plus noise. The recall of a graph index depends on the data, and is far lower
+// on pure noise.
 import { parseArgs } from "node:util"
 import cassandra from "cassandra-driver"
 import { cpuTime, residentMiB } from "./process-cpu.ts"
@@ -78,7 +80,7 @@ async function measure(
   const search = async (wanted: Float32Array): Promise<number[]> =>
     (await client.execute(SEARCH, [bytesOf(wanted)])).rows.map((row) => row["id"] as number)
   const loadedMs = cpuMs()
-  // Each node packs its vectors at its first search.
+  // A node loads its vectors into memory on its first search, so send one search per node and wait for the build.
   for (const wanted of questions.slice(0, servers.length)) await search(wanted)
   for (const { pid } of servers) await untilIdle(pid, LONGEST_BUILD_MS)
   const builtMs = cpuMs()
@@ -103,7 +105,7 @@ async function measure(
   }
 }
 
-/** Draws vectors of length 1. */
+/** Returns a generator of random unit vectors that resemble embeddings. */
 function embeddings(dimension: number): () => Float32Array {
   const axes = Array.from({ length: dimension }, () => noise(LATENT))
   return () => {

@@ -1,12 +1,15 @@
-// What views cost at QUORUM, in CPU time of all nodes together.
+// Measures the cost of materialized views at QUORUM, as the combined CPU time of all nodes.
 //
-//   npm run bench -- views [--only build,write,read,jobs,plain] [--nodes 3] [--rows 1000000] [--rounds 3] [--profile DIRECTORY] [--address A]
+//   npm run bench -- views [--only build,write,read,jobs,plain] [--nodes 3] [--rows 1000000] [--rounds 3]
+//     [--profile DIRECTORY] [--address A]
 //
-//   build   two plain views on a table of 135,000 rows
-//   write   updates that move rows between ten groups: under a plain view, and under aggregates whose figures all replicas keep
-//   read    the aggregates of one group of --rows rows: from the view, and by scanning
-//   jobs    refreshes and the background scrub of 10,000 rows; by itself, since other views would be scrubbed as well
-//   plain   reads of one row from a view, from its table, and from a table that has the view's primary key
+//   build   backfills two plain views of a table with 135,000 rows
+//   write   moves rows between ten groups, under a plain view and under an aggregate view whose partial aggregates are
+//           cached on all replicas
+//   read    reads the aggregates of one group of --rows rows, from the view and by scanning the table
+//   jobs    runs refreshes and the background view scrub on 10,000 rows; run it alone, or the views of the other parts
+//           are scrubbed too
+//   plain   reads one row from a view, from its base table, and from a table with the view's primary key
 import { setTimeout as sleep } from "node:timers/promises"
 import { parseArgs } from "node:util"
 import { Client, types } from "cassandra-driver"
@@ -19,7 +22,7 @@ const { all, quorum } = types.consistencies
 const AGGREGATES = "count(*), sum(amount), avg(amount), min(amount), max(amount)"
 const COLUMNS = "id text, product int, amount int"
 const BUILT_ROWS = 135_000
-/** Odd, since two columns take turns at one sequence and each must get all numbers. */
+/** Odd, because two columns draw alternately from one sequence and each must receive every number. */
 const CHECKED_ROWS = 10_001
 const WRITES = 50_000
 
@@ -60,7 +63,7 @@ class ViewsBench {
     for (let round = 0; round < this.#rounds; round++) {
       for (let read = 0; read < 2; read++)
         await this.#client.execute("SELECT * FROM bench.summed_view", [], { consistency: all })
-      // Each load draws the same numbers: another bound makes other keys of them.
+      // Each round draws its keys from a slightly different range.
       const values = `k${WRITES - 1 - 2 * round},i10,i1000000`
       for (const name of Object.keys(views))
         await this.#many(`write, ${name} view`, () => this.#insert(name, values, WRITES))
@@ -131,12 +134,12 @@ class ViewsBench {
     const scrubs =
       "SELECT job_id FROM system_views.view_jobs WHERE kind = 'scrub' AND state = 'running' ALLOW FILTERING"
     for (let left = 120; left > 0 && (await this.#client.execute(scrubs)).rows.length === 0; left--) await sleep(1000)
-    // The other nodes begin within this time.
+    // The other nodes start their scrubs within this time.
     await sleep(10_000)
     await this.#once("20 s of the background scrub", () => sleep(20_000))
   }
 
-  /** A table, and a view of it that has one row in each partition, too. */
+  /** Creates and fills a table, and creates a view of it. Both have one row per partition. */
   async #createChecked(name: string, options: string): Promise<void> {
     await this.#client.execute(`CREATE TABLE bench.${name} (id text PRIMARY KEY, other text, a text, b text)`)
     await this.#fillChecked(name)
@@ -153,7 +156,7 @@ class ViewsBench {
     )
   }
 
-  /** Each a name and what follows SELECT. Resolves when all nodes have built them. */
+  /** Creates views, each given as its name and the text after SELECT. Resolves when every node has built them. */
   async #createViews(views: readonly (readonly [string, string])[]): Promise<void> {
     for (const [name, definition] of views)
       await this.#client.execute(`CREATE MATERIALIZED VIEW bench.${name} AS SELECT ${definition}`)

@@ -1,6 +1,6 @@
-// Prints the address that a node in a container listens on when it is told none: the container's only address, or, on several
-// networks, the one from which the first known seed is reached (of CASSANDRA_SEEDS). Seeds that start at the same time may have no name yet:
-// it asks for up to ten seconds, then takes the first address there is.
+// Prints the default listen address of a node in a container. That is the container's only address or, if it is on
+// several networks, the address that routes to the first resolvable seed in CASSANDRA_SEEDS. Seeds that start at the
+// same time may not resolve yet, so this retries for up to ten seconds and then falls back to the first address.
 import { createSocket } from "node:dgram"
 import { once } from "node:events"
 import { networkInterfaces } from "node:os"
@@ -9,7 +9,7 @@ import { setTimeout as sleep } from "node:timers/promises"
 const ATTEMPTS = 50
 const PAUSE_MS = 200
 
-/** The local address of packets to this host; null when it has no name or no route. Sends nothing. */
+/** Returns the local address that routes to `host`, or null if the host has no DNS entry or route. Sends no packets. */
 async function addressTowards(host) {
   const socket = createSocket("udp4")
   try {

@@ -1,4 +1,5 @@
-// The image's health check: exit code 0 once every node of the container serves clients. The first admin port may be given.
+// The image's health check. It exits with code 0 once every node in the container serves clients. The optional argument
+// is the first admin port.
 const ports = Array.from(
   { length: Number(process.env.BELVEDERE_NODES) || 1 },
   (_, index) => Number(process.argv[2] ?? 7199) + index,

@@ -1,6 +1,6 @@
 // npx belvedere simulate --workload seats.mjs --seeds 20
 //
-// Whoever was told that a seat is theirs keeps it. Take IF NOT EXISTS away to see a run fail.
+// Checks that a guest whose booking was confirmed keeps the seat. Remove IF NOT EXISTS to see a run fail.
 import assert from "node:assert/strict"
 
 /** @returns {import("belvedere").UserWorkload} */

@@ -1,4 +1,5 @@
-// A view of every kind, for drivers and cqlsh to describe and read. driver_tests.py runs the same file.
+// Statements that create one view of every kind, for drivers and cqlsh to describe and read. driver_tests.py runs the
+// same CQL file.
 import { readFileSync } from "node:fs"
 
 export function everyView(keyspace: string): string[] {
@@ -9,7 +10,7 @@ export function everyView(keyspace: string): string[] {
     .split("\n")
 }
 
-/** The one row of each, its columns in the order of SELECT *. */
+/** The single row that each view holds, with its columns in the order of SELECT *. */
 export const ROW_OF_VIEW = {
   computed: { digit: 3, nr: 7, twice: 46 },
   grouped: { digit: 3, sum: 46 },

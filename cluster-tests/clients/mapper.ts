@@ -1,4 +1,4 @@
-// What an application does with the Node.js driver's object mapper. The lines that it prints are in mappers.test.ts.
+// A sample application that uses the Node.js driver's object mapper. mappers.test.ts holds the expected output.
 import { once } from "node:events"
 import { Client, mapping, types } from "cassandra-driver"
 
@@ -9,6 +9,7 @@ interface Book {
   readonly tags?: readonly string[]
 }
 
+/** Asks the test to act on the cluster, and waits until it has (see program-run.ts). */
 async function ask(what: string): Promise<void> {
   console.log(`> ${what}`)
   await once(process.stdin, "data")
@@ -49,7 +50,7 @@ await mapper.batch([
   }),
 ])
 console.log("by author:", editions(await books.find({ author: "Le Guin" })))
-// Without an author the mapper asks the view.
+// Without the author in the query, the mapper reads from the view.
 console.log("by title:", (await books.find({ title: "Lavinia" })).first()?.author)
 await books.update({ author: "Le Guin", title: "Lavinia", tags: mapping.q.append(["myth"]) as unknown as string[] })
 console.log("tags:", (await books.get({ author: "Le Guin", title: "Lavinia" }))?.tags?.join(", "))

@@ -1,5 +1,5 @@
-// Builds the programs in gocql/, java/src/ and rust/src/ with the tools of their languages, which fetch the drivers. Everything that
-// comes of it lies under node_modules/.cache, so that only the first build takes long.
+// Builds the test programs in gocql/, java/src/ and rust/src/ with each language's own tools, which download the
+// drivers. Build output is kept under node_modules/.cache, so that only the first build is slow.
 import { execFile, execFileSync } from "node:child_process"
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -8,10 +8,10 @@ import { promisify } from "node:util"
 const CACHE = resolve(import.meta.dirname, "../../node_modules/.cache/clients")
 const GOCQL = "github.com/gocql/gocql"
 
-/** What starts a program that was built. */
+/** The command line that starts a built program. */
 export type Command = [string, ...string[]]
 
-/** Null when the tools are there; otherwise what a test that is left out says. */
+/** Returns the reason to skip a test if any of `tools` is not installed, or null if all are. */
 export function missing(...tools: readonly string[]): string | null {
   const absent = tools.filter((tool) => {
     try {
@@ -24,7 +24,10 @@ export function missing(...tools: readonly string[]): string | null {
   return absent.length === 0 ? null : `not run: no ${absent.join(", no ")} on this machine`
 }
 
-/** `module` is the driver with its version, as `go get` takes it; `tag` chooses the file with what only this version has. */
+/**
+ * Builds the Go program. `module` is the driver and its version, in the form that `go get` accepts. The build tag `tag`
+ * selects the source file specific to that version.
+ */
 export async function buildGo(module: string, tag: string): Promise<Command> {
   const directory = copied("gocql", tag)
   const main = join(directory, "main.go")
@@ -42,7 +45,7 @@ export async function buildRust(): Promise<Command> {
   return [join(directory, "target/debug/client")]
 }
 
-/** Both Java programs; the name of a class starts one of them. */
+/** Builds both Java programs. Append a class name to the returned command to start one of them. */
 export async function buildJava(): Promise<Command> {
   const directory = copied("java", "java")
   await run(directory, ["mvn", "-q", "-B", "compile", "dependency:build-classpath", "-Dmdep.outputFile=classpath"])

@@ -1,7 +1,8 @@
-// Drivers and mappers of other languages are tried by small programs in these languages. A program prints a line for each
-// thing that it found, and the test compares the lines: what is right is said there, once for all languages.
+// Runs the small programs that test drivers and object mappers in other languages. A program prints one line per
+// observation, and the test compares those lines, so the expected results are written once for all languages.
 //
-// A line "> ..." asks the test to do something to the cluster; the program waits for an answer on its standard input.
+// A line that starts with "> " asks the test to act on the cluster. The program then waits for a line on its standard
+// input.
 import { type ChildProcessWithoutNullStreams, spawn } from "node:child_process"
 import { createInterface } from "node:readline"
 import type { Client } from "cassandra-driver"
@@ -9,12 +10,18 @@ import { expect } from "vitest"
 import type { TestCluster } from "../processes/cluster.ts"
 import type { Command } from "./program-builds.ts"
 
-/** The program talks to this node first, and it is the one that dies: the driver must find another for its events too. */
+/**
+ * The program's contact point, which is also the node that gets killed. The driver must therefore move its control
+ * connection to another node to keep receiving events.
+ */
 const CONTACT = 2
-/** Far above what a program needs, which is half a minute on a busy machine. */
+/** Far above the half minute that a program needs on a busy machine. */
 const TIMEOUT_MS = 300_000
 
-/** Runs the program, its first argument the address of a node, and expects it to print `lines`. Resolves with a session to look at what it wrote. */
+/**
+ * Runs the program with a node's address as its argument, and expects it to print `lines`. Resolves with a driver
+ * session, for checking what the program wrote.
+ */
 export async function play(
   cluster: TestCluster,
   schema: readonly string[],
@@ -36,7 +43,7 @@ export async function play(
   const printed = await answered(child, cluster, client)
   const code = await ended
   clearTimeout(timer)
-  // All at once, so that a failure shows how far the program came, and why it ended.
+  // Use a single assertion, so that a failure shows both how far the program got and why it exited.
   expect({ printed, code, errors: code === 0 ? "" : errors.slice(-4000) }).toEqual({
     printed: lines,
     code: 0,
@@ -45,7 +52,7 @@ export async function play(
   return client
 }
 
-/** The lines that the program printed, when it has ended; what it asks for is done. */
+/** Performs the actions that the program requests, and resolves with its other output lines when it exits. */
 async function answered(
   child: ChildProcessWithoutNullStreams,
   cluster: TestCluster,
@@ -57,7 +64,7 @@ async function answered(
     "> kill the node": () => cluster.kill(CONTACT),
     "> start it again": () => cluster.restart(CONTACT),
   }
-  // It may end while it waits for an answer.
+  // Ignore write errors: the program may exit while it is waiting for an action to finish.
   child.stdin.on("error", () => {})
   for await (const line of createInterface({ input: child.stdout })) {
     const action = actions[line]

@@ -1,4 +1,5 @@
-// The real cqlsh and the Python driver, installed from Python's registry into a virtual environment under node_modules/.cache.
+// Runs the real cqlsh and the Python driver, which are installed from PyPI into a virtual environment under
+// node_modules/.cache.
 import { execFile } from "node:child_process"
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { dirname, join, resolve } from "node:path"
@@ -7,14 +8,17 @@ import { CQLSH_ENVIRONMENT, cqlshOf } from "../../cli/shell/cqlsh.ts"
 const ROOT = resolve(import.meta.dirname, "../..")
 const ENVIRONMENT = join(ROOT, CQLSH_ENVIRONMENT)
 const [CQLSH, ...CQLSH_WORDS] = cqlshOf(ENVIRONMENT)
-/** The interpreter that has the driver. */
+/** The Python interpreter that has the driver installed. */
 export const PYTHON = join(ENVIRONMENT, "bin/python")
 const COMPLETE = join(ENVIRONMENT, "complete")
 const PACKAGES = ["cqlsh==6.2.2", "cassandra-driver==3.30.1", "lz4==4.4.5", "python-snappy==0.7.3"]
 const INSTALLED = PACKAGES.join("\n") + "\n"
 const LOCK = ENVIRONMENT + ".lock"
 const INSTALL_TIMEOUT_MS = 240_000
-/** Nothing of this machine: no settings of the user's, one time zone, and output in the order in which it is printed. */
+/**
+ * Makes output independent of the machine: no user settings, a fixed time zone and locale, and no buffering that could
+ * reorder stdout and stderr.
+ */
 const VARIABLES = { HOME: ENVIRONMENT, TZ: "UTC", LC_ALL: "C.UTF-8", PYTHONUNBUFFERED: "1" }
 
 export interface Output {
@@ -23,10 +27,10 @@ export interface Output {
   readonly stderr: string
 }
 
-/** Installs once; later calls find it. REQUIRES: python3 with venv. */
+/** Installs the packages unless they are already there. Requires python3 with the venv module. */
 export async function installPython(): Promise<void> {
   while (!isComplete()) {
-    // Test files run at the same time: one installs, the others wait for it.
+    // Test files run in parallel, so one installs while the others wait.
     if (!takeLock()) {
       await new Promise((resolve) => setTimeout(resolve, 200))
       continue
@@ -56,7 +60,7 @@ function isComplete(): boolean {
   return existsSync(COMPLETE) && readFileSync(COMPLETE, "utf8") === INSTALLED
 }
 
-/** False while another process that lives has it. */
+/** Tries to take the installation lock. If its holder has died, removes the lock so that the next attempt succeeds. */
 function takeLock(): boolean {
   mkdirSync(dirname(LOCK), { recursive: true })
   try {
@@ -73,12 +77,12 @@ function takeLock(): boolean {
   return false
 }
 
-/** cqlsh without colours against one node; `input` are its commands, `words` further options. */
+/** Runs cqlsh without colours against one node. `input` holds its commands, and `args` any additional options. */
 export function cqlsh(address: string, port: number, input: string, words: readonly string[] = []): Promise<Output> {
   return run(CQLSH, [...CQLSH_WORDS, "--no-color", ...words, address, String(port)], 60_000, input)
 }
 
-/** As in a terminal: `stdout` has the prompts, and errors where they came up. */
+/** Runs cqlsh as if in a terminal: `stdout` includes the prompts, with errors interleaved where they occurred. */
 export function interactiveCqlsh(address: string, port: number, input: string): Promise<Output> {
   return run(
     "sh",
@@ -88,12 +92,12 @@ export function interactiveCqlsh(address: string, port: number, input: string): 
   )
 }
 
-/** A file with a Python program that uses the driver; `words` are its arguments. */
+/** Runs a Python file that uses the driver, with `args` as its arguments. */
 export function python(file: string, words: readonly string[]): Promise<Output> {
   return run(PYTHON, [file, ...words], 60_000)
 }
 
-/** A Python program that uses the driver. */
+/** Runs Python source text that uses the driver. */
 export function pythonText(program: string): Promise<Output> {
   return run(PYTHON, ["-c", program], 60_000)
 }

@@ -1,25 +1,25 @@
-// A cqlsh session as a golden file: what a user sees in a terminal, prompts and all. The file holds input and output:
+// Golden files of cqlsh sessions. A file shows what a user sees in a terminal, with prompts, input and output:
 //
-//   cqlsh:ks> SELECT *          a prompt and what is typed, with its further lines
+//   cqlsh:ks> SELECT *          a prompt and the typed statement, with its continuation lines
 //      ... FROM t;
 //
-//    a | b                      what cqlsh answered, up to the next prompt
+//    a | b                      the output of cqlsh, up to the next prompt
 //
-// Lines before the first prompt are a comment. UPDATE_GOLDENS=1 rewrites the answers: commit only what you can explain.
-// CQLSH_PEER=address plays the sessions to a real Cassandra there (one node, so that replication factors become 1), for
-// a comparison by hand.
+// Lines before the first prompt are a comment. UPDATE_GOLDENS=1 rewrites the output; commit only changes that you can
+// explain. CQLSH_PEER=address runs the sessions against a real Cassandra node at that address, for manual comparison.
+// Replication factors are then lowered to 1.
 import { readFileSync, writeFileSync } from "node:fs"
 import { resolve } from "node:path"
 import { expect } from "vitest"
 import { interactiveCqlsh } from "./python.ts"
 
-/** The address that sessions are played to instead of a cluster of ours. */
+/** The address of a Cassandra node to run the sessions against, or null to use a Belvedere cluster. */
 export const PEER = process.env["CQLSH_PEER"] ?? null
 
 const PROMPT = /^cqlsh(?::(?:\w+|"\w+"))?> /
 const FURTHER = "   ... "
 
-/** Plays the session testdata/<name>.session and expects its answers. */
+/** Replays testdata/<name>.session through cqlsh and expects the recorded output. */
 export async function playSession(name: string, address: string, port: number): Promise<void> {
   const file = resolve(import.meta.dirname, `testdata/${name}.session`)
   const golden = readFileSync(file, "utf8")
@@ -41,7 +41,7 @@ export async function playSession(name: string, address: string, port: number): 
   else expect(text).toBe(peer(golden))
 }
 
-/** What is typed, statement by statement, each in its lines. */
+/** Extracts the typed statements from a session, each as a list of lines. */
 function inputs(lines: readonly string[]): string[][] {
   const units: string[][] = []
   for (const line of lines) {
@@ -51,7 +51,7 @@ function inputs(lines: readonly string[]): string[][] {
   return units
 }
 
-/** cqlsh prints prompts but does not repeat what comes in: puts the two together. */
+/** Interleaves the typed input with the output, because cqlsh prints prompts but does not echo piped input. */
 function transcript(typed: readonly (readonly string[])[], output: string): string[] {
   const parts = output.split(/(cqlsh(?::(?:\w+|"\w+"))?> )(?: *\.\.\. )*/).slice(1)
   const lines: string[] = []

@@ -1,6 +1,7 @@
 import { defineConfig } from "vitest/config"
 
-// `npm run test:clients`: builds drivers of other languages with their own tools and registries, the first time for minutes.
+// The configuration of `npm run test:clients`. These tests build drivers for other languages with those languages' own
+// tools and registries, which takes minutes the first time.
 export default defineConfig({
   test: {
     include: ["cluster-tests/clients/drivers.test.ts", "cluster-tests/clients/mappers.test.ts"],
@@ -8,7 +9,7 @@ export default defineConfig({
     maxWorkers: 1,
     testTimeout: 1_200_000,
     hookTimeout: 60_000,
-    // Says which tests were skipped, and why.
+    // The verbose reporter shows which tests were skipped, and why.
     reporters: ["verbose"],
   },
 })

@@ -1,9 +1,9 @@
-// Builds the image that the tests of this folder run, once for all of them: a global setup of vitest.
+// A vitest global setup that builds the container image once for all tests in this folder.
 import { execFile } from "node:child_process"
 import { join, resolve } from "node:path"
 import { promisify } from "node:util"
 
-/** Runs that share an engine need names of their own. */
+/** The image name. Test runs that share a container engine must each use a different one. */
 export const IMAGE = process.env["BELVEDERE_TEST_IMAGE"] ?? "belvedere-test"
 const ROOT = resolve(import.meta.dirname, "../..")
 

@@ -1,6 +1,6 @@
 import { defineConfig } from "vitest/config"
 
-// `npm run test:containers`: needs a container engine (see .ci/containers).
+// The configuration of `npm run test:containers`, which needs a container engine (see .ci/containers).
 export default defineConfig({
   test: {
     include: ["cluster-tests/containers/**/*.test.ts"],

@@ -1,4 +1,4 @@
-// The form of a golden file: cases with a blank line between them.
+// Reads and writes CQL golden files. A file is a list of cases separated by blank lines:
 //
 //   # Why the case exists.
 //   cql node=2 page=10
@@ -9,24 +9,25 @@
 //   k int
 //   1
 //
-// 1. The first line is a command with arguments, then comes its input, ----, and what is expected.
-// 2. `cql` takes statements, each up to a semicolon at the end of a line; a batch goes to its APPLY BATCH. The expected
-//    lines of all follow one another.
-// 3. A file that starts with `cluster nodes=3 rf=3` runs on such a cluster only; the others run wherever they can. With `logins` behind it
-//    clients log in there, and may do what they were granted.
-// 4. A file that starts with `extensions`, alone or behind `cluster`, has views that Cassandra refuses, and is not asked of it.
+// 1. A case consists of a command with arguments, its input, the divider ----, and the expected output.
+// 2. The input of `cql` is a list of statements. Each ends with a semicolon at the end of a line, except that a batch
+//    extends to its APPLY BATCH. Their expected outputs are concatenated.
+// 3. A file that starts with `cluster nodes=3 rf=3` runs only on such a cluster; other files run on any cluster. Adding
+//    `logins` to that line enables authentication and authorisation.
+// 4. A file that starts with `extensions`, alone or on the `cluster` line, uses views that Cassandra rejects, and is
+//    not run against Cassandra.
 import { readFileSync, readdirSync, writeFileSync } from "node:fs"
 
 export interface GoldenCase {
-  /** Lines with #, each with its line feed. */
+  /** The leading # lines, each with its line feed. */
   readonly comment: string
   readonly command: string
   readonly arguments: ReadonlyMap<string, string>
-  /** As it stands in the file: command and arguments. */
+  /** The command and its arguments, exactly as written in the file. */
   readonly head: string
   readonly input: string
   readonly expected: string
-  /** Of the command, from 1. */
+  /** The line number of the command, counted from 1. */
   readonly line: number
 }
 
@@ -34,7 +35,7 @@ export interface GoldenFile {
   readonly name: string
   readonly url: URL
   readonly cases: readonly GoldenCase[]
-  /** Null: any cluster will do. */
+  /** The cluster that the file requires, or null if it runs on any. */
   readonly cluster: { readonly nodes: number; readonly replicationFactor: number; readonly logins: boolean } | null
   readonly hasViewExtensions: boolean
 }
@@ -110,7 +111,7 @@ export function writeGoldenFile(file: GoldenFile, outputs: readonly string[]): v
   writeFileSync(file.url, blocks.join("\n\n") + "\n")
 }
 
-/** The statements of an input. */
+/** Splits the input of a case into statements. */
 export function statementsOf(input: string): string[] {
   const statements: string[] = []
   let lines: string[] = []

@@ -1,15 +1,21 @@
-// Runs one golden file against a back end.
+// Runs one golden file (golden-file.ts) against a back end. The commands are:
 //
-//   cql [node=N] [cl=QUORUM] [page=N] [now=SECONDS] [timestamp=MICROS]   statements
-//   prepare [node=N] [cl=..]          one statement, then a line `with VALUE, ...` for each time it is executed;
-//                                     a value is 'text', int N, bigint N, 0xHEX, null or unset
-//                                     $(x*65536) stands for so many x, here, in statements and, from 10,000 on, in answers
-//   login                             lines `name password`; from then on `as=name` with the commands above is that session
+//   cql [node=N] [cl=QUORUM] [page=N] [now=SECONDS] [timestamp=MICROS]
+//       Runs statements.
+//   prepare [node=N] [cl=..]
+//       Prepares one statement, and executes it once for each line `with VALUE, ...`.
+//       A value is 'text', int N, bigint N, 0xHEX, null or unset.
+//   login
+//       Opens a session for each line `name password`. Later commands select it with `as=name`.
 //   sleep ms=N
-//   partition 1 | 2,3     heal     kill 2     restart 2     flush         on simulated clusters only
+//   partition 1 | 2,3     heal     kill 2     restart 2     flush
+//       Available on simulated clusters only.
 //
-// `differs=ID` says that Cassandra answers otherwise, and that COMPAT.md has a line with this ID that says why.
-// `apart=ID` says the same of a case that the oracle leaves out, since it would do Cassandra harm or never give the same twice.
+// In input, $(x*65536) expands to that many x. In output, runs of 10,000 or more x are abbreviated in the same way.
+//
+// `differs=ID` marks a case to which Cassandra responds differently; the line with that ID in COMPAT.md explains why.
+// `apart=ID` does the same for a case that is not run against Cassandra, because it would harm the server or its output
+// is not reproducible.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Answer, QueryParameters } from "../../cql/protocol/client-side.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -17,19 +23,20 @@ import { type AnswerText, answerText } from "../../simulation/client/answer-text
 import { type CqlClient, type Login, RefusedError } from "../../simulation/client/cql-client.ts"
 import { type GoldenCase, type GoldenFile, numberOf, statementsOf } from "./golden-file.ts"
 
+/** A cluster that golden files can run against, either simulated or real. */
 export interface BackEnd {
   readonly nodes: number
   readonly replicationFactor: number
-  /** A session with this node, the same every time until it is killed. */
+  /** Returns a session with the node. The same session is reused until the node is killed. */
   client(node: number): Promise<CqlClient>
-  /** A new session. Rejects with RefusedError. */
+  /** Opens a new session. Rejects with RefusedError if the login fails. */
   login(login: Login): Promise<CqlClient>
-  /** Lets the answer come. */
+  /** Waits for `work`. A simulated back end runs the simulation until it completes. */
   wait<T>(work: Promise<T>): Promise<T>
-  /** Called after every answer: views follow, and whatever else is to happen after a write. */
+  /** Called after every response, to wait for view updates and any other background effects of a write. */
   settle(answer: AnswerText): Promise<void>
   sleep(ms: number): Promise<void>
-  /** Null where there are no such commands. */
+  /** The fault injection commands, or null if the back end does not support them. */
   readonly faults: FaultCommands | null
 }
 
@@ -42,19 +49,19 @@ export interface FaultCommands {
 }
 
 const KEYSPACE = "ks"
-/** No golden has so many. */
+/** Stops endless paging. No golden file needs this many pages. */
 const MAX_PAGES = 1000
 
-/** One statement with what came back. */
+/** One statement and the lines of its response. */
 export interface StatementRun {
   readonly statement: string
   readonly lines: readonly string[]
 }
 
-/** What each case's statements gave. */
+/** The results of a golden file: for each case, the results of its statements. */
 export type GoldenRun = readonly (readonly StatementRun[])[]
 
-/** What belongs under the case's ----. */
+/** Formats the results of a case as the text that belongs below its ---- divider. */
 export function outputOf(runs: readonly StatementRun[]): string {
   return runs
     .flatMap(({ lines }) => lines)
@@ -62,7 +69,7 @@ export function outputOf(runs: readonly StatementRun[]): string {
     .replaceAll(/x{10000,}/g, (run) => `$(x*${run.length})`)
 }
 
-/** REQUIRES: the back end holds no keyspace but the system's. */
+/** Runs every case of the file in order. The back end must hold only system keyspaces. */
 export async function runGoldenFile(file: GoldenFile, backEnd: BackEnd): Promise<GoldenRun> {
   const run = new Run(backEnd)
   await run.begin()
@@ -180,7 +187,7 @@ class Run {
     return runs
   }
 
-  /** Every page, the later ones after a line that says so. */
+  /** Fetches all pages. Each page after the first is preceded by a line `-- page N`. */
   async #pages(
     one: GoldenCase,
     start: (client: CqlClient, parameters: QueryParameters) => Promise<Answer>,
@@ -220,7 +227,7 @@ class Run {
     return answer
   }
 
-  /** Of a case, or of a node. */
+  /** Returns the session for a case, or for a node given by number. */
   #clientOf(by: GoldenCase | number): Promise<CqlClient> {
     if (typeof by === "number") return this.#backEnd.client(by)
     const name = by.arguments.get("as")

@@ -1,15 +1,21 @@
-// What the two test files of golden statements share.
+// Defines the tests that run the CQL golden files on simulated clusters. Two test files share it.
 import { expect, test } from "vitest"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { goldenFiles, writeGoldenFile } from "./golden-file.ts"
 import { outputOf, runGoldenFile } from "./golden-run.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
-/** UPDATE_GOLDENS=1 rewrites the files on the cluster they ask for, else on one node: commit only what you can explain. */
+/**
+ * UPDATE_GOLDENS=1 rewrites each file with the output of the cluster that it requires, or else of a single node. Commit
+ * only changes that you can explain.
+ */
 const UPDATE = process.env["UPDATE_GOLDENS"] === "1"
 const SIZES_SEED = Number(process.env["SIMULATION_SEED"] ?? 0)
 
-/** Every golden file that fits a cluster of so many nodes, each with all its replicas on all nodes. */
+/**
+ * Registers tests for every golden file that can run on `nodes` nodes. Unless a file sets its own replication factor,
+ * every node is a replica.
+ */
 export function testGoldens(nodes: number): void {
   for (const flushAfterWrites of [false, true]) {
     for (const file of goldenFiles()) {

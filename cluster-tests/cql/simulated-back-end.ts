@@ -1,5 +1,5 @@
-// Golden files on simulated nodes with the real storage. Clients speak the native protocol to each node's own server, by
-// function calls instead of sockets.
+// A back end that runs golden files on simulated nodes with the real storage engine. Clients speak the native protocol
+// to each node's server through function calls instead of sockets.
 import type { ByteConnection } from "../../runtime/byte-listener.ts"
 import type { Buffer } from "../../runtime/pure.ts"
 import { run as password } from "../../node/security/password-job.ts"
@@ -22,17 +22,20 @@ export interface SimulatedBackEndOptions {
   readonly seed: number
   readonly nodes: number
   readonly replicationFactor: number
-  /** Every memtable goes to an SSTable after every write, so that reads come from files. */
+  /** Flushes all memtables after every write, so that reads are served from SSTables. */
   readonly flushAfterWrites: boolean
-  /** materialized_view_extensions_enabled; absent: no. */
+  /** The setting materialized_view_extensions_enabled. Defaults to false. */
   readonly hasViewExtensions?: boolean
-  /** Of internal pages, chunks and batches; unset: as in production. See simulation/cluster/shrunken-sizes.ts. */
+  /**
+   * The sizes of internal pages, chunks and batches. Defaults to the production sizes. See
+   * simulation/cluster/shrunken-sizes.ts.
+   */
   readonly sizes?: InternalSizes
-  /** Reads of SSTables take the path for a slow disk. */
+  /** Makes SSTable reads take the code path for a slow disk. */
   readonly slowDisk?: boolean
-  /** Clients log in, and may do what they were granted. */
+  /** Enables authentication and authorisation. */
   readonly logins?: boolean
-  /** Gets what nodes log as errors; unset: that fails the run. */
+  /** Receives the errors that nodes log. If unset, a logged error fails the run. */
   readonly onError?: (line: string) => void
 }
 
@@ -40,7 +43,7 @@ export class SimulatedBackEnd implements BackEnd {
   readonly nodes: number
   readonly replicationFactor: number
   readonly faults: FaultCommands
-  /** For tests that reach into a node. */
+  /** Exposed for tests that inspect a node's internals. */
   readonly cluster: SimulatedCluster
   readonly #flushAfterWrites: boolean
   readonly #clients = new Map<number, CqlClient>()
@@ -106,7 +109,10 @@ export class SimulatedBackEnd implements BackEnd {
     return this.cluster.sleep(ms)
   }
 
-  /** Until no node owes another a view entry, and every view and index is built. */
+  /**
+   * Waits until no view update is pending and every view and index is built. Returns at once if a node is down, and
+   * gives up after MAX_SETTLE_STEPS.
+   */
   async settled(): Promise<void> {
     for (let step = 0; !this.#isSettled() && step < MAX_SETTLE_STEPS; step++) await this.sleep(SETTLE_STEP_MS)
   }
@@ -140,7 +146,7 @@ export class SimulatedBackEnd implements BackEnd {
   }
 }
 
-/** The server's end of a connection. */
+/** Returns the server's end of an in-memory connection to `client`. */
 function connectionTo(client: CqlClient): ByteConnection {
   return {
     remote: "127.0.0.1:50000",

@@ -1,13 +1,14 @@
-// Statements nobody would write, made from those of the golden files: the corpus knows the grammar and the tables, the
-// damage is done to tokens, so that most of what comes out gets past the lexer and much of it past the parser.
+// A mutation fuzzer for CQL statements. Its corpus is the statements of the golden files, which cover the grammar and
+// refer to real tables. It mutates whole tokens, so that most of its output gets past the lexer and much of it past the
+// parser.
 import type { Random } from "../../runtime/random.ts"
 import { type GoldenFile, statementsOf } from "./golden-file.ts"
 
-/** What leaves nothing behind to damage. */
+/** Excluded from the corpus, because later statements would have no tables to work on. */
 const LAST_WORD = /\bDROP\s+KEYSPACE\b/i
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|\$\$[^$]*\$\$|0x[0-9a-fA-F]+|[A-Za-z_]\w*|\d+(?:\.\d+)?|\s+|./gs
 
-/** What stands in for any other token: literals of other types, words that open something, and the ends of ranges. */
+/** Tokens to insert or substitute: literals of every type, boundary values, brackets, operators and keywords. */
 const STRANGERS = [
   "NULL",
   "''",
@@ -122,12 +123,12 @@ export class StatementFuzzer {
             .join("\n"),
         ),
       )
-      // Those that are long say the same thing often.
+      // Long statements are mostly repetition, so skip them.
       .filter((text) => text.length < 2000 && !LAST_WORD.test(text))
       .map(tokens)
   }
 
-  /** `base`: what is to be damaged; any statement of the corpus when it is null. */
+  /** Returns a mutated copy of `base`, or of a random corpus statement if `base` is null. */
   next(random: Random, base: string | null): string {
     let words = base === null ? this.#any(random) : tokens(base)
     for (let count = 1 + random.below(2); count > 0; count--) words = this.#damaged(random, words)
@@ -171,7 +172,8 @@ export class StatementFuzzer {
       case 8:
         return [...words.slice(0, at), rest[1] ?? "", rest[0] ?? "", ...rest.slice(2)]
       default: {
-        // Deep and long: one in thousands, since each costs as much as hundreds of others.
+        // Deep nesting and very long lists are generated about once in a thousand mutations, because each costs as much
+        // as hundreds of other statements.
         if (random.below(100) > 0) return words
         const open = pick(random, [
           "(",

@@ -1,8 +1,10 @@
-// One node's real storage on a simulated disk with the base table and one view, and the entries that its writes derive.
+// A test harness for view maintenance on one node: the real storage engine on a simulated disk, with a base table, one
+// view, and the view entries that base writes derive.
 //
-// Two ways for entries to get into the view, as in a cluster:
-//   own      this node owns every view key: the entry is in the record of the write
-//   owed     another node does: the record has an obligation, which is delivered, some time, into this store's own view
+// As in a cluster, an entry reaches the view in one of two ways, selected by `isOwner`:
+// - This node owns every view key. The entry is part of the base write's commit log record.
+// - Another node owns them. The record holds an obligation (a pending view update), which the test later delivers into
+//   this store's own view table.
 import type { Derive, LogPosition } from "../../data/local-store.ts"
 import { MutationWriter } from "../../data/mutation.ts"
 import type { Row } from "../../data/row.ts"
@@ -29,9 +31,9 @@ const STORE_OPTIONS = { commitlogSegmentBytes: 64 << 10, commitlogSyncPeriodMs: 
 export class ViewEngine {
   readonly simulation: Simulation
   readonly metadata: TestMetadata
-  /** Not delivered yet. */
+  /** The obligations that have not been delivered yet. */
   obligations: ObligationRecord[] = []
-  /** Of them, those that the last start found in the log. */
+  /** How many obligations the last start replayed from the commit log. */
   replayed = 0
   readonly #isOwner: boolean
   readonly #writer = new MutationWriter()
@@ -89,18 +91,21 @@ export class ViewEngine {
     if (isPromise(position)) throw new Error("there is room")
     return position
   }
-  /** A promise when views are told of its deletion in several turns. */
+  /**
+   * Applies a mutation. Returns a promise if it is a large deletion whose view updates take several event loop
+   * iterations.
+   */
   startMutation(mutation: Buffer): Maybe<LogPosition> {
     return this.store.apply(mutation, "client", this.#derive())
   }
   #derive(): Derive {
-    // Node 1 owns everything, node 9 nothing.
+    // Node 1 owns every token, and node 9 owns none.
     return createDerive(this.#isOwner ? 1 : 9, () => this.metadata.snapshot, new ObligationCounter(this.#incarnation))
   }
 
-  /** Delivers an obligation: the entry that the row makes now. */
+  /** Delivers an obligation by deriving the entry from the current base row and writing it to the view. */
   deliver(obligation: ObligationRecord): void {
-    // This node's own entry was in the record: the others are owed.
+    // This node's own entry was already written with the record. The obligation is only for the other replicas.
     if (obligation.selfWritten) return
     const row = readRowView(this.store, this.base, obligation.key, obligation.clustering)
     if (isPromise(row)) throw new Error("all is in memory")
@@ -108,7 +113,7 @@ export class ViewEngine {
     const writer = new MutationWriter()
     void this.store.apply(writeEntry(writer, this.base, this.view, row, obligation.viewKey), "view", null)
   }
-  /** Delivers all of them, in the order that `at` gives. */
+  /** Delivers all pending obligations, in ascending order of `at`. */
   deliverAll(at: (obligation: ObligationRecord) => number = () => 0): void {
     const open = this.obligations
       .map((obligation) => ({ obligation, at: at(obligation) }))
@@ -123,17 +128,17 @@ export class ViewEngine {
   async durable(): Promise<void> {
     await this.wait(new Promise<void>((resolve) => this.store.onDurable(this.store.lastPosition(), resolve)))
   }
-  /** A kill, and a new start on what it left. What was owed is known from the log alone. */
+  /** Kills the node and restarts it on the same disk. Pending obligations are recovered from the commit log alone. */
   async restart(): Promise<void> {
     this.store.writeOut()
     this.simulation.kill(1)
     await this.#open()
   }
-  /** On what a process left that has died by itself. */
+  /** Restarts the node after it has crashed by itself. */
   async startAgain(): Promise<void> {
     await this.#open()
   }
-  /** The same after a loss of power. */
+  /** Like `restart`, but simulates a power loss, so that unsynced writes may be lost. */
   async powerLoss(): Promise<void> {
     this.simulation.powerLoss(1)
     await this.#open()
@@ -178,7 +183,8 @@ export class ViewEngine {
         events: {
           obligation: (bytes, position, replayed) => {
             if (replayed) this.replayed++
-            // What is owed must be found again by the next start, delivered or not.
+            // Hold the commit log position, so that the next start replays the obligation whether or not it was
+            // delivered.
             if (opened === null) kept.push(position)
             else opened.hold(position)
             this.obligations.push(decodeObligation(bytes))

@@ -1,4 +1,5 @@
-// Faults on the nodes of a cluster of real processes, drawn from a seed. Each ends by itself; afterwards all nodes run and talk.
+// Injects seeded random faults into a cluster of real processes. Each fault is temporary: afterwards all nodes are
+// running and connected again.
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../runtime/random.ts"
 import type { TestCluster } from "../processes/cluster.ts"
@@ -6,7 +7,7 @@ import type { TestCluster } from "../processes/cluster.ts"
 export const FAULT_KINDS = ["kill", "pause", "lag", "partition", "losses"] as const
 export type FaultKind = (typeof FAULT_KINDS)[number]
 
-/** Makes one fault, mends it after at most `mostMs`, and resolves with what it was. */
+/** Injects one fault, undoes it after at most `maxMs`, and resolves with a description of it. */
 export async function makeFault(
   kind: FaultKind,
   cluster: TestCluster,
@@ -42,9 +43,10 @@ export async function makeFault(
       await cluster.heal()
       return `node${node} cut off for ${ms} ms`
     case "losses": {
-      // Cuts too short for anybody to be taken for down: requests arrive and their answers do not, or the other way round.
+      // These partitions are too short for any node to be marked as down, so individual requests or responses are lost.
       const untilMs = performance.now() + ms
-      // A generator of its own: how many numbers it gives depends on the machine, and the next faults must not.
+      // Use a separate random stream. The number of draws depends on the machine's speed, and must not affect later
+      // faults.
       const pauses = random.child("losses")
       while (performance.now() < untilMs) {
         await cluster.fault(`partition node${node}`)

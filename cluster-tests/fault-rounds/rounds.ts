@@ -1,9 +1,9 @@
-// A cluster of real processes under load, one round after the other. In a round
+// Runs rounds of load and faults on a cluster of real processes. In each round:
 //
-// 1. clients of every workload do their steps, without a pause and on any node;
-// 2. faults come and go meanwhile (faults.ts);
-// 3. the clients go on for a while without faults, and end;
-// 4. every workload is judged (simulation/scenario/convergence.ts).
+// 1. The clients of every workload run their steps continuously, against any node.
+// 2. Meanwhile, faults are injected and undone (faults.ts).
+// 3. The clients continue for a while without faults, and then stop.
+// 4. Every workload is checked for correctness and convergence (simulation/scenario/convergence.ts).
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Random } from "../../runtime/random.ts"
 import type { TestCluster } from "../processes/cluster.ts"
@@ -14,7 +14,10 @@ import { ProcessTestbed } from "../../simulation/testbeds/process-testbed.ts"
 import type { Workload } from "../../simulation/workloads/workload.ts"
 
 const MAX_STEP_PAUSE_MS = 8
-/** After the last fault every workload goes on: so many steps of known outcome, in this time. */
+/**
+ * The liveness check: after the last fault, every workload must complete this many steps with a known outcome within
+ * PROGRESS_TIMEOUT_MS.
+ */
 const STEPS_AFTERWARDS = 20
 const GOES_ON_TIMEOUT_MS = 30_000
 
@@ -45,13 +48,16 @@ export class FaultRounds {
     for (const text of statements) await this.#session.ask(text)
   }
 
-  /** Faults last up to `mostMs` each. Resolves with what happened, in a line. Throws when anything is wrong. */
+  /**
+   * Runs one round, in which each fault lasts up to `maxMs`. Resolves with a one-line summary, and rejects if a check
+   * fails.
+   */
   async run(faults: readonly FaultKind[], mostMs: number): Promise<string> {
     for (const workload of this.#workloads) await workload.renew?.(this.#session)
     const before = this.#workloads.map(({ steps, unknown }) => ({ steps, unknown }))
     const happened = await this.#load(faults, mostMs)
     const quietMs = performance.now()
-    // Connections of the last round may have ended with their nodes.
+    // Drop the checking sessions' connections from the last round, because their nodes may have been killed since.
     this.end()
     await this.#allSeen()
     await this.#noBugs()
@@ -67,7 +73,7 @@ export class FaultRounds {
     for (const session of [this.#session, ...this.#nodeSessions.values()]) session.disconnect()
   }
 
-  /** Steps and faults at the same time. */
+  /** Runs the workloads and the faults concurrently, and returns the descriptions of the faults. */
   async #load(faults: readonly FaultKind[], mostMs: number): Promise<string[]> {
     let isOver = false
     const clients = this.#workloads.flatMap((workload) =>
@@ -80,7 +86,7 @@ export class FaultRounds {
             await sleep(random.below(MAX_STEP_PAUSE_MS))
           }
         } finally {
-          // One that failed ends the round.
+          // A client that fails ends the round for all clients.
           isOver = true
           session.end()
         }
@@ -105,7 +111,7 @@ export class FaultRounds {
     return happened
   }
 
-  /** Resolves when every workload has got answers again, all faults being over. */
+  /** Waits until every workload is making progress again after the last fault, and throws if one is not. */
   async #goesOn(isOver: () => boolean): Promise<void> {
     const known = this.#workloads.map(({ steps, unknown }) => steps - unknown)
     const deadlineMs = performance.now() + GOES_ON_TIMEOUT_MS

@@ -1,5 +1,8 @@
-// Worlds one after the other, each on a cluster of its own, until enough has been asked. What is refused is counted by
-// kind, since a production that is always refused tests nothing; what is wrong is cut down to the few steps that show it.
+// Runs the statement generator. A campaign runs one world (a random schema and workload; see world.ts) after another,
+// each on a new cluster, until it has sent enough statements.
+//
+// Rejections are counted by production (the kind of statement), because a production that is always rejected tests
+// nothing. A failure is shrunk to the few steps that reproduce it.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { drawSizes } from "../../simulation/cluster/shrunken-sizes.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
@@ -13,19 +16,19 @@ import { type NextStep, type Step, USE_KEYSPACE, World, createKeyspace } from ".
 const STEPS_PER_WORLD = 400
 /** Long enough for a write to reach the replicas that its coordinator did not wait for. */
 const REPLICATION_MS = 50
-/** Worlds take turns: every internal size is small, or only some are. */
+/** The internal size settings that worlds cycle through: all sizes small, or only some. */
 const SIZES = ["small", "small", "mixed"] as const
 
 export interface CampaignOptions {
-  /** Of the first world; the next has the next. */
+  /** The seed of the first world. Later worlds use consecutive seeds. */
   readonly seed: number
   readonly statements: number
   readonly nodes: number
-  /** Absent: everything is generated. */
+  /** Restricts what is generated. Defaults to EVERYTHING. */
   readonly profile?: Profile
-  /** Goes on after a failure, with the next world. */
+  /** Continues with the next world after a failure, instead of stopping. */
   readonly collect?: boolean
-  /** Hears of each step before it is run: what a run that hangs has come to. */
+  /** Called before each step runs, which shows where a hanging run is stuck. */
   readonly onStep?: (step: Step) => void
   readonly onFailure?: (failure: Failure) => void
 }
@@ -37,11 +40,12 @@ export interface Failure {
   readonly steps: readonly Step[]
 }
 
+/** Statistics of a campaign: how many statements were sent, accepted and rewritten to use a view. */
 export class Counts {
   asked = 0
   accepted = 0
   readonly rewrites: RewriteCounts = { compared: 0, rewritten: 0, withRows: 0 }
-  /** Production and message, without what is particular to a statement. */
+  /** Rejection counts, keyed by production and by the error message without its names and values. */
   readonly refused = new Map<string, number>()
   readonly #productions = new Map<string, { asked: number; accepted: number }>()
 
@@ -59,12 +63,12 @@ export class Counts {
     this.refused.set(kind, (this.refused.get(kind) ?? 0) + 1)
   }
 
-  /** In percent. */
+  /** The percentage of statements that were accepted. */
   get share(): number {
     return (100 * this.accepted) / Math.max(1, this.asked)
   }
 
-  /** Productions that were asked so often, and always refused. */
+  /** Returns the productions that were sent at least `often` times and always rejected. */
   neverAccepted(often: number): string[] {
     return [...this.#productions].flatMap(([production, { asked, accepted }]) =>
       asked >= often && accepted === 0 ? [production] : [],
@@ -82,7 +86,7 @@ export class Counts {
   }
 }
 
-/** A message without names and numbers. */
+/** Strips names and values from a message, so that similar messages can be grouped. */
 export function kindOf(message: string): string {
   return message
     .replaceAll(/0x[0-9a-f]+|'[^']*'|"[^"]*"|\b[a-z]+\d+\w*\b|-?\d+(?:\.\d+)?/gi, "_")
@@ -130,7 +134,7 @@ async function runWorld(seed: number, options: CampaignOptions, counts: Counts):
   return null
 }
 
-/** What goes wrong when these steps are run on a new cluster; null: nothing. */
+/** Runs the steps on a new cluster. Returns the kind of the first failure, or null if there is none. */
 async function replay(steps: readonly Step[], seed: number, options: CampaignOptions): Promise<string | null> {
   const cluster = await started(seed, options, new Counts())
   for (const step of steps) {
@@ -150,7 +154,7 @@ async function started(
   { nodes, profile = EVERYTHING }: CampaignOptions,
   counts: Counts,
 ): Promise<{ run(step: Step): Promise<StepResult> }> {
-  /** What nodes log as errors: stacks, mostly. */
+  /** The errors that nodes have logged, mostly stack traces. */
   const logged: string[] = []
   const backEnd = await SimulatedBackEnd.start({
     seed,
@@ -181,7 +185,7 @@ async function started(
   const run = async (step: Step): Promise<StepResult> => {
     try {
       const refusal = await session.run(step)
-      // A bug in the background has no client who would be told.
+      // A bug in background work fails no request, so check the log as well.
       return { refusal, problem: logged.length === 0 ? null : logged.join("\n") }
     } catch (error) {
       return { refusal: null, problem: [textOf(error), ...logged].join("\n") }
@@ -190,7 +194,7 @@ async function started(
   return { run }
 }
 
-/** How many reads of these tables the coordinators have counted. */
+/** Returns the number of reads of the named tables, summed over all coordinators. */
 function readsOf({ cluster }: SimulatedBackEnd, names: readonly string[]): number {
   const tables = cluster.state.schema.keyspaces
     .flatMap((each) => each.tables)

@@ -1,14 +1,21 @@
-// What a generator draws, on top of one source of randomness: the same seed gives the same choices.
+// Random choices for the statement generator. They all come from one source, so the same seed gives the same choices.
 import type { Random } from "../../runtime/random.ts"
 
-/** What a generator leaves out, so that two servers can be compared. */
+/** Restricts what the generator produces, so that the responses of two servers can be compared. */
 export interface Profile {
-  /** Nothing whose answer depends on when or where it is asked: generated ids, tables of the system, order by nearness. */
+  /**
+   * Excludes anything whose result depends on when or where it runs: generated ids, node-local system tables and vector
+   * search.
+   */
   readonly isComparable: boolean
-  /** IF. The times of such writes are the server's own: of two servers only one kind of world can tell the times of cells. */
+  /**
+   * Generates conditional updates (IF). The server assigns their timestamps, so a world that compares two servers can
+   * have either conditions or `hasWriteTimes`, but not both.
+   */
   readonly hasConditions: boolean
+  /** Generates writetime() and maxwritetime() selectors. */
   readonly hasWriteTimes: boolean
-  /** Views with query rewrite, which Cassandra lacks, and partitions of many rows. Absent: none. */
+  /** Generates views with query rewrite, which Cassandra lacks, and partitions with many rows. Defaults to false. */
   readonly hasExtensions?: boolean
 }
 export const EVERYTHING: Profile = {
@@ -27,11 +34,11 @@ export class Choices {
     this.profile = profile
   }
 
-  /** In [0, bound). */
+  /** Returns an integer in [0, bound). */
   below(bound: number): number {
     return this.#random.below(bound)
   }
-  /** In [from, to]. */
+  /** Returns an integer in [from, to]. */
   between(from: number, to: number): number {
     return from + this.#random.below(to - from + 1)
   }
@@ -41,7 +48,7 @@ export class Choices {
   bytes(count: number): Buffer {
     return this.#random.bytes(count)
   }
-  /** REQUIRES: the list is not empty. */
+  /** Returns a random element. The list must not be empty. */
   one<T>(list: readonly T[]): T {
     return list[this.#random.below(list.length)] as T
   }
@@ -56,14 +63,14 @@ export class Choices {
     }
     return result
   }
-  /** At least `least` of the list, in any order. */
+  /** Returns a random subset in random order, with at least `min` elements if the list has that many. */
   some<T>(list: readonly T[], least = 0): T[] {
     return this.shuffled(list).slice(0, Math.min(list.length, this.between(least, Math.max(least, list.length))))
   }
   many<T>(from: number, to: number, make: (index: number) => T): T[] {
     return Array.from({ length: this.between(from, to) }, (_, index) => make(index))
   }
-  /** One of several, as often as its weight says; those of weight 0 never. */
+  /** Picks an entry with probability proportional to its weight. Entries of weight 0 are never picked. */
   weighted<T>(entries: readonly (readonly [weight: number, T])[]): T {
     let at = this.#random.below(entries.reduce((sum, [weight]) => sum + weight, 0))
     for (const [weight, entry] of entries) {

@@ -1,4 +1,5 @@
-// What stands behind IF: every operator on every kind of column, its elements and its fields.
+// Generates the IF clauses of conditional updates: every operator on every kind of column, collection element and
+// field.
 import type { CqlType } from "../../data/cql-type.ts"
 import { referencesDuration } from "../../cql/values/types.ts"
 import type { Choices } from "./choices.ts"
@@ -17,7 +18,7 @@ export class Conditions {
     this.#values = new RandomValues(choices)
   }
 
-  /** REQUIRES: there are columns. */
+  /** Returns one to three conditions on `columns`, which must not be empty. */
   some(columns: readonly Column[]): Fragment {
     return join(
       this.#choices.many(1, 3, () => this.#one(this.#choices.one(columns))),
@@ -60,7 +61,7 @@ export class Conditions {
     return cql`${left} ${operator} ${this.#values.of(type)}`
   }
 
-  /** One marker for all of them. */
+  /** Returns a single bind marker for a whole IN list. */
   #list(type: CqlType): Fragment {
     return [{ ...this.#values.of({ kind: "list", element: type, frozen: false }), literal: null }]
   }

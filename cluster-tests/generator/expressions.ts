@@ -1,4 +1,5 @@
-// Expressions of a type, or of any: in a SELECT clause, where columns are, and as terms, where a statement takes a value.
+// Generates expressions, either of a given type or of any type. They serve as selectors, which may refer to columns,
+// and as terms, wherever a statement takes a value.
 import type { CqlType } from "../../data/cql-type.ts"
 import { NATIVE_TYPE_NAMES, nativeType, typeName } from "../../data/types/type-name.ts"
 import { numericName } from "../../cql/values/numbers.ts"
@@ -25,7 +26,10 @@ export interface Expression {
   readonly type: CqlType
   readonly isDeterministic: boolean
   readonly isAggregate: boolean
-  /** Stands in parentheses where it is an operand. Elsewhere they would make a tuple of one, whose type nobody knows. */
+  /**
+   * Marks an arithmetic operation, which needs parentheses when it is an operand. Anywhere else, parentheses would make
+   * it a one-element tuple whose type cannot be inferred.
+   */
   readonly isOperation?: true
 }
 
@@ -37,7 +41,7 @@ export class Expressions {
   readonly #choices: Choices
   readonly #values: RandomValues
   readonly #model: Model
-  /** Null: there are no columns here, and so no aggregates. */
+  /** The table whose columns are in scope. It is null for terms, which can contain neither columns nor aggregates. */
   readonly #table: Table | null
   #signatures: readonly Signature[] | null = null
 
@@ -48,7 +52,7 @@ export class Expressions {
     this.#table = table
   }
 
-  /** What a statement writes or compares with: mostly a value, sometimes what functions make. */
+  /** Returns a term to write or to compare with: usually a plain value, and sometimes a function call. */
   term(type: CqlType, value = this.#values.of(type)): Fragment {
     if (!this.#choices.chance(8)) return [value]
     const isJson = !this.#choices.profile.isComparable || !hasDecimals(type)
@@ -65,7 +69,7 @@ export class Expressions {
     ]
   }
 
-  /** An expression of exactly the type. */
+  /** Returns an expression of exactly the given type. */
   ofType(type: CqlType, depth: number, aggregates = false): Expression {
     const choices = this.#choices
     const columns = (this.#table?.columns ?? []).filter((column) => isSameType(column.type, type))
@@ -79,14 +83,14 @@ export class Expressions {
     return this.#value(type)
   }
 
-  /** A type before a minus reads as a subtraction. */
+  /** Returns a value with a type hint. It is never negative, because `(int)-1` parses as a subtraction. */
   #value(type: CqlType): Expression {
     let value = this.#values.of(type)
     while (value.literal?.startsWith("-") === true) value = this.#values.of(type)
     return constant([{ hinted: value }], type)
   }
 
-  /** Any expression of a SELECT clause. */
+  /** Returns a selector of any type. */
   any(depth: number, aggregates: boolean): Expression {
     const choices = this.#choices
     const columns = this.#table?.columns ?? []
@@ -122,7 +126,7 @@ export class Expressions {
     return this.#signatures
   }
 
-  /** Aggregates take no aggregates. */
+  /** Returns a call with generated arguments. They contain no aggregates, because aggregates cannot be nested. */
   #call(found: Signature, depth: number): Expression {
     const args = found.argumentTypes.map((type) => this.ofType(type, depth + 1))
     return {
@@ -179,7 +183,7 @@ export class Expressions {
     return numericName(operand.type) === null ? null : { ...operand, fragment: cql`-${operandText(operand)}` }
   }
 
-  /** A field, an element or a slice. */
+  /** Returns a field of a user type, or an element or slice of a collection. */
   #part(): Expression | null {
     const choices = this.#choices
     const source = choices.maybe(
@@ -227,7 +231,8 @@ export class Expressions {
     const choices = this.#choices
     const first = this.#operand(depth, aggregates)
     const kept = { isDeterministic: first.isDeterministic, isAggregate: first.isAggregate }
-    // One set of a descending column, and Cassandra sorts all sets of that type backwards, in every later world: `remembered-orders`.
+    // Avoid sets of a descending column when comparing servers. After one such set, Cassandra sorts all sets of that
+    // type backwards, even in later worlds (`remembered-orders` in COMPAT.md).
     const isDescending =
       this.#table?.columns.some((column) => column.reversed && first.fragment.includes(nameOf(column))) === true
     const kind = choices.one(["list", isDescending && choices.profile.isComparable ? "list" : "set", "tuple"] as const)
@@ -251,7 +256,10 @@ export class Expressions {
   }
 }
 
-/** Bytes that are no value of the type, and names of no algorithm: of several mistakes each server names another. */
+/**
+ * Whether random arguments nearly always make the call fail: bytes that are invalid for the target type, or an unknown
+ * hash algorithm. When a statement has several errors, the two servers may report different ones.
+ */
 function isMostlyRefused({ name, argumentTypes }: Signature): boolean {
   return /^blob_?as/.test(name) || (name === "mask_hash" && argumentTypes.length > 1)
 }

@@ -1,25 +1,29 @@
-// Pieces of statements: text with values in it, of which nobody has decided yet whether they are written or bound.
+// Fragments of statements: text with embedded values. Whether each value becomes a literal or a bind marker is decided
+// later, by `write`.
 import type { CqlType } from "../../data/cql-type.ts"
 import { typeName } from "../../data/types/type-name.ts"
 
 export interface Value {
   readonly type: CqlType
-  /** Null: no literal says it, it can only be bound. */
+  /** The value as a CQL literal, or null if it has none and can only be bound. */
   readonly literal: string | null
-  /** Undefined: unset. */
+  /** The serialized value. Undefined stands for unset. */
   readonly bytes: Buffer | null | undefined
-  /** The same value as a client may also send it: sets and maps in another order. Null: there is one form only. */
+  /**
+   * Another encoding of the same value that a client might send, with its sets and maps unsorted. Null if there is only
+   * one encoding.
+   */
   readonly unusual: Buffer | null
 }
 
-/** The place of the value does not say its type: it is written before it. */
+/** A value that is written with a type hint, as in `(int)1`, because its position does not determine its type. */
 export interface HintedValue {
   readonly hinted: Value
 }
 
 export type Fragment = readonly (string | Value | HintedValue)[]
 
-/** cql`${name} = ${value}`: strings, values and fragments. */
+/** A template tag that builds a fragment from strings, values and other fragments, as in cql`${name} = ${value}`. */
 export function cql(
   strings: TemplateStringsArray,
   ...inner: readonly (string | number | Value | HintedValue | Fragment)[]
@@ -40,21 +44,22 @@ export function join(fragments: readonly Fragment[], separator: string): Fragmen
 export interface Written {
   readonly text: string
   readonly values: readonly (Buffer | null | undefined)[]
-  /** Of named markers; null: they are all `?`. */
+  /** The names of the bind markers, or null if they are all `?`. */
   readonly names: readonly string[] | null
 }
 
 export interface Writing {
-  /** Whether a value that can be written is bound. */
+  /** Decides whether to bind a value that could also be written as a literal. */
   readonly binds: (value: Value) => boolean
   readonly named?: boolean
-  /** Whether a value is bound in its other form. */
+  /** Decides whether to bind a value in its `unusual` encoding. */
   readonly unusual?: (value: Value) => boolean
 }
 
 export const LITERAL: Writing = { binds: () => false }
 export const BOUND: Writing = { binds: () => true }
 
+/** Renders a fragment as statement text and bound values. */
 export function write(fragment: Fragment, { binds, named = false, unusual = () => false }: Writing): Written {
   const values: (Buffer | null | undefined)[] = []
   const place = (value: Value): string => {
@@ -74,7 +79,7 @@ export function write(fragment: Fragment, { binds, named = false, unusual = () =
   return { text, values, names: named ? values.map((_, index) => `b${index + 1}`) : null }
 }
 
-/** Whether it has values that can only be bound. */
+/** Whether the fragment contains a value that has no literal. */
 export function mustBind(fragment: Fragment): boolean {
   return fragment.some((part) => typeof part !== "string" && ("hinted" in part ? part.hinted : part).literal === null)
 }

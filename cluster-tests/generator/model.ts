@@ -1,4 +1,4 @@
-// What the generator knows of the schema it has made: enough to write statements that fit.
+// The generator's model of the schema it has created, in enough detail to generate valid statements.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { ColumnKind, IndexPart, TypeDescriptor } from "../../data/schema.ts"
 import { quoteIdentifier, typeName } from "../../data/types/type-name.ts"
@@ -8,7 +8,9 @@ import type { Value } from "./fragment.ts"
 import { RandomValues } from "./random-values.ts"
 
 export const KEYSPACE = "ks"
-/** Values that a column's statements share, so that what one writes another finds. */
+/**
+ * The size of each column's pool of values. Statements draw from the pool, so that reads find what writes have stored.
+ */
 const POOL_SIZE = 4
 
 export interface Column {
@@ -31,21 +33,21 @@ export interface Table {
   columns: Column[]
   readonly isCounter: boolean
   indexes: Index[]
-  /** Of a view: its table. */
+  /** The base table of a view, or null for an ordinary table. */
   readonly base: Table | null
-  /** Columns that may be added again as they were. */
+  /** Dropped columns, which may be added again with the same name and type. */
   readonly dropped: Column[]
 }
 
-/** A view with query_rewrite = true. Statements do not name it, so it is not among the tables. */
+/** A view with query_rewrite = true. Queries never name it, so it is not listed in `Model.tables`. */
 export interface RewriteView {
   readonly name: string
   readonly table: Table
-  /** Columns of the table: the view's primary key, or its GROUP BY. */
+  /** The base columns that form the view's primary key or its GROUP BY. */
   readonly key: readonly Column[]
   readonly partitionColumns: number
   readonly filter: { readonly column: Column; readonly operator: string; readonly value: Value } | null
-  /** Each gives its text with the current column names. Null: the view has rows, not groups. */
+  /** Functions that render each aggregate with the current column names. Null if the view is not an aggregate view. */
   readonly aggregates: readonly (() => string)[] | null
 }
 
@@ -63,7 +65,7 @@ export class Model {
   readonly rewriteViews: RewriteView[] = []
   #names = 0
 
-  /** Never used before. */
+  /** Returns a name that has not been used before. */
   name(prefix: string): string {
     this.#names++
     return `${prefix}${this.#names}`
@@ -89,7 +91,7 @@ export function valueColumns(table: Table): Column[] {
   return columnsOf(table, "static", "regular")
 }
 
-/** As statements write it. */
+/** Returns the name as it appears in a statement, quoted if necessary. */
 export function nameOf({ name }: { readonly name: string }): string {
   return quoteIdentifier(name)
 }
@@ -100,7 +102,7 @@ export function isCollection(type: CqlType): type is Extract<CqlType, { kind: "l
 export function isMultiCellCollection(type: CqlType): boolean {
   return isCollection(type) && isMultiCell(type)
 }
-/** At any depth, in user types too. */
+/** Whether the type contains a decimal at any depth, including inside user types. */
 export function hasDecimals(type: CqlType): boolean {
   return JSON.stringify(type).includes('"decimal"')
 }
@@ -111,11 +113,12 @@ export function isSameType(a: CqlType, b: CqlType): boolean {
 export function newColumn(choices: Choices, name: string, type: CqlType, kind: ColumnKind, reversed = false): Column {
   const values = new RandomValues(choices)
   const isKey = kind === "partition_key" || kind === "clustering"
-  // A partition key of no bytes is refused, and so are keys beyond what a row may have.
+  // Avoid key values that would be rejected: empty ones, and decimals with huge exponents.
   const fits = (value: Value): boolean =>
     !isKey || ((value.bytes?.length ?? 0) > 0 && !/E[+-]?\d{5}/.test(value.literal ?? ""))
   const pool: Value[] = []
-  // Others may be equal all the same: 1.0 and 1.00. Which of them is shown is each server's own affair.
+  // Values with different bytes can still be equal, such as 1.0 and 1.00. Servers may differ in which one they return,
+  // so when comparing servers a key's pool has only one of them.
   const order = compareValues(type)
   const isEqual = (a: Buffer, b: Buffer): boolean =>
     a.equals(b) || (choices.profile.isComparable && order(a, 0, a.length, b, 0, b.length) === 0)

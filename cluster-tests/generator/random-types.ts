@@ -1,4 +1,4 @@
-// Types as columns have them: natives, collections, tuples, user types and vectors, nested as deep as drivers meet them.
+// Generates column types: native types, collections, tuples, user types and vectors, nested to a realistic depth.
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import type { TypeDescriptor } from "../../data/schema.ts"
 import { NATIVE_TYPE_NAMES, nativeType } from "../../data/types/type-name.ts"
@@ -23,21 +23,21 @@ export class RandomTypes {
     return nativeType(this.#choices.one(this.#choices.chance(30) ? COMMON : PLAIN))
   }
 
-  /** Of a column of the primary key. */
+  /** Returns a type for a primary key column. */
   key(types: readonly TypeDescriptor[]): CqlType {
     if (this.#choices.chance(85)) return nativeType(this.#choices.one(this.#choices.chance(40) ? COMMON : ORDERED))
     const type = freeze(this.#nested(types, 1))
     return referencesDuration(type) ? nativeType("int") : type
   }
 
-  /** Of any other column. */
+  /** Returns a type for a regular or static column. */
   column(types: readonly TypeDescriptor[]): CqlType {
     if (this.#choices.chance(50)) return this.native()
     const type = this.#nested(types, 0)
     return this.#choices.chance(35) ? freeze(type) : type
   }
 
-  /** Of a user type's field, which may be of the user types before it. */
+  /** Returns a type for a field of a user type. It may refer to the user types that already exist. */
   field(types: readonly TypeDescriptor[]): CqlType {
     return this.#choices.chance(70) ? this.native() : freeze(this.#nested(types, 1))
   }

@@ -1,4 +1,4 @@
-// Values of every type, as a literal and as bytes, the ends of ranges more often than chance would have them.
+// Generates values of every type, both as a literal and as bytes, with a bias towards boundary values.
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
 import { packCollection, sortedElements } from "../../data/types/collections.ts"
 import type { CqlValue } from "../../data/types/operations.ts"
@@ -11,9 +11,10 @@ import { quoteString } from "../../cql/terms/term-text.ts"
 import type { Choices } from "./choices.ts"
 import type { Value } from "./fragment.ts"
 
-// Two servers are compared on times that people have: far ones overflow in Java, each function in its own way.
+// When two servers are compared, dates and timestamps stay realistic, because extreme ones overflow differently in each
+// of Cassandra's functions.
 
-/** Days and milliseconds whose year has four digits: others are written as numbers. */
+/** The limit, in days and in milliseconds, for dates with a four-digit year. Dates beyond it are written as numbers. */
 const FAR_DAYS = 2_900_000
 const FAR_MS = BigInt(FAR_DAYS) * 86_400_000n
 const TEXTS = [
@@ -37,7 +38,7 @@ const TEXTS = [
   "x".repeat(40),
 ]
 
-/** Longer than a key may be. */
+/** A text that exceeds the maximum key length. */
 const LONG_TEXT = "long".repeat(20_000)
 
 type Draw = (choices: Choices) => CqlValue
@@ -112,7 +113,7 @@ const DRAWS: Readonly<Record<NativeTypeName, Draw>> = {
 }
 const QUOTED: ReadonlySet<NativeTypeName> = new Set(["ascii", "text", "date", "inet", "time", "timestamp"])
 
-/** An element of something larger: it always has a literal. */
+/** A component of a collection, tuple or other compound value. Unlike a `Value`, it always has a literal. */
 interface Part {
   readonly literal: string
   readonly bytes: Buffer
@@ -131,7 +132,7 @@ export class RandomValues {
     return { type, literal, bytes, unusual: unusual.equals(bytes) ? null : unusual }
   }
 
-  /** What may stand for no value as well: null, unset, and the empty value of types that have one. */
+  /** Like `of`, but sometimes returns null, unset, or the empty value if the type allows one. */
   nullable(type: CqlType): Value {
     if (this.#choices.chance(90)) return this.of(type)
     const bytes = this.#choices.one([null, undefined, Buffer.alloc(0)])
@@ -193,7 +194,7 @@ export class RandomValues {
         const isFixed = operationsOf(type.element).vectorElementSize !== null
         const concat = (all: readonly Buffer[]): Buffer =>
           Buffer.concat(all.flatMap((bytes) => (isFixed ? [bytes] : [writeUnsignedVint(BigInt(bytes.length)), bytes])))
-        // A vector is stored as it is bound, so one with its sets in another order would be another value.
+        // A vector is stored exactly as it is bound, so reordering the sets inside it would make it a different value.
         const bytes = concat(parts.map((part) => part.bytes))
         return { literal: `[${literals(parts)}]`, bytes, unusual: bytes }
       }
@@ -206,7 +207,8 @@ export class RandomValues {
     const order = (a: Buffer, b: Buffer): number => compare(a, 0, a.length, b, 0, b.length)
     for (let count = this.#choices.below(4); count > 0; count--) {
       const key = this.#part(type.key)
-      // Keys that compare equal without being the same bytes, such as 1.0 and 1.00, would make the literal's last one win.
+      // Skip keys that compare equal to an earlier one, such as 1.0 and 1.00. The literal would keep only the last of
+      // them.
       if (![...entries.values()].some(([other]) => order(other.bytes, key.bytes) === 0))
         entries.set(key.literal, [key, this.#part(type.value)])
     }

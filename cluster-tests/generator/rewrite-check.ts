@@ -1,20 +1,20 @@
-// Runs a SELECT with query rewrite on and off, and compares the answers.
+// Runs a SELECT with query rewrite on and off, and compares the results.
 //
-// The generator's views are asynchronous, so they answer at ONE and never at QUORUM. That is the usual way to switch
-// rewrite off here, because it costs no schema change. Some requests switch the option off as well, so that the
-// statement is compiled without the views.
+// The generator's views are asynchronous, so a query can be rewritten to use them at ONE but never at QUORUM. Reading
+// at QUORUM is the usual way to turn rewrite off here, because it needs no schema change. Some requests also turn off
+// the query_rewrite option, so that the statement is compiled without the views.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { type Rows, Wrong, compare } from "./answers.ts"
 import { type Request, type RewriteCheck, literally } from "./world.ts"
 
-/** The reasons that a refusal lists for each view. */
+/** Matches the part of a rejection that explains why each view was not used. */
 const VIEW_REASONS = /\. Materialized view \S+ is not used.*/s
-/** Refusals of what only a view can do: the table has no answer to compare with. */
+/** Matches rejections of queries that only a view can serve. The base table then has no result to compare with. */
 const ONLY_ON_VIEWS = /^(Group by|Order by|ORDER BY|Unsupported order by)/
-/** A view whose partition key has an IN cannot sort in pages. */
+/** Matches the rejection of a paged ORDER BY with an IN on the view's partition key. */
 const UNPAGED_ORDER = /^Cannot page queries with both ORDER BY/
 
-/** How many SELECTs were compared, how many of them a view answered, and how many of those had rows. */
+/** How many SELECTs were compared, how many of them a view served, and how many of those returned rows. */
 export interface RewriteCounts {
   compared: number
   rewritten: number
@@ -22,13 +22,16 @@ export interface RewriteCounts {
 }
 
 export interface RewriteReader {
-  /** All pages, or why the request was refused. */
+  /** Returns all pages of the result, or the error message if the request was rejected. */
   read(request: Request, consistency: Consistency): Promise<Rows | string>
-  /** How many reads these views have served. */
+  /** Returns how many reads these views have served. */
   readsOf(views: readonly string[]): number
 }
 
-/** Returns the answer with rewrite off. Throws Wrong. REQUIRES: the replicas and the views are up to date. */
+/**
+ * Returns the result with rewrite off, and throws Wrong if the result with rewrite on differs. The replicas and the
+ * views must be up to date.
+ */
 export async function checkRewrite(
   request: Request,
   check: RewriteCheck,
@@ -41,7 +44,7 @@ export async function checkRewrite(
 
   if (check.altersViews) await setOption(check, false, reader)
   const off = await reader.read(request, CONSISTENCY.quorum)
-  // A view may answer what the table refuses. The answer is then the table's with ALLOW FILTERING.
+  // A view may serve a query that the base table rejects. The expected result is then the table's with ALLOW FILTERING.
   const isRewritten = readsAfter > readsBefore
   const differs = typeof off === "string" && (typeof on !== "string" || withoutReasons(on) !== withoutReasons(off))
   const needsFiltering = differs && !request.text.endsWith(" ALLOW FILTERING")
@@ -55,7 +58,7 @@ export async function checkRewrite(
   counts.compared++
   if (isRewritten) counts.rewritten++
   if (isRewritten && typeof on !== "string" && on.cells.length > 0) counts.withRows++
-  // A query that only a view can answer has the view's order, which also decides between rows that tie at a LIMIT.
+  // A query that only a view can serve returns rows in the view's order, which also decides which rows a LIMIT keeps.
   const isRepeatable = check.isRepeatable && !request.text.includes(" LIMIT ")
   const rules = needsFiltering ? { ...check, partitionColumns: 0, isOrdered: false, isRepeatable } : check
   compare("the answers differ with query rewrite off and on", comparable(expected, rules), comparable(on, rules))
@@ -70,10 +73,10 @@ async function setOption({ views }: RewriteCheck, isOn: boolean, reader: Rewrite
   }
 }
 
-/** The lines of an answer, without what CQL leaves open. */
+/** Normalises a result for comparison, by removing the differences that CQL leaves unspecified. */
 function comparable(answer: Rows | string, { isRepeatable, isOrdered, partitionColumns }: RewriteCheck): string[] {
   if (typeof answer === "string") {
-    // Of several rows that fail, a scan meets another one first.
+    // If several rows cause an error, the one that is reported depends on the scan order.
     return [isOrdered && isRepeatable ? `refused: ${withoutReasons(answer)}` : "refused"]
   }
   const [columns = "", ...rows] = answer.lines
@@ -81,7 +84,7 @@ function comparable(answer: Rows | string, { isRepeatable, isOrdered, partitionC
   if (isOrdered) return [columns, ...rows]
   if (partitionColumns === 0) return [columns, ...rows.toSorted()]
 
-  // Partitions may come in any order, but the rows of each stay together and in their order.
+  // Partitions may come in any order, but the rows of each must stay together and in order.
   const partitions: string[][] = []
   let lastKey: string | null = null
   for (const cells of answer.cells) {

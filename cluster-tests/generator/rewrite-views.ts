@@ -1,4 +1,5 @@
-// Views with query_rewrite = true, and SELECTs on their tables that they can answer, or nearly can.
+// Generates views with query_rewrite = true, and SELECTs on their base tables that the views can serve or only just
+// cannot.
 import { numericName } from "../../cql/values/numbers.ts"
 import { referencesDuration } from "../../cql/values/types.ts"
 import { isMultiCell } from "../../data/cql-type.ts"
@@ -27,13 +28,14 @@ export class RewriteViews {
   }
 
   /**
-   * Null: the table cannot have another such view. `isUsual`: the view has the table's rows under one more column, in
-   * the table's order, so that most queries by that column are rewritten.
+   * Returns a CREATE MATERIALIZED VIEW, or null if the table cannot have another such view. With `isUsual` the view is
+   * the typical kind: it is partitioned by one regular column and keeps the table's key order, so most queries on that
+   * column are rewritten.
    */
   create(table: Table, isUsual = false): SchemaChange | null {
     const choices = this.#choices
     if (table.isCounter || this.#model.rewriteViewsOf(table).length >= MAX_VIEWS_PER_TABLE) return null
-    // A condition on an indexed column is never rewritten.
+    // Skip indexed columns, because a condition on one is never rewritten.
     const isIndexed = (column: Column): boolean => table.indexes.some((index) => index.column === column)
     const [first, second] = choices.shuffled(scalarColumns(table).filter((column) => !isIndexed(column)))
     const isFiltered = !isUsual && second !== undefined && choices.chance(25)
@@ -57,7 +59,10 @@ export class RewriteViews {
     return { text, accepted: () => void this.#model.rewriteViews.push(view) }
   }
 
-  /** Mostly a new column before the table's key, as users write it; else any order. */
+  /**
+   * Returns the view's key. It is usually a new column followed by the table's key, as users write it, and otherwise in
+   * random order.
+   */
   #key(table: Table, added: readonly Column[], isUsual: boolean): Column[] {
     const [first, ...others] = added
     const key = [...(first === undefined ? [] : [first]), ...keyColumns(table), ...others]
@@ -76,12 +81,15 @@ export class RewriteViews {
       })
     const [a, b] = [choices.maybe(numbers), choices.maybe(numbers)]
     if (a === null || b === null) return [() => "count(*)", ...ofColumn]
-    // These fail for some rows or groups.
+    // These ratios fail for some rows or groups, by dividing by zero.
     const ratios = [() => `sum(${nameOf(a)} / ${nameOf(b)})`, () => `sum(${nameOf(a)}) / min(${nameOf(b)})`]
     return choices.shuffled([() => "count(*)", ...ofColumn, choices.one(ratios)])
   }
 
-  /** Up to the last option. */
+  /**
+   * Returns the definition of a view without aggregates. It ends in WITH or AND, so that the caller can append the last
+   * option.
+   */
   #rowsDefinition(view: RewriteView, isUsual: boolean): string {
     const choices = this.#choices
     const { table, key, partitionColumns } = view
@@ -99,10 +107,10 @@ export class RewriteViews {
     return `SELECT ${selectors.join(", ")} ${from} PRIMARY KEY (${primaryKey.join(", ")}) WITH${order}`
   }
 
-  /** REQUIRES: there is such a view. */
+  /** Returns a SELECT aimed at one of the rewrite views. At least one must exist. */
   select(): Select {
     const choices = this.#choices
-    // Mostly of the table that has the most rows: the views on it are made first.
+    // Prefer the table with the most rows, whose views were created first.
     const { rewriteViews } = this.#model
     const view = choices.one(choices.chance(60) ? rewriteViews.slice(0, 3) : rewriteViews)
     const { table, aggregates } = view
@@ -111,9 +119,10 @@ export class RewriteViews {
     const isOrdered = partition.every((column) => ["=", "IN"].includes(operators.get(column) ?? ""))
     const relations = [...operators].map(([column, operator]) => this.#relation(view, column, operator))
     const where = relations.length === 0 ? [] : cql` WHERE ${join(choices.shuffled(relations), " AND ")}`
-    // A boolean partition key misses a true that is not the byte 1. Only a query that the table refuses may read it.
+    // A view with a boolean partition key misses a true that is not encoded as the byte 1, so it is used only for
+    // queries that the base table rejects. ALLOW FILTERING avoids that case.
     const hasBooleanKey = view.key.some(({ type }) => typeName(type) === "boolean")
-    // The same goes for a view whose groups merge the table's partitions 1.5 and 1.50.
+    // The same applies to a view whose groups merge base partitions with equal keys, such as 1.5 and 1.50.
     const mergesPartitions = aggregates !== null && partition.some(({ type }) => keyFormOf(type) !== null)
     const filtering = hasBooleanKey || mergesPartitions || choices.chance(85) ? " ALLOW FILTERING" : ""
     const common = { table, isOrdered, isUnpaged: false }
@@ -142,16 +151,17 @@ export class RewriteViews {
     }
   }
 
-  /** The columns to restrict: those that the view needs, and some others. */
+  /** Chooses the columns to restrict, with an operator for each: those that the view requires, and some others. */
   #operators({ table, key, partitionColumns, filter, aggregates }: RewriteView): Map<Column, string> {
     const choices = this.#choices
     const operators = new Map<Column, string>()
-    // The table can group only by its primary key, so the other columns of a group's key mostly get one value.
+    // The base table can group only by its primary key, so the other columns of a group's key are usually restricted to
+    // one value.
     const listPercent = aggregates === null ? 20 : 5
     const isKeyed = aggregates === null && choices.chance(35)
     if (isKeyed) for (const column of columnsOf(table, "partition_key")) operators.set(column, "=")
     key.forEach((column, index) => {
-      // Cassandra refuses IN on a part of the partition key.
+      // Cassandra rejects IN on only a part of the partition key.
       const named = choices.chance(listPercent) && column.kind !== "partition_key" ? "IN" : "="
       if (index < partitionColumns) operators.set(column, named)
       else if (!operators.has(column) && (column.kind === "regular" || choices.chance(20))) {
@@ -185,7 +195,7 @@ export class RewriteViews {
   }
 }
 
-/** Up to the last option. */
+/** Returns the definition of an aggregate view. It ends in WITH, so that the caller can append the options. */
 function groupsDefinition(view: RewriteView): string {
   const { table, key, partitionColumns, aggregates } = view
   const names = key.map(nameOf)
@@ -200,7 +210,7 @@ function whereOf({ filter }: RewriteView): string {
   return write(cql` WHERE ${nameOf(filter.column)} ${filter.operator} ${filter.value}`, LITERAL).text
 }
 
-/** The regular columns that can be compared and can be in a key. */
+/** Returns the regular columns that are comparable and can be part of a key. */
 function scalarColumns(table: Table): Column[] {
   return columnsOf(table, "regular").filter(({ type }) => !isMultiCell(type) && !referencesDuration(type))
 }

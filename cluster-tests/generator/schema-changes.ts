@@ -1,4 +1,5 @@
-// CREATE, ALTER and DROP. A change of the model comes with each and is made when the node has accepted the statement.
+// Generates CREATE, ALTER and DROP statements. Each comes with an `accepted` callback, which updates the model once the
+// server has accepted the statement.
 import { type CqlType, isMultiCell } from "../../data/cql-type.ts"
 import type { TypeDescriptor } from "../../data/schema.ts"
 import { nativeType, quoteIdentifier, typeName } from "../../data/types/type-name.ts"
@@ -37,14 +38,14 @@ export class SchemaChanges {
     this.#types = new RandomTypes(choices, KEYSPACE)
   }
 
-  /** What a new keyspace begins with. Each is to be made before the next is asked for. */
+  /** Yields the initial schema of a new keyspace. The caller must apply each change before requesting the next. */
   *first(): Generator<SchemaChange> {
     for (let count = this.#choices.below(3); count > 0; count--) yield this.#createType()
     for (let count = this.#choices.between(1, 2); count > 0; count--) yield this.#createTable(false)
     if (this.#choices.chance(30)) yield this.#createTable(true)
     for (let count = this.#choices.below(3); count > 0; count--) yield this.#createIndex() ?? this.#addColumn()
     if (this.#choices.chance(40)) yield this.#createView() ?? this.#addColumn()
-    // The sandbox of a cluster takes as long to start as a thousand statements.
+    // Functions are rare, because starting a cluster's function sandbox takes as long as a thousand statements.
     if (this.#choices.chance(10)) yield this.#createFunction()
   }
 
@@ -69,7 +70,7 @@ export class SchemaChanges {
     return make() ?? this.#addColumn()
   }
 
-  /** Names that need quotes, and words of the language, among plain ones. */
+  /** Returns a new column name. It is usually plain, and occasionally needs quoting. */
   #columnName(prefix: string): string {
     const name = this.#model.name(prefix)
     return this.#choices.weighted([
@@ -93,7 +94,8 @@ export class SchemaChanges {
     const clustering = choices.many(0, 3, () =>
       newColumn(choices, this.#columnName("c"), this.#types.key(types), "clustering", choices.chance(30)),
     )
-    // Some dozens of rows, however many columns the key has: Cassandra's time goes with the rows that it reads.
+    // Limit the table to a few dozen rows however many key columns it has, because Cassandra's running time grows with
+    // the rows it reads.
     const keys = [...partition, ...clustering]
     if (choices.profile.isComparable && keys.length > 2)
       for (const { pool } of keys) pool.splice(keys.length === 3 ? 3 : 2)
@@ -152,7 +154,7 @@ export class SchemaChanges {
       table.columns = table.columns.filter((each) => each !== column)
       table.dropped.push(column)
     }
-    // What is written later than the drop, by its timestamp, comes back with the column.
+    // Cells with a later timestamp than the drop reappear when the column is added again.
     const timestamp = this.#choices.chance(30) ? ` USING TIMESTAMP ${this.#choices.one([1, 300, 700])}` : ""
     return { text: `ALTER TABLE ${table.name} DROP ${nameOf(column)}${timestamp}`, accepted }
   }
@@ -242,7 +244,7 @@ export class SchemaChanges {
     const key = [`(${keys.slice(0, partition).map(nameOf).join(", ")})`, ...keys.slice(partition).map(nameOf)].join(
       ", ",
     )
-    // A view of all columns gets those that are added later.
+    // A view defined with SELECT * also gets columns that are added later.
     const selected = others === null && columnsOf(table, "static").length === 0 ? "*" : columns.map(nameOf).join(", ")
     return {
       text: `CREATE MATERIALIZED VIEW ${name} AS SELECT ${selected} FROM ${table.name} WHERE ${keys.map((column) => `${nameOf(column)} IS NOT NULL`).join(" AND ")} PRIMARY KEY (${key})`,
@@ -341,7 +343,7 @@ export class SchemaChanges {
     }))
   }
 
-  /** Gives back what it gets: a value of any type goes into the sandbox and out again. */
+  /** Creates an identity function, so that a value of any type passes into the sandbox and out again. */
   #createFunction(): SchemaChange {
     const type = freeze(this.#types.column(this.#model.types))
     const name = this.#model.name("f")
@@ -375,7 +377,7 @@ export class SchemaChanges {
   }
 }
 
-/** Functions take types without their outermost frozen. */
+/** Returns the type's name without its outermost frozen, as function signatures require. */
 function unfrozenName(type: CqlType): string {
   return typeName(
     type.kind === "native" || type.kind === "vector" || type.kind === "tuple" ? type : { ...type, frozen: false },

@@ -1,4 +1,4 @@
-// SELECT in every form: of rows, of aggregates, of partitions, by groups, as JSON, by nearness of vectors.
+// Generates every form of SELECT: plain rows, aggregates, DISTINCT, GROUP BY, JSON and vector search.
 import { nativeType } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
 import { type Expression, Expressions } from "./expressions.ts"
@@ -11,13 +11,13 @@ import { number } from "./writes.ts"
 export interface Select {
   readonly table: Table
   readonly fragment: Fragment
-  /** It names its partitions, so the order of all its rows is defined. */
+  /** Whether the query names its partitions, so that the order of all its rows is defined. */
   readonly isOrdered: boolean
-  /** Its first columns are the partition key. Absent: they need not be. */
+  /** Whether the first result columns are known to be the partition key. Defaults to false. */
   readonly showsPartitionKey?: boolean
-  /** Asked again it answers the same, whatever the size of its pages. */
+  /** Whether repeating the query gives the same result, with any page size. */
   readonly isRepeatable: boolean
-  /** Cassandra, and so we, refuse to page it. */
+  /** Whether the query must run without paging, because Cassandra and Belvedere reject it otherwise. */
   readonly isUnpaged: boolean
 }
 
@@ -38,7 +38,7 @@ export class Selects {
     this.#wheres = new Wheres(choices, model)
   }
 
-  /** REQUIRES: there is a table. */
+  /** Returns a random SELECT. The model must have a table. */
   next(): Select {
     const choices = this.#choices
     const table = choices.one(this.#model.tables)
@@ -97,7 +97,10 @@ export class Selects {
     return { table, fragment: whole, isOrdered: where.keys !== "none", isRepeatable: isDeterministic, isUnpaged }
   }
 
-  /** The clustering columns from the first that has not one value, all in their direction or all against it. */
+  /**
+   * Returns an ORDER BY that starts at the first clustering column, or at the first that is not restricted to one
+   * value. Its columns are either all in clustering order or all reversed.
+   */
   #order(table: Table, where: Where): Fragment {
     const choices = this.#choices
     const clustering = columnsOf(table, "clustering")
@@ -115,7 +118,7 @@ export class Selects {
     const selection = this.#selection(table, true)
     const names = keys.slice(0, count).map(nameOf)
     const last = keys[count - 1]
-    // Times may be grouped by spans.
+    // Time columns can be grouped into intervals with floor().
     const isTime =
       last?.kind === "clustering" &&
       last.type.kind === "native" &&

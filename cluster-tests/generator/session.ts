@@ -1,4 +1,5 @@
-// One keyspace on a server, and what is wrong with its answers. The server is simulated or real: a `Server` asks it.
+// Runs generated steps against one keyspace and checks the responses. The `Server` interface hides whether the server
+// is simulated or real.
 import { CONSISTENCY, type Consistency, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { type Answer, type BatchStatement, errorOf } from "../../cql/protocol/client-side.ts"
@@ -10,23 +11,23 @@ import { type RewriteCounts, type RewriteReader, checkRewrite } from "./rewrite-
 import type { Request, Step } from "./world.ts"
 
 export interface Server {
-  /** Any node's client. */
+  /** Returns a client of any node. */
   client(): Promise<CqlClient>
-  /** Rejects when the answer does not come, or when a node ends. */
+  /** Waits for `work`. Rejects if no response arrives or a node exits. */
   wait<T>(work: Promise<T>): Promise<T>
-  /** Until views hold what their tables do. */
+  /** Waits until the views have caught up with their base tables. */
   settle(): Promise<void>
-  /** Memtables go to files. */
+  /** Flushes all memtables to SSTables. */
   flush(): Promise<void>
-  /** Lets time pass, so that something expires. */
+  /** Lets time pass, so that data with a TTL expires. */
   sleep(ms: number): Promise<void>
   nowSeconds(): number
-  /** Until all replicas have every write, and views hold what their tables do. */
+  /** Waits until every replica has every write and the views have caught up. */
   converge(): Promise<void>
   readsOf: RewriteReader["readsOf"]
 }
 
-/** Errors that say what is wrong with a statement. The others are about the cluster, which is well, or mean a bug. */
+/** The error codes that blame the statement. The cluster is healthy, so any other code indicates a bug. */
 const REFUSALS: ReadonlySet<number> = new Set([
   ERROR_CODE.invalid,
   ERROR_CODE.syntax,
@@ -39,7 +40,10 @@ const MAX_PAGES = 2000
 
 type Prepared = NonNullable<AnswerText["prepared"]>
 
-/** The settings of a read. `nowSeconds`: what is expired, for two reads that are compared; null: the server's time. */
+/**
+ * The settings of a read. `nowSeconds` fixes the time for expiry, so that two reads can be compared; if it is null, the
+ * server uses its own clock.
+ */
 interface ReadSettings {
   readonly nowSeconds: number | null
   readonly consistency: Consistency
@@ -55,7 +59,10 @@ export class Session {
     this.#server = server
   }
 
-  /** Null: accepted; else why it was refused. Throws Wrong. */
+  /**
+   * Runs a step. Returns null if it was accepted, or the error message if it was rejected. Throws Wrong if a check
+   * fails.
+   */
   async run(step: Step): Promise<string | null> {
     switch (step.kind) {
       case "ask": {
@@ -91,7 +98,7 @@ export class Session {
     }
     const answer = await this.#server.wait(client.batch(type, statements, { consistency: CONSISTENCY.quorum }))
     if (answer.opcode !== OPCODE.error) return null
-    // Prepared for a schema that has changed since.
+    // The statement was prepared for a schema that has changed since.
     if (errorOf(answer).code === ERROR_CODE.unprepared) this.#prepared.clear()
     return errorOf(answer).code === ERROR_CODE.unprepared ? "unprepared" : this.#refusal(answer)
   }
@@ -108,14 +115,15 @@ export class Session {
   }
 
   async #same([one, other]: readonly [Request, Request]): Promise<string | null> {
-    // A view that still follows the last write would change between the two.
+    // A view that is still catching up with the last write could change between the two reads.
     if (/\bFROM w\d/.test(one.text)) await this.#server.settle()
     const now = this.#server.nowSeconds()
     const [left, right] = [await this.#rows(one, now), await this.#rows(other, now)]
     if (typeof left === "string" && typeof right === "string") return left
     if (typeof left === "string") throw new Wrong(`refused when written out, answered when bound: ${left}`)
     if (typeof right === "string") throw new Wrong(`answered when written out, refused when bound or paged: ${right}`)
-    // Columns are named after what was written, and JSON after them.
+    // Column names, and therefore JSON keys, depend on whether values are literals or bind markers, so they are not
+    // compared.
     const rows = ({ lines }: Rows): string[] =>
       lines.slice(1).map((line) => (lines[0] === "[json] text" ? line.replaceAll(/"(?:[^"\\]|\\.)*": /g, "") : line))
     compare("the rows differ when values are bound or pages small", rows(left), rows(right))
@@ -163,7 +171,10 @@ export class Session {
     return null
   }
 
-  /** All pages; a text: why it was refused. `nowSeconds`: what is expired, for two reads that are compared. */
+  /**
+   * Returns all pages of the result, or the error message if the request was rejected. `nowSeconds` fixes the time for
+   * expiry, so that two reads can be compared.
+   */
   async #rows(request: Request, nowSeconds: number | null = null): Promise<Rows | string> {
     if (request.rewrite === undefined) return this.#pages(request, { nowSeconds, consistency: CONSISTENCY.quorum })
     await this.#server.converge()
@@ -183,9 +194,11 @@ export class Session {
       const answer = await this.#ask(request, pagingState, settings)
       if (answer.opcode === OPCODE.error) return this.#refusal(answer)
       const text = answerText(answer)
-      // Lists with nulls in them, which ttl() and writetime() make, read as none.
+      // Find values that cannot be decoded as their type. Lists are exempt, because ttl() and writetime() return lists
+      // that contain nulls.
       const odd = text.lines.find((line) => /(?:^|[ [({])0x[0-9a-f]* \((?!no list)/.test(line) && !line.includes("'"))
-      // As in Cassandra, the bounds of times that no timeuuid can have run over into its version (cql/far-times.txt).
+      // As in Cassandra, the timeuuid bound of an out-of-range time overflows into the version bits
+      // (cql/far-times.txt).
       const isFarBound = odd !== undefined && /(?:(?:7f){8}|(?:80){8}) \(Invalid version/.test(odd)
       if (odd !== undefined && !isFarBound) throw new Wrong(`a value that is none of its type: ${odd}`)
       const body = text.lines.filter((line) => !line.startsWith("warning: "))
@@ -199,7 +212,8 @@ export class Session {
 
   #refusal(answer: Answer): string {
     const { code, message } = errorOf(answer)
-    // Where Cassandra lets an exception of Java out, so do we.
+    // Where Cassandra leaks a Java exception to the client, Belvedere imitates it, so such errors count as rejections
+    // too.
     if (!REFUSALS.has(code) && !(code === ERROR_CODE.server && message.startsWith("java.lang.")))
       throw new Wrong(`error 0x${code.toString(16)}: ${message}`)
     return message

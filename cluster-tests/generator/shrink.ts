@@ -1,17 +1,22 @@
-// A failure with most of what led to it taken away: first steps, then words of the statements that are left.
+// Shrinks a failing sequence of steps, first by removing steps and then by removing tokens from the remaining
+// statements.
 import type { Request, Step } from "./world.ts"
 
-/** What goes wrong when the steps are run from the start; null: nothing. */
+/** Runs the steps from the start. Returns the failure, or null if there is none. */
 export type Replay = (steps: readonly Step[]) => Promise<string | null>
 
-/** Runs that a shrinking may take, and for how long: a failure is worth more than its shortest form. */
+/**
+ * Limits on the replays and CPU time of one shrink. Reporting a failure matters more than finding its smallest form.
+ */
 const MAX_RUNS = 3000
 const MAX_CPU_MS = 30_000
-/** Of tables and views. */
+/** Matches the generated names of tables and views. */
 const NAMES = /\b[twx]\d+\b/g
 const TOKEN = /'(?:[^']|'')*'|"(?:[^"]|"")*"|0x[0-9a-fA-F]*|[\w.-]+|\s+|./gs
 
-/** The fewest steps found that still fail with `problem`. The last of `steps` is the one that failed. */
+/**
+ * Returns the shortest sequence found that still fails with `problem`. The last of `steps` must be the one that failed.
+ */
 export async function shrink(steps: readonly Step[], replay: Replay, problem: string): Promise<readonly Step[]> {
   let runs = 0
   const begun = process.cpuUsage()
@@ -23,7 +28,7 @@ export async function shrink(steps: readonly Step[], replay: Replay, problem: st
   return least
 }
 
-/** The last step, all that make the schema, and those that name what it names. */
+/** Keeps the last step, all schema changes, flushes and sleeps, and the steps that name the same tables as the last. */
 function relatedTo(steps: readonly Step[]): readonly Step[] {
   const last = steps.at(-1) as Step
   const names = new Set(stepText(last).match(NAMES) ?? [])
@@ -35,7 +40,7 @@ function relatedTo(steps: readonly Step[]): readonly Step[] {
   )
 }
 
-/** Takes runs of items away, long ones first, while the rest still fails. */
+/** Removes runs of items, longest first, as long as the remainder still fails. */
 async function withoutParts<T>(
   items: readonly T[],
   fails: (part: readonly T[]) => Promise<boolean>,
@@ -53,7 +58,10 @@ async function withoutParts<T>(
   return least
 }
 
-/** Without bound values where that fails as well, then without words that do not matter. */
+/**
+ * Simplifies one statement. It replaces bound values with literals if that still fails, and then removes the tokens
+ * that do not matter.
+ */
 async function simplified(
   steps: readonly Step[],
   index: number,

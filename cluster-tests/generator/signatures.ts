@@ -1,5 +1,5 @@
-// Which functions take which arguments, asked of the project's own registry: a function that is added there is called by
-// the generator without anybody telling it.
+// Discovers function signatures from Belvedere's own function registry, so that the generator automatically calls any
+// function that is added there.
 import type { CqlType } from "../../data/cql-type.ts"
 import { NATIVE_TYPE_NAMES, nativeType, typeName } from "../../data/types/type-name.ts"
 import { RequestError } from "../../cql/errors.ts"
@@ -9,12 +9,12 @@ import { nativeFunctions, resolveFunction } from "../../cql/functions/registry.t
 import type { UserFunction } from "./model.ts"
 
 export interface Signature {
-  /** As statements call it. */
+  /** The name as it appears in a statement. */
   readonly name: string
   readonly argumentTypes: readonly CqlType[]
   readonly returnType: CqlType
   readonly isAggregate: boolean
-  /** Equal arguments give equal results. */
+  /** Whether equal arguments always give equal results. */
   readonly isDeterministic: boolean
 }
 
@@ -24,7 +24,10 @@ const [TEXT, INT, DURATION, TIMESTAMP] = (["text", "int", "duration", "timestamp
   CqlType,
   CqlType,
 ]
-/** What may stand behind a first argument. Only functions that choose their types themselves are tried with them. */
+/**
+ * Candidate argument types after the first. They are tried only on generic functions, which derive their signature from
+ * the arguments.
+ */
 const REST: readonly ((type: CqlType) => readonly CqlType[])[] = [
   () => [],
   (type) => [type],
@@ -45,20 +48,22 @@ function signature(name: string, found: CqlFunction): Signature {
   return { name, argumentTypes, returnType, isAggregate, isDeterministic: isAggregate || found.deterministic }
 }
 
-/** Functions whose types are written down. */
+/** The functions with fixed signatures. */
 const FIXED: readonly Signature[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
   overloads.flatMap((overload) => (typeof overload === "function" ? [] : [signature(name, overload)])),
 )
-/** Without token, which in statements takes the partition key alone. */
+/**
+ * The names of the generic functions. `token` is excluded, because in a statement it accepts only the partition key.
+ */
 const FAMILIES: readonly string[] = [...nativeFunctions()].flatMap(([name, overloads]) =>
   name !== "token" && overloads.some((overload) => typeof overload === "function") ? [name] : [],
 )
 const MAX_KNOWN = 2000
 const known = new Map<string, readonly Signature[]>()
 
-/** Functions of a family whose first argument is of the type. */
+/** Returns the signatures of the generic functions for a first argument of this type. */
 function familiesOf(type: CqlType): readonly Signature[] {
-  // Not by name: a user type may change under its own.
+  // The type's name would not do as a cache key, because ALTER TYPE changes a user type and keeps its name.
   const key = JSON.stringify(type)
   let found = known.get(key)
   if (found === undefined) {
@@ -74,7 +79,7 @@ function tried(name: string, types: readonly CqlType[]): Signature[] {
     const found = resolveFunction({ keyspace: null, name }, types.map(argument), { table: null, receiver: null })
     return found === null ? [] : [signature(name, found)]
   } catch (error) {
-    // What else it throws is a bug, which the node is to show.
+    // Any other exception is a bug. Generate the call anyway, so that the node exposes it.
     return error instanceof RequestError
       ? []
       : [{ name, argumentTypes: types, returnType: types[0] as CqlType, isAggregate: false, isDeterministic: false }]
@@ -83,7 +88,7 @@ function tried(name: string, types: readonly CqlType[]): Signature[] {
 
 const casts = new Map<string, readonly CqlType[]>()
 
-/** What a value of the type can be cast to. */
+/** Returns the types to which a value of this type can be cast. */
 export function castsOf(type: CqlType): readonly CqlType[] {
   const name = type.kind === "native" ? type.name : ""
   let found = casts.get(name)
@@ -104,7 +109,7 @@ function isCast(from: CqlType, to: CqlType): boolean {
   }
 }
 
-/** All functions for arguments of these types, and all with fixed ones. */
+/** Returns the fixed signatures, the generic signatures for these types, and those of the user-defined functions. */
 export function signaturesFor(types: readonly CqlType[], users: readonly UserFunction[]): readonly Signature[] {
   const distinct = new Map(types.map((type) => [typeName(type), type]))
   return [
@@ -114,7 +119,9 @@ export function signaturesFor(types: readonly CqlType[], users: readonly UserFun
   ]
 }
 
-/** Names that no call was found for; token and from_json have places of their own. */
+/**
+ * Returns the native functions that have no signature in the list. `token` and `from_json` are generated separately.
+ */
 export function uncalledFunctions(signatures: readonly Signature[]): string[] {
   const called = new Set(signatures.map(({ name }) => name))
   return [...nativeFunctions().keys()].filter((name) => !called.has(name))

@@ -1,4 +1,4 @@
-// WHERE of a SELECT: by key, by token, by index, or by anything at all with ALLOW FILTERING.
+// Generates the WHERE clause of a SELECT: by key, by token, by index, or on any column with ALLOW FILTERING.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { packCollection } from "../../data/types/collections.ts"
 import { nativeType } from "../../data/types/type-name.ts"
@@ -24,11 +24,11 @@ import { number } from "./writes.ts"
 export interface Where {
   readonly relations: readonly Fragment[]
   readonly filters: boolean
-  /** Every partition that is read is named; by IN when `isIn`. */
+  /** How many partitions the clause names: one by equality, several by IN, or none. */
   readonly keys: "one" | "several" | "none"
-  /** Clustering columns that stand for one value each. */
+  /** The number of leading clustering columns that are restricted to a single value. */
   readonly fixed: number
-  /** Relations on clustering columns, on regular ones. */
+  /** Whether the clause restricts clustering or regular columns. */
   readonly restrictsRows: boolean
   readonly usesIndex: boolean
 }
@@ -91,7 +91,7 @@ export class Wheres {
     }
   }
 
-  /** A prefix of the clustering columns, then a slice of the next. */
+  /** Restricts a prefix of the clustering columns by equality, and possibly the next by a slice or IN. */
   #rows(clustering: readonly Column[]): { relations: Fragment[]; fixed: number } {
     const choices = this.#choices
     const fixed = choices.below(clustering.length + 1)
@@ -168,7 +168,7 @@ export class Wheres {
     return { ...EVERYTHING, relations }
   }
 
-  /** Anything that may be compared, on any columns. */
+  /** Returns up to three filters on any columns, for use with ALLOW FILTERING. */
   #filtered(table: Table): Where {
     const choices = this.#choices
     const start = choices.chance(30) ? this.byKey(table, false) : EVERYTHING

@@ -1,5 +1,6 @@
-// Tables with many rows in a partition and many rows for each value of an indexed or viewed column. Their clustering
-// order is mostly not the order of the bytes: descending columns, texts of different lengths, negative numbers.
+// Generates tables with many rows per partition, and many rows per value of an indexed or view key column. Their
+// clustering order usually differs from byte order, because of descending columns, texts of different lengths and
+// negative numbers.
 import type { ColumnKind } from "../../data/schema.ts"
 import { nativeType, typeName } from "../../data/types/type-name.ts"
 import type { Choices } from "./choices.ts"
@@ -13,7 +14,7 @@ const KEY_TYPES = ["int", "text", "bigint"] as const
 const RARE_KEY_TYPES = ["smallint", "timestamp", "timeuuid", "varint", "double", "decimal"] as const
 const VALUE_TYPES = ["int", "int", "int", "int", "text", "text", "bigint", "date", "boolean", "decimal"] as const
 
-/** A table of native types, and an index on one of its regular columns. */
+/** Yields a table of native types, and then an index on one of its regular columns. */
 export function* createWideTable(choices: Choices, model: Model): Generator<SchemaChange> {
   const column = (prefix: string, kind: ColumnKind): Column => {
     const keyTypes = choices.chance(80) ? KEY_TYPES : RARE_KEY_TYPES
@@ -41,7 +42,10 @@ export function* createWideTable(choices: Choices, model: Model): Generator<Sche
   }
 }
 
-/** A batch that writes dozens of rows to one partition. Their regular values are the few that queries ask for. */
+/**
+ * Returns a batch that writes dozens of rows to one partition. Regular columns take values from their pools, so that
+ * queries find them.
+ */
 export function fillPartition(choices: Choices, table: Table): Fragment {
   const partition = new Map(columnsOf(table, "partition_key").map((column) => [column, choices.one(column.pool)]))
   const columns = columnsOf(table, "partition_key", "clustering", "regular")
@@ -58,7 +62,7 @@ export function fillPartition(choices: Choices, table: Table): Fragment {
   return cql`BEGIN UNLOGGED BATCH ${join(inserts, " ")} APPLY BATCH`
 }
 
-/** A clustering value out of many more than the column's pool has. */
+/** Returns a clustering value from a much larger range than the column's pool. */
 function spreadValue(choices: Choices, { type, pool }: Column): Value {
   const name = typeName(type)
   if (name === "int" || name === "bigint") return number(name, choices.between(-300, 300))

@@ -1,16 +1,16 @@
-// A keyspace and what is asked of it, one step after the other. Steps are plain data: a run of them can be repeated, and
-// cut down, without the generator.
+// A world is one random keyspace together with the sequence of steps that is run against it. Steps are plain data, so a
+// run can be replayed and shrunk without the generator. The kinds of step are:
 //
-//   ask      one request: any answer but one that means a bug
-//   same     two ways to ask for the same rows: written out and in one piece, bound and in pages
-//   batch    a BATCH message of statements, prepared and not
-//   flush    what is in memory goes to files
-//   sleep    some of what was written for a time expires
-//   row      an INSERT of a whole row, and the row read back
-//   view     a view beside its table
-//   index    what an index finds beside what is there
+//   ask      sends one request; any response is accepted unless it indicates a bug
+//   same     runs one query twice, with literals and unpaged, then with bound values and paged, and compares the rows
+//   batch    sends a BATCH message of prepared and unprepared statements
+//   flush    flushes the memtables
+//   sleep    lets time pass, so that some TTLs expire
+//   row      inserts a whole row and reads it back
+//   view     compares a view with its base table
+//   index    compares an index query with a scan
 //
-// Every SELECT on a table that has views with query rewrite is also run with rewrite on and off (rewrite-check.ts).
+// Every SELECT on a table whose views have query rewrite is also run with rewrite on and off (rewrite-check.ts).
 import { isMultiCell } from "../../data/cql-type.ts"
 import { type KeyForm, keyFormOf } from "../../data/types/key-form.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -23,7 +23,7 @@ import { type Select, Selects } from "./selects.ts"
 import { createWideTable, fillPartition } from "./wide-partitions.ts"
 import { Writes } from "./writes.ts"
 
-/** Every node's own. */
+/** System tables whose contents are local to each node. */
 const SYSTEM_TABLES = [
   "system.local",
   "system.peers_v2",
@@ -35,31 +35,33 @@ const SYSTEM_TABLES = [
   "system_virtual_schema.columns",
 ]
 
+/** One CQL request. Serialized in oracle recordings; property names are part of the format. */
 export interface Request {
   readonly text: string
   readonly values: readonly (Buffer | null | undefined)[]
   readonly names: readonly string[] | null
   readonly isPrepared: boolean
-  /** 0: all at once. */
+  /** The page size, or 0 for no paging. */
   readonly pageSize: number
-  /** Set for a SELECT on a table whose views may answer it. */
+  /** Set for a SELECT that may be rewritten to use a view. */
   readonly rewrite?: RewriteCheck
 }
 
-/** How the answers with query rewrite on and off are compared. */
+/** Describes how to compare the results with query rewrite on and off. */
 export interface RewriteCheck extends Pick<Select, "isOrdered" | "isRepeatable"> {
   readonly views: readonly string[]
-  /** How many leading result columns are the partition key; 0: they do not show it. */
+  /** The number of leading result columns that form the partition key, or 0 if the result does not start with it. */
   readonly partitionColumns: number
-  /** Whether rewrite is switched off by ALTER MATERIALIZED VIEW as well. */
+  /** Whether to also turn rewrite off with ALTER MATERIALIZED VIEW. */
   readonly altersViews: boolean
 }
 
+/** One step of a world. Serialized in oracle recordings; property names and kinds are part of the format. */
 export type Step =
   | {
       readonly kind: "ask"
       readonly request: Request
-      /** The same without bound values; null: there is none. */ readonly literal: Request | null
+      /** The same request without bound values, or null if there is none. */ readonly literal: Request | null
     }
   | { readonly kind: "batch"; readonly type: number; readonly requests: readonly Request[] }
   | { readonly kind: "flush" }
@@ -76,28 +78,32 @@ export type Step =
       readonly view: Request
       readonly base: Request
       readonly keyCount: number
-      /** Of columns whose equal values may have other bytes in the view. */ readonly forms: readonly (KeyForm | null)[]
+      /** Per column, a function that normalises equal values, or null. */ readonly forms: readonly (KeyForm | null)[]
     }
   | {
       readonly kind: "index"
       readonly found: Request
       readonly all: Request
       readonly value: Value
-      /** Both name one partition, so both have its order. Absent: no. */
+      /** Whether both queries name one partition, so that their row order must match. Defaults to false. */
       readonly isOrdered?: boolean
     }
 
 export interface NextStep {
   readonly step: Step
-  /** What a refusal is counted under; null: it may be refused, such as a statement that was made for an older schema. */
+  /**
+   * The kind of statement, under which a rejection is counted. Null if the step is not counted, such as a statement
+   * that was prepared for an older schema.
+   */
   readonly production: string | null
-  /** To be called when it was not refused. */
+  /** The caller must call this if the step was not rejected. */
   readonly accepted: () => void
 }
 
 const PAGE_SIZES = [1, 2, 3, 7, 100]
 const REMEMBERED = 30
 
+/** Generates the steps of one world from a source of randomness. */
 export class World {
   readonly #choices: Choices
   readonly #model = new Model()
@@ -106,7 +112,7 @@ export class World {
   readonly #selects: Selects
   readonly #rewriteViews: RewriteViews
   readonly #first: Iterator<SchemaChange>
-  /** Prepared earlier, perhaps for another schema. */
+  /** Recently prepared requests. They are sent again later, possibly after the schema has changed. */
   readonly #prepared: Request[] = []
 
   constructor(random: Random, profile = EVERYTHING) {
@@ -123,7 +129,7 @@ export class World {
     if (this.#choices.profile.hasExtensions !== true) return
     yield* createWideTable(this.#choices, this.#model)
     const wide = this.#model.tables.at(-1) as Table
-    // Rows that the views are built from.
+    // Write some rows first, so that the views have data to backfill.
     for (let count = 0; count < 3; count++) {
       yield { text: literally(fillPartition(this.#choices, wide)).text, accepted: () => undefined }
     }
@@ -159,7 +165,7 @@ export class World {
       [3, () => this.#row()],
       [2, () => this.#view()],
       [hasExtensions ? 6 : 2, () => this.#index()],
-      // One takes Cassandra as long as fifty other statements.
+      // Schema changes are rarer when comparing servers, because one takes Cassandra as long as fifty other statements.
       [choices.profile.isComparable ? 1 : 3, () => this.#change(this.#changes.next())],
       [
         this.#prepared.length > 0 ? 3 : 0,
@@ -193,7 +199,10 @@ export class World {
     return this.#ask(select.fragment, this.#rewriteOf(select))
   }
 
-  /** What a request needs in order to be run with rewrite on and off; nothing when its table has no such view. */
+  /**
+   * Returns the `rewrite` field that makes a request run with rewrite on and off. Returns no field if the table has no
+   * rewrite view.
+   */
   #rewriteOf(select: Omit<Select, "fragment" | "isUnpaged">): Pick<Request, "rewrite"> {
     const { table, isOrdered, isRepeatable, showsPartitionKey = false } = select
     const views = this.#model.rewriteViewsOf(table).map(({ name }) => name)
@@ -202,7 +211,7 @@ export class World {
     return { rewrite: { views, isOrdered, isRepeatable, partitionColumns, altersViews: this.#choices.chance(5) } }
   }
 
-  /** A SELECT of plain columns, to be run with rewrite on and off. */
+  /** Marks a SELECT of plain columns to be run with rewrite on and off. */
   #checked(request: Request, table: Table, isOrdered: boolean): Request {
     return { ...request, ...this.#rewriteOf({ table, isOrdered, isRepeatable: true }) }
   }
@@ -218,7 +227,9 @@ export class World {
     return { step: { kind: "ask", request, literal }, production: productionOf(request.text), accepted }
   }
 
-  /** Each value written or bound, in the usual form or in another. */
+  /**
+   * Builds a request, choosing at random for each value between a literal and a bind marker, and between its encodings.
+   */
   #written(fragment: Fragment, pageSize: number): Request {
     const choices = this.#choices
     const percent = choices.one([0, 50, 100])
@@ -258,7 +269,7 @@ export class World {
     }
   }
 
-  /** Of the schema, which must be told whatever is in it. */
+  /** Returns a DESCRIBE or a query of a system table. These must succeed for any schema. */
   #question(): string {
     const choices = this.#choices
     const table = choices.one(this.#model.tables)
@@ -269,7 +280,7 @@ export class World {
       "DESCRIBE KEYSPACE",
       type === null ? "DESCRIBE TYPES" : `DESCRIBE TYPE ${type.name}`,
       ...(isComparable ? [] : [`SELECT * FROM ${choices.one(SYSTEM_TABLES)}`]),
-      // The others have ids and times in them.
+      // The other schema tables contain ids and timestamps, which differ between servers.
       ...[
         "columns",
         "types",
@@ -291,7 +302,8 @@ export class World {
     )
     const read = cql`SELECT ${table.columns.map(nameOf).join(", ")} FROM ${table.name} WHERE ${where}`
     const expected = [...row].map(([{ type }, { bytes }]) => {
-      // What has no element is not there.
+      // A non-frozen collection without elements reads back as null, and so does a non-frozen user type whose fields
+      // are all null.
       if (isMultiCellCollection(type) && bytes?.readInt32BE(0) === 0) return null
       return isMultiCell(type) && type.kind === "udt" && /^(ffffffff)*$/.test(bytes?.toString("hex") ?? "")
         ? null
@@ -317,7 +329,10 @@ export class World {
     }
   }
 
-  /** Finds a value by its index; the column is the first of both. */
+  /**
+   * Returns a step that looks up a value by index and compares the result with a scan. The indexed column comes first
+   * in both.
+   */
   #index(): NextStep {
     const indexes = this.#model.tables.flatMap((table) => table.indexes.map((index) => ({ table, ...index })))
     const index = this.#choices.maybe(
@@ -341,7 +356,7 @@ export class World {
   }
 }
 
-/** What every world begins with; USE is for each connection. */
+/** Returns the request that starts every world. USE_KEYSPACE must then be sent on each connection. */
 export function createKeyspace(replicationFactor: number): Request {
   return literally([
     `CREATE KEYSPACE ${KEYSPACE} WITH replication = {'class': 'SimpleStrategy', 'replication_factor': ${replicationFactor}}`,
@@ -353,7 +368,7 @@ export function literally(fragment: Fragment): Request {
   return { ...write(fragment, LITERAL), isPrepared: false, pageSize: 0 }
 }
 
-/** The words that say what kind of statement it is. */
+/** Classifies a statement by its leading keywords and its notable clauses. */
 function productionOf(text: string): string {
   const batch = /^BEGIN (?:\w+ )?BATCH/.exec(text)
   if (batch !== null) return "BATCH"

@@ -1,4 +1,4 @@
-// INSERT, INSERT JSON, UPDATE, DELETE and BATCH for the tables of the model.
+// Generates INSERT, INSERT JSON, UPDATE, DELETE and BATCH statements for the tables of the model.
 import { isMultiCell } from "../../data/cql-type.ts"
 import { nativeType } from "../../data/types/type-name.ts"
 import { jsonName, jsonText } from "../../cql/values/value-text.ts"
@@ -20,18 +20,18 @@ import {
 import { RandomValues } from "./random-values.ts"
 
 export interface WriteOptions {
-  /** IF: never within a batch of others. */
+  /** Whether the statement has an IF clause. Only a conditional batch may contain such a statement. */
   readonly conditional: boolean
-  /** Values of the partition key; null: any. */
+  /** The partition key values to use, or null for random ones. */
   readonly partition: readonly Value[] | null
-  /** USING TIMESTAMP: not in a batch that has one. */
+  /** Whether the statement may have USING TIMESTAMP. It may not inside a batch that has its own timestamp. */
   readonly timestamps: boolean
 }
 
 export interface Batch {
   readonly kind: "LOGGED" | "UNLOGGED" | "COUNTER"
   readonly statements: readonly Fragment[]
-  /** The statements have none of their own. */
+  /** Whether the batch has USING TIMESTAMP, in which case its statements have none. */
   readonly hasTimestamp: boolean
 }
 
@@ -52,7 +52,7 @@ export class Writes {
     this.#conditions = new Conditions(choices)
   }
 
-  /** REQUIRES: there is a table. */
+  /** Returns a random write. The model must have a table. */
   next(): Fragment {
     const choices = this.#choices
     const table = choices.one(this.#tables(() => true))
@@ -67,7 +67,7 @@ export class Writes {
     return this.#model.tables.filter((table) => table.base === null && test(table))
   }
 
-  /** An INSERT of a value for every column. */
+  /** Returns an INSERT that sets every column, together with the values it writes. */
   whole(table: Table): { readonly fragment: Fragment; readonly row: ReadonlyMap<Column, Value> } {
     const row = new Map(
       table.columns.map((column) => [
@@ -85,7 +85,8 @@ export class Writes {
   }
 
   #statement(table: Table, options: WriteOptions): Fragment {
-    // What a counter is that was deleted and counts again, nobody has promised.
+    // Counters are not deleted when comparing servers, because the value of a counter that is updated after a deletion
+    // is undefined.
     if (table.isCounter)
       return this.#choices.chance(85) || this.#choices.profile.isComparable
         ? this.#count(table, options)
@@ -116,7 +117,7 @@ export class Writes {
       : value
   }
 
-  /** A key's value as it is, or what a function makes of nothing. */
+  /** Returns a term for a key column: a plain value or, if any partition will do, sometimes a function call. */
   #keyTerm(column: Column, options: WriteOptions, table: Table): Fragment {
     const value = this.#key(column, options, table)
     return options.partition === null ? this.#terms.term(column.type, value) : [value]
@@ -138,7 +139,10 @@ export class Writes {
     return cql`INSERT INTO ${table.name} (${columns.map(nameOf).join(", ")}) VALUES (${join(terms, ", ")})${exists}${this.#using(options, true)}`
   }
 
-  /** Cassandra reads decimals in JSON as doubles. */
+  /**
+   * Whether INSERT JSON may be used. When comparing servers it is avoided for decimals, which Cassandra parses from
+   * JSON as doubles.
+   */
   #isWrittenAsJson(table: Table): boolean {
     return !this.#choices.profile.isComparable || !table.columns.some(({ type }) => hasDecimals(type))
   }
@@ -163,7 +167,7 @@ export class Writes {
   #using({ conditional, timestamps }: WriteOptions, withTtl: boolean): Fragment {
     const choices = this.#choices
     const parts: Fragment[] = []
-    // Small: what is written without a timestamp is always later.
+    // Explicit timestamps are small, so that writes without one are always newer.
     if (timestamps && !conditional && choices.chance(15))
       parts.push(cql`TIMESTAMP ${number("bigint", choices.between(1, 1000))}`)
     if (withTtl && choices.chance(10))
@@ -222,7 +226,7 @@ export class Writes {
       return cql`${name} = ${this.#terms.term(type, this.#values.nullable(type))}`
     const value = this.#values.of(type)
     if (type.kind === "list") {
-      // Setting an element reads the list first and is refused when there is none of the number.
+      // Setting an element by index is rare, because it is rejected if the list has no such element.
       return choices.weighted([
         [5, cql`${name} = ${name} + ${value}`],
         [4, cql`${name} = ${value} + ${name}`],
@@ -270,7 +274,7 @@ export class Writes {
       : [name]
   }
 
-  /** A partition, or a slice of it. */
+  /** Returns the WHERE clause of a partition deletion or a range deletion. */
   #range(table: Table, options: WriteOptions): Fragment {
     const choices = this.#choices
     const clustering = columnsOf(table, "clustering")
@@ -290,7 +294,7 @@ export class Writes {
     return join(where, " AND ")
   }
 
-  /** Statements that may be written together. */
+  /** Returns statements that are valid together in one batch. */
   batch(table: Table): Batch {
     const choices = this.#choices
     const isConditional = !table.isCounter && choices.profile.hasConditions && choices.chance(25)

@@ -1,8 +1,9 @@
-// One node of a real Apache Cassandra, to compare answers or speed with.
+// Runs one node of real Apache Cassandra, for comparing behaviour or speed.
 //
-// Its jars come from Maven Central (org.apache.cassandra:cassandra-all with all it needs, through the `mvn` command) into
-// node_modules/.cache, or from the directory that CASSANDRA_JARS names; its data goes to a temporary directory. It listens
-// on an address of its own, so that it may run beside a cluster of Belvedere. Needs Java 17 (or 11) and, the first time, Maven.
+// The jars come from the directory named by CASSANDRA_JARS, or else `mvn` downloads org.apache.cassandra:cassandra-all
+// and its dependencies from Maven Central into node_modules/.cache. Data goes to a temporary directory. The node
+// listens on its own address, so it can run alongside a Belvedere cluster. Requires Java 17 (or 11), and Maven for the
+// first run.
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { existsSync, mkdirSync, mkdtempSync, openSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -14,7 +15,7 @@ const CACHE = join(import.meta.dirname, "../../node_modules/.cache", `cassandra-
 const START_TIMEOUT_MS = 300_000
 const STOP_TIMEOUT_MS = 20_000
 
-/** Packages of the JDK that Cassandra reaches into. */
+/** Internal JDK packages that Cassandra needs access to. */
 const EXPORTS = [
   "java.base/jdk.internal.misc",
   "java.management.rmi/com.sun.jmx.remote.internal.rmi",
@@ -42,11 +43,11 @@ const OPENS = [
   "java.lang",
 ].map((name) => `java.base/${name}`)
 
-/** What differs with what it is started for: lines of cassandra.yaml, options of the JVM. */
+/** The configuration that depends on what Cassandra is used for: lines of cassandra.yaml, and JVM options. */
 interface Tuning {
   readonly settings: readonly string[]
   readonly java: readonly string[]
-  /** Absent: Cassandra's own. */
+  /** The main class or Java source file. Defaults to Cassandra's own daemon. */
   readonly main?: string
 }
 
@@ -55,7 +56,7 @@ const QUICK_TO_START: Tuning = {
   java: ["-Xms1G", "-Xmx1G", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dcassandra.unsafesystem=true"],
 }
 
-/** Idle workers spin, and one client needs one worker. */
+/** Tuning for a single client. It needs only one request thread, and idle worker threads waste CPU by spinning. */
 const ONE_CLIENT: Tuning = {
   settings: [
     "commitlog_segment_size: 8MiB",
@@ -90,17 +91,20 @@ export class Cassandra {
     this.#process = process
   }
 
-  /** Resolves when it answers. */
+  /** Starts a node tuned for quick startup, and resolves when it accepts connections. */
   static start(address: string, logins = false): Promise<Cassandra> {
     return Cassandra.#start(address, logins, QUICK_TO_START)
   }
 
-  /** The same for a long run of statements, one after the other. */
+  /** Starts a node tuned for a long sequence of statements from one client. */
   static startForOneClient(address: string): Promise<Cassandra> {
     return Cassandra.#start(address, false, ONE_CLIENT)
   }
 
-  /** The same for benchmarks: with the optimizing compiler, G1 and memtables off the heap. `heap` as -Xmx takes it. */
+  /**
+   * Starts a node tuned for benchmarks, with the optimizing compiler, G1 and off-heap memtables. `heap` is the value
+   * for -Xmx.
+   */
   static startForSpeed(address: string, heap: string): Promise<Cassandra> {
     return Cassandra.#start(address, false, {
       settings: ["commitlog_segment_size: 32MiB", "memtable_allocation_type: offheap_objects"],
@@ -159,7 +163,7 @@ export class Cassandra {
     rmSync(this.#directory, { recursive: true, force: true })
   }
 
-  /** The end of what it has said. */
+  /** Returns the last part of Cassandra's log and console output. */
   #log(): string {
     const logs = ["system.log", "out.txt"].map((name) => join(this.#directory, name)).filter((path) => existsSync(path))
     return logs.map((path) => readFileSync(path, "utf8").slice(-2000)).join("\n")
@@ -202,7 +206,7 @@ function findJars(): string {
   return lib
 }
 
-/** What is granted counts at once. */
+/** Settings that enable authentication and authorisation. Caching is off, so that grants take effect immediately. */
 const LOGINS = [
   "authenticator: PasswordAuthenticator",
   "authorizer: CassandraAuthorizer",
@@ -214,7 +218,7 @@ const LOGINS = [
   "credentials_validity: 0ms",
 ]
 
-/** Everything CQL can do is switched on; what only makes it slow to start is off. */
+/** Returns cassandra.yaml. It enables every CQL feature, and disables whatever only slows down startup. */
 function settings(directory: string, address: string, logins: boolean, tuning: Tuning): string {
   const data = join(directory, "data")
   return `${[
@@ -271,7 +275,7 @@ function javaArguments(directory: string, jars: string): string[] {
     `-Dlogback.configurationFile=file://${directory}/conf/logback.xml`,
     `-Dcassandra.logdir=${directory}`,
     `-Dcassandra.storagedir=${directory}/data`,
-    // Schema changes are most of its work otherwise: nobody needs them after it has ended.
+    // Flushing schema changes would dominate the running time, and the data is discarded after the run anyway.
     "-Dcassandra.test.flush_local_schema_changes=false",
     "-Dcassandra.skip_wait_for_gossip_to_settle=0",
     "-Dcassandra.ring_delay_ms=1000",

@@ -1,13 +1,17 @@
-// Answers as they are compared: what one server says by chance, or leaves out on purpose, is alike.
+// Normalises responses before they are compared, by removing accidental differences and the warnings that Belvedere
+// deliberately omits.
 
-/** Warnings of Cassandra's that are left out on purpose: COMPAT.md's `no-view-warning` and `no-use-warning`. */
+/** Cassandra warnings that Belvedere deliberately omits. See `no-view-warning` and `no-use-warning` in COMPAT.md. */
 const LEFT_OUT = /^warning: (Materialized views are experimental|`USE <keyspace>` with prepared statements)/
 
 export function withoutWarnings(lines: readonly string[]): string[] {
   return lines.filter((line) => !LEFT_OUT.test(line))
 }
 
-/** Lists that come in the order of a Java hash table are sorted, and addresses of Java objects left out. */
+/**
+ * Removes the omitted warnings and Java object addresses, and sorts the lists that Cassandra prints in hash table
+ * order.
+ */
 export function comparable(lines: readonly string[]): string[] {
   return withoutWarnings(lines).map((line) =>
     !/signatures: |tojson|@| ,/.test(line)
@@ -23,7 +27,7 @@ export function comparable(lines: readonly string[]): string[] {
                 .join(", ") +
               after,
           )
-          // Called by the name that was used first for the type, since the server began.
+          // Cassandra reports whichever spelling of the function was first used for the type since it started.
           .replaceAll("system.tojson(", "system.to_json(")
           .replaceAll(/@[0-9a-f]{6,8}\b/g, "@")
           .replaceAll(/\b(\w+(?: ,\w+)+)/g, (list) => list.split(" ,").toSorted().join(" ,")),

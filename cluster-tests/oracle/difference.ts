@@ -1,20 +1,24 @@
-// Two answers to one question, and what rules want to know of them (named-differences.ts).
+// Two different responses to the same request, and the helpers that the rules in named-differences.ts use to examine
+// them. `ours` is Belvedere's response and `theirs` is Cassandra's.
 import { type Answered, type Question, refusalOf } from "./questions.ts"
 
 export interface Difference {
   readonly question: Question
-  /** As it is printed. */
+  /** The statement text, as shown in reports. */
   readonly statement: string
   readonly ours: readonly string[]
   readonly theirs: readonly string[]
-  /** What was asked before it in its world. */
+  /** The earlier requests of the same world, with Cassandra's responses. */
   readonly history: readonly Answered[]
 }
 
-/** `heading`: name and type of the column, by Cassandra. Headings are cells as well. */
+/**
+ * A test on a pair of differing cells. `heading` is the column's name and type according to Cassandra. Header cells are
+ * tested too.
+ */
 export type CellTest = (ours: string, theirs: string, heading: string) => boolean
 
-/** Both have answered with as many rows and columns, and all cells that differ pass the test. */
+/** Whether both responses are results of the same shape, in which every pair of differing cells passes `test`. */
 export function differsOnlyIn({ ours, theirs }: Difference, test: CellTest): boolean {
   if (ours.length !== theirs.length || refusalOf(ours) !== "" || refusalOf(theirs) !== "") return false
   const headings = cellsOf(theirs.find((line) => !line.startsWith("warning: ")))
@@ -35,7 +39,10 @@ export function cellsOf(line = ""): string[] {
   return line.split(" | ")
 }
 
-/** The changes of the schema that were accepted, a line each. The generator uses no name twice. */
+/**
+ * Returns the accepted schema changes, one per line. The generator never reuses a name, so a text search in them is
+ * unambiguous.
+ */
 export function schemaText({ history }: Difference): string {
   return history
     .filter(({ theirs }) => /^(created|updated|dropped) /.test(theirs.at(-1) ?? ""))
@@ -43,10 +50,13 @@ export function schemaText({ history }: Difference): string {
     .join("\n")
 }
 
-/** A column's name as the generator writes it. */
+/** A pattern for the column names that the generator produces. */
 export const NAME = String.raw`(?:"[A-Za-z]\d+(?: x|""q)?"|\b[a-z]\d+\b)`
 
-/** Columns behind whose name the schema has this, also by the names that they got later. */
+/**
+ * Returns the columns whose name is followed in the schema by the pattern `suffix`, such as a type. Includes the names
+ * that they were later renamed to.
+ */
 export function columnsWith(difference: Difference, behind: string): string[] {
   const schema = schemaText(difference)
   const names = [...schema.matchAll(new RegExp(`(${NAME}) (?=${behind})`, "g"))].map(([, name]) => name as string)

@@ -1,5 +1,6 @@
-// The generator's statements on two servers: ours is asked what a transcript of the other has (transcript.ts). What differs is
-// named by COMPAT.md and counted, or it is a find: cut down to the few steps that show it.
+// Differential testing of generated statements. It replays a transcript of Cassandra's responses (transcript.ts)
+// against Belvedere. A difference that COMPAT.md names is only counted. Any other is a finding, and is shrunk to the
+// few steps that reproduce it.
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 import { kindOf } from "../generator/campaign.ts"
 import { shrink, stepText } from "../generator/shrink.ts"
@@ -10,24 +11,25 @@ import { type Answered, Asked, type Question, refusalOf } from "./questions.ts"
 import { type Entry, type OtherServer, keptTranscript, transcriptOfSteps, transcriptOfWorld } from "./transcript.ts"
 
 const SHRINK_MS = 45_000
-/** Every SELECT, one after the other, where several nodes of ours are asked. */
+/** With several Belvedere nodes, each SELECT runs once with each of these page sizes. */
 const PAGE_SIZES = [1, 2, 3, 5, 100]
 
 export interface DifferentialOptions {
-  /** Of the first world; the next has the next. */
+  /** The seed of the first world. Later worlds use consecutive seeds. */
   readonly seed: number
   readonly statements: number
   readonly other: OtherServer
-  /** Of ours: with several every SELECT is asked in pages of every size. */
+  /** The number of Belvedere nodes. With more than one, each SELECT runs with every size in PAGE_SIZES. */
   readonly nodes: number
   readonly shrinks: boolean
-  /** Where transcripts are kept; null: nowhere. */
+  /** A directory in which transcripts are cached, or null for no cache. */
   readonly directory: string | null
   readonly onFind?: (find: Find) => void
-  /** Gets each world's questions with the other server's answers, up to the first that differs without a name. */
+  /** Receives each world's transcript, cut off before the first difference that COMPAT.md does not name. */
   readonly onWorld?: (seed: number, transcript: readonly Entry[]) => void
 }
 
+/** A difference that COMPAT.md does not name, with the steps that lead to it. */
 export interface Find {
   readonly seed: number
   readonly kind: string
@@ -36,20 +38,20 @@ export interface Find {
 }
 
 export interface Tally {
-  /** Compared, without the looks at tables. */
+  /** The statements compared, excluding the table scans that check writes. */
   statements: number
-  /** Statements that were not asked of us. */
+  /** The statements that were not sent to Belvedere. */
   leftOut: number
   worlds: number
-  /** Worlds that ended early, because the servers held different things. */
+  /** The worlds that ended early because the servers' data had diverged. */
   parted: number
-  /** By the name in COMPAT.md. */
+  /** Counts of intentional differences, by their name in COMPAT.md. */
   readonly named: Map<string, number>
-  /** By kind. */
+  /** Counts of unexpected differences, by kind. */
   readonly found: Map<string, number>
 }
 
-/** A step as both have answered it. */
+/** A step of the transcript, and the differences in Belvedere's responses to it. */
 export interface Compared {
   readonly entry: Entry
   readonly differences: readonly Difference[]
@@ -73,7 +75,7 @@ export async function compareServers(options: DifferentialOptions): Promise<Tall
   return tally
 }
 
-/** Asks a new cluster of ours, up to the step after which the servers hold different things. */
+/** Replays the transcript on a new simulated cluster. Stops after a step that makes the servers' data diverge. */
 export async function compareWith(transcript: readonly Entry[], seed: number, nodes: number): Promise<Compared[]> {
   const backEnd = await SimulatedBackEnd.start({
     seed,
@@ -89,7 +91,7 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
     const differences: Difference[] = []
     for (const { question, theirs } of answers) {
       if (isLeftOut({ question, theirs })) continue
-      // Simulated time stands still otherwise, and the order of writes is that of their times.
+      // Advance simulated time, which otherwise stands still, so that successive writes get increasing timestamps.
       await backEnd.sleep(1)
       for (const pageSize of pageSizesOf(question, nodes)) {
         const ours = (await asked.ask(question, pageSize)).map((line) =>
@@ -127,13 +129,16 @@ export async function compareWith(transcript: readonly Entry[], seed: number, no
   return compared
 }
 
-/** One has refused a change that the other has made: tables that differ afterwards are no news. */
+/** Whether only one server applied a change. Their data has then diverged, so later differences would mean nothing. */
 function isOneSided({ statement, ours, theirs }: Difference): boolean {
   const isMade = (lines: readonly string[]): boolean => !isRefused(lines) && !isNotApplied(lines)
   return !/^(SELECT|DESCRIBE)/.test(statement) && isMade(ours) !== isMade(theirs)
 }
 
-/** A write that only we might make would end its world. And a read that has taken Cassandra too long, or cannot be read, has nothing to compare with. */
+/**
+ * Whether to skip a request. A write that only Belvedere might accept would end the world early. A response that timed
+ * out in Cassandra, or cannot be decoded, leaves nothing to compare with.
+ */
 function isLeftOut({ question, theirs }: Answered): boolean {
   if (/^error (readTimeout|unreadable)/.test(refusalOf(theirs))) return true
   return /^(INSERT|UPDATE|DELETE|BEGIN)/.test(question.requests[0]?.text ?? "") && isRefusedByCassandraAlone(theirs)
@@ -145,7 +150,10 @@ function pageSizesOf({ requests: [request] }: Question, nodes: number): readonly
     : [null]
 }
 
-/** Gives the first of each kind in this world: one kind can have several causes. */
+/**
+ * Adds a world to the tally, and returns its first finding of each kind. Kinds are reported again for each world,
+ * because one kind can have several causes.
+ */
 function counted(compared: readonly Compared[], seed: number, tally: Tally): Find[] {
   const finds: Find[] = []
   compared.forEach(({ entry, differences }, index) => {
@@ -162,7 +170,7 @@ function counted(compared: readonly Compared[], seed: number, tally: Tally): Fin
   return finds
 }
 
-/** The fewest steps that still show a difference of the kind. */
+/** Returns the fewest steps that still produce a difference of the same kind. */
 function shrunk({ seed, kind, steps }: Find, { other, nodes }: DifferentialOptions): Promise<readonly Step[]> {
   const deadlineMs = performance.now() + SHRINK_MS
   const replay = async (some: readonly Step[]): Promise<string | null> => {
@@ -185,7 +193,7 @@ function isRefused(lines: readonly string[]): boolean {
   return refusalOf(lines) !== ""
 }
 
-/** Which statement, and what is different about its answers, without names and values. */
+/** Classifies a difference by the type of statement and the way the responses differ, ignoring names and values. */
 export function kindOfDifference({ statement, ours, theirs }: Difference): string {
   const production = / after (\w+(?: \w+)?)/.exec(statement)?.[0] ?? /^\w+(?: \w+)?/.exec(statement)?.[0] ?? ""
   const word =
@@ -208,7 +216,7 @@ export function kindOfDifference({ statement, ours, theirs }: Difference): strin
   return `${word}: value of ${kindOf((header[column] ?? "").replaceAll(/\((?:[^()]|\([^()]*\))*\)/g, "()"))}`
 }
 
-/** The first column that is called or typed otherwise. */
+/** Describes the first column whose name or type differs. */
 function firstOther(ours = "", theirs = ""): string {
   const [mine, other] = [ours.split(" | "), theirs.split(" | ")]
   const at = other.findIndex((cell, index) => cell !== mine[index])

@@ -1,15 +1,17 @@
 // Compares Belvedere with a real Cassandra on generated statements (differential.ts):
 //
-//   node cluster-tests/oracle/generated.ts [--seed N] [--statements N] [--nodes 3] [--at ADDRESS[:PORT]] [--keep DIRECTORY] [--quick] [--record]
+//   node cluster-tests/oracle/generated.ts [--seed N] [--statements N] [--nodes 3] [--at ADDRESS[:PORT]]
+//     [--keep DIRECTORY] [--quick] [--record]
 //
-// Prints what differs, by kind, with the few statements that show it, and what COMPAT.md names, by name. Exits with 1 when
-// anything differs that has no name.
+// Prints each kind of unexpected difference with the few statements that reproduce it, and counts the differences that
+// COMPAT.md names. Exits with 1 if there is an unexpected difference.
 //
-//   --nodes   so many of ours; every SELECT is asked in pages of every size
-//   --keep    Cassandra's answers are kept there by seed, and those that are there are not asked again
-//   --quick   does not look for the fewest statements
-//   --record  writes the answers to recorded.jsonl.gz, of each world up to the first that differs without a name:
-//             recorded.test.ts asks the same of us, without Cassandra
+//   --nodes   the number of Belvedere nodes; with several, each SELECT runs with several page sizes
+//   --at      uses a server that is already running, and drops all its keyspaces
+//   --keep    caches Cassandra's responses in this directory by seed, and reuses those already there
+//   --quick   does not shrink the findings
+//   --record  writes Cassandra's responses to recorded.jsonl.gz, each world up to its first unexpected difference;
+//             recorded.test.ts replays them without Cassandra
 import { parseArgs } from "node:util"
 import { CASSANDRA_VERSION, Cassandra } from "./cassandra.ts"
 import { compareServers, findText } from "./differential.ts"

@@ -1,5 +1,9 @@
-// Differences on purpose, as far as the generator meets them: each name is one of COMPAT.md's, and its rule knows the
-// difference by what both servers say. A rule is as narrow as its name: whatever else differs fails the run.
+// Recognises the intentional differences from Cassandra that generated statements can hit. Each rule is named after an
+// entry in COMPAT.md, and identifies it from the two responses. Rules are kept as narrow as possible, because only a
+// difference that matches no rule fails the run.
+//
+// The patterns rely on the generator's name prefixes: t for tables, w for views, u for user types, k for partition key
+// columns, c for clustering columns and r for renamed key columns.
 import { hash } from "node:crypto"
 import {
   type CellTest,
@@ -21,11 +25,11 @@ const FROZEN_ARGUMENT =
   /^error invalid: Type error: (\(frozen<.* of function ks\.f\d+ of type |.* argument 1 of function system\.mask_replace of type (frozen<)?(list<|set<|map<|u\d))/s
 const REFUSED_DESCENDING =
   /^error invalid: (Invalid call to function system\.(cast_as_\w+|_negate), none|.+ cannot be cast to |the '.' operation is not supported between .*[crCR]\d[^,]*[[.]|Cannot infer type for term [[({]+[crCR]\d[^,]*[[.]|Cannot use CONTAINS (KEY on non-map|on non-collection) column |Function system\.\w+ requires an? .*argument.*, but found argument |Type error: .* cannot be passed as argument \d+ of function system\.token )/s
-/** The beginning of a type, up to any of its parts. */
+/** Matches the start of a type, up to any of its component types. */
 const WITHIN_TYPE = String.raw`(?:[a-z]+[<>,][<>,\d ]*)*`
 const STATIC = String.raw`(?:\w+[<>,][<>,\d ]*)*\w* ?\bstatic`
 const TIME_OF_ELEMENT = /\b(writetime|ttl)\([^()[]+\[/
-/** What the generator gets wrong, mostly by values. */
+/** The errors that generated statements commonly cause, mostly through invalid values. */
 const WRONG_VALUES = [
   /The floor function starting time/,
   /The floor .*cannot be computed for the \S+/,
@@ -48,10 +52,10 @@ const WRONG_VALUES = [
   /Cannot index value of size/,
 ]
 
-/** Of single cells: an answer may have several kinds of them. */
+/** Rules that apply to single cells. One response may contain several kinds of differing cells. */
 const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>> = {
   "mask-timeuuid": () => (_ours, _theirs, heading) => heading.includes("db.marshal.LegacyTimeUUIDType'"),
-  // Cassandra's bytes have a length of -1 in them.
+  // Cassandra's serialized value contains an element of length -1.
   "null-in-literals": (difference) => (ours, theirs, heading) =>
     /^SELECT(.*[ (]| )[[{]/s.test(difference.statement) &&
     (/0x[0-9a-f]*ffffffff[0-9a-f]* \(no /.test(theirs) ||
@@ -83,7 +87,7 @@ const CELL_RULES: Readonly<Record<string, (difference: Difference) => CellTest>>
 }
 
 const RULES: Readonly<Record<string, Rule>> = {
-  // A replica that fails has met one as well.
+  // A read or write failure also means a Java exception, thrown on the replica.
   "java-exceptions": ({ theirs }) =>
     JAVA_EXCEPTION.test(refusalOf(theirs)) || /^error (read|write)Failure: /.test(refusalOf(theirs)),
   "descending-columns": (difference) =>
@@ -152,13 +156,16 @@ const RULES: Readonly<Record<string, Rule>> = {
 
 export const NAMES: readonly string[] = Object.keys({ ...RULES, ...CELL_RULES })
 
-/** Null: nothing on purpose, as no error of our server is. */
+/**
+ * Returns the difference's name in COMPAT.md, or null if it is not intentional. It never is if Belvedere returned an
+ * error other than invalid, syntax or functionFailure.
+ */
 export function nameOfDifference(difference: Difference): string | null {
   if (/^error (?!invalid|syntax|functionFailure)/.test(refusalOf(difference.ours))) return null
   return Object.entries(RULES).find(([, rule]) => rule(difference))?.[0] ?? nameOfCells(difference)
 }
 
-/** That of the last cell, when all that differ have one. */
+/** If every differing cell matches a cell rule, returns the last cell's rule name, and otherwise null. */
 function nameOfCells(difference: Difference): string | null {
   let name: string | null = null
   const isNamed: CellTest = (...cell) => {
@@ -168,12 +175,12 @@ function nameOfCells(difference: Difference): string | null {
   return differsOnlyIn(difference, isNamed) ? name : null
 }
 
-/** Refusals that have a name whatever we answer. */
+/** Whether Cassandra's response is a rejection that counts as an intentional difference however Belvedere responds. */
 export function isRefusedByCassandraAlone(theirs: readonly string[]): boolean {
   return [JAVA_EXCEPTION, UNRESOLVED_CALL, FROZEN_ARGUMENT].some((pattern) => pattern.test(refusalOf(theirs)))
 }
 
-/** Not one mistake in other words. */
+/** Whether the servers report two different errors in the statement, rather than one error in different words. */
 function isAnotherMistake({ ours, theirs }: Difference): boolean {
   const [mine, other] = [ours, theirs].map((lines) =>
     WRONG_VALUES.map((pattern) => pattern.exec(refusalOf(lines))?.[0]).find((found) => found !== undefined),
@@ -181,7 +188,7 @@ function isAnotherMistake({ ours, theirs }: Difference): boolean {
   return mine !== undefined && other !== undefined && mine !== other
 }
 
-/** Ours was cut to a third of what a [string] holds, and one begins with the other. */
+/** Whether Belvedere cut its message to a third of the [string] limit, and one message is a prefix of the other. */
 function isMessageCutElsewhere({ ours, theirs }: Difference): boolean {
   const [mine, other] = [refusalOf(ours), refusalOf(theirs)]
   return (
@@ -212,7 +219,7 @@ function isConditionOnMap(difference: Difference): boolean {
   )
 }
 
-/** Cassandra shows a row of which it has read no regular column; we show none, or the static row alone. */
+/** Whether Cassandra's failed condition returns a row with no regular column read, while ours omits that row. */
 function isRowBesideStatics(difference: Difference): boolean {
   const { ours, theirs } = difference
   if (!isNotApplied(ours) || !isNotApplied(theirs) || theirs.length !== 2) return false
@@ -228,7 +235,7 @@ function isAnsweredByBoth({ ours, theirs }: Difference): boolean {
   return !refusalOf(ours) && !refusalOf(theirs) && ours[0] === theirs[0]
 }
 
-/** The same rows, unless a LIMIT has chosen among them. */
+/** Whether the results have the same rows in another order. With a LIMIT, only the row count must match. */
 function isOtherOrder(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   return (
@@ -238,7 +245,7 @@ function isOtherOrder(difference: Difference): boolean {
   )
 }
 
-/** Columns with a storage-attached index that the statement restricts. */
+/** Returns the columns that the statement restricts and that have a storage-attached index. */
 function searchedColumns(difference: Difference): string[] {
   const where = difference.statement.split(" WHERE ")[1] ?? ""
   const indexed = [...schemaText(difference).matchAll(/\(([^()]+)\)+ USING 'sai'/g)].map(([, name]) => name as string)
@@ -250,7 +257,7 @@ function isFilterBesideIndex(difference: Difference): boolean {
     columnsWith(difference, types).some((name) => new RegExp(` ${name} (${operators})`).test(difference.statement))
   if (refusalOf(difference.theirs).startsWith("error invalid: Use of ANN OF "))
     return !difference.statement.includes(" ANN OF ")
-  // A row that it should not have found may be one that the selection fails on.
+  // Cassandra may also fail, if it evaluates the selection on a row that it should have filtered out.
   const isOfRows =
     isAnsweredByBoth(difference) ||
     (!refusalOf(difference.ours) && WRONG_VALUES.some((pattern) => pattern.test(refusalOf(difference.theirs))))
@@ -262,7 +269,7 @@ function isFilterBesideIndex(difference: Difference): boolean {
   )
 }
 
-/** The rows that we alone have, if nothing else differs; otherwise none. */
+/** Returns the rows that only Belvedere returned, provided that nothing else differs. Otherwise returns no rows. */
 function rowsOnlyHere(difference: Difference): string[] {
   const { ours, theirs } = difference
   const isRestAlike =
@@ -270,7 +277,7 @@ function rowsOnlyHere(difference: Difference): string[] {
   return isRestAlike ? ours.filter((line) => !theirs.includes(line)) : []
 }
 
-/** Undefined: the column is not shown. */
+/** Returns the row's cell for the named column, or undefined if the result lacks that column. */
 function cellOf({ ours }: Pick<Difference, "ours">, row: string, name: string): string | undefined {
   return cellsOf(row)[cellsOf(ours[0]).findIndex((heading) => heading.startsWith(`${unquoted(name)} `))]
 }
@@ -283,7 +290,7 @@ function isSearchOverEmptyValue(difference: Difference): boolean {
   return rows.length > 0 && rows.every((row) => bounded.some((name) => cellOf(difference, row, name) === "empty"))
 }
 
-/** Every row that only one has shows an IPv4 address where a limit is of IPv6, or the reverse. */
+/** Whether every row that only one server returned has an IPv4 address against an IPv6 bound, or the reverse. */
 function isRangeOfMixedAddresses(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   const rows = [...ours, ...theirs].filter((line) => ours.includes(line) !== theirs.includes(line))
@@ -300,13 +307,13 @@ function isRangeOfMixedAddresses(difference: Difference): boolean {
   )
 }
 
-/** In JSON, Cassandra shows a null number within a list of columns as "". */
+/** Normalises Cassandra's JSON, which shows a null number in a list of columns as "". */
 function withoutNullNumbers(difference: Difference, json: string): string {
   const number = `(?:${columnsWith(difference, "decimal|varint").join("|")})`
   return json.replaceAll(new RegExp(String.raw`("\[${number}(?:, ${number})*\]": )\[""(?:, "")*\]`, "g"), "$1[]")
 }
 
-/** A view whose partition key has a clustering column of its table, of a type whose equal values can have other bytes. */
+/** Whether a view is partitioned by a base clustering column whose equal values can differ in bytes, and so token. */
 function isTokenOfKeyForm(difference: Difference): boolean {
   const key = viewKeyOf(difference)
   const hasForms = columnsWith(difference, String.raw`${WITHIN_TYPE}(?:decimal|tuple|u\d)`).some(
@@ -315,7 +322,7 @@ function isTokenOfKeyForm(difference: Difference): boolean {
   return hasForms && followsFromTokens(difference)
 }
 
-/** Cassandra has shown a zero with an exponent in a column of the view's partition key: here that is the partition of 0. */
+/** Whether Cassandra has returned a zero with an exponent in a view's partition key. Belvedere treats it as 0. */
 function isViewOfTwoZeros(difference: Difference): boolean {
   const keys = columnsWith(difference, "decimal").filter(
     (name) => viewKeyOf(difference).includes(name) && concerns(difference, name),
@@ -325,7 +332,10 @@ function isViewOfTwoZeros(difference: Difference): boolean {
   return isAnsweredByBoth(difference) && [difference, ...difference.history].some(showsZero)
 }
 
-/** Cassandra has not read the row of a list: it refuses, or shows the partition's first row for a condition on static columns. */
+/**
+ * Whether, in a conditional batch, Cassandra failed to read the row that holds a list. It then rejects the batch, or
+ * returns the partition's first row for a condition on static columns.
+ */
 function isListBesideConditions(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
   if (!/ IF /.test(statement) || !statement.includes(";")) return false
@@ -351,7 +361,7 @@ function isListBesideConditions(difference: Difference): boolean {
   )
 }
 
-/** The partition key of the view that is read; empty for a table. */
+/** Returns the partition key columns of the view that the statement reads, or none if it reads a table. */
 function viewKeyOf(difference: Difference): string[] {
   return (
     new RegExp(String.raw`VIEW ${/ FROM (w\d+)/.exec(difference.statement)?.[1]} AS .* PRIMARY KEY \(\((.*?)\)`)
@@ -360,15 +370,18 @@ function viewKeyOf(difference: Difference): string[] {
   )
 }
 
-/** A partition with another token would explain it. */
+/** Whether a partition with a different token would explain the difference. */
 function followsFromTokens(difference: Difference): boolean {
   const { statement, ours, theirs } = difference
-  // Columns beside an aggregate are those of the first row.
+  // Plain columns selected alongside an aggregate come from the first row, which depends on token order.
   const isOneGroup = ours.length <= 3 && ours.length === theirs.length && /\b(count|min|max|sum|avg)\(/i.test(statement)
   return isAnsweredByBoth(difference) && (statement.includes("token(") || isOneGroup || isOtherOrder(difference))
 }
 
-/** `behind`: what follows its DROP in the schema. `tables`: finds those that count. */
+/**
+ * Whether the difference involves a column that was dropped and added again. `suffix` is a pattern for the schema text
+ * after its DROP, and `tables` captures the tables to which the rule applies.
+ */
 function isOfReaddedColumn(difference: Difference, behind: string, tables: RegExp): boolean {
   const schema = schemaText(difference)
   const counted = new Set([...schema.matchAll(tables)].map(([, table]) => table))
@@ -379,7 +392,7 @@ function isOfReaddedColumn(difference: Difference, behind: string, tables: RegEx
   )
 }
 
-/** In bytes, and in what `mask_hash` makes of them. */
+/** Clears the sign bit of NaNs, both in raw bytes and in their `mask_hash` digests. */
 function withoutSignsOfNaN(cell: string): string {
   const hashOf = (bytes: string): string => hash("sha256", Buffer.from(bytes, "hex"))
   return ["c00000", "f8000000000000"].reduce(
@@ -399,18 +412,21 @@ function unquoted(name: string): string {
   return name.replaceAll(/"("?)/g, "$1")
 }
 
-/** Decimals of one scale by less than a half (Cassandra rounds at the scale that it has seen so far), floating numbers by their last bits. */
+/**
+ * Whether the values differ only by rounding. Decimals must have the same scale and differ by less than 0.5, since
+ * Cassandra rounds at the scale it has seen so far. Doubles may differ in their last bits.
+ */
 function isRoundedOtherwise(ours: string, theirs: string, heading: string): boolean {
   const distance = Math.abs(Number(ours) - Number(theirs))
-  // An average halfway between two whole numbers goes to the even one here.
+  // Belvedere rounds an average halfway between two integers to the even one.
   if (/avg\(.*\) decimal$/.test(heading) && /^-?\d*[02468]$/.test(ours) && /^-?\d+$/.test(theirs)) return distance === 1
-  // A double does not hold all digits: where it shows no distance, those before the point must be the same.
+  // A double cannot hold all digits. If the values are equal as doubles, require their integer parts to match.
   const isNear = distance > 0 ? distance < 0.5 : ours.includes(".") && ours.split(".")[0] === theirs.split(".")[0]
   if (heading.endsWith(" decimal")) return isNear && ours.split(".")[1]?.length === theirs.split(".")[1]?.length
   return heading.endsWith(" double") && distance > 0 && distance <= Math.abs(Number(ours)) * 1e-15
 }
 
-/** The statement looks a value of the column up, and it has an index. */
+/** Whether the column has an index and the statement looks up a value in it. */
 function isSearched(difference: Difference, name: string): boolean {
   return (
     new RegExp(String.raw`INDEX .*\(${name}\)`).test(schemaText(difference)) &&
@@ -444,7 +460,7 @@ function isPartOfPartitionByStaticIndex(difference: Difference): boolean {
   )
 }
 
-/** Other bytes have another token. */
+/** Whether only rows with a NaN in the partition key differ. A NaN with different bytes has a different token. */
 function isPartitionOfNaN(difference: Difference): boolean {
   const { ours, theirs } = difference
   const keys = columnsWith(difference, "float|double").filter((name) => /^"?[kr]/i.test(name))
@@ -452,7 +468,7 @@ function isPartitionOfNaN(difference: Difference): boolean {
   return keys.some((name) => concerns(difference, name)) && others(ours) === others(theirs)
 }
 
-/** Cassandra has shown a NaN of a column of the view's partition key, now or earlier. */
+/** Whether a NaN in a view's partition key, in this or an earlier Cassandra response, explains the difference. */
 function isViewPartitionOfNaN(difference: Difference): boolean {
   const keys = columnsWith(difference, "float|double").filter((name) => viewKeyOf(difference).includes(name))
   const showsNaN = ({ question, theirs }: Answered): boolean =>
@@ -461,7 +477,7 @@ function isViewPartitionOfNaN(difference: Difference): boolean {
   return keys.length > 0 && followsFromTokens(difference) && [difference, ...difference.history].some(showsNaN)
 }
 
-/** With the very type that it had. */
+/** Whether Cassandra alone rejects re-adding a column with exactly the user type that it had before. */
 function isUserTypeAddedAgain(difference: Difference): boolean {
   const column = /^ALTER TABLE \w+ ADD (.*<u\d+>.*)/.exec(difference.statement)?.[1]
   return (
@@ -472,7 +488,7 @@ function isUserTypeAddedAgain(difference: Difference): boolean {
   )
 }
 
-/** Cassandra's index of a partition key column lacks rows without clusterings, and nothing else, of a table that has lost a partition. */
+/** Whether Cassandra's index on a partition key column misses only static rows, after a partition deletion. */
 function isStaticRowAfterDeletion(difference: Difference): boolean {
   const { statement, history, ours, theirs } = difference
   const table = / FROM (t\d+)/.exec(statement)?.[1]
@@ -480,7 +496,8 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   const isStaticRow = (line: string, _: number, [headings]: readonly string[]): boolean =>
     cellsOf(line)[cellsOf(headings).findIndex((heading) => /^c\d/i.test(heading))] === "null"
   const others = ours.filter((line, at) => theirs.includes(line) || !isStaticRow(line, at, ours))
-  // Where the selection does not tell which rows they are, Cassandra's own look at the table must have shown one.
+  // If the selection does not reveal which rows are static, an earlier scan of the table in Cassandra must have shown
+  // one.
   const hasTheirs = ours.length > theirs.length ? theirs.every((line) => ours.includes(line)) : isOtherOrder(difference)
   const wasShown =
     !statement.startsWith("SELECT * ") &&
@@ -497,7 +514,10 @@ function isStaticRowAfterDeletion(difference: Difference): boolean {
   )
 }
 
-/** Cassandra's index of a partition key column lacks rows of its own last reading of the whole table, after a deletion, a search and a write with a timestamp. */
+/**
+ * Whether Cassandra's index on a partition key column misses rows that its own last full scan returned. This happens
+ * after a deletion, an index lookup, and a write with an explicit timestamp.
+ */
 function isOlderRowAfterDeletion(difference: Difference): boolean {
   const { statement, history } = difference
   const [, whole, table, name = ""] =
@@ -544,7 +564,7 @@ function isOfAlteredTypeInVector(difference: Difference): boolean {
   )
 }
 
-/** The statement or its answer has the column. */
+/** Whether the column appears in the statement or at the start of Cassandra's response. */
 function concerns({ statement, theirs }: Pick<Difference, "statement" | "theirs">, name: string): boolean {
   return new RegExp(String.raw`\b${/\w+/.exec(name)?.[0]}\b`).test([statement, ...theirs.slice(0, 2)].join(" "))
 }
@@ -555,7 +575,7 @@ function isPageOfGroupsOfRows(difference: Difference): boolean {
   const hasNoClustering = new RegExp(String.raw`(TABLE|VIEW) ${table} .*PRIMARY KEY \(\([^)]*\)\)`).test(
     schemaText(difference),
   )
-  // With all keys at once it also calculates with rows behind the LIMIT.
+  // Cassandra processes all IN keys at once, so it also evaluates functions on rows beyond the LIMIT.
   const failsBehindLimit =
     statement.includes(" LIMIT ") && !refusalOf(ours) && refusalOf(theirs).startsWith("error functionFailure")
   return (

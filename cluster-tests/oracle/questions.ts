@@ -1,5 +1,5 @@
-// What both servers are asked: requests as plain data, each with the time at which it is asked, so that what expires does
-// so on both, and so that a run can be written down and asked again.
+// The requests that differential tests send to both servers. They are plain data, so that a run can be recorded and
+// replayed. Each carries its own current time, so that TTLs expire identically on both servers.
 import { CONSISTENCY, ERROR_CODE } from "../../cql/errors.ts"
 import { OPCODE } from "../../cql/protocol/opcode.ts"
 import { type Answer, type BatchStatement, type QueryParameters, errorOf } from "../../cql/protocol/client-side.ts"
@@ -10,29 +10,33 @@ import type { Request, Step } from "../generator/world.ts"
 import { USE_KEYSPACE, createKeyspace } from "../generator/world.ts"
 import { comparable } from "./comparable.ts"
 
+/** One protocol request. Serialized in recordings; property names are part of the format. */
 export interface Question {
-  /** Several: a BATCH message of this type. */
+  /** One request, or the statements of a BATCH message if `batchType` is not null. */
   readonly requests: readonly Request[]
   readonly batchType: number | null
-  /** What the time is, for what expires. */
+  /** The current time, as used for TTL expiry. */
   readonly nowSeconds: number
-  /** Of what is written; null: the server's own. */
+  /** The timestamp of writes, or null to let the server assign it. */
   readonly timestampMicros: number | null
 }
 
-/** A question with what the other server has said. */
+/** A request and Cassandra's response to it. Serialized in recordings; property names are part of the format. */
 export interface Answered {
   readonly question: Question
   readonly theirs: readonly string[]
 }
 
 const MAX_PAGES = 3000
-/** After so many pages of its own size a question asks for all the rest in one. */
+/** After this many pages of the requested size, the remaining rows are fetched in pages of LARGE_PAGE_SIZE. */
 const SMALL_PAGES = 3
 const LARGE_PAGE_SIZE = 5000
 const FIRST_TIMESTAMP = 1_700_000_000_000_000
 
-/** The requests of a step, as questions at the time that has come. `count`: of the questions before it. */
+/**
+ * Converts a step into requests at the time `nowSeconds`. `count` is the number of earlier requests, which makes write
+ * timestamps increase.
+ */
 export function questionsOf(step: Step, count: number, nowSeconds: number, hasWriteTimes: boolean): Question[] {
   return requestsOf(step).map((requests, index) => ({
     requests,
@@ -42,7 +46,7 @@ export function questionsOf(step: Step, count: number, nowSeconds: number, hasWr
   }))
 }
 
-/** The line of an answer that refuses; empty: it was accepted. */
+/** Returns the error line of a response, or an empty string if the request was accepted. */
 export function refusalOf(lines: readonly string[]): string {
   return lines.find((line) => line.startsWith("error ")) ?? ""
 }
@@ -67,21 +71,21 @@ function requestsOf(step: Step): (readonly Request[])[] {
   }
 }
 
-/** One server and what is prepared there. */
+/** Sends requests to one server, and tracks the statements that are prepared on it. */
 export class Asked {
   readonly #backEnd: BackEnd
   readonly #inItsWords: (text: string) => string
-  /** By node and text. */
+  /** Prepared statements, keyed by node and statement text. */
   readonly #prepared = new Map<string, PreparedAnswer>()
   #turn = 0
 
-  /** `inItsWords`: statements as this server wants them. */
+  /** `translate` adapts the text of unprepared statements to this server. */
   constructor(backEnd: BackEnd, inItsWords = (text: string): string => text) {
     this.#backEnd = backEnd
     this.#inItsWords = inItsWords
   }
 
-  /** REQUIRES: no keyspace of the generator is there. */
+  /** Creates the generator's keyspace, which must not exist yet, and selects it on every node. */
   async begin(): Promise<void> {
     const { nodes, replicationFactor } = this.#backEnd
     for (let node = 1; node <= nodes; node++) {
@@ -98,14 +102,18 @@ export class Asked {
     await this.#backEnd.faults?.flush()
   }
 
-  /** The lines of golden files, those that mean the same alike; all pages as one. `pageSize`: of all pages, instead of the question's own. */
+  /**
+   * Sends a request and returns the response as normalised golden file lines, with all pages combined. `pageSize`
+   * overrides the request's own page size for every page.
+   */
   async ask(question: Question, pageSize: number | null = null): Promise<readonly string[]> {
     const { requests, batchType } = question
     const node = 1 + (this.#turn++ % this.#backEnd.nodes)
     const client = await this.#backEnd.client(node)
     if (batchType !== null) return comparable(await this.#batch(node, client, question))
     const request = requests[0] as Request
-    // Cassandra begins anew when a page has become larger than the LIMIT.
+    // Keep the small page size throughout if there is a LIMIT. Cassandra restarts from the first row when the page size
+    // grows beyond it.
     const hasLimit = /(?<!PARTITION) LIMIT /.test(request.text)
     return comparable(
       await this.#pages(
@@ -135,7 +143,7 @@ export class Asked {
         page < smallPages ? request : { ...request, pageSize: LARGE_PAGE_SIZE },
         pagingState,
       )
-      // Cassandra cannot go on with some of its own paging states, such as those of groups.
+      // Cassandra cannot resume from some of its own paging states, such as those of GROUP BY, so retry without paging.
       if (answer.kind === "error" && page > 0 && /Invalid value for the paging state/.test(answer.lines.at(-1) ?? ""))
         return this.#pages(node, client, question, { ...request, pageSize: 0 }, smallPages)
       if (answer.kind === "error" && page > 0) return [...answer.lines]
@@ -215,7 +223,10 @@ function isUnprepared(answer: Answer): boolean {
   return answer.opcode === OPCODE.error && errorOf(answer).code === ERROR_CODE.unprepared
 }
 
-/** Our client writes out no number above 64 KiB, and Cassandra can send metadata that cannot be read. Neither ends a run. */
+/**
+ * Formats a response, and turns a decoding failure into an error line so that the run continues. The test client does
+ * not format numbers larger than 64 KiB, and Cassandra can send malformed metadata.
+ */
 function textOf(answer: Answer): AnswerText {
   try {
     return answerText(answer)

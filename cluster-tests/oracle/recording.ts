@@ -1,19 +1,20 @@
-// What Cassandra has answered, written down: a gzipped file with a line of JSON for each world (`zcat` shows it). Statements are in
-// it, so that it holds whatever becomes of the generator.
+// Reads and writes the recording of Cassandra's responses, a gzipped file with one line of JSON per world (`zcat` shows
+// it). It includes the statements, so it stays valid when the generator changes. To record it again:
 //
-// Written anew with:  node cluster-tests/oracle/generated.ts --seed 1001 --statements 1600 --quick --record
+//   node cluster-tests/oracle/generated.ts --seed 1001 --statements 1600 --quick --record
 import { readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync, gzipSync } from "node:zlib"
 import type { Entry } from "./transcript.ts"
 
 const FILE = new URL("recorded.jsonl.gz", import.meta.url)
 
+/** Serialized as JSON; property names are part of the format. */
 export interface RecordedWorld {
   readonly seed: number
   readonly transcript: readonly Entry[]
 }
 
-/** Bound values are hexadecimal there; 0: unset. */
+/** Writes the recording. Bound values are stored as hexadecimal strings, and an unset value as the number 0. */
 export function writeRecording(worlds: readonly RecordedWorld[]): void {
   const withText = (key: string, value: unknown): unknown =>
     key === "values"

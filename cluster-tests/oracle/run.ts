@@ -2,13 +2,15 @@
 //
 //   node cluster-tests/oracle/run.ts [--at ADDRESS[:PORT]] [--write] [FILE.txt ...]
 //
-// Starts one node of Cassandra (cassandra.ts) and runs every golden file that does not ask for several nodes on it
-// and on one simulated node of ours; prints each statement whose rows, types, warnings, error codes or messages differ.
-// A case with `differs=ID` may differ, and must: COMPAT.md says why under this ID. One with `apart=ID` is not run on
-// Cassandra at all. Exits with 1 when anything else differs.
+// Starts one Cassandra node (cassandra.ts). Every golden file that needs neither several nodes nor view extensions runs
+// both there and on one simulated Belvedere node. Prints each statement whose rows, types, warnings, error codes or
+// messages differ.
 //
-//   --at      asks a server that is already there; it loses all its keyspaces
-//   --write   puts Cassandra's answers into the files, except where they are meant to differ
+// A case with `differs=ID` must differ, and COMPAT.md explains why under that ID. A case with `apart=ID` is not run on
+// Cassandra at all. Exits with 1 if anything else differs.
+//
+//   --at      uses a server that is already running, and drops all its keyspaces
+//   --write   writes Cassandra's responses into the golden files, except where they are meant to differ
 import { readFileSync } from "node:fs"
 import { parseArgs } from "node:util"
 import { type GoldenCase, type GoldenFile, goldenFiles, writeGoldenFile } from "../cql/golden-file.ts"
@@ -72,7 +74,7 @@ async function compareFile(file: GoldenFile, address: string): Promise<void> {
     )
 }
 
-/** Cases that stand apart are left out, and have no statements. */
+/** Runs the file on the real server. Cases marked `apart` are skipped, and have no results. */
 async function onServer(file: GoldenFile, address: string): Promise<GoldenRun> {
   const common: GoldenFile = {
     ...file,
@@ -128,7 +130,7 @@ function report(file: GoldenFile, one: GoldenCase, statement: string, what: stri
   console.log(`${file.name}:${one.line}\n${statement}\n${what}\n`)
 }
 
-/** Lines that only one has, with a sign before them. */
+/** Returns the lines that differ, marked as in a diff. */
 function difference(ours: readonly string[], theirs: readonly string[]): string {
   const lines: string[] = []
   for (let at = 0; at < Math.max(theirs.length, ours.length); at++) {

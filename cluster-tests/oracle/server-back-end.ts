@@ -1,4 +1,4 @@
-// Golden files on a server that is already there: real Cassandra, or a node of Belvedere's.
+// A back end that runs golden files on a server that is already running: real Cassandra, or a Belvedere node.
 import { setTimeout as sleep } from "node:timers/promises"
 import type { Answer } from "../../cql/protocol/client-side.ts"
 import { type AnswerText, answerText } from "../../simulation/client/answer-text.ts"
@@ -18,7 +18,7 @@ const SYSTEM = new Set([
 ])
 const POLL_MS = 10
 const MAX_POLLS = 600
-/** Longer than any timeout of the server's own. */
+/** Longer than any of the server's own timeouts. */
 const ANSWER_TIMEOUT_MS = 45_000
 
 export class NoAnswerError extends Error {
@@ -42,14 +42,14 @@ export class ServerBackEnd implements BackEnd {
     this.#connection = connection
   }
 
-  /** Drops all keyspaces but the system's, and all roles but the superuser. */
+  /** Connects and resets the server, by dropping all non-system keyspaces and all roles except the superuser. */
   static async start(address: string): Promise<ServerBackEnd> {
     const backEnd = new ServerBackEnd(address, await connect(address))
     for (const keyspace of await backEnd.#texts("SELECT keyspace_name FROM system_schema.keyspaces")) {
       const name = keyspace.slice(1, -1)
       if (!SYSTEM.has(name)) await backEnd.#ask((client) => client.query(`DROP KEYSPACE "${name}"`, {}))
     }
-    // Refused, and no rows, where nobody logs in.
+    // Without authentication the server rejects LIST ROLES, which yields no rows here.
     for (const role of await backEnd.#texts("LIST ROLES")) {
       const [name] = role.split(" | ")
       if (name !== "'cassandra'") await backEnd.#ask((client) => client.query(`DROP ROLE ${name}`, {}))
@@ -78,7 +78,7 @@ export class ServerBackEnd implements BackEnd {
     return sleep(ms)
   }
 
-  /** Views and indexes are built in the background. */
+  /** After a schema change, waits for the background builds of views and indexes. */
   async settle({ kind, lines }: AnswerText): Promise<void> {
     if (kind !== "schema") return
     if (lines.some((line) => line.startsWith("created table"))) {
@@ -99,7 +99,7 @@ export class ServerBackEnd implements BackEnd {
     for (let poll = 0; poll < MAX_POLLS; poll++) {
       const wanted = await this.#texts(all)
       const built = new Set(await this.#texts(done))
-      // Indexes of the system's own tables are no user's business.
+      // Ignore indexes on system tables.
       if (wanted.every((name) => built.has(name) || name.startsWith("'system'"))) return
       await sleep(POLL_MS)
     }

@@ -1,5 +1,6 @@
-// A generated world with all that the other server has said in it. Its schema follows what that server accepts, and ours has no
-// part in it: a transcript that is kept can be compared again after every change, without that server.
+// A transcript is a generated world together with all responses of the reference server, normally Cassandra. The
+// world's schema follows what that server accepts, and Belvedere plays no part in producing it. A saved transcript can
+// therefore be replayed after every change, without the reference server.
 import { existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs"
 import { join } from "node:path"
 import { deserialize, serialize } from "node:v8"
@@ -11,22 +12,26 @@ import { type Answered, Asked, questionsOf, refusalOf } from "./questions.ts"
 import { NoAnswerError, NotBuiltError, ServerBackEnd } from "./server-back-end.ts"
 
 const STEPS_PER_WORLD = 400
-/** A look at a whole table costs as much as several statements. */
+/** One write in this many is checked by scanning its table, because a scan costs as much as several statements. */
 const WRITES_PER_LOOK = 8
-/** Cassandra ends a row of a view by letting it expire by its own clock: a request whose time is behind that still sees it. */
+/**
+ * How far the requests' time runs ahead of the clock. Cassandra deletes a view row by expiring it at its own current
+ * time, so a request with an earlier time would still see the row.
+ */
 const AHEAD_SECONDS = 600
 
+/** One step and the responses to it. Serialized in recordings; property names are part of the format. */
 export interface Entry {
   readonly step: Step
   readonly answers: readonly Answered[]
-  /** At tables that the step has written. */
+  /** The scans of tables that the step wrote to. */
   readonly looks: readonly Answered[]
 }
 
-/** It loses its keyspaces. */
+/** The reference server. All its keyspaces are dropped. */
 export interface OtherServer {
   readonly address: string
-  /** Null: somebody else has started it. */
+  /** Restarts the server. Null if this process did not start it. */
   readonly restart: (() => Promise<void>) | null
 }
 
@@ -35,12 +40,12 @@ export function transcriptOfWorld(seed: number, other: OtherServer): Promise<Ent
   return transcribe(seed, other, STEPS_PER_WORLD, WRITES_PER_LOOK, () => world.next())
 }
 
-/** Of some of a world's steps, with a look after every write. */
+/** Produces the transcript of a subset of a world's steps, with a table scan after every write. */
 export function transcriptOfSteps(seed: number, other: OtherServer, steps: readonly Step[]): Promise<Entry[]> {
   return transcribe(seed, other, steps.length, 1, (index) => ({ step: steps[index] as Step }))
 }
 
-/** From the directory, where it is put if it is not there. */
+/** Returns the transcript cached in `directory`, producing and saving it first if it is missing. */
 export async function keptTranscript(seed: number, other: OtherServer, directory: string): Promise<Entry[]> {
   const path = join(directory, String(seed))
   if (existsSync(path)) return deserialize(readFileSync(path)) as Entry[]
@@ -51,7 +56,10 @@ export async function keptTranscript(seed: number, other: OtherServer, directory
   return entries
 }
 
-/** Half of the worlds have times of cells, the others conditions: see Profile. */
+/**
+ * Half of the worlds select write times, and the other half have conditional updates. `Profile` explains why none has
+ * both.
+ */
 function profileOf(seed: number): Profile {
   return { isComparable: true, hasConditions: seed % 2 === 0, hasWriteTimes: seed % 2 === 1 }
 }
@@ -87,11 +95,12 @@ async function transcribe(
       const written = tablesWrittenBy(step).filter(() => ++writes % writesPerLook === 0)
       for (const table of written)
         looks.push(...(await answersTo({ kind: "ask", request: literally([`SELECT * FROM ${table}`]), literal: null })))
-      // Functions cannot be kept, and two servers are compared without them.
+      // `forms` holds functions, which cannot be serialized and are not needed to compare two servers.
       entries.push({ step: step.kind === "view" ? { ...step, forms: [] } : step, answers, looks })
     }
   } catch (error) {
-    // Cassandra calculates without end, as for exp() of a large varint, or its build has failed on a value. The world ends here.
+    // The world ends here if Cassandra hangs in a computation, such as exp() of a large varint, or if a view or index
+    // build has failed on some value.
     if (error instanceof NoAnswerError && other.restart !== null) await other.restart()
     else if (!(error instanceof NotBuiltError)) throw error
   } finally {

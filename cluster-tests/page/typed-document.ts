@@ -1,7 +1,8 @@
-// A document, typed as it stands there: every command is run, and says every line that the document shows. "…" is anything.
+// Runs the `console` blocks of a documentation page as tests. Every command is executed, and its output must contain
+// every line that the page shows. "…" matches any text.
 //
-// Only places differ: the cluster has addresses and a directory of the test's own. What is read is asked again until it is so, as a reader would
-// who is faster than two seconds.
+// Only the addresses and the data directory are changed, to the test's own. Read-only commands are retried until their
+// output matches, because the test moves from one command to the next faster than a person would.
 import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { resolve } from "node:path"
@@ -19,7 +20,7 @@ interface Step {
   readonly lines: readonly string[]
 }
 
-/** Its first command starts the cluster. Resolves with the number of the others. */
+/** Runs the page's commands, the first of which must start the cluster. Resolves with the number of other commands. */
 export async function typeDocument(path: string): Promise<number> {
   const [first, ...others] = stepsOf(path)
   expect(first?.command).toContain(START)
@@ -57,7 +58,7 @@ async function take({ command, lines }: Step, directory: string): Promise<void> 
   const isAskedAgain = /[ "]SELECT [^"]*"$| status$/.test(command) && !command.includes("CREATE")
   const deadlineMs = performance.now() + PATIENCE_MS
   let output = await type(command, directory)
-  // Without a connection nothing was done.
+  // A command that could not connect had no effect, so it is safe to retry.
   const isEarly = (): boolean =>
     output.startsWith("Connection error") || (isAskedAgain && !lines.every((line) => says(output, line)))
   while (isEarly() && performance.now() < deadlineMs) output = await type(command, directory)
@@ -65,7 +66,7 @@ async function take({ command, lines }: Step, directory: string): Promise<void> 
     lines.filter((line) => !says(output, line)),
     `${command}\n${output}`,
   ).toEqual([])
-  // Where nothing is shown nothing has failed.
+  // If the page shows no output, the command must at least not report an error.
   if (lines.length === 0) expect(output, command).not.toMatch(/error|exception/i)
 }
 

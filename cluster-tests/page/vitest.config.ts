@@ -1,6 +1,7 @@
 import { defineConfig } from "vitest/config"
 
-// `npm run test:page`: the page of a local cluster in a real browser (see .ci/browser), and docs/guides/break-it.md and docs/operations/recovery.md as they are typed.
+// The configuration of `npm run test:page`. It tests a local cluster's web page in a real browser (see .ci/browser),
+// and runs the commands in docs/guides/break-it.md and docs/operations/recovery.md.
 export default defineConfig({
   test: {
     include: ["cluster-tests/page/**/*.test.ts"],

@@ -1,5 +1,6 @@
-// `npm run test:planted [-- NAME...]`: plants each flaw of views in turn, and prints the first test that goes red.
-// Then the same for the operator's faults, with the first of 500 seeds of the operator workload that fails.
+// `npm run test:planted [-- NAME...]` checks that the tests catch planted bugs. It plants each view bug in turn and
+// prints the first test that fails. For each operator bug, it runs up to 500 seeds of the operator workload and prints
+// the first that fails.
 import { spawnSync } from "node:child_process"
 import { readFileSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -59,7 +60,7 @@ function catchByTest(name: string): void {
     env: { ...process.env, PLANTED_BUG: name },
     timeout: 600_000,
   })
-  // A file that does not load has no test that failed, and catches nothing.
+  // A test file that fails to load reports no failed test, so it does not count as catching the bug.
   const tests = (JSON.parse(readFileSync(report, "utf8")) as Report).testResults.flatMap(
     ({ assertionResults }) => assertionResults,
   )

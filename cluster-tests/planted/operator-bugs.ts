@@ -1,4 +1,5 @@
-// Faults that only a sequence of operations brings out, each with what the operator workload says when it finds it.
+// Planted bugs that only a sequence of operator actions exposes. `symptom` matches the failure that the operator
+// workload reports when it finds the bug.
 import type { PlantedBug } from "./planted-bug.ts"
 
 const LOST = /an acknowledged write is lost|a deleted row is back/

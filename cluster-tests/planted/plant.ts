@@ -1,4 +1,6 @@
-// PLANTED_BUG=lost-hint node --import ./cluster-tests/planted/plant.ts node/launch.mjs scenario scenarios/hints.txt
+// A module load hook that plants the bug named by PLANTED_BUG (see planted-bug.ts). For example:
+//
+//   PLANTED_BUG=lost-hint node --import ./cluster-tests/planted/plant.ts node/launch.mjs scenario scenarios/hints.txt
 import { readFileSync } from "node:fs"
 import { registerHooks } from "node:module"
 import { OPERATOR_BUGS } from "./operator-bugs.ts"

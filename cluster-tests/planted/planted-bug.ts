@@ -1,17 +1,18 @@
-// A bug that is planted to test the tests. The program knows nothing of it: under PLANTED_BUG=name one piece of source text is
-// replaced while its file is loaded, by plant.ts for the command line and by cluster-tests/planted/vitest.config.ts for tests.
+// A planted bug is a deliberate defect that checks whether the tests catch it. Production code has no switch for it.
+// Instead, with PLANTED_BUG=name, a piece of source text is replaced as its file is loaded: by plant.ts for the command
+// line, and by cluster-tests/planted/vitest.config.ts for tests.
 
 export interface Edit {
-  /** From the top of the repository. */
+  /** The path relative to the repository root. */
   readonly file: string
-  /** Stands in the file exactly once. */
+  /** The correct source text, which `wrong` replaces. It must occur exactly once in the file. */
   readonly right: string
   readonly wrong: string
 }
 
 export interface PlantedBug extends Edit {
   readonly name: string
-  /** Where the code guards against the bug in several places. */
+  /** Further edits, for a bug that the code guards against in several places. */
   readonly more?: readonly Edit[]
 }
 
@@ -19,7 +20,7 @@ export function filesOf({ file, more = [] }: PlantedBug): string[] {
   return [...new Set([file, ...more.map((edit) => edit.file)])]
 }
 
-/** The source of the file with the bug in it. Throws when the code has changed so that its place is not clear. */
+/** Returns the file's source with the bug planted. Throws if the text to replace does not occur exactly once. */
 export function planted(bug: PlantedBug, source: string, file = bug.file): string {
   return [bug, ...(bug.more ?? [])]
     .filter((edit) => edit.file === file)
@@ -30,7 +31,7 @@ export function planted(bug: PlantedBug, source: string, file = bug.file): strin
     }, source)
 }
 
-/** The one that PLANTED_BUG names. */
+/** Returns the bug that PLANTED_BUG names. */
 export function chosenBug(bugs: readonly PlantedBug[]): PlantedBug {
   const bug = bugs.find(({ name }) => name === process.env["PLANTED_BUG"])
   if (bug === undefined) throw new Error(`PLANTED_BUG must be one of ${bugs.map(({ name }) => name).join(", ")}`)

@@ -1,4 +1,5 @@
-// The classic mistakes of a replicated store, each with the scenario that it turns red and what that says then.
+// The classic bugs of a replicated store. Each lists the scenario that it makes fail, and a pattern for the failure
+// message.
 import type { PlantedBug } from "./planted-bug.ts"
 
 export const STORE_BUGS: readonly (PlantedBug & { readonly scenario: string; readonly symptom: RegExp })[] = [

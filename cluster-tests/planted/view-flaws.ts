@@ -1,9 +1,13 @@
-// Known flaws of materialized views in Cassandra and ScyllaDB, each as the wrong line that would give ours the same.
+// Known materialized view bugs of Cassandra and ScyllaDB, each expressed as the edit that would give Belvedere the same
+// bug.
 import type { PlantedBug } from "./planted-bug.ts"
 
-/** `test`: the file that catches it, and a pattern for the names of the tests to run. */
+/**
+ * In each bug, `test` holds the test file that catches it and, optionally, a pattern for the titles of the tests to
+ * run.
+ */
 export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [string, string?] })[] = [
-  // 1. One liveness for many unselected columns.
+  // 1. A single liveness marker stands for several unselected columns.
   {
     name: "one-liveness",
     file: "data/view-entry.ts",
@@ -11,7 +15,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "shape.selectedColumns.has(cell.column) && isLiveCell(cell, nowSeconds))\n}",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
-  // 2. Cells newer than the marker survive a change of the key.
+  // 2. Cells newer than the row marker survive a change of the view key.
   {
     name: "cells-survive-key-change",
     file: "data/view-entry.ts",
@@ -19,7 +23,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
-  // 3. A merge of tombstones that depends on the order.
+  // 3. The result of merging tombstones depends on their order.
   {
     name: "unassociative-merge",
     file: "data/view-entry.ts",
@@ -43,7 +47,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "return true ? isLiveRow",
     test: ["cluster-tests/simulated/view-reads.test.ts"],
   },
-  // 6. A row that leaves a filter on a regular column stays.
+  // 6. A row stays in the view after it stops matching a filter on a regular column.
   {
     name: "filter-left-untold",
     file: "data/view-entry.ts",
@@ -51,7 +55,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "[merged.row]",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
-  // 7. Several new key columns leave ghosts at mixed keys.
+  // 7. With several non-key base columns in the view key, ghost rows remain at keys that mix old and new values.
   {
     name: "mixed-keys-untold",
     file: "data/view-entry.ts",
@@ -59,7 +63,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "false",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
-  // 8. A crash leaves the base written and the view not.
+  // 8. After a crash, the base table has a write that the view lacks.
   {
     name: "base-without-view",
     file: "coordinator/views/view-manager.ts",
@@ -83,7 +87,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "return",
     test: ["coordinator/views/outbox/overflow.test.ts"],
   },
-  // 11. Updates go astray while nodes disagree on the ring.
+  // 11. Updates go to the wrong replicas while nodes disagree about the ring.
   {
     name: "ring-disagreement",
     file: "coordinator/views/outbox/delivery.ts",
@@ -99,7 +103,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "continue",
     test: ["coordinator/views/outbox/outbox.test.ts"],
   },
-  // 13. A flood through the write path, as of a repair, exhausts memory.
+  // 13. A flood of writes, such as from a repair, exhausts memory.
   {
     name: "unbounded-backlog",
     file: "coordinator/views/outbox/outbox.ts",
@@ -107,7 +111,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "false &&",
     test: ["coordinator/views/outbox/overflow.test.ts"],
   },
-  // 14. Repair between view replicas spreads ghosts.
+  // 14. Repair between view replicas spreads ghost rows.
   {
     name: "view-only-repair",
     file: "coordinator/reads/read-merge.ts",
@@ -115,7 +119,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "table.options",
     test: ["cluster-tests/simulated/views.test.ts", "repairs nobody"],
   },
-  // 15. Work that was set aside is forgotten over a restart.
+  // 15. Deferred view updates are lost in a restart.
   {
     name: "staged-work-forgotten",
     file: "coordinator/views/view-manager.ts",
@@ -123,7 +127,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "return",
     test: ["coordinator/views/view-manager.test.ts"],
   },
-  // 16. The read before a write sees the incoming row already.
+  // 16. The read-before-write already sees the incoming row.
   {
     name: "read-sees-own-write",
     file: "coordinator/views/entries/derive.ts",
@@ -131,7 +135,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "keysToNotify(base, view, merged,",
     test: ["coordinator/views/entries/derive.test.ts"],
   },
-  // 17. The build misses rows that were written before the view was known.
+  // 17. The backfill misses rows that were written before the view was known.
   {
     name: "build-misses-rows",
     file: "coordinator/views/backfill/build-agreement.ts",
@@ -139,7 +143,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "return true || answer.digest.equals(",
     test: ["cluster-tests/simulated/view-losses.test.ts", "only some replicas"],
   },
-  // 18. An update meets a replica that does not know the schema yet.
+  // 18. An update reaches a replica that does not have the view's schema yet.
   {
     name: "schema-race",
     file: "coordinator/views/outbox/delivery.ts",
@@ -147,7 +151,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "() => 0, METADATA",
     test: ["coordinator/views/outbox/delivery.test.ts", "catch"],
   },
-  // 19. A tombstone is collected before the view has heard of it.
+  // 19. A base tombstone is purged before it has reached the view.
   {
     name: "purge-resurrects",
     file: "coordinator/views/outbox/outbox.ts",
@@ -155,7 +159,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "if (false) tokens.push",
     test: ["coordinator/views/outbox/outbox.test.ts"],
   },
-  // 20. A prune deletes a row that a write has just made right.
+  // 20. Pruning a ghost row deletes a row that a concurrent write has just made valid.
   {
     name: "prune-races-write",
     file: "storage/apply/scrubbed-rows.ts",
@@ -171,7 +175,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "if (false) throw",
     test: ["cluster-tests/simulated/view-keys.test.ts"],
   },
-  // 22. A value that only a dead replica had told stays.
+  // 22. A view row remains for a losing value that only a now dead replica had sent to the view.
   {
     name: "loser-untold",
     file: "data/view-entry.ts",
@@ -179,7 +183,7 @@ export const VIEW_FLAWS: readonly (PlantedBug & { readonly test: readonly [strin
     wrong: "keyValue(merged.row, null, column)",
     test: ["data/view-entry.test.ts", "^(?!golden)"],
   },
-  // 23. Rows whose key has expired stay as ghosts.
+  // 23. Rows whose view key has expired remain as ghost rows.
   {
     name: "expired-key-shown",
     file: "data/view-entry.ts",

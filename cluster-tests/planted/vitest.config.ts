@@ -3,7 +3,9 @@ import { chosenBug, planted } from "./planted-bug.ts"
 import { STORE_BUGS } from "./store-bugs.ts"
 import { VIEW_FLAWS } from "./view-flaws.ts"
 
-// `PLANTED_BUG=name vitest run --config cluster-tests/planted/vitest.config.ts FILE`: tests on a program with that bug, up to the first that fails.
+// Runs tests with a planted bug, and stops at the first failure:
+//
+//   PLANTED_BUG=name vitest run --config cluster-tests/planted/vitest.config.ts FILE
 const bug = chosenBug([...STORE_BUGS, ...VIEW_FLAWS])
 const isStruck = (id: string): boolean => id.endsWith(`/${bug.file}`)
 export default defineConfig({
@@ -12,7 +14,8 @@ export default defineConfig({
       name: "planted bug",
       enforce: "pre",
       transform: (source, id) => (isStruck(id) ? planted(bug, source) : null),
-      // Transformed files are cached on disk by their source, and the next run would get this run's bug.
+      // Do not cache the modified file. Vitest caches transformed files on disk by their source, so the next run would
+      // get this run's bug.
       configureVitest: ({ defineCacheKeyGenerator }) =>
         defineCacheKeyGenerator(({ id }) => (isStruck(id) ? false : undefined)),
     },

@@ -1,11 +1,15 @@
-// A cluster of real processes for tests: startCluster, then fault, heal, kill, restart.
+// A cluster of real processes for tests. Create one with `startCluster`, then use `fault`, `heal`, `kill` and
+// `restart`.
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
 import { Client, policies, types } from "cassandra-driver"
 import { LocalCluster } from "../../node/local/local-cluster.ts"
 
-/** Loopback addresses of this test file alone: every file is a process, and several runs of the tests share a machine. */
+/**
+ * The first of a range of loopback addresses derived from the process id. Each test file runs in its own process, so
+ * files and concurrent test runs on one machine do not collide.
+ */
 export const FIRST_ADDRESS = `127.${1 + ((process.pid >> 8) % 250)}.${process.pid % 256}.1`
 
 export interface TestClusterOptions {
@@ -24,20 +28,23 @@ export class TestCluster {
     this.#directory = directory
   }
 
-  /** Starts the nodes and learns their numbers. */
+  /** Starts the nodes and records the ids that the cluster assigned to them. */
   async start(): Promise<void> {
     await this.local.start()
     for (const { node } of this.local.nodes) this.#numbers.set(node, (await this.health(node))["node"] as number)
   }
 
-  /** What the cluster calls the node: nodes start at the same time and are numbered as they join. */
+  /**
+   * Returns the node's id in the cluster. It can differ from `node`, because nodes start concurrently and get their ids
+   * in the order in which they join.
+   */
   number(node: number): number {
     const number = this.#numbers.get(node)
     if (number === undefined) throw new Error(`node ${node} has not started`)
     return number
   }
 
-  /** A session that talks to this node only, so that a test knows its coordinator. */
+  /** Returns a session that connects only to this node, so that the test knows its coordinator. */
   async client(node: number): Promise<Client> {
     const { address, nativePort } = this.local.node(node)
     const client = new Client({
@@ -57,11 +64,14 @@ export class TestCluster {
     return client
   }
 
-  /** As `belvedere fault` does it: node/faults/fault-words.ts. Lasts until `heal`, also over a restart. Resolves with its number. */
+  /**
+   * Injects a fault in the syntax of `belvedere fault` (node/faults/fault-words.ts), and resolves with its number. The
+   * fault lasts until `heal`, even across restarts.
+   */
   async fault(words: string): Promise<number> {
     return (await this.local.faults.add(words.split(" "))).number
   }
-  /** Ends these faults, or all. */
+  /** Removes the faults with these numbers, or all faults if none is given. */
   async heal(...numbers: readonly number[]): Promise<void> {
     await this.local.faults.heal(numbers)
   }
@@ -73,14 +83,14 @@ export class TestCluster {
     return this.local.startNode(node)
   }
 
-  /** What the node says of itself on /health; nodes in it have the cluster's numbers. */
+  /** Returns the node's /health report. It identifies nodes by their cluster ids (see `number`). */
   async health(node: number): Promise<Record<string, unknown>> {
     const { address, adminPort } = this.local.node(node)
     const response = await fetch(`http://${address}:${adminPort}/health`)
     return (await response.json()) as Record<string, unknown>
   }
 
-  /** Asks until `check` holds; throws after `timeoutMs` with the last answer. */
+  /** Polls `ask` until its result passes `check`. After `timeoutMs`, throws an error that includes the last result. */
   async until<T>(what: string, ask: () => Promise<T>, check: (answer: T) => boolean, timeoutMs = 30_000): Promise<T> {
     const deadlineMs = performance.now() + timeoutMs
     for (;;) {
@@ -92,7 +102,7 @@ export class TestCluster {
     }
   }
 
-  /** Resolves when `observer` takes `node` for up or down. */
+  /** Resolves when `observer` has marked `node` as up, or as down if `up` is false. */
   async seen(observer: number, node: number, up: boolean): Promise<void> {
     await this.until(
       `seen ${up ? "up" : "down"}`,
@@ -107,7 +117,7 @@ export class TestCluster {
     rmSync(this.#directory, { recursive: true, force: true })
   }
 
-  /** Kills the nodes, so that their data stays as it is, and says how to look at it. */
+  /** Kills the nodes but keeps their data, and returns the commands with which to inspect it. */
   async keep(): Promise<string> {
     await Promise.all(this.local.nodes.map((node) => node.kill()))
     const { address } = this.local.node(1)
@@ -115,7 +125,7 @@ export class TestCluster {
   }
 }
 
-/** Resolves when all nodes serve clients and see each other. */
+/** Starts a cluster, and resolves when all nodes serve clients and have marked each other as up. */
 export async function startCluster(options: TestClusterOptions): Promise<TestCluster> {
   const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
   const local = await LocalCluster.create({

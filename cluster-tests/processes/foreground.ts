@@ -1,15 +1,18 @@
-// A command that stays in the foreground, as in a terminal of its own. It ends with its test.
+// Runs a long-lived command as if in a terminal of its own. The command is stopped when its test finishes.
 import { type SpawnOptions, spawn } from "node:child_process"
 import { onTestFinished } from "vitest"
 
 export interface Foreground {
-  /** What it has printed that matched. */
+  /** The part of the output that matched the `ready` pattern. */
   readonly ready: string
-  /** Ctrl-C; resolves with the exit code when all its processes have closed their output. */
+  /**
+   * Sends SIGINT to the process group, as Ctrl-C does. Resolves with the exit code when all its processes have closed
+   * their output.
+   */
   stop(): Promise<number | null>
 }
 
-/** Resolves when it has printed what `ready` matches; rejects with its output when it ends before. */
+/** Starts the command and resolves when its output matches `ready`. Rejects with the output if it exits before that. */
 export function inForeground(
   program: string,
   words: readonly string[],

@@ -1,4 +1,4 @@
-// A local cluster as users start it: by a command in a process of its own.
+// Starts a local cluster as users do, by running the command in a separate process.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -8,18 +8,18 @@ import { FIRST_ADDRESS } from "./cluster.ts"
 
 const ROOT = resolve(import.meta.dirname, "../..")
 export const LAUNCHER = join(ROOT, "node/launch.mjs")
-/** An empty cluster of two nodes. */
+/** The options for an empty cluster of two nodes. */
 const EMPTY = ["--empty", "--nodes", "2"]
 
 export interface Launched {
-  /** What the command gave: npm, or the process that runs the nodes. */
+  /** The process that was spawned: either npm, or the process that runs the nodes. */
   readonly process: ChildProcess
-  /** The nodes' process ids, node1 first; null where the node could not be started. */
+  /** The nodes' process ids, starting with node1. An id is null if that node could not be started. */
   readonly pids: readonly (number | null)[]
-  /** What --json printed. */
+  /** The parsed output of --json. */
   readonly report: object
   readonly exit: Promise<number | string | null>
-  /** What it complained about so far. */
+  /** Returns everything written to standard error so far. */
   errors(): string
 }
 
@@ -28,7 +28,7 @@ export function temporaryDirectory(): { readonly path: string; remove(): void } 
   return { path, remove: () => rmSync(path, { recursive: true, force: true }) }
 }
 
-/** Resolves when the cluster is ready; rejects when the command ends before. */
+/** Resolves when the cluster is ready, and rejects if the command exits before that. */
 export async function launch(
   how: "npm start" | "belvedere start",
   data: string,
@@ -54,7 +54,7 @@ export async function launch(
   return { process: child, pids: report.nodes.map(({ pid }) => pid), report, exit, errors: () => errors }
 }
 
-/** Runs `belvedere` with the words, as another terminal does. */
+/** Runs `belvedere` with these arguments, as a user would from a second terminal. */
 export async function belvedere(
   ...words: readonly string[]
 ): Promise<{ readonly code: number; readonly out: string; readonly error: string }> {
@@ -77,7 +77,7 @@ export function isRunning(pid: number | null): pid is number {
   }
 }
 
-/** Resolves with those that still run after half a minute, which are killed. */
+/** Waits up to 30 seconds for the processes to exit. Kills any that remain, and resolves with their ids. */
 export async function survivors(pids: readonly (number | null)[]): Promise<readonly number[]> {
   const deadlineMs = performance.now() + 30_000
   while (pids.some(isRunning) && performance.now() < deadlineMs) await new Promise((done) => setTimeout(done, 50))

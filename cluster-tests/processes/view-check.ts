@@ -1,9 +1,10 @@
-// Compares views with their base table, by what a client is answered: every view row must be the query over the base.
+// Checks views against their base table through a client. Each view must equal the result of its query over the base
+// table.
 import { type Client, types } from "cassandra-driver"
 
 export type Rows = Map<string, string>
 
-/** All rows of a query, keyed by `key`'s columns; values are the other columns. */
+/** Reads all rows of a query into a map from the `key` columns to the other columns. */
 export async function readAll(
   client: Client,
   query: string,
@@ -27,7 +28,7 @@ export async function readAll(
   return rows
 }
 
-/** Up to ten differences, as text. */
+/** Describes up to ten differences between the two sets of rows. */
 export function differences(expected: Rows, found: Rows): string[] {
   const texts: string[] = []
   for (const [key, value] of expected) {
@@ -43,14 +44,16 @@ export function differences(expected: Rows, found: Rows): string[] {
   return texts
 }
 
-/** A view with primary key (column, id) of a table with key (id), and the other columns it has. */
+/** A view with primary key (column, id) of a table with primary key (id). `selected` lists its other columns. */
 export interface ViewShape {
   readonly name: string
   readonly column: string
   readonly selected: readonly string[]
 }
 
-/** Differences between the views and what they must hold, from one scan of the base at CL ALL. */
+/**
+ * Returns the differences between the views and their expected rows, which come from one scan of the base table at ALL.
+ */
 export async function checkViews(
   client: Client,
   table: string,

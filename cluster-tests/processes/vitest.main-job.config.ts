@@ -1,6 +1,7 @@
 import { defineConfig } from "vitest/config"
 
-// `npm run test:main-job`: the main job at its whole size, alone on the machine, because it takes both cores for a minute.
+// The configuration of `npm run test:main-job`, which runs main-job.test.ts at full size. The test runs alone, because
+// it keeps two cores busy for a minute.
 export default defineConfig({
   test: {
     include: ["cluster-tests/processes/main-job.test.ts"],

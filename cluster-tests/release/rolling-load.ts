@@ -1,4 +1,5 @@
-// A driver with its default policies, TLS and a password, whose load goes on while three nodes are restarted in turn.
+// Keeps a load running during a rolling restart of three nodes, using a driver with its default policies, TLS and a
+// password.
 import { readFileSync } from "node:fs"
 import { Client, types } from "cassandra-driver"
 import { expect, onTestFinished } from "vitest"
@@ -6,7 +7,7 @@ import type { Certificates } from "../../runtime/testdata/certificates.ts"
 
 const PATIENT = { timeout: 120_000 }
 
-/** A node's options for passwords, and TLS on every link. */
+/** Returns the node options that enable password authentication, and TLS for both client and internode connections. */
 export function securedBy({ server, authority }: Pick<Certificates, "server" | "authority">): string[] {
   const stores = `keystore: ${server}, truststore: ${authority}`
   return [
@@ -22,7 +23,10 @@ export function securedBy({ server, authority }: Pick<Certificates, "server" | "
   ]
 }
 
-/** No request may fail, and every write is read back. `restart` resolves when the node serves clients again. */
+/**
+ * Restarts each node under load, and expects that no request fails and every write can be read back. `restart` must
+ * resolve when the node serves clients again.
+ */
 export async function restartUnderLoad(
   contactPoint: string,
   { authority }: Certificates,
@@ -33,7 +37,7 @@ export async function restartUnderLoad(
     localDataCenter: "datacenter1",
     credentials: { username: "cassandra", password: "cassandra" },
     sslOptions: { ca: readFileSync(authority), checkServerIdentity: () => undefined },
-    // A driver sends a request again after a broken connection only if it is told that this is safe.
+    // The driver retries a request after a broken connection only if it is marked as idempotent.
     queryOptions: { consistency: types.consistencies.quorum, prepare: true, isIdempotent: true },
   })
   onTestFinished(() => client.shutdown())

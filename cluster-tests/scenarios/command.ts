@@ -1,10 +1,12 @@
-// The command line of this checkout, run to its end.
+// Runs this checkout's `belvedere` command to completion.
 import { execFile } from "node:child_process"
 import { dirname } from "node:path"
 
 export const ROOT = dirname(dirname(import.meta.dirname))
 
-/** `bug`: the name of one to plant. */
+/**
+ * Runs the command with space-separated arguments. `bug` is the name of a bug to plant (see cluster-tests/planted/).
+ */
 export function belvedere(words: string, bug?: string): Promise<{ readonly code: unknown; readonly output: string }> {
   const planting = bug === undefined ? [] : ["--import", "./cluster-tests/planted/plant.ts"]
   const options = { cwd: ROOT, env: { ...process.env, PLANTED_BUG: bug }, timeout: 390_000, maxBuffer: 64 << 20 }

@@ -5,7 +5,7 @@ import { promisify } from "node:util"
 import { Client } from "cassandra-driver"
 
 export const ROOT = dirname(dirname(import.meta.dirname))
-/** Without this checkout's node_modules/.bin, which npm and vitest put first. */
+/** PATH without this checkout's node_modules/.bin, which npm and vitest put at its front. */
 export const MACHINE_PATH = (process.env["PATH"] ?? "")
   .split(delimiter)
   .filter((entry) => !entry.includes("node_modules"))
@@ -17,7 +17,7 @@ export const MACHINE_ENV: NodeJS.ProcessEnv = {
   PATH: MACHINE_PATH,
 }
 
-/** Resolves with the standard output of one of the machine's programs. */
+/** Runs a program that is installed on the machine, and resolves with its standard output. */
 export async function runOnMachine(cwd: string, program: string, ...args: readonly string[]): Promise<string> {
   return (await promisify(execFile)(program, args, { cwd, env: MACHINE_ENV, timeout: 600_000 })).stdout
 }
@@ -32,7 +32,7 @@ export function exitOf(child: ChildProcess): Promise<number | null> {
   )
 }
 
-/** Resolves when the process has printed a text that matches. */
+/** Resolves with the match once the process's output matches `pattern`. */
 export function printed(child: ChildProcess, pattern: RegExp): Promise<string> {
   return new Promise((resolve, reject) => {
     let text = ""

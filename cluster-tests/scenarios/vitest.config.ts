@@ -1,6 +1,7 @@
 import { defineConfig } from "vitest/config"
 
-// `npm run test:scenarios`: what users get of the tools for faults, from the packed tarball to 300 seeds.
+// The configuration of `npm run test:scenarios`, which tests the fault injection tools as users get them, from
+// installing the packed tarball to simulating 300 seeds.
 export default defineConfig({
   test: {
     include: ["cluster-tests/scenarios/*.test.ts"],

@@ -1,10 +1,11 @@
-// For tests of restored disks and stale nodes: copies of simulated disks, and a cluster whose nodes may replace themselves.
+// Helpers for tests of restored disks and stale nodes: copies of simulated disks, and a cluster whose nodes may replace
+// themselves.
 import { SupersededError } from "../../node/members/self-replacement.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { type ClusterOptions, SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, run } from "./members.ts"
 
-/** Paths with their contents; null for a directory. */
+/** A list of paths with their contents. The content of a directory is null. */
 export type DiskCopy = readonly (readonly [string, Buffer | null])[]
 
 export function copyDisk(cluster: SimulatedCluster, node: number, path = `node${node}`): DiskCopy {
@@ -16,7 +17,7 @@ export function copyDisk(cluster: SimulatedCluster, node: number, path = `node${
   }
 }
 
-/** Kills the node if it runs. */
+/** Replaces the node's data with `copy`. Kills the node first if it is running. */
 export function restoreDisk(cluster: SimulatedCluster, node: number, copy: DiskCopy): void {
   cluster.kill(node)
   const disk = cluster.simulation.disk(node)
@@ -29,17 +30,17 @@ export function restoreDisk(cluster: SimulatedCluster, node: number, copy: DiskC
 
 export interface Operated {
   readonly cluster: SimulatedCluster
-  /** Warnings and errors, as "node: line". */
+  /** The warnings and errors that nodes have logged, as "node: line". */
   readonly log: string[]
-  /** Nodes that asked to be restarted while they served. */
+  /** The nodes that requested a restart while they were serving. */
   readonly restarts: number[]
-  /** Starts a node, and once more if it replaces itself. */
+  /** Starts a node. If it finds that it has been superseded and must replace itself, starts it a second time. */
   start(node: number, config?: Partial<NodeConfig>): Promise<void>
-  /** Lets days pass, in steps that give background work its turn. */
+  /** Advances the clock one day at a time, and lets background work run after each step. */
   passDays(days: number): Promise<void>
 }
 
-/** A cluster with the table ks.t (k, v, pad) at replication factor 3. */
+/** Starts a cluster with the table ks.t (k, v, pad) at replication factor 3. */
 export async function startOperated(options: Partial<ClusterOptions> = {}): Promise<Operated> {
   const log: string[] = []
   const restarts: number[] = []
@@ -60,7 +61,8 @@ export async function startOperated(options: Partial<ClusterOptions> = {}): Prom
     configs.set(node, config)
     cluster.kill(node)
     await cluster.startNode(node).catch((error: unknown) => {
-      // As the process would end, but not from within its own event.
+      // Kill the node, as a real process would exit after a failed start. The short sleep avoids killing it from within
+      // one of its own events.
       return cluster.simulation.clock.sleep(1).then(() => {
         cluster.kill(node)
         if (!(error instanceof SupersededError)) throw error

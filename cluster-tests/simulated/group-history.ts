@@ -1,8 +1,12 @@
-// One random history of views with aggregates. Clients write, and read the views so that replicas keep figures, while links are cut,
-// messages are lost and repeated, nodes die, and tables are flushed, compacted, repaired and truncated. Spans are a few entries long.
+// A randomised test of aggregate views. Clients write, and also read the views so that replicas cache partial
+// aggregates. Meanwhile links are cut, messages are lost and duplicated, nodes are killed, and tables are flushed,
+// compacted, repaired and truncated. Spans (the runs of entries that share a partial aggregate) are kept to a few
+// entries.
 //
-//   - At any moment, on every replica: the figures that it keeps equal a recount of its entries.
-//   - After healing, at every level and as cells expire: each view equals its own query over the base rows, byte for byte.
+// It checks two invariants:
+// - At any moment, every replica's cached partial aggregates equal a recount of its view entries.
+// - After healing, each view equals its query over the base rows byte for byte, at every consistency level and as cells
+//   expire.
 import { expect } from "vitest"
 import { liveRows, receivedSpans, sliceOf, stretchOf } from "../../coordinator/views/aggregates/figure-messages.ts"
 import { EntryCounter, type Figures } from "../../coordinator/views/aggregates/figures.ts"
@@ -65,15 +69,15 @@ const LONGEST_TTL_SECONDS = 12
 interface Definition {
   readonly name: string
   readonly groupBy: readonly Column[]
-  /** Called v0, v1 and so on. */
+  /** The aggregate expressions. The view names them v0, v1 and so on. */
   readonly aggregates: readonly string[]
   readonly where: readonly string[]
-  /** Groups with fewer rows are not shown. */
+  /** The HAVING threshold: groups with fewer rows are not shown. */
   readonly leastRows: number
 }
 
 export class GroupHistory {
-  /** How often kept figures were compared with a recount. */
+  /** The number of times that cached partial aggregates were compared with a recount. */
   recounts = 0
   readonly #cluster: SimulatedCluster
   readonly #environment: Environment
@@ -144,7 +148,7 @@ export class GroupHistory {
   async check(): Promise<void> {
     const cluster = this.#cluster
     const { nodes } = this.#environment
-    // Requests that are under way end first.
+    // Let in-flight requests finish first.
     await this.#environment.settle(cluster, 12_000)
     await this.#rows("SELECT * FROM k.base")
     const owes = ({ views, hints }: SimulatedNode): boolean =>
@@ -180,7 +184,8 @@ export class GroupHistory {
     const expected = await eachGroup(query, CONSISTENCY.all)
     const named = await eachGroup((key) => `${select} ${whereText(key)}`, this.#pick(LEVELS))
     const scanned = (await this.#rows(select, this.#pick(LEVELS), node, 1 + this.#random.below(3))).toSorted()
-    // Something has expired in between, which happens only so often.
+    // A cell expired during the comparison, so retry. This terminates, because only a finite number of cells can
+    // expire.
     if ((await eachGroup(query, CONSISTENCY.all)).join() !== expected.join()) return this.#compare(view)
     expect({ named, scanned }, createText(view)).toEqual({ named: expected, scanned: expected })
   }
@@ -211,7 +216,7 @@ export class GroupHistory {
     else if (kind < 16) {
       const store = cluster.node(node).store as Store
       const { id } = cluster.table("k", this.#pick(this.#views).name)
-      // The process may die meanwhile.
+      // The node may be killed before these complete.
       store
         .flush()
         .then(() => (kind < 13 ? undefined : store.compact(id)))
@@ -239,7 +244,7 @@ export class GroupHistory {
     return `UPDATE k.base ${using} SET ${columns.map((column, at) => `${column} = ${values[at]}`).join(", ")} WHERE p = ${p} AND q = ${q}`
   }
 
-  /** Nobody waits for it, and it may fail. */
+  /** Sends a statement without waiting for its response. The request is allowed to fail. */
   #send(text: string): void {
     const node = this.#pick(this.#environment.nodes)
     if (!this.#cluster.isRunning(node)) return
@@ -251,7 +256,7 @@ export class GroupHistory {
       })
   }
 
-  /** All pages, in hexadecimal. */
+  /** Runs a statement and returns the rows of all pages, in hexadecimal. */
   async #rows(
     text: string,
     consistency: Consistency = CONSISTENCY.all,
@@ -286,7 +291,10 @@ function whereText(relations: readonly string[]): string {
   return relations.length === 0 ? "" : `WHERE ${relations.join(" AND ")}`
 }
 
-/** Compares the spans of `level` that a node has of each group with what an ordinary read of its store finds. Returns how many groups. */
+/**
+ * For each group, compares the node's partial aggregates at span level `level` with a recount from an ordinary read of
+ * its store. Returns the number of groups compared.
+ */
 function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: number, level: number): number {
   const counter = EntryCounter.of(view, node.metadata.current().schema)
   const groups = new Map<string, { readonly command: ReadCommand; readonly recount: Figures }>()
@@ -309,7 +317,7 @@ function expectRecount(node: SimulatedNode, view: TableSchema, nowSeconds: numbe
       },
     },
   )
-  // The disk is slow: the two would not be of one moment.
+  // The read went to a slow disk, so the recount and the cache would not reflect the same moment.
   if (isPromise(reading)) {
     reading.catch(() => undefined)
     return 0

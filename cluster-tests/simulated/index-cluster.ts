@@ -1,4 +1,5 @@
-// What tests of indexes do with a cluster whose tables app.t and app.u have the same rows, app.t with indexes.
+// Helpers for index tests. They use a cluster whose tables app.t and app.u hold the same rows, with indexes only on
+// app.t.
 import { expect } from "vitest"
 import type { Consistency } from "../../cql/errors.ts"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
@@ -10,7 +11,7 @@ import type { TableSchema } from "../../data/schema.ts"
 import { Buffer, assert } from "../../runtime/pure.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
-/** All pages. */
+/** Runs a query and returns the rows of all pages, in hexadecimal. */
 export async function everyPage(
   cluster: SimulatedCluster,
   node: number,
@@ -30,7 +31,10 @@ export async function everyPage(
   return rows
 }
 
-/** Applies the statement's mutations on all nodes but one. */
+/**
+ * Applies the statement's mutation directly on two of the three nodes. `without` is the zero-based index of the node to
+ * skip.
+ */
 export async function writeToTwo(cluster: SimulatedCluster, text: string, without: number): Promise<void> {
   const { schema } = cluster.node(1).metadata.current()
   const { plan } = compileStatement(text, schema, null, {
@@ -62,7 +66,9 @@ export async function restartOne(cluster: SimulatedCluster, node: number): Promi
   await cluster.sleep(10_000)
 }
 
-/** Until every node has built every index of app.t, so many: then no query reads the table instead. */
+/**
+ * Waits until every node has built all `count` indexes of app.t. After that, no query falls back to scanning the table.
+ */
 export async function built(cluster: SimulatedCluster, count: number): Promise<void> {
   const ids = (): number[] => (cluster.table("app", "t") as TableSchema).indexes.map(({ table }) => table.id)
   const isBuilt = (): boolean =>
@@ -73,13 +79,16 @@ export async function built(cluster: SimulatedCluster, count: number): Promise<v
         ),
       ),
     )
-  // And everybody knows it.
+  // Also wait until every node has learnt of the completed builds.
   for (let step = 0; step < 1000 && !(isBuilt() && cluster.isWhole); step++) await cluster.sleep(50)
   expect(isBuilt()).toBe(true)
   expect(ids().length).toBe(count)
 }
 
-/** Takes away entries of values that are gone; a second time there are none. Some of their tombstones go by compaction. */
+/**
+ * Sweeps stale index entries on every node, and expects a second sweep to find none. Some nodes then flush, so that
+ * compaction can drop the tombstones.
+ */
 export async function sweep(cluster: SimulatedCluster, below: (bound: number) => number): Promise<void> {
   for (const {
     store,
@@ -103,8 +112,8 @@ export async function sweep(cluster: SimulatedCluster, below: (bound: number) =>
 }
 
 /**
- * From now on a read of more than one partition of the table fails the test. A search for several terms scans by design
- * when it finds more entries than it may sort, so those two limits return to their production values.
+ * Makes any later read of more than one partition of app.t fail the test. A search for several terms scans by design
+ * when it finds more entries than it may sort, so those two limits are reset to their production values.
  */
 export function refuseScans(cluster: SimulatedCluster): void {
   const { indexSortedEntries, indexSortedBytes } = DEFAULT_SIZES

@@ -1,4 +1,4 @@
-// For tests of members that come, go and are away: a table with a view, and an operator's commands.
+// Helpers for tests in which nodes join, leave or are down: a table with a view, and operator commands.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
 import { type Answer, OPERATIONS } from "../../node/admin/operations.ts"
@@ -10,7 +10,7 @@ import { run as ingest } from "../../storage/jobs/ingest.ts"
 
 export const JOBS = { bodies: { flush, ingest, compact, digest } }
 
-/** The rows of the answer, whose columns are ints, as sorted lines. */
+/** Runs a statement whose result columns are ints, and returns its rows as sorted lines. */
 export async function run(
   cluster: SimulatedCluster,
   node: number,
@@ -30,7 +30,7 @@ export function rowsOf(
   return run(cluster, node, `SELECT k, v FROM ks.${table}`, consistency)
 }
 
-/** ks.t with the rows (k, k) below `rows`, and its view ks.by_v. */
+/** Creates ks.t with the rows (k, k) for every k below `rows`, and its view ks.by_v. */
 export async function createTables(cluster: SimulatedCluster, factor: number, rows = 0): Promise<void> {
   await run(
     cluster,
@@ -55,21 +55,21 @@ export async function startMembers(
   return cluster
 }
 
-/** What `createTables` has written, as `rowsOf` gives it. */
+/** Returns the rows that `createTables` writes, in the format of `rowsOf`. */
 export function firstRows(count: number): string[] {
   return Array.from({ length: count }, (_, k) => `${k} ${k}`).sort()
 }
 
-/** Lets time pass until nothing moves and there are so many members. */
+/** Runs the simulation until no range movement is in progress and the cluster has `count` members. */
 export async function untilMembers(cluster: SimulatedCluster, count: number): Promise<void> {
   await cluster.simulation.run(() => cluster.state.move === null && cluster.state.nodes.length === count, {
     maxMs: 60_000,
   })
-  // Until all have heard of it.
+  // Give all nodes time to learn of the change.
   await cluster.sleep(500)
 }
 
-/** As nodetool does, without letting time pass. */
+/** Starts an admin operation as nodetool would, without advancing simulated time. */
 export async function startOperation(
   cluster: SimulatedCluster,
   node: number,
@@ -81,6 +81,7 @@ export async function startOperation(
   return operation(operationParts(cluster.node(node).parts), new URLSearchParams(parameters))
 }
 
+/** Runs an admin operation, and advances the simulation until it completes. */
 export function operate(...command: Parameters<typeof startOperation>): Promise<Answer> {
   return command[0].wait(startOperation(...command))
 }

@@ -1,5 +1,6 @@
-// An operator who changes the members of a simulated cluster, and a nemesis who kills nodes and cuts links meanwhile. The operator
-// repeats each command until its effect shows, as one does whose terminal has lost its node.
+// Simulates an operator who changes the membership of a cluster, and a nemesis that kills nodes and cuts links at the
+// same time. The operator repeats each command until it takes effect, as a real one would after losing the connection
+// to a node.
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { kindOfError } from "../../runtime/bugs.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -17,7 +18,7 @@ export class MembershipChanges {
   faults = 0
   readonly #environment: Environment
   readonly #keyspace: string
-  /** Those that are to run. */
+  /** The machines that are supposed to be running. */
   readonly #machines: Set<number>
   readonly #emptied = new Set<number>()
   #newest: number
@@ -31,7 +32,7 @@ export class MembershipChanges {
     this.#copies = environment.knobs.copies
   }
 
-  /** `keyspace`: whose replication is changed. */
+  /** Starts the cluster. `keyspace` is the keyspace whose replication factor the operator changes. */
   static async start(
     environment: Environment,
     keyspace: string,
@@ -52,7 +53,7 @@ export class MembershipChanges {
     return [...this.#machines].every((machine) => this.cluster.isRunning(machine))
   }
 
-  /** The error, with what was done and where the cluster stands. */
+  /** Appends the changes made so far and the current membership state to the error's message. */
   explained(error: unknown): unknown {
     const { move, voters, nodes } = this.cluster.state
     const members = nodes.map(({ node, state }) => `${node} ${state}`)
@@ -61,7 +62,7 @@ export class MembershipChanges {
     return error
   }
 
-  /** One change, to its end. */
+  /** Makes one random membership change and waits for it to complete. */
   async change(random: Random): Promise<void> {
     const { cluster } = this
     const { nodes, voters } = cluster.state
@@ -69,7 +70,7 @@ export class MembershipChanges {
     const machine = Number(listenAddress.split(".").at(-1))
     const member = () => cluster.state.nodes.find((node) => node.hostId === hostId)
     const isSpare = nodes.filter((node) => node.dataCenter === dataCenter).length > this.#copies
-    // Its writes and its votes must be on other disks as well.
+    // A node may be lost only if other nodes also hold its writes and its metadata votes.
     const mayBeLost = this.#copies > 1 && nodes.length >= 3 && voters.length >= 3
     const kind = pick(random, [
       "join",
@@ -109,7 +110,10 @@ export class MembershipChanges {
     await this.#until(() => cluster.state.move === null)
   }
 
-  /** `ends`: how nodes may end. A loss of power can take acknowledged writes from a log that is synced now and then. */
+  /**
+   * Injects faults while `shouldContinue` returns true. `ends` lists the ways in which a node may be stopped. A power
+   * loss can lose acknowledged writes, because the commit log is synced only periodically.
+   */
   async trouble(
     random: Random,
     goesOn: () => boolean,
@@ -165,7 +169,7 @@ export class MembershipChanges {
     }
   }
 
-  /** A node that is refused ends, and is started again as a supervisor would. */
+  /** Starts a node. If the cluster rejects it, it exits and is started again, as a process supervisor would do. */
   #start(machine: number): void {
     const { simulation } = this.cluster
     this.#machines.add(machine)

@@ -1,20 +1,21 @@
-// Random tables of ints and random views of them, each with a model: its rows, computed here from the rows of the tables.
+// Generates random tables of ints and random views of them. Each comes with a model that computes its expected rows
+// from the rows of the tables.
 import type { Random } from "../../runtime/random.ts"
 
 export type ModelRow = Readonly<Record<string, number | null>>
 export type TableRows = ReadonlyMap<string, readonly ModelRow[]>
 
-/** A table or a view. */
+/** A table or a view, with its definition and its model. */
 export interface Modelled {
   readonly name: string
   readonly create: string
   readonly columns: readonly string[]
   readonly partitionKey: readonly string[]
   readonly clustering: readonly string[]
-  /** PRIMARY KEY (...), and the WITH clause that orders it. */
+  /** The PRIMARY KEY clause. `orderText` is the matching WITH CLUSTERING ORDER BY clause, or empty. */
   readonly keyText: string
   readonly orderText: string
-  /** The columns that hold the primary key of the table. */
+  /** The columns that hold the base table's primary key. */
   readonly rowKey: readonly string[]
   rows(tables: TableRows): readonly ModelRow[]
 }
@@ -24,7 +25,7 @@ interface Expression {
   of(row: ModelRow): number | null
 }
 
-/** Every column has so many values, from 0 on. */
+/** Every table column takes values from 0 to VALUE_COUNT - 1. */
 export const VALUE_COUNT = 3
 
 export const COMPARISONS: Readonly<Record<string, (a: number, b: number) => boolean>> = {
@@ -72,12 +73,12 @@ export function tableText(
   return `CREATE TABLE k.${name} (${columns.map((each) => `${each} int`).join(", ")}, ${keyText})${orderText}`
 }
 
-/** Of a table or a view. */
+/** Returns a random view of a table or of another view. */
 export function randomView(random: Random, name: string, from: Modelled): Modelled {
   const some = (count: number): Expression[] => Array.from({ length: count }, () => expression(random, from.columns))
   const rowKey = from.rowKey.map(column)
   const key = shuffled(random, [...some(random.below(3)), ...rowKey])
-  // Of two key columns with the same values, the first is the one that holds the row's key.
+  // If two key columns select the same base key column, the first of them counts as holding it.
   const names = rowKey.map(({ text }) => `x${key.findIndex((each) => each.text === text)}`)
   const source = { text: `k.${from.name}`, filtered: from.columns, rows: from.rows }
   return {
@@ -130,7 +131,7 @@ export function randomJoin(random: Random, name: string, left: Modelled, right: 
 
 interface Source {
   readonly text: string
-  /** The columns that may have a condition. */
+  /** The columns that the view's WHERE clause may restrict. */
   readonly filtered: readonly string[]
   readonly rows: Modelled["rows"]
 }
@@ -190,7 +191,10 @@ function expression(random: Random, columns: readonly string[]): Expression {
   }
 }
 
-/** `operators`: comparisons, IN or IS NOT NULL. */
+/**
+ * Returns a random condition on a column, as CQL text and as a predicate. `operators` may include comparisons, IN and
+ * IS NOT NULL.
+ */
 export function condition(
   random: Random,
   name: string,
@@ -207,7 +211,7 @@ export function condition(
   }
 }
 
-/** Timestamps collide and go back, and some cells live `ttlSeconds`. */
+/** Returns a random write. Timestamps often collide or go backwards, and some cells expire after `ttlSeconds`. */
 export function randomWrite(random: Random, table: Modelled, clock: number, ttlSeconds: number): string {
   const using = `USING TIMESTAMP ${1000 + clock - random.below(12)}`
   const ttl = random.below(5) === 0 ? ` AND TTL ${ttlSeconds}` : ""
@@ -225,7 +229,7 @@ export function randomWrite(random: Random, table: Modelled, clock: number, ttlS
   return `UPDATE k.${table.name} ${using}${ttl} SET ${equal(changed).join(", ")} WHERE ${equal(table.rowKey).join(" AND ")}`
 }
 
-/** A SELECT with FROM $, around the values of `row`. */
+/** Returns a random SELECT based on the values of `row`. The caller replaces the `$` after FROM with a table name. */
 export function randomRead(random: Random, { partitionKey, clustering, columns }: Modelled, row: ModelRow): string {
   const kind = random.below(10)
   if (kind === 0) return `SELECT DISTINCT ${partitionKey.join(", ")} FROM $`

@@ -1,4 +1,4 @@
-// One simulated node on which clients log in, with a keyspace `ks` and a role `u` that is no superuser.
+// One simulated node with authentication and authorisation enabled, a keyspace `ks`, and an ordinary role `u`.
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
@@ -11,7 +11,7 @@ export interface SecuredNode {
   readonly cluster: SimulatedCluster
   client(role: string, remote?: string): SimulatedClient
   ask(role: string, statement: string, options?: ClientOptions): Promise<ClientResult>
-  /** As the superuser. */
+  /** Runs setup statements as the superuser. */
   prepareWith(...statements: string[]): Promise<void>
 }
 

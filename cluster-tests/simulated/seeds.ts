@@ -1,11 +1,19 @@
-// How many seeds a randomised test tries, and which: SIMULATION_SEED=N runs that one alone, SIMULATION_SEEDS=N that many
-// from SIMULATION_FIRST_SEED (1) on; with SIMULATION_SECONDS=N only as many of them as begin within that much CPU time.
-// What the cluster is like is drawn from the seed as well (environment.ts).
+// Selects the seeds of a randomised test, according to these environment variables:
+//
+//   SIMULATION_SEED=N        runs only seed N
+//   SIMULATION_SEEDS=N       runs N consecutive seeds
+//   SIMULATION_FIRST_SEED=N  sets the first of those seeds (default 1)
+//   SIMULATION_SECONDS=N     skips the remaining seeds once N seconds of CPU time are used
+//
+// The cluster's configuration is also drawn from the seed (environment.ts).
 import { test } from "vitest"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment, type Knobs } from "../../simulation/cluster/environment.ts"
 
-/** `fixed`: knobs that the test cannot do without. */
+/**
+ * Registers one test per seed, `usual` of them by default. `fixed` holds the knobs that the test requires, which are
+ * not drawn from the seed.
+ */
 export function forSeeds(
   name: string,
   file: string,

@@ -1,6 +1,6 @@
 import type { Clock } from "../../runtime/clock.ts"
 
-/** How often something happens on a node, in all and in one turn of its event loop. */
+/** Counts an event on a node, both in total and as the maximum within one event loop iteration. */
 export class TurnCounts {
   total = 0
   most = 0

@@ -1,10 +1,10 @@
-// Asking a simulated cluster about tables and views of ints.
+// Helpers that query tables and views of ints in a simulated cluster.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { ClientOptions } from "../../simulation/cluster/simulated-client.ts"
 import type { ModelRow } from "./random-views.ts"
 
-/** All pages of the answer; through node 1 and at ALL unless the options say otherwise. */
+/** Returns the rows of all pages. By default the query goes through node 1 at ALL. */
 export async function intRows(
   cluster: SimulatedCluster,
   text: string,
@@ -29,12 +29,12 @@ export async function intRows(
   throw new Error(`the pages of ${text} do not end`)
 }
 
-/** For comparing rows in any order. */
+/** Returns the rows in a canonical form, for comparing them regardless of order. */
 export function sorted(rows: readonly ModelRow[]): string[] {
   return rows.map((row) => JSON.stringify(row, Object.keys(row).sort())).sort()
 }
 
-/** All views are built, and no entry or hint is owed. */
+/** Whether all views are built and no view update or hint is pending. */
 export function isDelivered(cluster: SimulatedCluster): boolean {
   return (
     cluster.isWhole &&
@@ -47,7 +47,7 @@ export function isDelivered(cluster: SimulatedCluster): boolean {
   )
 }
 
-/** Lets time pass until that is so. */
+/** Runs the simulation until `isDelivered` holds. */
 export async function delivered(cluster: SimulatedCluster): Promise<void> {
   for (let passedMs = 0; !isDelivered(cluster); passedMs += 200) {
     if (passedMs > 120_000) throw new Error("views are still being built, or something is still owed")

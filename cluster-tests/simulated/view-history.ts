@@ -1,10 +1,11 @@
-// One random history of a cluster with views: clients write through any node at any level while links fall away, lose, repeat
-// and reorder messages, processes are killed, machines lose their power, memtables are flushed, and a view is made on a
-// table that holds data. Then all is healed, and the laws are checked:
+// A randomised test of a cluster with views. Clients write through any node at ONE or QUORUM. Meanwhile links are cut,
+// messages are lost, duplicated and reordered, processes are killed, machines lose power, memtables are flushed, and
+// views are created on a table that already holds data. All faults are then healed, and these invariants are checked:
 //
-//   - once every row of the base was read at ALL (read repair) its replicas are equal, byte for byte;
-//   - nobody owes anybody an entry;
-//   - every view read at ALL through every node equals the query recomputed from the base (L2), now and at every later time.
+// - After every base row has been read at ALL (read repair), its replicas are equal byte for byte.
+// - No view update is pending on any node.
+// - Every view, read at ALL through every node, equals its query recomputed from the base table, both now and at later
+//   times as cells expire (L2 in docs/internals/views.md).
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
@@ -23,7 +24,7 @@ import type { StoreOptions } from "../../storage/tables/store-options.ts"
 import { type BaseRow, readBase, readView, recompute } from "./view-oracle.ts"
 import { runNemesis } from "./view-nemesis.ts"
 
-/** Shapes that CQL allows, and those that only the engine does so far. */
+/** The view definitions to test, including some that go beyond Cassandra's rules for views. */
 export const SHAPES: readonly ViewDefinition[] = [
   { keys: ["a"], select: ["b", "c", "m"] },
   { keys: [], select: ["b"] },
@@ -36,14 +37,16 @@ export const SHAPES: readonly ViewDefinition[] = [
 
 export interface HistoryOptions {
   readonly shapes: readonly ViewDefinition[]
-  /** Of them, made while clients write. */
+  /** How many of `shapes` are created while clients are writing. */
   readonly lateShapes: number
   readonly runMs: number
   readonly clients: number
   readonly keyType: KeyType
 }
 
-/** As statements write them. Of decimals, those of a partition key are different, those of a clustering equal to each other. */
+/**
+ * Key values as CQL literals. Decimals such as 1.0 and 1.00 are different partition keys, but equal clustering keys.
+ */
 const KEYS = {
   text: { p: ["'p1'", "'p2'"], q: ["'q1'", "'q2'", "'q3'"], a: ["'x'", "'y'", "'z'", "''"] },
   decimal: { p: ["1.0", "1.00"], q: ["1", "1.0", "1.00", "2", "2.0", "3"], a: ["7", "7.0", "8", "9"] },
@@ -64,7 +67,9 @@ function bytesOf(literal: string): Buffer {
   return DECIMAL.encode({ unscaled: BigInt(whole + fraction), scale: fraction.length })
 }
 
-/** Two of three seeds tell views of deletions in shares, though they are of few rows. */
+/**
+ * Two seeds in three derive the view updates of a deletion in several chunks, even though it covers only a few rows.
+ */
 function storeOptionsOf(seed: number): Partial<StoreOptions> {
   return { ...STORE_OPTIONS, deletedRowsPerShare: [1, 200, 2][Math.floor(seed / 2) % 3] as number }
 }
@@ -162,7 +167,7 @@ export class ViewHistory {
     )
   }
 
-  /** Heals everything and waits until all is delivered, then checks. */
+  /** Heals all faults, waits until everything is delivered, and checks the invariants. */
   async check(): Promise<void> {
     await this.#settle()
     const { cluster } = this
@@ -190,7 +195,10 @@ export class ViewHistory {
     }
   }
 
-  /** The base's replicas of each partition hold the same bytes; bounds of range tombstones may have other forms. */
+  /**
+   * Expects the base replicas of each partition to hold the same bytes. If equal clusterings can have different bytes,
+   * as in range tombstone bounds, it compares digests instead.
+   */
   async #expectEqualReplicas(base: TableSchema): Promise<void> {
     for (const partition of KEYS[this.#options.keyType].p) {
       const key = bytesOf(partition)
@@ -216,7 +224,7 @@ export class ViewHistory {
     await this.#drained()
   }
 
-  /** No view entry, view build or hint is open. */
+  /** Waits until no view update, view build or hint is pending. */
   async #drained(): Promise<void> {
     for (let passedMs = 0; ; passedMs += 500) {
       const open = this.#open()
@@ -226,7 +234,7 @@ export class ViewHistory {
     }
   }
 
-  /** What is not delivered or built yet. */
+  /** Describes the view updates, hints and view builds that are still pending. */
   #open(): string[] {
     const { running, state } = this.cluster
     const open: string[] = []
@@ -255,10 +263,10 @@ export class ViewHistory {
 
   async #client(random: Random): Promise<void> {
     const { clock } = this.cluster.simulation
-    // Where faults have refused every write so far there is nothing to check yet.
+    // Continue past the end if faults have made every write fail so far, because there would be nothing to check.
     while (!this.#isOver || (this.acknowledged === 0 && clock.monotonicMs() < this.#endMs + 60_000)) {
       await clock.sleep(random.float() * 200)
-      // Several writes of one row at once meet each other's messages under way.
+      // Concurrent writes to one row make their view updates race with each other.
       const place = this.#place(random)
       const count = random.below(3) === 0 ? 2 + random.below(4) : 1
       const writes = Array.from({ length: count }, () => this.#write(random, place))
@@ -284,7 +292,7 @@ export class ViewHistory {
     }
   }
 
-  /** Makes the late views, and now and then drops one and makes it anew under the same name. */
+  /** Creates the late views. Sometimes it then drops a view and recreates it under the same name. */
   async #addViews(random: Random): Promise<void> {
     const { lateShapes, runMs } = this.#options
     const { clock } = this.cluster.simulation
@@ -332,7 +340,7 @@ export class ViewHistory {
     return from[random.below(from.length)] as T
   }
 
-  /** Mostly rising, often equal, sometimes far back. */
+  /** Returns a write timestamp. Timestamps mostly increase, but are often equal and sometimes go backwards. */
   #stamp(random: Random): number {
     this.#timestamp += random.below(3)
     return this.#timestamp - (random.below(4) === 0 ? random.below(12) : 0)

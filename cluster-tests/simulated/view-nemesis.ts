@@ -1,11 +1,12 @@
-// The faults of random histories with views: partitions, bad links, flushes, kills, losses of power and TRUNCATE.
+// The nemesis of the randomised view tests. It injects partitions, lossy links, flushes, kills, power losses and
+// TRUNCATE.
 import type { Random } from "../../runtime/random.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
 
 export interface NemesisOptions {
   readonly isOver: () => boolean
-  /** A table, with its keyspace. */
+  /** The keyspace-qualified name of the table to truncate. */
   readonly truncated: string
   readonly note: (line: string) => void
 }
@@ -39,7 +40,7 @@ export async function runNemesis(
       }
     else if (kind === 4) hub.conditions = usual
     else if (!cluster.isRunning(node)) continue
-    // Nobody waits for these two: the process may die meanwhile, or some node be away.
+    // The flush and the TRUNCATE are not awaited, because the node may be killed meanwhile or another may be down.
     else if (kind === 5)
       void cluster
         .node(node)
@@ -57,6 +58,6 @@ export async function runNemesis(
       await cluster.startNode(node)
     }
   }
-  // Views that are still to be made need a majority.
+  // Heal the network, because creating the remaining views needs a majority.
   cluster.heal()
 }

@@ -1,5 +1,6 @@
-// What a view ought to show, recomputed from the merged base rows by the definition of views (views.md, section 1), and what
-// readers see of it. Works on the tables of data/testdata/view-tables.ts: text columns, and a map<text, text> named m.
+// The oracle for view tests. It recomputes what a view should contain from the merged base rows, following the
+// definition in section 1 of docs/internals/views.md, and formats what readers actually see in the same way. It works
+// on the tables of data/testdata/view-tables.ts, which have text columns and a map<text, text> named m.
 import type { Consistency } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -13,7 +14,7 @@ import { keyFormOf } from "../../data/types/key-form.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { type SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 
-/** "key values | column=value …" of every row, sorted. */
+/** The contents of a view as sorted lines of the form "key values | column=value …". */
 export type Shown = readonly string[]
 
 export interface BaseRow {
@@ -25,12 +26,15 @@ function text(value: Uint8Array): string {
   return Buffer.from(value.buffer, value.byteOffset, value.byteLength).toString()
 }
 
-/** What a key column's value is told apart by. Only as a clustering of the base are 1.0 and 1.00 the same. */
+/**
+ * Returns the text that identifies a key value. 1.0 and 1.00 are the same only in `q`, the base table's clustering
+ * column.
+ */
 function keyText({ name, type }: ColumnSchema, value: Buffer): string {
   return text(name === "q" ? (keyFormOf(type)?.(value) ?? value) : value)
 }
 
-/** Every live value of one column: the value itself, or "{k:v,…}" of a map; null when there is none. */
+/** Formats the live cells of one column: the value itself, or "{k:v,…}" for a map. Returns null if there are none. */
 function columnText(row: Row, column: number, nowSeconds: number): string | null {
   const cells = row.cells.filter((cell) => cell.column === column && isLiveCell(cell, nowSeconds))
   if (cells.length === 0) return null
@@ -39,7 +43,7 @@ function columnText(row: Row, column: number, nowSeconds: number): string | null
   return `{${cells.map(({ path, value }) => `${text(path as Uint8Array)}:${text(value as Uint8Array)}`).join()}}`
 }
 
-/** Rows as a read gives them, decoded, with what covers them. */
+/** Collects and decodes the rows of a read. Base rows have their covering partition and range deletions applied. */
 export class RowCollector implements RowSink {
   readonly rows: BaseRow[] = []
   readonly live: BaseRow[] = []
@@ -80,7 +84,7 @@ export class RowCollector implements RowSink {
   partitionEnd(): void {}
 }
 
-/** The query, straight from the base rows. */
+/** Computes a view's expected rows directly from the base rows. */
 export function recompute(definition: ViewDefinition, base: readonly BaseRow[], nowSeconds: number): Shown {
   const shown: string[] = []
   for (const { key, row } of base) {
@@ -110,7 +114,7 @@ function holds(value: string | null, operator: string, operand: string): boolean
   return { "=": order === 0, "<": order < 0, "<=": order <= 0, ">": order > 0, ">=": order >= 0 }[operator] as boolean
 }
 
-/** What readers see, from the entries that are live. */
+/** Formats live view entries as the rows that readers see. */
 export function showEntries(
   view: TableSchema,
   definition: ViewDefinition,
@@ -128,7 +132,7 @@ export function showEntries(
     .toSorted()
 }
 
-/** The view as a read through `node` shows it at the time. */
+/** Reads the view at time `nowSeconds`, with `node` as the coordinator. */
 export async function readView(
   cluster: SimulatedCluster,
   node: number,
@@ -142,7 +146,10 @@ export async function readView(
   return showEntries(view, definition, collector.live, nowSeconds)
 }
 
-/** Every row of the table as a read through `node` merges it, dead cells included. Repairs the replicas it asks. */
+/**
+ * Reads every merged row of the base table, including dead cells, with `node` as the coordinator. This triggers read
+ * repair on the replicas involved.
+ */
 export async function readBase(
   cluster: SimulatedCluster,
   node: number,

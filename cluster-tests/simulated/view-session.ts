@@ -1,4 +1,5 @@
-// For tests of jobs on views: statements whose rows come as objects, and a small table with a view that can be made wrong.
+// Helpers for tests of view jobs: statements that return rows as objects, and a small table with a view that tests can
+// make inconsistent.
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -16,7 +17,10 @@ export type Values = Readonly<Record<string, unknown>>
 export const NOTHING_FOUND = { state: "done", missing: 0, ghost: 0, stale: 0, hiding: 0, unsettled: 0 }
 export const BY_A = "CREATE MATERIALIZED VIEW k.v AS SELECT * FROM k.t PRIMARY KEY (a, p)"
 
-/** Goes through the view of keyspace k on all nodes; resolves with the job's row when they are done. */
+/**
+ * Runs a view scrub of k.`name` on all nodes, and resolves with the job's row when it finishes. It is a dry run unless
+ * `repairs` is true.
+ */
 export function scrub(cluster: SimulatedCluster, name: string, mends: boolean): Promise<Values> {
   return new ViewSession(cluster).one(`REPAIR MATERIALIZED VIEW k.${name}${mends ? "" : " DRY RUN"}`)
 }
@@ -28,7 +32,7 @@ export class ViewSession {
     this.cluster = cluster
   }
 
-  /** Three nodes and k.t with the rows (p, a = p % 5, b = p). */
+  /** Starts three nodes with the table k.t, which holds `rows` rows (p, a = p % 5, b = p). */
   static async start(rows: number, options: Partial<ClusterOptions> = {}, factor = 3): Promise<ViewSession> {
     const configure: ClusterOptions["configure"] = (node) => ({
       hasViewExtensions: true,
@@ -53,7 +57,7 @@ export class ViewSession {
     await this.run("WAIT FOR VIEW k.v")
   }
 
-  /** At ALL unless told otherwise, without letting time pass. */
+  /** Sends a statement, at ALL by default, without advancing simulated time. */
   send(text: string, options: ClientOptions = {}, node = this.#first): Promise<ClientResult> {
     return this.cluster.client(node).query(text, { consistency: CONSISTENCY.all, ...options })
   }
@@ -67,7 +71,7 @@ export class ViewSession {
     return (await this.rows(text))[0] ?? {}
   }
 
-  /** "p a b" of each row, sorted. */
+  /** Returns the rows in which `a` is not null, as sorted lines "p a b". */
   async shown(table: "t" | "v", options: ClientOptions = {}, node = this.#first): Promise<string[]> {
     const rows = await this.rows(`SELECT p, a, b FROM k.${table}`, options, node)
     return rows
@@ -78,7 +82,7 @@ export class ViewSession {
   status(): Promise<Values> {
     return this.one("SELECT * FROM system_views.view_status WHERE keyspace_name = 'k' AND view_name = 'v'")
   }
-  /** The samples of `belvedere_view_NAME` on a node. */
+  /** Returns the samples of the metric `belvedere_view_NAME` on a node. */
   metric(node: number, name: string): number[] | undefined {
     const found = viewStatusFamilies(this.cluster.node(node).parts.system).find(
       (family) => family.name === `belvedere_view_${name}`,
@@ -91,7 +95,7 @@ export class ViewSession {
     )
   }
 
-  /** As `belvedere view VERB` asks a node. */
+  /** Runs the admin operation behind `belvedere view VERB` on a node. */
   operate(verb: string, parameters: Values, node = this.#first): Promise<Answer> {
     return operate(
       this.cluster,
@@ -101,7 +105,7 @@ export class ViewSession {
     )
   }
 
-  /** Writes to the base table on every node without telling any view. */
+  /** Writes directly to the base table on every node, without generating view updates. */
   async writeUntold(text: string): Promise<void> {
     const { cluster } = this
     await cluster.sleep(10)
@@ -119,7 +123,10 @@ export class ViewSession {
       await cluster.wait(Promise.resolve(store.apply(writer.out.view(), "client", null)))
   }
 
-  /** The node stays up and takes writes, but no entries of views reach it. Returns what ends this. */
+  /**
+   * Drops all view updates to the node, which stays up and accepts other writes. Returns a function that restores
+   * delivery.
+   */
   starve(node: number): () => void {
     let isStarved = true
     for (const {
@@ -156,7 +163,7 @@ export class ViewSession {
   }
 }
 
-/** 64-bit integers come as numbers. */
+/** Decodes the rows of a result into objects. 64-bit integers become numbers. */
 export function valuesOf({ metadata, rows }: ClientResult): Values[] {
   return rows.map((row) =>
     Object.fromEntries(

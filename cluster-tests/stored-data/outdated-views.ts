@@ -1,5 +1,5 @@
-// The content of the archive 2aff1fc-views: views that were derived under the earlier rules for IS NOT NULL and equal
-// values, and what they show before and after their rebuild.
+// The content of the archive 2aff1fc-views. Its views were derived under that release's rules for IS NOT NULL and for
+// equal values, so this file lists what they return before and after they are rebuilt.
 
 const VIEW = "CREATE MATERIALIZED VIEW"
 
@@ -39,7 +39,7 @@ interface Answers {
   readonly after: readonly string[]
 }
 
-/** By query: its sorted rows. */
+/** The sorted rows of each query, before and after the rebuild. */
 export const OUTDATED_ANSWERS: Readonly<Record<string, Answers>> = {
   "SELECT id FROM ks.plain": { before: ["1", "2", "3"], after: ["1", "2", "3"] },
   "SELECT shop, cast(n AS int) FROM ks.per_shop": { before: ["7 2", "8 1"], after: ["7 2", "8 1"] },
@@ -51,7 +51,7 @@ export const OUTDATED_ANSWERS: Readonly<Record<string, Answers>> = {
   "SELECT cast(n AS int) FROM ks.per_price": { before: ["1", "1", "1"], after: ["1", "2"] },
   "SELECT cast(n AS int), twice FROM ks.per_lot": { before: ["1 2", "1 4"], after: ["2 6"] },
   "SELECT id, tier FROM ks.matched": { before: ["2 9"], after: ["1 9", "2 9"] },
-  // The view `sent` answers this only as long as it has the orders that are not shipped.
+  // This query is rewritten to use the view `sent` only while that view still holds the orders that are not shipped.
   "SELECT id FROM ks.orders WHERE shop = 7 ALLOW FILTERING": { before: ["1", "2"], after: ["1", "2"] },
 }
 

@@ -1,8 +1,9 @@
-// The archives in testdata/: a directory tree as gzipped JSON, with each file's content in base64 under its path.
+// Reads and writes the archives in testdata/. An archive is a directory tree as gzipped JSON, which maps each file's
+// path to its content in base64.
 import { readFileSync, readdirSync, statSync } from "node:fs"
 import { gunzipSync, gzipSync } from "node:zlib"
 
-/** More than an SSTable holds without a filter block. */
+/** Enough partitions that an SSTable needs a filter block. */
 export const MANY_PARTITIONS = 4200
 
 /** A vector<frozen<set<int>>, 1> as a client may bind it, with its set in descending order: [{9, 3}]. */
@@ -13,12 +14,13 @@ export interface StoredData {
   readonly files: ReadonlyMap<string, Buffer>
 }
 
+/** Serialized as JSON; property names are part of the format. */
 interface Archive {
   readonly writtenAtMs: number
   readonly files: Readonly<Record<string, string>>
 }
 
-/** Without lock files, which name a process. */
+/** Packs a directory into an archive. Lock files are left out, because they refer to a process. */
 export function packDirectory(directory: string, writtenAtMs: number): Buffer {
   const paths = readdirSync(directory, { recursive: true, encoding: "utf8" })
     .sort()

@@ -1,12 +1,15 @@
-// Makes an archive for stored-data.test.ts with another release, which must be checked out with its dependencies:
+// Creates an archive for stored-data.test.ts by running another release, which must be checked out with its
+// dependencies installed:
 //
 //   node cluster-tests/stored-data/write-stored-data.ts CHECKOUT COMMIT.json.gz [--basic | --views | --vectors]
 //
 // It runs two nodes on 127.0.0.1 and 127.0.0.2 with the default ports, which must be free. Node 2 is killed first, so
-// node 1 ends with hints and view updates for it, and with writes that are only in the commit log. `--basic` leaves
-// out what the first release lacks: change capture, backups, manifests with a base and SSTables with filter blocks.
-// `--views` writes the views of outdated-views.ts and a backup of them instead, and `--vectors` a row whose key has
-// an unsorted set inside a vector.
+// node 1 ends up with hints and view updates for it, and with writes that are only in the commit log.
+//
+//   --basic    leaves out what the first release lacks: change capture, backups, manifests with a base, and SSTables
+//              with filter blocks
+//   --views    instead writes the views of outdated-views.ts and a backup of them
+//   --vectors  instead writes a row whose key has an unsorted set inside a vector
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
 import { once } from "node:events"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
@@ -17,9 +20,9 @@ import { Client, errors, types } from "cassandra-driver"
 import { OUTDATED_ROWS, OUTDATED_SCHEMA } from "./outdated-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, packDirectory } from "./stored-data.ts"
 
-/** More than a manifest lists without a base. */
+/** Enough tables that the manifest is written with a base. */
 const MANY_TABLES = 130
-/** Longer than the failure detector, the periodic sync of the commit log and the flush of hints take. */
+/** Long enough for failure detection, the periodic commit log sync and the flush of hints. */
 const SETTLE_MS = 12_000
 
 const [checkout = "", archive = "", flag] = process.argv.slice(2)
@@ -134,7 +137,10 @@ async function writeLaterFormats(): Promise<void> {
   await run("all", "DROP KEYSPACE gone")
 }
 
-/** All in one SSTable of node 1: the keys of node 2 are refused. */
+/**
+ * Writes MANY_PARTITIONS partitions into one SSTable of node 1. Node 2 is down, so writes to its keys fail and are
+ * skipped.
+ */
 async function writeManyPartitions(): Promise<void> {
   for (let [key, written] = [0, 0]; written < MANY_PARTITIONS; key++) {
     try {

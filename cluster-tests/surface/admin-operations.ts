@@ -1,5 +1,5 @@
-// The verbs of POST /operations, and the fields of their responses. A simulated cluster gives them, so that the same
-// optional fields appear in every run.
+// Lists the verbs of POST /operations and the fields of their responses, for the public surface test. The responses
+// come from a simulated cluster, so that the same optional fields appear in every run.
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import { CONTROLS, runControl } from "../../node/admin/controls.ts"
 import { startOperated } from "../simulated/disk-copies.ts"
@@ -9,7 +9,7 @@ import { fieldLines } from "./json-fields.ts"
 const TABLE = { keyspace: "ks", table: "t" }
 const VIEW = { view: "ks.by_v" }
 
-/** In the order of their calls. */
+/** The verbs to call and their parameters, in call order. */
 const CALLS: readonly (readonly [verbs: string, parameters: Record<string, string>])[] = [
   ["flush compact cleanup tablestats tablehistograms garbagecollect upgradesstables", TABLE],
   ["statusautocompaction getcompactionthreshold", TABLE],

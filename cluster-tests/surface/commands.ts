@@ -1,4 +1,5 @@
-// Commands, aliases, flags and their choices, read from the parsers themselves so that hidden ones are included.
+// Lists the commands, aliases, flags and flag choices, for the public surface test. They are read from the parsers
+// themselves, so that hidden ones are included.
 import { Command } from "commander"
 import { vi } from "vitest"
 import { FAULT_USAGE } from "../../node/faults/fault-words.ts"
@@ -23,10 +24,10 @@ export async function commandLines(): Promise<string[]> {
   return lines
 }
 
-/** Runs `start` without letting it parse its arguments. */
+/** Runs `start` with parsing stubbed out, and returns the parser that it built. */
 async function parserOf(start: () => Promise<unknown>): Promise<Command> {
   const parseAsync = vi.spyOn(Command.prototype, "parseAsync").mockImplementation(async () => new Command())
-  // A caller of the synchronous form would go on to run its command.
+  // Throw from the synchronous form, or its caller would continue and run the command.
   const parse = vi.spyOn(Command.prototype, "parse").mockImplementation(() => {
     throw new Error("not parsed")
   })

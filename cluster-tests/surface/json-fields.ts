@@ -1,7 +1,7 @@
 /** Keys that are data (addresses, numbers, table names) rather than field names. */
 const DATA_KEY = /[.:]|^\d/
 
-/** One line for each field of `value`, such as "GET /health field nodes[].address". */
+/** Returns one line for each field of `value`, such as "GET /health field nodes[].address". */
 export function fieldLines(subject: string, value: unknown, path = ""): string[] {
   if (Array.isArray(value)) return value.flatMap((item) => fieldLines(subject, item, `${path}[]`))
   if (typeof value !== "object" || value === null) return []

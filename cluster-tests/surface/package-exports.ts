@@ -1,4 +1,5 @@
-// What package.json offers, the exports of its entry points, and the members of their types.
+// Lists the scripts, binaries and entry points of package.json, their exports, and the members of the exported types,
+// for the public surface test.
 import { readFileSync } from "node:fs"
 import { dirname, join } from "node:path"
 import { parseSync } from "rolldown/utils"

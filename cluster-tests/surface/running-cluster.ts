@@ -1,4 +1,5 @@
-// What a running local cluster offers: HTTP routes, JSON output, system columns, settings and metrics.
+// Lists what a running local cluster exposes, for the public surface test: HTTP routes, JSON output, system columns,
+// settings and metrics.
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { type Client, types } from "cassandra-driver"
@@ -50,7 +51,7 @@ export async function runningClusterLines(): Promise<string[]> {
 
 async function schemaLines(client: Client): Promise<string[]> {
   for (const statement of STATEMENTS) await client.execute(statement, [], AT_ALL)
-  // The metrics of errors, and of files and tombstones per read, appear with their first sample.
+  // The metrics for errors, and for SSTables and tombstones per read, appear only after their first sample.
   for (const _ of client.hosts.values()) await expect(client.execute("SELECT x FROM ks.t")).rejects.toThrow("Undefined")
   await fetchJson("POST", `${ADMIN}/operations/flush?keyspace=ks`)
   for (let count = 0; count < 100; count++) await client.execute("SELECT * FROM ks.t WHERE k = 1", [], AT_ALL)
@@ -88,7 +89,7 @@ async function routeLines(
   return lines
 }
 
-/** The port of the process that runs the nodes. */
+/** Lists the routes of the control port, which belongs to the process that runs the nodes. */
 async function controlLines(directory: string): Promise<string[]> {
   const place = JSON.parse(readFileSync(join(directory, "cluster.json"), "utf8")) as { url: string; token: string }
   return [
