@@ -1,8 +1,9 @@
-// The types that users' programs see. This file imports nothing, so that its declarations stand alone.
+// The public types of the package. This file has no imports, so that its declaration file is self-contained.
 
-/** "node1" is the first address. */
+/** The name of a node. "node1" is the node with the first address. */
 export type NodeName = `node${number}`
 
+/** The name of a consistency level. */
 export type ConsistencyName =
   | "ANY"
   | "ONE"
@@ -16,25 +17,37 @@ export type ConsistencyName =
   | "LOCAL_SERIAL"
   | "LOCAL_ONE"
 
+/** The result of `Client.execute`. */
 export interface ResultSet {
   /**
-   * All rows, by column name. Values are those of cassandra-driver; bigint, counter and varint are JavaScript's bigint.
+   * All rows of the result, as objects keyed by column name. Values have the types that cassandra-driver uses; bigint,
+   * counter and varint columns are JavaScript bigints.
    */
   readonly rows: readonly Record<string, unknown>[]
-  /** False for a conditional update whose condition did not hold. */
+  /** Returns false if the statement was a conditional update whose condition did not hold, and true otherwise. */
   wasApplied(): boolean
 }
 
+/** The error with which `Client.execute` rejects. */
 export interface StatementFailure extends Error {
   /**
-   * unknown: it may have taken effect, or do so later. refused: it never will. invalid: no fault explains the error.
+   * The outcome of the failed statement:
+   * - "unknown": it may have taken effect, or may still do so (after a timeout, for example).
+   * - "refused": it has not taken effect and never will.
+   * - "invalid": no injected fault explains the error (a syntax error, for example).
    */
   readonly outcome: "unknown" | "refused" | "invalid"
 }
 
-/** Talks to one node until that ends, then to another. It never retries, and runs one statement at a time. */
+/**
+ * The client that a workload uses. It is connected to one node at a time, and switches to another if that node goes
+ * down. It runs one statement at a time and never retries.
+ */
 export interface Client {
-  /** At QUORUM unless told. `parameters` stand for the question marks. Rejects with a StatementFailure. */
+  /**
+   * Executes a statement, at QUORUM by default. `parameters` are bound to its `?` markers. Rejects with a
+   * StatementFailure.
+   */
   execute(
     statement: string,
     parameters?: readonly unknown[],
@@ -42,44 +55,65 @@ export interface Client {
   ): Promise<ResultSet>
 }
 
+/** The argument of `UserWorkload.step`. */
 export interface WorkloadStep {
   readonly client: Client
-  /** Which of the workload's clients this is, from 0. */
+  /** The index of this client among the workload's clients, starting at 0. */
   readonly index: number
-  /** Drawn from the seed. `Math.random`, `Date.now` and timers throw in a simulation. */
+  /**
+   * A random generator derived from the seed. Use it instead of `Math.random`, which throws in a simulation, as do
+   * `Date.now` and timers.
+   */
   readonly random: { below(bound: number): number; float(): number; uuid(): string }
 }
 
-/** What the function `workload` of a user's module returns. It is called anew for every run. */
+/**
+ * A custom workload for `belvedere simulate` and scenarios. A workload module exports a function `workload` that
+ * returns one of these. That function is called again for every run.
+ */
 export interface UserWorkload {
-  /** Run before any fault. The keyspace `ks` exists. */
+  /** CQL statements that are executed before the first step. The keyspace `ks` already exists. */
   readonly schema: readonly string[]
-  /** How many do steps at the same time; 3 unless told. */
+  /** The number of clients that run steps concurrently. Defaults to 3. */
   readonly clients?: number
-  /** A StatementFailure that a fault explains ends the step. Anything else that is thrown fails the run. */
+  /**
+   * Performs one step for one client, and is called repeatedly. A StatementFailure with the outcome "unknown" or
+   * "refused" only ends the step. Any other exception fails the run.
+   */
   step(step: WorkloadStep): Promise<void>
-  /** Called when all faults are over, and again for a minute while it throws or answers false. Then the run fails. */
+  /**
+   * Verifies the data after all faults have ended. If it throws or returns false, it is retried for up to a minute,
+   * after which the run fails.
+   */
   check(client: Client): Promise<boolean | void>
 }
 
-/** A statement, as the node that coordinated it saw it. */
+/** An entry of the activity log: one statement, as its coordinator saw it. */
 export interface Activity {
-  /** Counts the statements of the coordinator's process. */
+  /** The statement's sequence number on its coordinator, counted from the start of that node's process. */
   readonly sequence: number
-  /** Microseconds since 1970, by the coordinator's clock. */
+  /** The start time, in microseconds since the Unix epoch by the coordinator's clock. */
   readonly startedAtMicros: number
   readonly statement: string
-  /** Of a prepared statement, as literals. */
+  /** The bound values of a prepared statement, as CQL literals. */
   readonly values: readonly string[]
   readonly consistency: string
+  /** The name of the coordinator, such as "node1". */
   readonly coordinator: string
-  /** Those that did their part and said so, also after the client had its answer. */
+  /**
+   * The replicas that reported reading or writing for the statement, including those that did so after the client had
+   * its response.
+   */
   readonly replicas: readonly string[]
-  /** Replicas for which a hint was kept. */
+  /** The replicas for which the coordinator set out to store a hint. */
   readonly hinted: readonly string[]
-  /** Each view and node that has taken an entry for it, in the order in which the coordinator heard of it. */
+  /**
+   * Each materialized view that the statement updated, with the node that applied the update, in the order in which the
+   * coordinator learned of them.
+   */
   readonly viewUpdates: readonly { readonly view: string; readonly node: string }[]
-  /** Null: it still runs. */
+  /** The duration in microseconds, or null if the statement is still running. */
   readonly durationMicros: number | null
+  /** The error with which the statement failed, or null. */
   readonly error: string | null
 }

@@ -1,5 +1,6 @@
-// Starts cluster-thread.ts: as a thread of this process, or in a child process under the private Node.js if this one is
-// too old. This file and start-cluster.ts must therefore run on Node.js 20.
+// Hosts an embedded cluster by starting cluster-thread.ts. It runs in a worker thread of this process, or, if this
+// Node.js is too old, in a child process under the Node.js that the package installs for itself. This file and
+// start-cluster.ts must therefore run on Node.js 20.
 import { fork } from "node:child_process"
 import type { EventEmitter } from "node:events"
 import { fileURLToPath } from "node:url"
@@ -15,7 +16,7 @@ export interface ClusterHost {
 
 export function startHost(workerData: object): ClusterHost {
   if (isNodeTooOld()) return startProcess(workerData)
-  // The options of the test's process, such as its loaders, are not meant for the cluster.
+  // Do not inherit the test process's Node.js options, such as its loaders.
   const worker = new Worker(modulePath("cluster-thread"), { workerData, execArgv: [] })
   return {
     events: worker,

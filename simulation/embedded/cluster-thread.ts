@@ -1,5 +1,5 @@
-// The thread of an embedded cluster. A message is a method of EmbeddedNodes with its arguments; the answer is its value
-// or error.
+// The worker thread of an embedded cluster. Each message names a method of EmbeddedNodes, followed by its arguments.
+// The response is `{ value }` or `{ error }`.
 import { enableCompileCache, flushCompileCache } from "node:module"
 import { join } from "node:path"
 import { type MessagePort, parentPort, workerData } from "node:worker_threads"
@@ -7,13 +7,13 @@ import { Scripts } from "../../runtime/real/run-script.ts"
 import type * as Nodes from "./embedded-nodes.ts"
 
 enableCompileCache()
-// Once built, the same modules are in a bundle, which loads faster.
+// In a built package, load the same modules from a bundle, which is faster.
 const scripts = new Scripts()
 const loaded = import.meta.url.endsWith(".ts")
   ? await import("./embedded-nodes.ts")
   : scripts.run(join(import.meta.dirname, "bundle/main.cjs"))
 const { EmbeddedNodes, freePlaces } = loaded as typeof Nodes
-// A thread that is terminated does not write it by itself.
+// Flush explicitly, because a terminated thread does not write its compile cache.
 flushCompileCache()
 const options = workerData as { nodes: number; activity: boolean }
 const nodes = new EmbeddedNodes(await freePlaces(options.nodes), options.activity)

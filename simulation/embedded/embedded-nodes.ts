@@ -1,4 +1,5 @@
-// The nodes behind `startCluster`: a simulated cluster that keeps real time and serves real sockets.
+// The implementation of `startCluster`: a simulated cluster that follows the real clock and serves clients over real
+// sockets.
 import { randomInt } from "node:crypto"
 import { MAX_ACTIVITY } from "../../coordinator/statements/activity-log.ts"
 import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
@@ -19,15 +20,18 @@ export interface Place {
   readonly port: number
 }
 
-/** Of links and disks. */
+/** The simulated latency of links and disks. */
 const LATENCY_MS = 0.01
 const PORT_ATTEMPTS = 50
 
-/** An address each and one port, which is all that some drivers can do. Where only 127.0.0.1 exists, a port each. */
+/**
+ * Finds a free endpoint for each node. Nodes get separate loopback addresses and one common port, because some drivers
+ * support only one port per cluster. If only 127.0.0.1 exists, they get separate ports.
+ */
 export async function freePlaces(nodes: number): Promise<Place[]> {
   const hasOwnAddresses = await canBind(`127.0.0.${nodes}`)
   for (let left = PORT_ATTEMPTS; left > 0; left--) {
-    // Below the ports of outgoing connections, one of which could take that of a node that is down.
+    // Stay below the ephemeral port range, where an outgoing connection could take the port of a node that is down.
     const port = randomInt(10_000, 32_000)
     const places = Array.from({ length: nodes }, (_, index) =>
       hasOwnAddresses ? { address: `127.0.0.${index + 1}`, port } : { address: "127.0.0.1", port: port + index },
@@ -38,7 +42,8 @@ export async function freePlaces(nodes: number): Promise<Place[]> {
 }
 
 /**
- * The methods are those of EmbeddedCluster. REQUIRES: each is called inside an event of the pacer, and one at a time.
+ * Implements the operations of EmbeddedCluster. cluster-thread.ts calls these methods by name.
+ * REQUIRES: each is called inside an event injected through `runner`, and one at a time.
  */
 export class EmbeddedNodes {
   readonly pacer: Pacer

@@ -1,5 +1,5 @@
-// Real client sockets of a simulated process. What comes from them waits while the process is paused, and is lost once
-// it is dead.
+// Connects real client sockets to a simulated process, by turning socket callbacks into simulation events. Input is
+// therefore held back while the process is paused, and dropped once it is dead.
 import type { ByteConnection, ByteHandlers, ByteListener } from "../../runtime/byte-listener.ts"
 import { RealByteListener } from "../../runtime/real/real-byte-listener.ts"
 
@@ -7,7 +7,7 @@ export class PacedListener implements ByteListener {
   readonly #real = new RealByteListener()
   readonly #inject: (fn: () => void) => void
 
-  /** `inject`: makes an event of the process. */
+  /** `inject` schedules a function as an event of the simulated process. */
   constructor(inject: (fn: () => void) => void) {
     this.#inject = inject
   }
@@ -36,6 +36,7 @@ export class PacedListener implements ByteListener {
     return this.#paced(this.#real.stop())
   }
 
+  /** Delays the settlement of `work` until an event of the simulated process runs. */
   #paced<T>(work: Promise<T>): Promise<T> {
     return work.finally(() => new Promise<void>((resolve) => this.#inject(resolve)))
   }

@@ -1,7 +1,7 @@
-// Runs a scheduler in step with the real clock, and lets what really happens into it as events.
+// Runs a simulation's scheduler in step with the real clock, and injects real-world input into it as events.
 //
-// Simulated time is never ahead of real time. Where computing has taken long it catches up event by event, so a busy
-// machine makes answers late but causes no timeouts between nodes.
+// Simulated time never runs ahead of real time. After a long computation it catches up event by event, so a busy
+// machine delays responses but causes no timeouts between nodes.
 import type { Owner, Scheduler } from "../../runtime/simulated/scheduler.ts"
 
 export class Pacer {
@@ -10,24 +10,25 @@ export class Pacer {
   readonly #begunMs = performance.now()
   #wake: () => void = () => undefined
 
-  /** `skippedMs`: by how much the scheduler has jumped, in all. */
+  /** `skippedMs` returns the total time by which the scheduler has jumped forward. */
   constructor(scheduler: Scheduler, skippedMs: () => number) {
     this.#scheduler = scheduler
     this.#skippedMs = skippedMs
   }
 
-  /** `fn` runs as an event of the owner at the present time. Calls keep their order. */
+  /** Schedules `fn` as an event of `owner` at the current real time. Functions run in the order of these calls. */
   inject(fn: () => void, owner: Owner | null = null): void {
     this.#scheduler.schedule(Math.max(0, this.#nowMicros() - this.#scheduler.nowMicros), fn, owner)
     this.#wake()
   }
 
-  /** Goes on until its thread ends. Rejects with what an event throws. */
+  /** Runs until the thread is terminated. Rejects if an event throws. */
   async run(): Promise<never> {
     for (;;) {
       await this.#scheduler.run(this.#nowMicros() / 1000, { maxEvents: Infinity })
       const idleMs = Math.min((this.#scheduler.nextMicros - this.#nowMicros()) / 1000, 1000)
-      // A timer takes a millisecond at least, and a request is a chain of much shorter waits.
+      // Busy-wait for short delays: a real timer takes at least a millisecond, and a request is a chain of much shorter
+      // waits.
       if (idleMs < 0.5) continue
       const { promise, resolve } = Promise.withResolvers<void>()
       const timer = setTimeout(resolve, idleMs)

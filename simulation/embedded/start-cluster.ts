@@ -1,6 +1,8 @@
-// What `import ... from "belvedere"` gives: a cluster in memory for an application's tests.
+// The package's main entry point (`import { startCluster } from "belvedere"`): an in-memory cluster for an
+// application's tests.
 //
-// It runs in a thread of its own, out of reach of the test's fake timers and of whatever blocks the test's thread.
+// The cluster runs in a worker thread, or in a child process if the caller's Node.js is older than 24. Either way, it
+// is not affected by the test's fake timers or by code that blocks the test's thread.
 import type { Activity, NodeName } from "../public-types.ts"
 import { startHost } from "./cluster-host.ts"
 
@@ -15,55 +17,78 @@ export type {
   WorkloadStep,
 } from "../public-types.ts"
 
+/** The options of `startCluster`. */
 export interface ClusterOptions {
-  /** From 1 to 50; 1 unless told. */
+  /** The number of nodes, from 1 to 50. Defaults to 1. */
   readonly nodes?: number
-  /** Statements with semicolons between them, run once the nodes are up. */
+  /** CQL statements, separated by semicolons, to execute once the nodes are up. */
   readonly schema?: string
-  /** Keeps what `activity()` returns. Every statement is traced for it. */
+  /** Enables the log that `activity()` returns. This traces every statement. Defaults to false. */
   readonly activity?: boolean
 }
 
 /**
- * Calls take effect in the order in which they are made. Each rejects with an Error that says what is wrong with it.
+ * A running in-memory cluster, as returned by `startCluster`. Calls take effect in the order in which they are made. A
+ * call that fails rejects with an Error that explains why.
  */
 export interface EmbeddedCluster extends AsyncDisposable {
-  /** "address:port" of each node, node1 first. */
+  /** The "address:port" of each node, starting with node1. */
   readonly contactPoints: string[]
-  /** For `new Client(...)` of cassandra-driver. They leave timestamps to the nodes, so that these follow `advance`. */
+  /**
+   * Options for cassandra-driver's `new Client(...)`. They turn off client-side timestamps, so that write timestamps
+   * come from the nodes and follow `advance`.
+   */
   readonly clientOptions: {
     contactPoints: string[]
     localDataCenter: string
     protocolOptions: { port: number }
     policies: object
   }
-  /** Statements with semicolons between them, at QUORUM. The first error ends them. */
+  /** Executes CQL statements, separated by semicolons, at QUORUM. Stops and rejects at the first error. */
   execute(script: string): Promise<void>
-  /** Cuts the links between the groups; one group alone is cut off from all others. Clients reach every node still. */
+  /**
+   * Cuts the network links between the groups of nodes. A single group is cut off from all other nodes. Clients can
+   * still reach every node.
+   */
   partition(...groups: readonly (NodeName | readonly NodeName[])[]): Promise<void>
-  /** A fault in the words of `belvedere fault`: "delay 50ms", "reply --table ks.t --error WriteTimeout --once". */
+  /**
+   * Injects a fault, written like the arguments of `belvedere fault`. Examples are "delay 50ms" and "reply --table ks.t
+   * --error WriteTimeout --once".
+   */
   fault(words: string): Promise<void>
-  /** Ends all faults and pauses. Resolves when the nodes that run take each other for up. */
+  /** Clears all faults and resumes paused nodes. Resolves when all running nodes see each other as up. */
   heal(): Promise<void>
-  /** As kill -9. Resolves when the others have noticed. */
+  /** Kills a node, like `kill -9`. Resolves when the other nodes have marked it as down. */
   kill(node: NodeName): Promise<void>
-  /** Starts a node that was killed, with its data and at its port. */
+  /** Restarts a killed node, with its data and on the same port. */
   start(node: NodeName): Promise<void>
+  /** Suspends a node, like a long garbage collection pause. Its connections stay open, but it does not respond. */
   pause(node: NodeName): Promise<void>
+  /** Resumes a paused node. */
   resume(node: NodeName): Promise<void>
   /**
-   * Time passes at once for all nodes: milliseconds, or "90s", "1h", "2d". It never goes back, not by `reset` either.
+   * Moves the clocks of all nodes forward instantly, by a number of milliseconds or by a duration such as "90s", "1h"
+   * or "2d". Time never moves back, not even on `reset`.
    */
   advance(time: number | string): Promise<void>
-  /** Heals, starts who is down, and empties all tables and the activity log. `dropSchema`: keyspaces go as well. */
+  /**
+   * Clears all faults, restarts killed nodes, truncates all user tables and clears the activity log. With `dropSchema`,
+   * it drops the user keyspaces instead of truncating their tables.
+   */
   reset(options?: { readonly dropSchema?: boolean }): Promise<void>
-  /** What the running nodes have coordinated, in order. Rejects unless the cluster was started with `activity`. */
+  /**
+   * Returns the statements that the running nodes have coordinated, ordered by start time. Rejects unless the cluster
+   * was started with `activity: true`.
+   */
   activity(): Promise<Activity[]>
-  /** All data is gone and the ports are free. Safe to call twice. */
+  /** Stops the cluster, discards its data and frees its ports. It is safe to call this more than once. */
   stop(): Promise<void>
 }
 
-/** Resolves when all nodes serve clients, on free ports of loopback. When it rejects, nothing is left running. */
+/**
+ * Starts an in-memory cluster on free loopback ports. Resolves when all nodes accept clients and `schema` has been
+ * executed. If it rejects, nothing is left running.
+ */
 export async function startCluster({
   nodes = 1,
   schema = "",
@@ -110,6 +135,9 @@ export async function startCluster({
   }
 }
 
+/**
+ * Starts the cluster's host. `call` invokes a method of EmbeddedNodes there; calls are queued and sent one at a time.
+ */
 function startThread(workerData: object): { call<T = void>(...message: unknown[]): Promise<T>; stop(): Promise<void> } {
   const host = startHost(workerData)
   let waiting: { resolve(value: unknown): void; reject(error: Error): void } | null = null

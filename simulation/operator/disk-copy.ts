@@ -3,7 +3,7 @@ import type { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
 
-/** Paths with their contents, parents first; null: a directory. */
+/** Each path with its contents, parents before children. A directory has null as its contents. */
 export type DiskCopy = readonly (readonly [string, Buffer | null])[]
 
 export function copyDirectory(disk: SimulatedDisk, path: string): DiskCopy {
@@ -15,7 +15,7 @@ export function copyDirectory(disk: SimulatedDisk, path: string): DiskCopy {
   }
 }
 
-/** REQUIRES: no process uses the disk. */
+/** Replaces the directory with the copy. REQUIRES: no process is using the disk. */
 export function restoreDirectory(disk: SimulatedDisk, path: string, copy: DiskCopy): void {
   disk.removeTree(path)
   for (const [name, bytes] of copy) {

@@ -2,7 +2,7 @@
 import { assert } from "../../runtime/pure.ts"
 import type { Random } from "../../runtime/random.ts"
 
-/** Repeating a choice makes it likelier. REQUIRES: there is at least one. */
+/** Picks a random element. Repeating a choice makes it more likely. REQUIRES: `choices` is not empty. */
 export function pick<T>(random: Random, choices: readonly T[]): T {
   assert(choices.length > 0, "there is something to pick")
   return choices[random.below(choices.length)] as T

@@ -1,4 +1,5 @@
-// What must hold once every fault has ended and every operation has finished, beyond what quorum-check.ts checks.
+// The checks at the end of an operator run, after every fault has ended and every operation has finished. They
+// complement the row checks in quorum-check.ts.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pick } from "./draws.ts"
@@ -8,7 +9,9 @@ import { BATCH_OFFSET, type Traffic } from "./traffic.ts"
 import type { World } from "./world.ts"
 
 const ATTEMPTS = 12
-/** Hints, batches and scrubs are retried by timers of up to a minute. */
+/**
+ * Hint delivery, batchlog replay and the view scrub retry on timers of up to a minute, so this jump triggers them all.
+ */
 const RETRY_JUMP_MS = 61_000
 
 /** Nodes that have applied the same epoch must have the same schema. */
@@ -31,7 +34,10 @@ export function checkTables(world: World): void {
   }
 }
 
-/** A serial read completes or repeats old Paxos rounds, which must not change any row. */
+/**
+ * Reads every row of ks.locks at SERIAL. A serial read completes or repeats old Paxos rounds, which must not change any
+ * row.
+ */
 export async function readSerially(world: World, traffic: Traffic, random: Random): Promise<void> {
   await Promise.all(
     world.model.rowsOf("locks").map(async (row) => {
@@ -44,7 +50,10 @@ export async function readSerially(world: World, traffic: Traffic, random: Rando
   )
 }
 
-/** Views come to equal their base table, and logged batches come to be applied wholly or not at all. */
+/**
+ * Checks that the view eventually equals its base table, and that every logged batch is eventually applied completely
+ * or not at all.
+ */
 export async function checkConvergence(world: World): Promise<void> {
   let problem: string | null = null
   for (let attempt = 0; attempt < ATTEMPTS; attempt++) {
@@ -86,7 +95,9 @@ async function batchProblem(world: World): Promise<string | null> {
   return half === undefined ? null : `the logged batch on k=${half.k} is half applied`
 }
 
-/** Values by k, through a client at ALL; or why that fails. */
+/**
+ * Reads the table at ALL and checks it against the model. Returns the values by `k`, or a message if the read fails.
+ */
 async function readAll(world: World, table: string): Promise<Map<number, Value> | string> {
   const [machine] = world.fleet.serving
   if (machine === undefined) return "no node serves"

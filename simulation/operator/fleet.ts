@@ -1,5 +1,6 @@
-// The machines of a simulated cluster with their processes, disks, clocks and links. It carries out what it is told and
-// records how each start ended; what to do about a refused node is decided in supervisor.ts.
+// The machines of the operator workload's simulated cluster, with their processes, disks, clocks and links. The fleet
+// only executes commands and records how each start ended. supervisor.ts decides what to do about a node that the
+// cluster rejects.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { OPERATIONS } from "../../node/admin/operations.ts"
 import type { Refusal } from "../../node/members/admission.ts"
@@ -22,7 +23,7 @@ import { SimulatedCluster } from "../cluster/cluster.ts"
 import type { Plan } from "./plan.ts"
 import { drawSizes } from "../cluster/shrunken-sizes.ts"
 
-/** Small, so that a full disk soon refuses writes and a disk copy is cheap. */
+/** The commit log segment size. It is small so that a full disk soon rejects writes and a disk copy is cheap. */
 export const SEGMENT_BYTES = 16 << 10
 
 export class Machine {
@@ -35,15 +36,15 @@ export class Machine {
   isOn = true
   isCutOff = false
   clockErrorMs = 0
-  /** Of the last process; empty: its disk is empty. */
+  /** The host id of the last process, or "" if the disk is empty. */
   hostId = ""
-  /** Given to the next start. */
+  /** Configuration overrides for the next start. */
   options: Partial<NodeConfig> = {}
-  /** Why the last process ended by itself, until the supervisor has dealt with it. */
+  /** Why the last process exited without being killed. The supervisor clears this once it has handled it. */
   startError: Error | null = null
-  /** Null: no process runs. */
+  /** The clock of the running process, or null if no process is running. */
   clock: SimulatedClock | null = null
-  /** Called when the process ends, for requests that it will never answer. */
+  /** Callbacks that run when the process ends, to abandon the requests that it will never respond to. */
   readonly onEnd = new Set<() => void>()
 
   constructor(id: number, dataCenter: string, rack: string) {
@@ -57,13 +58,13 @@ export class Machine {
 
 export interface FleetEvents {
   logged(actor: string, line: string): void
-  /** A bug in a node. */
+  /** Called with an error that indicates a bug in a node. */
   failed(error: unknown): void
 }
 
 export class Fleet {
   readonly cluster: SimulatedCluster
-  /** Those that are, or are to become, members. */
+  /** The machines that are, or are meant to become, cluster members. */
   readonly machines: Machine[] = []
   readonly #plan: Plan
   readonly #events: FleetEvents
@@ -92,7 +93,7 @@ export class Fleet {
     return this.machines.filter(({ id }) => this.cluster.isRunning(id) && this.cluster.node(id).parts.isReady)
   }
 
-  /** The metadata of the serving node with the highest epoch, or of the last one that was. */
+  /** The metadata of the serving node with the highest epoch. If no node is serving, this is the one chosen last. */
   get metadata(): NodeParts["metadata"] {
     const all = this.serving.map((machine) => this.partsOf(machine).metadata)
     this.#newest = all.toSorted((a, b) => b.current().epoch - a.current().epoch)[0] ?? this.#newest
@@ -103,7 +104,7 @@ export class Fleet {
     return this.metadata.current()
   }
 
-  /** Why the peers refuse a node that had already started; null: they do not. */
+  /** Returns why the peers reject a node that has already started, or null if they accept it. */
   refusalOf(machine: Machine): Refusal | null {
     return this.cluster.isRunning(machine.id) ? this.partsOf(machine).admission.refusal : null
   }
@@ -115,7 +116,7 @@ export class Fleet {
     return this.cluster.simulation.disk(id)
   }
 
-  /** A new machine with an empty disk, not yet started. */
+  /** Adds a machine with an empty disk, without starting it. */
   add(dataCenter: string, rack?: string): Machine {
     const place = this.machines.filter((machine) => machine.dataCenter === dataCenter).length
     const machine = new Machine(this.#all.length + 1, dataCenter, rack ?? `rack${(place % this.#plan.racks) + 1}`)
@@ -125,14 +126,14 @@ export class Fleet {
     return machine
   }
 
-  /** Switches the machine off for good. */
+  /** Switches the machine off permanently. */
   retire(machine: Machine): void {
     this.kill(machine)
     machine.isOn = false
     if (this.machines.includes(machine)) this.machines.splice(this.machines.indexOf(machine), 1)
   }
 
-  /** Returns at once. Does nothing while a process runs. */
+  /** Starts a process on the machine without waiting for it. Does nothing if one is already running. */
   start(machine: Machine): void {
     machine.isOn = true
     if (machine.clock !== null) return
@@ -162,7 +163,7 @@ export class Fleet {
     machine.onEnd.clear()
   }
 
-  /** REQUIRES: no process runs on it. */
+  /** Erases the machine's disk. REQUIRES: no process is running on it. */
   wipe(machine: Machine): void {
     this.diskOf(machine).capacityBytes = null
     this.diskOf(machine).removeTree(machine.name)
@@ -180,14 +181,14 @@ export class Fleet {
     if (machine.clock !== null) machine.clock.skewMicros = errorMs * 1000
   }
 
-  /** Runs an admin operation, as nodetool does. Resolves with the reason if it is refused, else with null. */
+  /** Runs an admin operation, as nodetool does. Resolves with null on success, or with the reason for the failure. */
   operate(machine: Machine, verb: string, parameters: Record<string, string> = {}): Promise<string | null> {
     const operation = OPERATIONS[verb]
     assert(operation !== undefined, `there is an operation ${verb}`)
     return this.attempt(machine, (parts) => operation(operationParts(parts), new URLSearchParams(parameters)))
   }
 
-  /** As `operate`, for any work on the node. */
+  /** Like `operate`, but runs an arbitrary function on the node. */
   async attempt(machine: Machine, work: (parts: NodeParts) => unknown): Promise<string | null> {
     if (!this.cluster.isRunning(machine.id)) return "the node has stopped"
     try {
@@ -199,7 +200,7 @@ export class Fleet {
     }
   }
 
-  /** Resolves with null if the machine's process ends first. */
+  /** Resolves with the result of `work`, or with null if the machine's process ends first. */
   whileRunning<T>(machine: Machine, work: Promise<T>): Promise<T | null> {
     return new Promise((resolve, reject) => {
       const ended = (): void => resolve(null)
@@ -208,7 +209,7 @@ export class Fleet {
     })
   }
 
-  /** Nodes survive an unexpected exception in a request, and only count it. */
+  /** Fails the run if a node has hit an unexpected exception. A node survives one in a request, and only counts it. */
   checkForBugs(): void {
     const node = this.cluster.running.find(({ parts }) => parts.bugs.count > 0)
     if (node !== undefined) this.#events.failed(new Error(`node${node.node} has logged an unexpected exception`))
@@ -236,7 +237,7 @@ export class Fleet {
       commitlogSegmentSizeBytes: SEGMENT_BYTES,
       ...(keepsHints ? {} : { maxHintWindowMs: 1 }),
     }
-    // A node that is listed first may begin a cluster of its own, so its own address is left out.
+    // Leave out the node's own address, because a node that is its own first seed may create a new cluster.
     const seeds = this.machines.filter((other) => other !== machine).map(({ address }) => `${address}:7000`)
     return { dataCenter, rack, tokensPerNode, storage, seeds, begin: false, ...options }
   }
@@ -245,7 +246,7 @@ export class Fleet {
     const machine = this.#machine(node)
     machine.clock = clock
     clock.skewMicros = machine.clockErrorMs * 1000
-    // In an event of its own, so that the caller does not run on in a process that is dead.
+    // Kill the process in a separate event, so that the caller does not continue inside a dead process.
     const end = (): void => void clock.after(0, () => this.kill(machine))
     const restart = (): void => {
       machine.startError = new SupersededError("the node replaces itself")

@@ -1,14 +1,17 @@
-// Faults of one machine that last for a while. Each resolves with false if it is not possible now.
+// Operations that give one machine a lasting fault. Each resolves with false if it is not currently possible.
 import { oneIn, pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
 import { DAY_MS, HOUR_MS } from "./world.ts"
 
-/** Around the hint window (3 hours), the longest tolerated absence (9 days) and gc_grace_seconds (10 days). */
+/**
+ * Fault durations on both sides of the hint window (3 hours), the longest tolerated absence (9 days) and
+ * gc_grace_seconds (10 days).
+ */
 const DURATIONS_MS = [0, 4 * HOUR_MS, 2 * DAY_MS, 8 * DAY_MS, 11 * DAY_MS, 13 * DAY_MS]
 const CLOCK_ERRORS_MS = [-DAY_MS, -60_000, 60_000, HOUR_MS, DAY_MS]
 
-/** A node is down or cut off. */
+/** Kills a node or cuts it off from the network, and lets time pass. */
 export async function outage(operator: Operator): Promise<boolean> {
   const {
     world,
@@ -62,7 +65,7 @@ export async function setWrongClock(operator: Operator): Promise<boolean> {
   const machine = chooseMachine(operator)
   if (machine === null) return false
   const errorMs = pick(random, CLOCK_ERRORS_MS)
-  // A statement that is running would not count as touched by the wrong clock.
+  // Stop the clients first, because a statement in flight would not be recorded as affected by the wrong clock.
   await traffic.stop()
   world.note(`set the clock of ${machine.name} ${Math.abs(errorMs) / 1000} s ${errorMs > 0 ? "ahead" : "back"}`)
   model.clockErrorMs = Math.max(model.clockErrorMs, Math.abs(errorMs))
@@ -79,7 +82,7 @@ export async function setWrongClock(operator: Operator): Promise<boolean> {
   return true
 }
 
-/** What one node sends to some others is delayed, during this and so many further operations. */
+/** Delays the messages from one node to one or two others, during this operation and `operations` further ones. */
 export async function slowLink(operator: Operator, operations = 1): Promise<boolean> {
   const {
     world,
@@ -91,7 +94,8 @@ export async function slowLink(operator: Operator, operations = 1): Promise<bool
   if (machine === null || traffic.favorite !== null) return false
   await traffic.incrementAll(machine)
   const { hub } = fleet.cluster.simulation
-  // A slow link to the metadata leader also slows a range movement down, and then no message outlives a step of it.
+  // Usually spare the metadata leader. A slow link to it also slows down a range movement, and then no delayed message
+  // outlives a step of the movement.
   const leader = oneIn(random, 4) ? undefined : fleet.snapshot.nodes.get(fleet.metadata.leader)?.listenAddress
   const others = fleet.machines.filter((other) => other !== machine && other.address !== leader)
   if (others.length === 0) return false
@@ -120,7 +124,7 @@ function chooseMachine({ healthy, random }: Operator): Machine | null {
   return healthy.length < 2 ? null : pick(random, healthy)
 }
 
-/** Through how many further operations a fault lasts. */
+/** Draws the number of further operations that a fault lasts for. */
 function operationsOf({ world, random }: Operator): number {
   return world.plan.overlaps ? random.below(2) : 0
 }

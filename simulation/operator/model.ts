@@ -1,16 +1,17 @@
-// What clients were told, and therefore what a quorum may answer. The model knows nothing of the database's state.
+// The reference model of the operator workload. It records the outcomes that clients saw, and derives the values that a
+// quorum read may return. It never inspects the database's state.
 //
 // Every table has the columns (k, c, v), and every written value is unique in the run, so a row that appears in the
-// wrong table or under the wrong key is recognized. At most one statement runs on a row at a time (counters aside).
+// wrong table or under the wrong key is recognized. Except for counters, at most one statement runs on a row at a time.
 //
-// A row is exempt once the operator has done something that may legitimately lose it; these are all the reasons:
-//   - as many of its replicas' disks were lost as a quorum has, before the cluster had restored its redundancy;
+// A row becomes exempt once the operator has done something that may legitimately lose it. The only reasons are:
+//   - the disks of a quorum of its replicas were lost before the cluster had restored its redundancy;
 //   - all disks were restored from copies that are older than its last write;
-//   - a statement on it was coordinated by a node with a wrong clock.
-// An exempt row may be absent, or hold any value that was ever written to it, but no other.
+//   - a node with a wrong clock coordinated a statement on it.
+// An exempt row may be absent or hold any value that was ever written to it, but no other value.
 import { maxOf } from "../../data/arrays.ts"
 
-/** Null: the row is absent. */
+/** The value of a row's column `v`, or null if the row is absent. */
 export type Value = number | null
 export type Outcome = "done" | "unknown" | "refused"
 
@@ -26,16 +27,17 @@ interface Version extends Write {
   outcome: Outcome
 }
 
-/** Expiry is stored in whole seconds. */
+/** The tolerance for TTL expiry, which is stored in whole seconds. */
 const TTL_ROUNDING_MS = 2000
 const GC_GRACE_MS = 864_000_000
 
+/** The write history of one row, and the values that it allows. */
 export class RowModel {
   readonly table: string
   readonly k: number
   readonly c: number
   isBusy = false
-  /** Why the row may have lost writes; null: it must not. */
+  /** Why the row may have lost writes, or null if it must not have lost any. */
   exemption: string | null = null
   /** The host ids of its replicas whose disks were lost since the cluster last had full redundancy. */
   readonly lostCopies = new Set<string>()
@@ -59,18 +61,25 @@ export class RowModel {
   get acknowledged(): Value {
     return this.#versions.findLast(({ outcome }) => outcome === "done")?.value ?? null
   }
+  /** True if a write of unknown outcome may still determine the row's value. */
   get isInDoubt(): boolean {
     return this.#candidates().some(({ outcome }) => outcome === "unknown")
   }
 
-  /** For a counter the value is an increment. Returns the function that records the outcome. */
+  /**
+   * Records the start of a write, and returns a function that records its outcome. For a counter, the value is an
+   * increment.
+   */
   begin(write: Write, nowMs: number): (outcome: Outcome, endedMs: number) => void {
     const version: Version = { ...write, begunMs: nowMs, endedMs: Infinity, outcome: "unknown" }
     this.#versions.push(version)
     return (outcome, endedMs) => void Object.assign(version, { outcome, endedMs })
   }
 
-  /** `clockErrorMs`: how far a replica's clock has been wrong, which moves the moment of expiry by as much. */
+  /**
+   * Returns whether a quorum read at `nowMs` may return `value`. `clockErrorMs` is the largest error that a replica's
+   * clock has had, which can shift a TTL's expiry by as much.
+   */
   allows(value: Value, nowMs: number, clockErrorMs: number): boolean {
     if (this.#isCounter) {
       const least = this.exemption === null ? this.#sum(["done"]) : 0
@@ -87,7 +96,7 @@ export class RowModel {
     )
   }
 
-  /** Its last writes, for a failure message. */
+  /** Describes the row's last writes, for a failure message. */
   describe(timeText: (ms: number) => string): string {
     const writes = this.#versions
       .filter(({ outcome }) => outcome !== "refused")
@@ -123,9 +132,12 @@ export class RowModel {
 export class Model {
   /** The largest error that any clock has had. */
   clockErrorMs = 0
-  /** Tables that were created during the run: whether each must exist, must not, or may. */
+  /** The tables created during the run, and whether each must exist, must not exist, or may be in either state. */
   readonly extraTables = new Map<string, "present" | "absent" | "unknown">()
-  /** Batches of unknown outcome, by their first row, whose batch log may have been lost or have expired. */
+  /**
+   * The batches of unknown outcome whose batchlog entry may have been lost or have expired, identified by their first
+   * row.
+   */
   readonly unloggedBatches = new Set<RowModel>()
   readonly #tables = new Map<string, Map<string, RowModel>>()
   #lastValue = 0
@@ -152,7 +164,10 @@ export class Model {
     return ++this.#lastValue
   }
 
-  /** A disk is gone. `quorum`: the fewest replicas that have acknowledged a write since redundancy was last full. */
+  /**
+   * Records the loss of a disk. `quorum` is the smallest number of replicas that can have acknowledged a write since
+   * redundancy was last complete.
+   */
   loseDisk(hostId: string, isReplica: (row: RowModel) => boolean, quorum: number): void {
     for (const row of this.rows) {
       if (row.table === "batches" && row.isInDoubt) this.unloggedBatches.add(row)
@@ -161,19 +176,22 @@ export class Model {
     }
   }
 
-  /** Some replica cannot be written now. The batch log keeps what it lacks for gc_grace_seconds, and no longer. */
+  /**
+   * Call this while some replica cannot be written. The batchlog keeps that replica's writes for gc_grace_seconds only,
+   * so older batches of unknown outcome may stay half applied.
+   */
   expireBatches(nowMs: number): void {
     for (const row of this.rowsOf("batches")) {
       if (row.isInDoubt && nowMs - row.lastWrittenMs >= GC_GRACE_MS) this.unloggedBatches.add(row)
     }
   }
 
-  /** Every range has all its replicas again, and each has streamed its data. */
+  /** Records that every range has all its replicas again, and that each of them has streamed its data. */
   redundancyRestored(): void {
     for (const row of this.rows) row.lostCopies.clear()
   }
 
-  /** All disks are copies now, of which the oldest was taken at this time. */
+  /** Records that all disks were restored from copies, the oldest of which was taken at `oldestCopyMs`. */
   restoreAll(oldestCopyMs: number): void {
     for (const row of this.rows) {
       if (row.lastWrittenMs >= oldestCopyMs) row.exemption ??= "it was written after the backup"

@@ -1,4 +1,5 @@
-// The steps that operations are made of: waiting for the cluster, letting days pass, and faults that last a while.
+// The building blocks of the operator workload's operations: waiting for the cluster, skipping days of simulated time,
+// and tracking faults that last across operations.
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
 import { checkSchemas } from "./final-check.ts"
@@ -8,19 +9,21 @@ import { type Factors, Supervisor } from "./supervisor.ts"
 import { Traffic } from "./traffic.ts"
 import { DAY_MS, HOUR_MS, type World } from "./world.ts"
 
-/** Scheduled repair is due every 2.5 days, and gets its turn after each jump. */
+/**
+ * The longest single jump in time. Scheduled repair is due every 2.5 days, and gets a chance to run after each jump.
+ */
 const LONGEST_JUMP_MS = DAY_MS
-/** After a jump: enough for a heartbeat, and for a round of scheduled repair. */
+/** How long the nodes run after a jump: long enough for a heartbeat and a round of scheduled repair. */
 const AWAKE_MS = 700
-/** For an operation that a fault may be blocking. */
+/** How long to wait for an operation that a fault may be blocking. */
 const OPERATION_WAIT_MS = 8000
 const STUCK_AFTER_MS = 90_000
 
 interface Fault {
-  /** It ends after so many more operations. */
+  /** The number of further operations after which the fault ends. */
   operationsLeft: number
   readonly machine: Machine
-  /** A slow link cannot last through a jump in time: messages would be delayed by days. */
+  /** Whether the fault must end before a jump in time. A slow link must, or it would delay messages by days. */
   readonly isBrief: boolean
   readonly end: () => void | Promise<void>
 }
@@ -40,7 +43,7 @@ export class Operator {
     this.supervisor = new Supervisor(world, random.child("supervisor"))
   }
 
-  /** The serving machines that no fault or decommission is working on. */
+  /** The serving machines that have no active fault and are not being decommissioned. */
   get healthy(): Machine[] {
     return this.world.fleet.serving.filter(
       (machine) => !this.supervisor.leaving.has(machine) && !this.#faults.some((fault) => fault.machine === machine),
@@ -66,7 +69,7 @@ export class Operator {
     this.#deferred.push({ operationsLeft: operations, run })
   }
 
-  /** Call after each operation: ends the faults, and does the deferred steps, whose turn has come. */
+  /** Call this after each operation. It ends the faults and runs the deferred steps that are due. */
   async advance(isLast: boolean): Promise<void> {
     await this.#endFaults((fault) => fault.operationsLeft-- <= 0)
     const due = this.#deferred.filter((step) => step.operationsLeft-- <= 0 || isLast)
@@ -78,7 +81,10 @@ export class Operator {
     await this.supervisor.until(() => false, ms)
   }
 
-  /** Waits for what was begun, under client traffic. A fault may block it; then it goes on beside later operations. */
+  /**
+   * Waits under client traffic for the current operation to finish. If a fault blocks the operation, this returns after
+   * OPERATION_WAIT_MS, and the operation continues alongside later ones.
+   */
   async finish(): Promise<void> {
     this.traffic.start()
     if (!(await this.supervisor.until(() => this.supervisor.unfinished === null, OPERATION_WAIT_MS))) return
@@ -87,7 +93,9 @@ export class Operator {
     }
   }
 
-  /** After a range movement was requested: aborts it, leaves it running, or waits for it. */
+  /**
+   * Call this after requesting a range movement. It randomly aborts the movement, leaves it running or waits for it.
+   */
   async follow(): Promise<void> {
     const {
       random,
@@ -130,7 +138,7 @@ export class Operator {
     await this.check()
   }
 
-  /** Jumps ahead in steps. The nodes run for a moment after each, and now and then flush and compact. */
+  /** Skips `ms` of simulated time in jumps. After each jump the nodes run briefly, and sometimes flush and compact. */
   async passTime(ms: number): Promise<void> {
     const { world, random } = this
     if (ms === 0) return
@@ -159,7 +167,7 @@ export class Operator {
     await this.supervisor.until(() => running === 0, 2000)
   }
 
-  /** A node is down for a moment and misses some writes. */
+  /** Kills a node briefly, so that it misses some writes. */
   async missWrites(): Promise<void> {
     const { world, healthy } = this
     if (healthy.length === 0) return
@@ -172,7 +180,7 @@ export class Operator {
     await this.supervisor.until(() => world.fleet.serving.includes(machine), 3000)
   }
 
-  /** Starts the node, in some cases before its network is up. */
+  /** Starts the node. If `isNetworkLate` is set, its network comes up only after a delay. */
   async start(machine: Machine, isNetworkLate: boolean): Promise<void> {
     const { world } = this
     if (!world.fleet.machines.includes(machine)) return

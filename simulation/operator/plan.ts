@@ -1,6 +1,6 @@
-// What a seed of the operator workload decides before the run: the cluster's shape and which operations occur at all.
-// As in swarm testing, a few kinds of operation repeated reach states that an even mix of all kinds does not.
-// The operations themselves are drawn during the run, because each depends on the state that the last one left.
+// The plan that a seed fixes before a run of the operator workload: the cluster's shape and the enabled kinds of
+// operation. As in swarm testing, repeating a few kinds reaches states that an even mix of all kinds does not. The
+// operations themselves are drawn during the run, because each depends on the state that the previous one left.
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
 
@@ -24,7 +24,7 @@ export const OPERATION_KINDS = [
 export type OperationKind = (typeof OPERATION_KINDS)[number]
 
 export interface PlanOptions {
-  /** The least and the most nodes at the start; 3 to 5 by default. */
+  /** The minimum and maximum initial number of nodes. Defaults to 3 to 5. */
   readonly nodes?: readonly [number, number]
   readonly operations?: number
 }
@@ -36,10 +36,11 @@ export interface Plan {
   readonly tokensPerNode: number
   readonly strategy: "SimpleStrategy" | "NetworkTopologyStrategy"
   readonly factor: number
-  /** False: the hint window is so short that a replica which is down misses writes until it is repaired. */
+  /** If false, the hint window is so short that a replica that is down misses writes until it is repaired. */
   readonly keepsHints: boolean
   /** Whether an operation may begin before the previous one has finished. */
   readonly overlaps: boolean
+  /** Whether range movements are sometimes aborted. */
   readonly aborts: boolean
   readonly operations: number
   readonly kinds: readonly OperationKind[]
@@ -49,7 +50,7 @@ export function drawPlan(seed: number, { nodes: range, operations }: PlanOptions
   const random = new SimulatedRandom(`operator plan ${seed}`)
   const usual = pick(random, [3, 3, 3, 4, 4, 5])
   const kinds = shuffled(random, OPERATION_KINDS).slice(0, 2 + random.below(4))
-  // A slow link matters most while ranges move, and to coordinators that are not replicas.
+  // A slow link matters most during range movements, and for coordinators that are not replicas.
   const isSlow = kinds.includes("slow-link")
   if (isSlow && !kinds.includes("move")) kinds.push("move")
   const [least, most] = range ?? (isSlow ? [4, 5] : [usual, usual])

@@ -1,8 +1,9 @@
 // Reads every row through every possible quorum of its replicas.
 //
-// A client's read would repair the replicas that it asks, and so hide a loss from the next quorum. Here each replica is
-// read once, locally, and the answers are merged for each quorum by the coordinator's own merge, without any repair.
-// A quorum is possible if a coordinator could choose it now: its replicas serve, and the coordinator sees them as up.
+// A client's read would trigger read repair, and so hide a lost write from the next quorum. Instead, each replica is
+// read once, locally, and the responses are merged for each quorum with the coordinator's own merge function, without
+// any repair. A quorum is possible if a coordinator could choose it now: its replicas are serving, and the coordinator
+// sees them as up.
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { type ReplicaAnswer, mergeAnswers } from "../../coordinator/reads/read-merge.ts"
@@ -21,11 +22,11 @@ import { type World, numberOf, placementOf } from "./world.ts"
 export interface FoundRow {
   /** The partition key, then the clustering columns. */
   readonly key: readonly number[]
-  /** Of the only regular column. */
+  /** The value of the only regular column. */
   readonly value: Value
 }
 
-/** What one quorum answers about one partition. */
+/** The merged response of one quorum for one partition. `reader` describes the quorum. */
 export interface QuorumAnswer {
   readonly reader: string
   readonly partition: number
@@ -50,7 +51,10 @@ export async function checkQuorums(world: World): Promise<void> {
   }
 }
 
-/** Of these partitions and of all that some replica holds. Empty if the metadata changes meanwhile. */
+/**
+ * Returns every quorum's response for the given partitions, and for all others that some replica holds. Returns an
+ * empty list if the metadata changes or a replica stops during the reads.
+ */
 export async function readQuorums(
   world: World,
   table: TableSchema,

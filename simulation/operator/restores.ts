@@ -1,4 +1,4 @@
-// Restores disks from earlier copies. Each operation resolves with false if it is not possible now.
+// Operations that restore disks from earlier copies. Each resolves with false if it is not currently possible.
 import { MARK_MS } from "../../node/members/disk-age.ts"
 import { type DiskCopy, copyDirectory, restoreDirectory } from "./disk-copy.ts"
 import { oneIn, pick, shuffled } from "./draws.ts"
@@ -22,7 +22,8 @@ export async function restoreOne(operator: Operator): Promise<boolean> {
     await operator.settle()
     await operator.missWrites()
     await operator.settle()
-    // A more recent copy passes as a power loss: the disk must have marked its age, and the peers have saved it.
+    // Let two increments of the disk age pass, so that the disk has recorded its age and the peers have saved it. A
+    // more recent copy could not be distinguished from a power loss.
     await operator.passTime(MARK_MS)
     await operator.passTime(pick(random, [MARK_MS, MARK_MS, HOUR_MS, 3 * DAY_MS]))
     if (!fleet.serving.includes(machine) || fleet.machines.length < 3) return
@@ -37,7 +38,10 @@ export async function restoreOne(operator: Operator): Promise<boolean> {
   return true
 }
 
-/** Copies all disks one after the other, works on, and then restores them all and starts the nodes in some order. */
+/**
+ * Copies all disks one after another, lets the cluster continue, and then restores all disks and starts the nodes,
+ * possibly in random order.
+ */
 export async function restoreAll(operator: Operator): Promise<boolean> {
   const {
     world,
@@ -74,7 +78,7 @@ export async function restoreAll(operator: Operator): Promise<boolean> {
   return true
 }
 
-/** What may happen between two copies of a backup. */
+/** Changes the cluster between two disk copies of a backup, so that the copies are from different moments. */
 async function workOn(operator: Operator): Promise<void> {
   const kind = operator.random.below(4)
   if (kind === 0) await operator.missWrites()

@@ -1,4 +1,5 @@
-// Operations that change the members or the replication. Each resolves with false if it is not possible now.
+// Operations that change the cluster's members or replication. Each resolves with false if it is not currently
+// possible.
 import { oneIn, pick, shuffled } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import type { Operator } from "./operator.ts"
@@ -65,7 +66,7 @@ export async function decommission(operator: Operator): Promise<boolean> {
   if (isForced && (!oneIn(random, 2) || isLast)) return false
   world.note(`decommission ${machine.name}${isForced ? " --force" : ""}`)
   supervisor.leaving.set(machine, isForced ? { force: "true" } : {})
-  // No other node takes its place as a replica.
+  // A forced decommission loses a replica, because no other node takes over its ranges.
   if (isForced) supervisor.loseCopy(machine)
   await operator.follow()
   return true
@@ -96,7 +97,7 @@ export async function alterKeyspace(operator: Operator): Promise<boolean> {
           sizes.map(([name, { length }]) => [name, draw(Math.min(length, sizes.length === 1 ? 4 : 3))]),
         )
   if (oneIn(random, 4)) {
-    // A mistake that would leave no replica. If it is accepted, the operator notices and corrects it.
+    // Simulate a mistake that would leave no replica. If the cluster accepts it, the operator corrects it below.
     alter(operator, pick<Factors>(random, [{ replication_factor: 0 }, { dc1: 0 }, { nowhere: 3 }]))
     await operator.traffic.stop()
     await supervisor.until(() => supervisor.unfinished === null, 5000)
@@ -126,7 +127,8 @@ export async function changeDataCenters(operator: Operator): Promise<boolean> {
   await operator.settle()
   alter(operator, { [old]: factor, [name]: count })
   await operator.supervisor.until(() => operator.supervisor.wantedFactors === null, 2000)
-  // Cassandra's procedure, which here has to wait for the movement that ALTER KEYSPACE has begun.
+  // Follow Cassandra's procedure and run rebuild. Here it has to wait for the range movement that ALTER KEYSPACE has
+  // started.
   for (const machine of added.filter((each) => fleet.serving.includes(each))) {
     void fleet.operate(machine, "rebuild", { datacenter: old })
   }
@@ -153,7 +155,7 @@ async function loseDataCenter(operator: Operator, name: string): Promise<boolean
   return true
 }
 
-/** The data centre that has fewer of these machines than replicas; null: none. */
+/** Returns a data centre that has fewer of `machines` than its replication factor, or null if there is none. */
 function shortDataCenter(operator: Operator, machines = operator.world.fleet.machines): string | null {
   for (const [name, factor] of Object.entries(operator.factors)) {
     const isSimple = name === "replication_factor"
@@ -163,7 +165,9 @@ function shortDataCenter(operator: Operator, machines = operator.world.fleet.mac
   return null
 }
 
-/** A machine whose data may be destroyed now; null: there is none. Sometimes more are lost than QUORUM tolerates. */
+/**
+ * Picks a machine whose data may be destroyed, or returns null. It sometimes allows more losses than QUORUM tolerates.
+ */
 export function chooseVictim({ healthy, supervisor, random }: Operator): Machine | null {
   const lost = supervisor.lostMembers
   const intact = healthy.filter(({ hostId }) => !lost.some((member) => member.hostId === hostId))
@@ -172,7 +176,7 @@ export function chooseVictim({ healthy, supervisor, random }: Operator): Machine
   return pick(random, victims)
 }
 
-/** A machine dies for good. Some time may pass before the operator acts. */
+/** Kills a machine permanently and records the loss of its data. Some time may pass before the operator reacts. */
 async function destroyMachine(operator: Operator): Promise<Machine | null> {
   const machine = chooseVictim(operator)
   if (machine === null) return null
@@ -197,7 +201,7 @@ function alter({ world, supervisor }: Operator, factors: Factors): void {
   supervisor.wantedFactors = factors
 }
 
-/** An admin operation that is tried once, on any node. */
+/** Runs an admin operation on a random healthy node, without retrying. */
 async function command(operator: Operator, verb: string, parameters: Record<string, string>): Promise<boolean> {
   const { world, healthy } = operator
   if (healthy.length === 0) return false

@@ -1,6 +1,6 @@
-// The operator workload: a sequence of operations over simulated weeks, under client traffic, with every quorum checked
-// after each operation. The same plan gives the same run, event for event. docs/guides/scenarios.md describes it for
-// users.
+// The operator workload: a sequence of cluster operations over simulated weeks, under client traffic, with every quorum
+// checked between operations. The same plan gives the same run, event for event. docs/guides/scenarios.md describes it
+// for users.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import type { SimulationResult } from "../scenario/simulate.ts"
@@ -39,7 +39,7 @@ const LAST_PAUSES_MS = [0, 3 * DAY_MS, 7 * DAY_MS, 11 * DAY_MS]
 const DRAWS_PER_OPERATION = 4
 const LIMITS = { maxMs: Infinity, maxEvents: 20_000_000 }
 
-/** REQUIRES: one at a time. */
+/** Runs the plan and returns the result. REQUIRES: no other simulation is running in this process. */
 export async function runOperator(plan: Plan): Promise<SimulationResult> {
   const world = new World(plan)
   const { scheduler, trace } = world.fleet.cluster.simulation
@@ -84,7 +84,10 @@ async function run(operator: Operator): Promise<void> {
   await end(operator)
 }
 
-/** Draws again if the operation is not possible now. A slow link matters most while ranges move. */
+/**
+ * Performs one random operation, and draws again if it is not currently possible. If the plan includes slow links, one
+ * is added before each range movement, where it matters most.
+ */
 async function performOne(operator: Operator): Promise<void> {
   const {
     world: { plan },

@@ -1,4 +1,5 @@
-// Schema changes. New tables all have the same columns, so that a confusion of table ids shows as foreign rows.
+// The schema changes of the operator workload. All new tables have the same columns, so that mixed-up table ids show up
+// as rows in the wrong table.
 import { oneIn, pick } from "./draws.ts"
 import type { Operator } from "./operator.ts"
 import { COLUMNS } from "./traffic.ts"

@@ -1,13 +1,13 @@
-// The operator's routine, as docs/operations/recovery.md describes it: it repeats commands until they take effect,
-// restarts nodes that have ended, and answers each refusal. Operations only state what is wanted; `attend` works
-// towards it.
+// Simulates the operator's routine from docs/operations/recovery.md. The supervisor repeats commands until they take
+// effect, restarts nodes that have exited, and handles nodes that the cluster rejects. Operations only declare the
+// desired state; `reconcile` works towards it.
 //
-//   what it sees                                  what it does
-//   a machine that is on has no process           starts it
-//   a node is refused for its stale data          starts it with on_stale_data: keep after a full restore, else replace
-//   a node is refused and is not a member         wipes it and replaces the member at its address, or retires it
-//   a member has no machine                       removenode
-//   half of the voters are lost                   forcerecovery
+//   situation                                   action
+//   a machine that is on has no process         start it
+//   a node is rejected for stale data           start it with on_stale_data: keep after a full restore, else replace
+//   a node is rejected and is not a member      wipe it and replace the member at its address, or retire it
+//   a member has no machine                     removenode
+//   half of the voters are lost                 forcerecovery
 import { quorum } from "../../coordinator/cluster/consistency.ts"
 import { minOf } from "../../data/arrays.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
@@ -19,20 +19,23 @@ import { pick } from "./draws.ts"
 import type { Machine } from "./fleet.ts"
 import { type World, placementOf } from "./world.ts"
 
-/** Replicas by data centre, or under "replication_factor" for SimpleStrategy. */
+/** Replication factors by data centre, or under the key "replication_factor" for SimpleStrategy. */
 export type Factors = Readonly<Record<string, number>>
 
 const ATTEND_EVERY_MS = 100
 const RETRY_MS = 1000
 
 export class Supervisor {
-  /** Machines that are to be decommissioned, with the command's parameters; null: an abort was tried. */
+  /** The machines to decommission, each with the command's parameters, or with null if an abort was attempted. */
   readonly leaving = new Map<Machine, Record<string, string> | null>()
-  /** Host ids whose disks were restored together: such a copy is the best that there is. */
+  /** The host ids whose disks were restored together. No better data exists, so these nodes keep their stale data. */
   readonly restored = new Set<string>()
-  /** Null: no ALTER KEYSPACE is outstanding. */
+  /** The replication factors of an outstanding ALTER KEYSPACE, or null if there is none. */
   wantedFactors: Factors | null = null
-  /** No fault is left that could end, and waiting has not helped: data may be given up to get the cluster going. */
+  /**
+   * Set when all faults have ended and waiting has not helped. The supervisor may then give up data to unblock the
+   * cluster.
+   */
   isLastResort = false
   readonly #world: World
   readonly #random: Random
@@ -53,7 +56,9 @@ export class Supervisor {
     return [...this.#world.fleet.snapshot.nodes.values()].filter(({ hostId }) => this.#lostHosts.has(hostId))
   }
 
-  /** What keeps the cluster from being settled; null: nothing. Machines that are off or cut off are left out. */
+  /**
+   * Describes why the cluster is not settled yet, or is null if it is. Machines that are off or cut off are ignored.
+   */
   get unfinished(): string | null {
     const { fleet } = this.#world
     const { move, epoch, nodes } = fleet.snapshot
@@ -77,7 +82,7 @@ export class Supervisor {
     return null
   }
 
-  /** Attends to the cluster until the condition holds. Resolves with false if the time runs out first. */
+  /** Calls `reconcile` periodically until the condition holds. Resolves with false if `maxMs` passes first. */
   async until(isDone: () => boolean, maxMs: number): Promise<boolean> {
     const world = this.#world
     for (const deadlineMs = world.nowMs + maxMs; world.nowMs < deadlineMs; await world.sleep(ATTEND_EVERY_MS)) {
@@ -87,11 +92,12 @@ export class Supervisor {
     return false
   }
 
-  /** Resolves when no statement of its own is running, so that time may jump. */
+  /** Resolves when the supervisor has no statement in flight, so that time can safely jump. */
   async quiet(): Promise<void> {
     await this.#altering
   }
 
+  /** Takes the next steps towards the desired state, as listed in the file header. */
   attend(): void {
     const { fleet } = this.#world
     fleet.checkForBugs()
@@ -100,7 +106,7 @@ export class Supervisor {
     const coordinators = fleet.serving.filter(({ isCutOff }) => !isCutOff)
     if (coordinators.length === 0) return
     if (this.isLastResort) this.#recoverMajority(coordinators)
-    // A decommission that was still waiting when an abort was tried goes ahead afterwards.
+    // A decommission that was still waiting when an abort was attempted proceeds afterwards, so track the node again.
     for (const { node, parts } of fleet.cluster.running) {
       const machine = fleet.machines.find(({ id }) => id === node)
       const hasLeft = !parts.metadata.current().nodes.has(parts.self)
@@ -115,23 +121,23 @@ export class Supervisor {
     }
   }
 
-  /** The operator has destroyed or given up the machine's data. */
+  /** Records that the operator has destroyed or given up the machine's data. */
   loseData({ hostId }: Machine): void {
     this.#noteQuorum()
-    // A node may have begun to replace itself since the last round. That loss came first.
+    // A node may have started to replace itself since the last `reconcile`. Count that earlier loss first.
     for (const machine of this.#world.fleet.machines) {
       if (machine.startError instanceof SupersededError) this.#countLoss(machine.hostId, Infinity)
     }
     this.#countLoss(hostId, this.#leastQuorum)
   }
 
-  /** The machine's copies go away without a successor, though its disk is intact. */
+  /** Records that the machine's replicas disappear without a successor, although its disk is intact. */
   loseCopy(machine: Machine): void {
     this.loseData(machine)
     this.#lostHosts.delete(machine.hostId)
   }
 
-  /** Call when the cluster is settled. Losses so far stop counting if every range has all its replicas. */
+  /** Call this when the cluster is settled. If every range has all its replicas, earlier disk losses stop counting. */
   noteSettled(): void {
     const {
       fleet: { snapshot },
@@ -168,6 +174,7 @@ export class Supervisor {
     return true
   }
 
+  /** Returns the members that have no machine and are not being replaced. */
   #orphans(): NodeDescriptor[] {
     const { machines, snapshot } = this.#world.fleet
     return [...snapshot.nodes.values()].filter(
@@ -180,7 +187,8 @@ export class Supervisor {
     const { fleet } = this.#world
     const error = machine.startError
     machine.startError = null
-    // The node's own decision excuses no loss: it must give its data up only when the others have it.
+    // A node's own decision to replace itself does not excuse lost writes: it may discard its data only if the other
+    // replicas have that data.
     if (error instanceof SupersededError) {
       this.#countLoss(machine.hostId, this.#lostHosts.has(machine.hostId) ? this.#leastQuorum : Infinity)
     }
@@ -219,7 +227,7 @@ export class Supervisor {
     const world = this.#world
     const { fleet } = world
     const lost = this.lostMembers
-    // A change of voters that was never committed is known to some nodes only.
+    // Evaluate each node's own list of voters, because an uncommitted change of voters is known to some nodes only.
     const survivors = coordinators.filter((machine) => {
       const { voters } = fleet.partsOf(machine).metadata
       return (

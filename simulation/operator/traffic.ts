@@ -1,5 +1,6 @@
-// The clients of the operator workload. Statements go to any serving node at QUORUM, and each answer is checked against
-// the model. Most go to recent rows, so that old rows stay untouched while their tombstones and Paxos state age.
+// The clients of the operator workload. They send statements at QUORUM to random serving nodes, and check each response
+// against the model. Most statements use recent rows, so that old rows stay untouched while their tombstones and Paxos
+// state age.
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { oneIn, pick } from "./draws.ts"
@@ -26,11 +27,14 @@ const TTLS_MS = [HOUR_MS, 3 * DAY_MS, 20 * DAY_MS]
 const COUNTERS = 12
 const RECENT_ROWS = 3
 const LEAST_PAUSE_MS = 10
-/** Between two statements on one row, so that their timestamps are in order. */
+/** The pause between two statements on the same row, which keeps their timestamps in order. */
 const ROW_PAUSE_MS = 1
 
 export class Traffic {
-  /** Half of the statements go to this machine, and there are more of them: its link to other nodes is slow. */
+  /**
+   * The machine with a slow link to other nodes, if any. It coordinates half of the statements, and their rate is
+   * higher.
+   */
   favorite: Machine | null = null
   readonly #world: World
   readonly #random: Random
@@ -42,7 +46,9 @@ export class Traffic {
     this.#random = random
   }
 
-  /** Starts the clients, or brings them back to full speed: they slow down, so that a long wait stays cheap. */
+  /**
+   * Starts the clients, or brings them back to full speed. They slow down gradually, so that a long wait stays cheap.
+   */
   start(): void {
     const loop = {}
     const begunMs = this.#world.nowMs
@@ -56,22 +62,22 @@ export class Traffic {
     next()
   }
 
-  /** Resolves when every statement has been answered. */
+  /** Stops the clients, and resolves when all statements in flight have finished. */
   async stop(): Promise<void> {
     this.#loop = null
     await Promise.all(this.#running)
   }
 
-  /** Runs the clients at full speed for so long. They go on afterwards. */
+  /** Runs the clients at full speed and resolves after `ms`. The clients keep running afterwards. */
   async burst(ms = 300): Promise<void> {
     this.start()
     await this.#world.sleep(ms)
   }
 
-  /** Uses up the commit-log space that nodes have allocated in advance, so that a full disk refuses writes. */
+  /** Uses up the commit log space that the nodes have preallocated, so that a full disk rejects writes. */
   async writeBulk(): Promise<void> {
     for (let bytes = SEGMENT_BYTES / 4; bytes >= 16; bytes /= 4) {
-      // A deletion of a long key that no client reads or writes.
+      // The filler is a deletion of a long key that no client reads or writes.
       const text = (k: number): string => `DELETE FROM ks.bulk WHERE k = ${k} AND c = '${"x".repeat(bytes)}'`
       for (let k = 0; k < (bytes > 1024 ? 24 : 8); k++) this.#launch((machine) => this.#world.ask(machine, text(k)))
       await this.#world.sleep(20)
@@ -89,7 +95,10 @@ export class Traffic {
     await Promise.all(rows.map((row) => this.#increment(machine, row)))
   }
 
-  /** A serial read repeats the row's last conditional update for replicas that lack it, however old that is. */
+  /**
+   * Reads the deleted rows of ks.locks at SERIAL. A serial read repeats the row's last conditional update for replicas
+   * that lack it, however old that update is, so it could resurrect the row.
+   */
   async readDeletedSerially(): Promise<void> {
     const rows = this.#world.model.rowsOf("locks").filter(({ acknowledged }) => acknowledged === null)
     await Promise.all(
@@ -99,7 +108,7 @@ export class Traffic {
     )
   }
 
-  /** Reads the row through the machine and checks the answer. Resolves with whether there was one. */
+  /** Reads the row through the machine and checks the result. Resolves with whether the read succeeded. */
   async read(machine: Machine, row: RowModel, consistency: Consistency): Promise<boolean> {
     const { outcome, rows } = await this.#world.ask(machine, `SELECT v FROM ks.${row.table} ${where(row)}`, consistency)
     const reader = `a ${consistency === CONSISTENCY.serial ? "serial" : "quorum"} read through ${machine.name}`
@@ -140,7 +149,7 @@ export class Traffic {
     return pick(this.#random, oneIn(this.#random, 3) ? rows : rows.slice(-RECENT_ROWS))
   }
 
-  /** Does nothing if another statement runs on one of the rows. */
+  /** Runs `work` with exclusive use of the rows. Does nothing if another statement is running on one of them. */
   async #on(machine: Machine, rows: readonly RowModel[], work: () => Promise<unknown>): Promise<void> {
     if (rows.some(({ isBusy }) => isBusy)) return
     for (const row of rows) {
@@ -164,7 +173,7 @@ export class Traffic {
     return this.#write(machine, [row], { value, ttlMs }, `${insertion(row, value)} USING TTL ${ttlMs / 1000}`)
   }
 
-  /** Of the row, of a range, or of the partition. */
+  /** Returns a DELETE of the row, written randomly as a row, range or partition deletion. */
   #deletion({ table, k }: RowModel): string {
     return `DELETE FROM ks.${table} WHERE k = ${k}${pick(this.#random, ["", " AND c = 0", " AND c >= 0"])}`
   }
@@ -176,12 +185,13 @@ export class Traffic {
   }
 
   async #increment(machine: Machine, row: RowModel): Promise<void> {
-    // Over a slow link many have an unknown outcome. They are small, so that they cannot make up for a lost one.
+    // Over a slow link, many increments have an unknown outcome. Keep those small, so that they cannot hide the loss of
+    // an acknowledged one.
     const value = this.favorite === null ? 1000 * (1 + this.#random.below(9)) : 1
     await this.#write(machine, [row], { value }, `UPDATE ks.counters SET v = v + ${value} ${where(row)}`)
   }
 
-  /** Conditional updates, mixed with plain deletions and serial reads. */
+  /** Runs one statement on a row of ks.locks: a conditional update, a plain deletion or a serial read. */
   async #lock(machine: Machine, row: RowModel): Promise<void> {
     const world = this.#world
     const held = row.acknowledged
@@ -204,7 +214,8 @@ export class Traffic {
     } = await world.ask(machine, text)
     if (outcome === "invalid") return world.fail(`${error} for ${text}`)
     if (outcome !== "done") return ended(outcome, world.nowMs)
-    // The answer tells the value before: the one in the condition if it was applied, else the last column.
+    // The response reveals the previous value: the one in the condition if the update was applied, otherwise the last
+    // column. Check it with this write marked as not applied.
     const isApplied = answer[0] === 1
     ended("refused", world.nowMs)
     const before = isApplied ? (kind === "take" ? null : held) : answer.length > 1 ? (answer.at(-1) ?? null) : null
@@ -217,7 +228,7 @@ export class Traffic {
     const ends = rows.map((row) => row.begin(write, world.nowMs))
     const answer = await world.ask(machine, text)
     const { outcome, error } = answer
-    // A node that is behind may not know a new table yet.
+    // An invalid request is tolerated for a new table, because a lagging node may not know the table yet.
     if (outcome === "invalid" && !world.model.extraTables.has(rows[0]?.table ?? "")) world.fail(`${error} for ${text}`)
     for (const ended of ends) ended(outcome === "invalid" ? "refused" : outcome, world.nowMs)
     return answer

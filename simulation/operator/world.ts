@@ -1,4 +1,4 @@
-// What all parts of one run share: the machines, the model, the clock, and the record of what happened.
+// The state shared by all parts of an operator run: the machines, the model, the clock and the history.
 import {
   CONSISTENCY,
   type Consistency,
@@ -20,14 +20,14 @@ import type { Plan } from "./plan.ts"
 
 export const HOUR_MS = 3_600_000
 export const DAY_MS = 24 * HOUR_MS
-/** Far above every timeout of a node. */
+/** The client's timeout, which is far longer than any timeout in a node. */
 const ANSWER_TIMEOUT_MS = 120_000
 
 export interface Answer {
   readonly outcome: Outcome | "invalid"
-  /** All columns are numbers; true is 1. */
+  /** The rows, with every column as a number. A boolean true is 1. */
   readonly rows: readonly (readonly Value[])[]
-  /** Empty if it succeeded. */
+  /** The error message, or "" on success. */
   readonly error: string
 }
 
@@ -36,9 +36,9 @@ export class World {
   readonly fleet: Fleet
   readonly model = new Model()
   readonly history: History
-  /** What the operator did, one line each. */
+  /** The operator's actions, one per line. */
   readonly operations: string[] = []
-  /** The first one counts, and ends the run. */
+  /** The first failure, which ends the run. */
   failure: string | null = null
 
   constructor(plan: Plan) {
@@ -88,7 +88,7 @@ export class World {
     this.history.note("scenario", text)
   }
 
-  /** Fails the run unless the model allows the value. `reader` says who read it. */
+  /** Fails the run unless the model allows the value. `reader` describes the read, for the failure message. */
   expectValue(row: RowModel, value: Value, reader: string): void {
     if (row.allows(value, this.nowMs, this.model.clockErrorMs)) return
     const isBack = value !== null && row.acknowledged === null
@@ -97,13 +97,17 @@ export class World {
     this.fail(`${symptom}: ${reader} finds ${value ?? "nothing"} in ${place}; ${row.describe(timeText)}`)
   }
 
-  /** One statement through the machine's node. REQUIRES: it is serving, and time does not jump before the answer. */
+  /**
+   * Executes one statement with the machine's node as coordinator.
+   * REQUIRES: the node is serving, and time does not jump before the response.
+   */
   async ask(machine: Machine, text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<Answer> {
     const { clock } = this.fleet.cluster.simulation
     const ended = this.history.begin("client", `${machine.name} ${consistencyName(consistency)} ${text.slice(0, 200)}`)
     const gaveUp = Promise.withResolvers<Answer>()
     const timer = clock.after(ANSWER_TIMEOUT_MS, () => {
-      // A schema change that is in the leader's log has no answer until a majority can decide it (decision 29).
+      // A timeout is a failure, except for a schema change without a majority: once that is in the leader's log, it
+      // gets no response until a majority can decide it (decision 29).
       if (!/^(CREATE|ALTER|DROP) /.test(text) || this.#canCommit(machine))
         this.fail(`${machine.name} does not answer ${text}`)
       gaveUp.resolve({ outcome: "unknown", rows: [], error: "the client gave up" })
@@ -114,7 +118,7 @@ export class World {
     return answer
   }
 
-  /** Whether a majority of the voters serves, is reachable and has room on its disks. */
+  /** Returns whether a majority of the metadata voters is serving, reachable and has free disk space. */
   #canCommit(coordinator: Machine): boolean {
     const { fleet } = this
     const { voters } = fleet.partsOf(coordinator).metadata
@@ -137,7 +141,7 @@ export class World {
   }
 }
 
-/** Of a boolean, an int or a counter. */
+/** Decodes a serialized boolean, int or counter as an unsigned number. */
 export function numberOf(bytes: Uint8Array | null): Value {
   return bytes === null ? null : bytes.reduce((sum, byte) => sum * 256 + byte, 0)
 }

@@ -1,8 +1,8 @@
-// Judges a workload once its clients have ended and all faults are over.
+// Verifies a workload after its clients have stopped and all faults have ended.
 //
-// 1. What must never be seen is looked for at once, at QUORUM.
-// 2. A read at ALL repairs what only a repair can: a write whose coordinator died has no hint.
-// 3. Soon every node must give the same answers at ONE, with nothing wrong or unfinished in them.
+// 1. Read at QUORUM right away, and check for results that must never be visible.
+// 2. Read at ALL, so that read repair fixes what hints cannot: a write whose coordinator died has no hint.
+// 3. Wait until every node returns the same results at ONE, with nothing wrong or unfinished in them.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
 import { type Time, eventually } from "../testbeds/testbed.ts"
 import type { Rows, Session, Workload } from "../workloads/workload.ts"
@@ -10,7 +10,7 @@ import { rowDifferences } from "../workloads/same-rows.ts"
 
 const TOLD = 10
 
-/** `sessions`: one for each node, by its name. Throws an Error that lists what is wrong. */
+/** Runs the checks with one session per node, keyed by node name. Throws an error that lists the problems. */
 export async function checkConvergence(
   time: Time,
   workload: Workload,

@@ -1,6 +1,5 @@
-// The scenario of a seed. As in swarm testing (Groce and others, 2012), a seed first draws which kinds of fault there
-// are at all:
-// a few kinds again and again reach states that an even mix of all does not.
+// Generates a scenario from a seed. As in swarm testing (Groce and others, 2012), the seed first selects the enabled
+// kinds of fault, because repeating a few kinds reaches states that an even mix of all kinds does not.
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { Environment, type Knobs } from "../cluster/environment.ts"
@@ -8,26 +7,29 @@ import { WORKLOADS } from "../workloads/find-workload.ts"
 import { scenarioText } from "./parse-scenario.ts"
 
 export interface DrawOptions {
-  /** The least and the most; 3 to 7 unless told. */
+  /** The minimum and maximum number of nodes. Defaults to 3 to 7. */
   readonly nodes?: readonly [number, number]
-  /** Absent: one of ours, each in turn as seeds go up. */
+  /** The workloads to run. By default, consecutive seeds cycle through the built-in workloads. */
   readonly workloads?: readonly string[]
-  /** 4 unless told. */
+  /** The number of faults. Defaults to 4. */
   readonly faults?: number
-  /** In place of those drawn. */
+  /** Overrides for the knobs that are drawn from the seed. */
   readonly knobs?: Partial<Knobs>
 }
 
 interface FaultKind {
   readonly fits?: (knobs: Knobs) => boolean
-  /** The lines that begin and end it. */
+  /**
+   * Returns the scenario lines that start and end the fault. `node` is one random node, and `some` a comma-separated
+   * list of random nodes.
+   */
   readonly lines: (node: string, some: string, random: Random) => readonly [string, string]
 }
 
 const hasPeers = ({ nodes }: Knobs): boolean => nodes > 1
 const FAULT_KINDS: readonly FaultKind[] = [
   { lines: (_, some) => [`kill ${some}`, `start ${some}`] },
-  // In periodic mode nothing is promised of the last writes.
+  // In periodic sync mode, a power loss may legitimately lose the last acknowledged writes.
   { fits: ({ sync }) => sync !== "periodic", lines: (_, some) => [`power-loss ${some}`, `start ${some}`] },
   { lines: (node) => [`stop ${node}`, `start ${node}`] },
   { lines: (node) => [`pause ${node}`, `resume ${node}`] },
@@ -45,7 +47,7 @@ const FAULT_KINDS: readonly FaultKind[] = [
   { lines: (node) => [`flush ${node}`, `compact ${node}`] },
 ]
 
-/** The text of a scenario file. */
+/** Returns the text of the seed's scenario file. */
 export function drawScenario(
   seed: number,
   { nodes: [least, most] = [3, 7], workloads, faults = 4, knobs: fixed }: DrawOptions = {},
@@ -62,7 +64,7 @@ export function drawScenario(
     const some = new Set(Array.from({ length: 1 + random.below(Math.max(1, knobs.nodes - 1)) }, node))
     const [begin, end] = pick(kinds).lines(node(), [...some].toSorted().join(","), random)
     lines.push(`wait ${1 + random.below(500)}ms`, begin, `wait ${1 + random.below(pick([100, 1000, 5000]))}ms`)
-    // A fault of links, clocks or disks may last into the next one.
+    // Sometimes skip the heal, so that a link, clock or disk fault overlaps the next fault.
     if (end !== "heal" || random.below(3) > 0) lines.push(end)
   }
   return scenarioText(knobs, [...lines, "check"])

@@ -1,14 +1,15 @@
-// What clients asked and were told, and what was done to the cluster meanwhile, in the order in which it began.
+// The history of a run: the clients' statements and responses, and the steps applied to the cluster, ordered by start
+// time.
 
 export interface HistoryEntry {
-  /** A client, a node that logged something, or "scenario". */
+  /** The name of a client, the name of a node that logged a line, or "scenario". */
   readonly actor: string
   readonly text: string
-  /** Since the run began. */
+  /** The start time, relative to the start of the run. */
   readonly begunMs: number
-  /** Null: it never ended. */
+  /** The end time, or null if the statement never ended. */
   endedMs: number | null
-  /** As StatementFailure.outcome; "step": no statement. */
+  /** The statement's outcome (see StatementFailure.outcome), or "step" for an entry that is not a statement. */
   outcome: "done" | "unknown" | "refused" | "invalid" | "step"
   answer: string
 }
@@ -24,7 +25,7 @@ export class History {
     this.#nowMs = () => nowMs() - firstMs
   }
 
-  /** Returns what to call when it has ended. */
+  /** Records the start of a statement, and returns the function to call when it ends. */
   begin(actor: string, text: string): (outcome: HistoryEntry["outcome"], answer: string) => void {
     const entry: HistoryEntry = {
       actor,

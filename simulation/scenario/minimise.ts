@@ -1,14 +1,14 @@
-// Makes a scenario that fails smaller for as long as it fails in the same way: steps are left out, knobs set to calm,
-// waits halved.
+// Shrinks a failing scenario for as long as it keeps failing in the same way. It removes steps, resets knobs to their
+// fault-free values and halves waits.
 //
-// Any change shifts all later events, so a smaller scenario may need another seed to show the same failure. A few are
-// tried.
+// Any change shifts all later events, so a smaller scenario may need a different seed to show the same failure. A few
+// seeds are tried for each candidate.
 import { CALM_KNOBS, type Knobs } from "../cluster/environment.ts"
 import { type Scenario, ScenarioSyntaxError, parseScenario, scenarioText } from "./parse-scenario.ts"
 import { type SimulationResult, simulate } from "./simulate.ts"
 
 export interface FailingRun {
-  /** Of the scenario's file. */
+  /** The text of the scenario file. */
   readonly text: string
   readonly seed: number
   readonly result: SimulationResult
@@ -18,7 +18,7 @@ const SEEDS_PER_CANDIDATE = 3
 const MAX_RUNS = 400
 const LEAST_WAIT_MS = 50
 
-/** The smallest that was found within MAX_RUNS simulations. */
+/** Returns the smallest failing scenario that is found within MAX_RUNS simulations. */
 export async function minimise(failing: FailingRun): Promise<FailingRun> {
   const wanted = signature(failing.result)
   const tried = new Set<string>()
@@ -41,8 +41,8 @@ export async function minimise(failing: FailingRun): Promise<FailingRun> {
 }
 
 /**
- * A failure without its numbers, which differ from run to run. That of a statement is the same only at the same
- * statement.
+ * Identifies a failure across runs. A failed statement is identified by its text and its message. Any other failure is
+ * identified by the first line of its message without the numbers, which differ between runs.
  */
 function signature({ failure }: SimulationResult): string | null {
   if (failure === null) return null
@@ -52,12 +52,13 @@ function signature({ failure }: SimulationResult): string | null {
   return message.split("\n", 1).join().replaceAll(/-?\d+/g, "N")
 }
 
-/** The boldest first. */
+/** Yields simpler variants of the scenario, the most aggressive ones first. */
 function* candidates({ knobs, steps }: Scenario): Generator<string> {
   const lines = steps.map(({ text }) => text)
   const calm: Knobs = { ...CALM_KNOBS, nodes: Math.min(knobs.nodes, 3), copies: Math.min(knobs.copies, 3) }
   const rough = (Object.keys(calm) as (keyof Knobs)[]).filter((name) => knobs[name] !== calm[name])
-  // What a loss of power may take depends on the mode: another one would make a failure of its own.
+  // Keep the sync mode if there is a power loss. It determines which writes may be lost, so changing it could cause a
+  // different failure.
   const turnable = rough.filter((name) => name !== "sync" || !lines.some((line) => line.startsWith("power-loss")))
   const turned = (names: readonly (keyof Knobs)[]): Knobs => ({
     ...knobs,
@@ -65,7 +66,8 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
   })
   const allButNodes = turnable.filter((name) => name !== "nodes")
   if (allButNodes.length > 1) yield scenarioText(turned(allButNodes), lines)
-  // Statements and loads say what is expected: without a write, a read fails for another reason.
+  // Keep statements and workloads, which define the expectations: without its write, a read would fail for a different
+  // reason.
   const removable = steps.filter(
     ({ action }) => !["statement", "eventually", "repeat", "load", "check"].includes(action.kind),
   )
@@ -85,7 +87,7 @@ function* candidates({ knobs, steps }: Scenario): Generator<string> {
   }
 }
 
-/** Null: it names a node that is not there any more, say. */
+/** Returns null if the candidate is invalid, for example because it names a node that has been removed from it. */
 function parsedOrNull(text: string): Scenario | null {
   try {
     return parseScenario(text)

@@ -1,4 +1,4 @@
-// The language of scenario files: a step a line. docs/guides/scenarios.md is its reference.
+// Parses scenario files, which have one step per line. docs/guides/scenarios.md is the reference for the language.
 //
 //   cluster nodes=3 copies=3
 //   CREATE TABLE ks.t (k int PRIMARY KEY, v int)
@@ -13,14 +13,17 @@ import { CALM_KNOBS, type Knobs, knobsOf } from "../cluster/environment.ts"
 import { NODE_VERBS, type NodeVerb } from "../testbeds/testbed.ts"
 
 export interface Statement {
-  /** The coordinator; null: the first node that runs. */
+  /** The coordinator's name, or null for the first running node. */
   readonly node: string | null
   readonly consistency: Consistency
   readonly text: string
 }
 
 export type Action =
-  /** `expected`: an answer as text, or another statement with the same rows; null: anything but an error. */
+  /**
+   * `expected` is the response as text, or another statement that must return the same rows. If it is null, any
+   * response but an error passes.
+   */
   | { readonly kind: "statement"; readonly statement: Statement; readonly expected: string | Statement | null }
   | { readonly kind: "eventually"; readonly action: Action }
   | { readonly kind: "repeat"; readonly actions: readonly Action[] }
@@ -32,7 +35,7 @@ export type Action =
   | { readonly kind: "add" | "heal" | "check" }
 
 export interface Step {
-  /** From 1. */
+  /** The line number, starting at 1. */
   readonly line: number
   readonly text: string
   readonly action: Action
@@ -51,7 +54,7 @@ const TABLE_OPERATIONS = ["flush", "compact", "cleanup"]
 const FAULT_VERBS = new Set(FAULT_USAGE.map(([usage]) => usage.split(" ")[0]))
 const MAX_REPEATS = 100_000
 
-/** Throws ScenarioSyntaxError, which names the line. */
+/** Parses a scenario file. Throws a ScenarioSyntaxError that includes the line number. */
 export function parseScenario(source: string): Scenario {
   let knobs = CALM_KNOBS
   let nodes = knobs.nodes
@@ -82,7 +85,7 @@ export function parseScenario(source: string): Scenario {
   return { knobs, steps }
 }
 
-/** The file of these knobs and lines. */
+/** Builds a scenario file from knobs and step lines. Knobs at their default value are omitted, except `nodes`. */
 export function scenarioText(knobs: Knobs, lines: readonly string[]): string {
   const unusual = Object.entries(knobs).filter(
     ([name, value]) => name === "nodes" || value !== CALM_KNOBS[name as keyof Knobs],

@@ -1,4 +1,5 @@
-// A scenario on processes or containers. The seed decides what clients ask, not what the machine does meanwhile.
+// Runs a scenario on real processes or containers. The seed determines the clients' statements, but not the timing, so
+// runs are not exactly repeatable.
 import { Environment } from "../cluster/environment.ts"
 import { ContainerTestbed } from "../testbeds/container-testbed.ts"
 import { ProcessTestbed } from "../testbeds/process-testbed.ts"
@@ -6,14 +7,15 @@ import type { Scenario } from "./parse-scenario.ts"
 import { type RunResult, ScenarioRun, workloadsOf } from "./scenario-run.ts"
 
 export interface RealOptions {
-  /** Of containers; absent: the nodes are processes. */
+  /** The container image. If absent, the nodes run as local processes. */
   readonly image?: string
   /** Ends the run when it resolves. */
   readonly interrupted?: Promise<unknown>
 }
 
 /**
- * Of the knobs only nodes, copies and sync count. Nothing is left behind. Rejects when the scenario cannot be run here.
+ * Runs the scenario and then removes everything that it created. Only the knobs nodes, copies and sync apply. Rejects
+ * if the scenario cannot run on this kind of testbed.
  */
 export async function runForReal(
   scenario: Scenario,

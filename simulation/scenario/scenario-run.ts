@@ -1,5 +1,5 @@
-// Does the steps of a scenario on a testbed, one after the other. Clients of workloads run beside them from `load` to
-// `check`.
+// Executes the steps of a scenario in order on a testbed. Workload clients run concurrently with the steps, from `load`
+// until `check`.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -14,15 +14,21 @@ import type { Workload } from "../workloads/workload.ts"
 import { History, type HistoryEntry } from "./history.ts"
 import type { Action, Scenario, Statement, Step } from "./parse-scenario.ts"
 
-/** Of a client between two steps. */
+/** The maximum pause of a client between two workload steps. */
 const MAX_PAUSE_MS = 200
-/** One step in so many goes to a node chosen anew, so that nodes that come back get clients again. */
+/**
+ * The average number of steps after which a client reconnects to a random node, so that restarted nodes get clients
+ * again.
+ */
 const STEPS_PER_CONNECTION = 20
-/** After the last fault every workload must do so many steps of known outcome. */
+/** The liveness check: after the last fault, every workload must complete this many steps with a known outcome. */
 const STEPS_AFTERWARDS = 5
 
 export interface RunResult {
-  /** Null: all held. `step`: at which it was found; null: before the first. `place`: for a run without steps. */
+  /**
+   * The first failure, or null if the run passed. `step` is the step at which it occurred, or null before the first
+   * step. In a run that has no steps, `place` describes when it occurred.
+   */
   readonly failure: { readonly message: string; readonly step: Step | null; readonly place?: string } | null
   readonly history: readonly HistoryEntry[]
 }
@@ -30,8 +36,8 @@ export interface RunResult {
 type Makers = ReadonlyMap<string, () => Workload>
 
 /**
- * Loads the scenario's workloads, which takes real time and so cannot wait until a simulation runs. Throws an Error for
- * the user.
+ * Imports the scenario's workloads. Call this before a simulation starts, because importing takes real time. Error
+ * messages are meant for the user.
  */
 export async function workloadsOf({ steps }: Scenario): Promise<Makers> {
   const names = steps.flatMap(({ action }) => (action.kind === "load" ? action.workloads : []))
@@ -46,7 +52,7 @@ export class ScenarioRun {
   readonly #random: Random
   readonly #workloads = new Map<string, Workload>()
   readonly #sessions = new Set<RoamingSession>()
-  /** Workloads whose clients go on, and what waits for all clients. */
+  /** The workloads whose clients should keep running. `#clients` holds the promises of all client loops. */
   readonly #loading = new Set<Workload>()
   #clients: Promise<void>[] = []
   #clientCount = 0
@@ -65,18 +71,18 @@ export class ScenarioRun {
     return { failure: this.#failure, history: this.history.entries }
   }
 
-  /** The first failure counts. No further step begins. */
+  /** Records the failure unless there already is one, and stops further steps from starting. */
   fail(error: unknown): void {
     this.#failure ??= { message: error instanceof Error ? error.message : String(error), step: this.#step }
     this.#loading.clear()
   }
 
-  /** Never rejects: see `result`. */
+  /** Runs the steps. It never rejects; a failure is reported in `result`. */
   async run(steps: readonly Step[]): Promise<void> {
     try {
       await this.#bed.begin()
       await this.#make(`CREATE KEYSPACE ks WITH replication = ${this.#environment.replicationText}`)
-      // Nodes that start together are ready before each has heard from all others.
+      // Nodes that start together report ready before each has heard from all the others, so wait for that.
       for (const node of this.#bed.names) await eventually(this.#bed.time, () => this.#seesAll(node))
       for (const step of steps) {
         if (this.#failure !== null) break
@@ -146,7 +152,7 @@ export class ScenarioRun {
     refuseAny("the rows are not the same", rowDifferences(rowsOf(other), rowsOf(answer)))
   }
 
-  /** On a connection of its own: an older one may have ended with its node. */
+  /** Executes the statement on a new connection, because an earlier connection may have died with its node. */
   async #ask({ node, consistency, text }: Statement): Promise<AnswerText> {
     const name = node ?? this.#bed.names.find((each) => this.#bed.isRunning(each))
     if (name === undefined || !this.#bed.isRunning(name))
@@ -197,7 +203,7 @@ export class ScenarioRun {
     while (this.#loading.has(workload)) {
       await workload.step(index, session, random)
       if (random.below(STEPS_PER_CONNECTION) === 0) session.disconnect()
-      // Half of the steps follow at once, so that requests meet.
+      // Skip the pause half of the time, so that requests overlap.
       await sleep(this.#bed.time, random.below(2) * random.below(MAX_PAUSE_MS))
     }
     session.end()

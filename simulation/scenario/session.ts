@@ -1,5 +1,6 @@
-// A client that outlives its servers: it asks one node until that ends, then another. Every statement gets an answer or
-// loses its node. It never gives up earlier, so that nothing of it can still wait in a socket when it goes on.
+// A client session that survives node failures: it uses one node until the connection ends, and then connects to
+// another. A statement ends only with a response or a lost connection. The session never abandons a statement and
+// continues, so no old request can still be waiting in a socket when it sends the next one.
 import { CONSISTENCY, type Consistency, consistencyName } from "../../cql/errors.ts"
 import type { Answer } from "../../cql/protocol/client-side.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -13,8 +14,9 @@ import { driverClient } from "../client/driver-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
 
 /**
- * What a server may answer while others fail. The statement may still take effect, but for those of NOT_DONE. A failure
- * is a replica that cannot follow the schema for a while; one that met a bug logs it.
+ * The errors that injected faults can explain. After one of UNKNOWN_OUTCOME the statement may still take effect; after
+ * one of NOT_APPLIED it never will. A read or write failure is expected from a replica whose schema is lagging. A
+ * replica that fails because of a bug also logs an error.
  */
 const EXPECTED = /^error (closed|writeTimeout|readTimeout|writeFailure|readFailure|casWriteUnknown|truncate):/
 const NOT_DONE = /^error (unavailable|isBootstrapping|overloaded):|^error server: .*\. Nothing has changed$/
@@ -27,10 +29,10 @@ const CLOSED: AnswerText = {
 }
 
 export interface SessionOptions {
-  /** The only node that it asks; absent: any. */
+  /** The only node to connect to. If absent, the session picks random running nodes. */
   readonly node?: string
   readonly history?: History
-  /** Who it is in the history. */
+  /** The session's name in the history. */
   readonly actor?: string
 }
 
@@ -60,8 +62,8 @@ export class RoamingSession implements Session {
   }
 
   /**
-   * One statement and its answer without warnings, noted in the history. A lost connection is the answer "error
-   * closed".
+   * Sends one statement, records it in the history, and returns the response without its warnings. A lost connection is
+   * reported as the response "error closed".
    */
   async exchange(
     text: string,
@@ -86,12 +88,12 @@ export class RoamingSession implements Session {
     return { ...answer, lines }
   }
 
-  /** The next statement takes a new connection. */
+  /** Closes the connection. The next statement opens a new one. */
   disconnect(): void {
     this.#connection?.end()
     this.#connection = null
   }
-  /** For good: it stops looking for a node. */
+  /** Closes the session permanently, which also stops any search for a node to connect to. */
   end(): void {
     this.#isOver = true
     this.disconnect()
@@ -115,7 +117,9 @@ export class RoamingSession implements Session {
   }
 }
 
-/** As scenarios say it: `1 | 'a'; 2 | 'b'`, `nothing`, `ok`, `error unavailable: ...`. */
+/**
+ * Formats a response in the syntax of scenario files: `1 | 'a'; 2 | 'b'`, `nothing`, `ok` or `error unavailable: ...`.
+ */
 export function answerLine({ kind, lines }: AnswerText): string {
   return kind === "rows" ? lines.slice(1).join("; ") || "nothing" : (lines[0] ?? "")
 }

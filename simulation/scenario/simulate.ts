@@ -1,4 +1,4 @@
-// A scenario on the simulator. The same scenario and seed give the same run, event for event.
+// Runs a scenario on the simulator. The same scenario and seed give the same run, event for event.
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { Environment } from "../cluster/environment.ts"
 import { drawSizes, withProductionIsolation } from "../cluster/shrunken-sizes.ts"
@@ -9,14 +9,17 @@ import { type RunResult, ScenarioRun, workloadsOf } from "./scenario-run.ts"
 
 export interface SimulationResult extends RunResult {
   readonly events: number
-  /** Equal for two runs exactly when they did the same. */
+  /** A hash of all events. Two runs have the same hash exactly when they behaved identically. */
   readonly trace: string
 }
 
-/** Time has no bound of its own, since a scenario may skip years. */
+/** Only the number of events is limited, because a scenario may skip years of simulated time. */
 const LIMITS = { maxMs: Infinity, maxEvents: 100_000_000 }
 
-/** Rejects only when a workload cannot be loaded. REQUIRES: one at a time. */
+/**
+ * Runs the scenario with the seed. It rejects only if a workload cannot be loaded; other failures are in the result.
+ * REQUIRES: no other simulation is running in this process.
+ */
 export async function simulate(scenario: Scenario, seed: number): Promise<SimulationResult> {
   const makers = await workloadsOf(scenario)
   const environment = new Environment(seed, scenario.knobs)
@@ -39,7 +42,7 @@ export async function simulate(scenario: Scenario, seed: number): Promise<Simula
       return scheduler.run(() => isOver || run.result.failure !== null, LIMITS)
     })
   } catch (error) {
-    // It comes from inside a node, so the place matters.
+    // The error was thrown inside a node, so include its stack trace.
     run.fail(error instanceof Error ? error.stack : error)
   }
   return { ...run.result, events: scheduler.eventCount, trace: trace.hash() }

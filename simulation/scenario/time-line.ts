@@ -1,8 +1,8 @@
-// A run's history for people: as lines of text, and as one HTML file that needs nothing else.
+// Renders a run's history as plain text or as a self-contained HTML page.
 import type { HistoryEntry } from "./history.ts"
 import type { RunResult } from "./scenario-run.ts"
 
-/** A line an entry: when it began in seconds, who, what, the answer and how long that took. */
+/** Formats one line per entry: the start time in seconds, the actor, the statement, the response and the duration. */
 export function textTimeLine(history: readonly HistoryEntry[]): string {
   const width = history.reduce((most, { actor }) => Math.max(most, actor.length), 0)
   return history
@@ -26,7 +26,10 @@ td:first-child { border-left: 4px solid var(--colour); text-align: right } td:nt
 tr.step { background: #6f6fe022; font-weight: bold } tr:target { background: #e09b1a55 }
 #unusual:checked ~ table tr.done { display: none }`
 
-/** A lane for each client with a bar for each statement, the scenario's steps across them, and the list of all. */
+/**
+ * Renders a chart with a lane per client, a bar per statement and a vertical line per scenario step, followed by a
+ * table of all entries.
+ */
 export function htmlTimeLine(title: string, scenario: string, { history, failure }: RunResult): string {
   const rows = history.map((entry, index) => {
     const cells = [
@@ -55,7 +58,7 @@ ${rows.join("\n")}
 const [LEFT, WIDTH, LANE, LABEL, LABEL_ROWS] = [140, 1050, 22, 13, 5]
 
 function lanes(history: readonly HistoryEntry[]): string {
-  // A check that fails asks for minutes, which would squeeze all that led to it into a corner.
+  // Omit the final check. A failing check retries for minutes, which would squeeze the rest of the chart into a corner.
   const shown = [...history.entries()].filter(([, { actor }]) => actor !== "check")
   const actors = [...new Set(shown.map(([, { actor }]) => actor))].toSorted()
   const endMs = shown.reduce((most, [, { begunMs, endedMs }]) => Math.max(most, endedMs ?? begunMs), 1)

@@ -1,9 +1,8 @@
-// Containers of the image as a testbed: a network of their own, and for each node a fixed address and a volume.
+// A testbed of containers. It creates a dedicated network, and gives each node a fixed address and a volume.
 //
-// `disconnect` takes a container off the network, and `blackhole` drops its packets by routing rules: the nodes know of
-// neither.
-// A node that starts again is a new container on the old volume. Nodes are reached at their own addresses, which takes
-// an engine whose networks the host can see, as on Linux.
+// `disconnect` takes a container off the network, and `blackhole` drops its packets with routing rules. Both act
+// outside the nodes, which are not notified. A restarted node is a new container on the old volume. Nodes are reached
+// at their container addresses, which requires an engine whose networks are visible from the host, as on Linux.
 import { execFile } from "node:child_process"
 import { randomInt, randomUUID } from "node:crypto"
 import { promisify } from "node:util"
@@ -16,7 +15,7 @@ import { type NodeVerb, REAL_TIME, type Testbed, endFaults, eventually, leaveRin
 
 class Container implements FaultyNode {
   readonly name: string
-  /** Of the container and of its volume. */
+  /** The name of both the container and its volume. */
   readonly id: string
   readonly address: string
   readonly listenPort = DEFAULTS.listenPort
@@ -41,7 +40,7 @@ class Container implements FaultyNode {
     if (this.isPaused) await engine("unpause", this.id)
     this.isPaused = false
   }
-  /** A network that is gone tells no client so. */
+  /** Closes the client connections, because a client would not notice that the network has gone. */
   dropClients(): void {
     for (const client of this.clients) client.end()
     this.clients.clear()
@@ -59,7 +58,7 @@ export class ContainerTestbed implements Testbed {
   readonly #logged: (name: string, line: string) => void
   #lastNode = 0
 
-  /** `logged` gets a container's output when it goes. */
+  /** `logged` receives a container's log lines when the container is removed. */
   constructor(knobs: Knobs, image: string, logged: (name: string, line: string) => void) {
     this.#knobs = knobs
     this.#image = image
@@ -147,7 +146,7 @@ export class ContainerTestbed implements Testbed {
     await endFaults(this.faults)
   }
 
-  /** Removes whatever was made, also after a start that failed half-way. */
+  /** Removes the containers, the volumes and the network, even after a start that failed halfway. */
   async end(): Promise<void> {
     await Promise.allSettled(this.#nodes.map((node) => this.#erase(node)))
     await engine("network", "rm", this.#network).catch(() => undefined)
@@ -206,7 +205,7 @@ export class ContainerTestbed implements Testbed {
     node.isRunning = false
     node.isDisconnected = false
     node.dropped.clear()
-    // It may have ended already, or never have been there.
+    // The container may have exited already, or may never have been created.
     await engine("kill", node.id).catch(() => undefined)
     node.dropClients()
     for (const line of (await engine("logs", node.id).catch(() => "")).split("\n")) this.#logged(node.name, line)

@@ -1,4 +1,4 @@
-// A local cluster of operating-system processes as a testbed, in a directory of its own that goes with it.
+// A testbed of local operating-system processes, in a temporary directory that is deleted at the end.
 import { randomInt } from "node:crypto"
 import { mkdtempSync, rmSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -15,13 +15,15 @@ export class ProcessTestbed implements Testbed {
   readonly #local: LocalCluster
   readonly #directory: string | null
 
-  /** `directory`: removed at the end. */
+  /** `directory`, if given, is deleted by `end`. */
   constructor(local: LocalCluster, directory: string | null = null) {
     this.#local = local
     this.#directory = directory
   }
 
-  /** Starts nothing. Addresses and ports are drawn, to stay clear of other clusters on the machine. */
+  /**
+   * Creates the testbed without starting it. Addresses and ports are random, to avoid other clusters on the machine.
+   */
   static async create({ nodes, sync }: Knobs, logged: (name: string, line: string) => void): Promise<ProcessTestbed> {
     const directory = mkdtempSync(join(tmpdir(), "belvedere-"))
     const own = `127.${randomInt(1, 255)}.${randomInt(256)}.1`

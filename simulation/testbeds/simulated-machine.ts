@@ -1,4 +1,5 @@
-// Where the faults of `belvedere fault` strike a simulated node: what node/process/fault-switch.ts is to a process.
+// Applies the faults of `belvedere fault` to a simulated node. It is the simulator's counterpart of
+// node/process/fault-switch.ts.
 import type { NodeConfig } from "../../node/settings/config.ts"
 import type { FaultyNode } from "../../node/faults/cluster-faults.ts"
 import { NO_FAULTS, type NodeFaults } from "../../node/faults/node-faults.ts"
@@ -12,9 +13,9 @@ import type { SimulatedHub } from "../../runtime/simulated/simulated-network.ts"
 export interface MachineWorld {
   readonly hub: SimulatedHub
   readonly machines: readonly SimulatedMachine[]
-  /** See ClusterFaults.claim. */
+  /** Claims a one-time reply fault. Returns true for the first caller only (see ClusterFaults.claim). */
   claim(id: number): boolean
-  /** So much time has been skipped in all. */
+  /** Reports the total time that `clock advance` has skipped so far. */
   advanced(ms: number): void
 }
 
@@ -26,7 +27,7 @@ export class SimulatedMachine implements FaultyNode {
   readonly nativePort: number
   readonly adminPort = 0
   readonly takesFaults = true
-  /** Its disk has refused something on purpose, so errors in its log are no surprise. */
+  /** True once a disk error has been injected, after which errors in the node's log are expected. */
   hadDiskFault = false
   readonly #world: MachineWorld
   #faults: NodeFaults = NO_FAULTS
@@ -43,6 +44,7 @@ export class SimulatedMachine implements FaultyNode {
     this.#world = world
   }
 
+  /** The node's internode endpoint, as "address:port". */
   get place(): string {
     return `${this.address}:${this.listenPort}`
   }
@@ -56,7 +58,9 @@ export class SimulatedMachine implements FaultyNode {
     if (this.#clock !== null) this.#clock.isPaused = false
   }
 
-  /** The ports of a new process, which begins with the faults that there are. */
+  /**
+   * Wraps the ports of a new process for fault injection. The faults that are currently active apply from its start.
+   */
   faultyPorts(ports: NodePorts, clock: SimulatedClock): NodePorts {
     this.#clock = clock
     clock.skewMicros += Math.round(this.#faults.clock.wallMs * 1000)
@@ -84,7 +88,7 @@ export class SimulatedMachine implements FaultyNode {
     for (const peer of this.#world.machines) if (peer !== this) this.#strikeLink(peer)
   }
 
-  /** Only the way out: the peer is told of the way back. */
+  /** Applies the fault of the outgoing link to a peer. The peer's machine handles the opposite direction. */
   #strikeLink({ node, place }: SimulatedMachine): void {
     const { hub } = this.#world
     const fault = this.#faults.links[place]

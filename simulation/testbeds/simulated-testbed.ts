@@ -1,5 +1,5 @@
-// A simulated cluster as a testbed. Nothing here lets simulated time pass: somebody else runs the scheduler meanwhile,
-// as fast as it goes (scenario/simulate.ts) or in step with the real clock (embedded/pacer.ts).
+// A testbed backed by a simulated cluster. Nothing here advances simulated time. The caller runs the scheduler, either
+// as fast as possible (scenario/simulate.ts) or in step with the real clock (embedded/real-time-runner.ts).
 import type { NodeConfig } from "../../node/settings/config.ts"
 import { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"
@@ -32,7 +32,7 @@ export class SimulatedTestbed implements Testbed {
   #advancedMs = 0
   #lastNode = 0
 
-  /** What a node logs as an error fails the run, unless `options.onError` takes it or a disk was told to fail. */
+  /** An error in a node's log fails the run, unless `options.onError` handles it or a disk error has been injected. */
   constructor(options: ClusterOptions) {
     this.#options = options
     this.cluster = new SimulatedCluster({
@@ -64,7 +64,7 @@ export class SimulatedTestbed implements Testbed {
   get names(): readonly string[] {
     return this.machines.map(({ name }) => name)
   }
-  /** By `clock advance`, in all. */
+  /** The total time that `clock advance` has skipped. */
   get advancedMs(): number {
     return this.#advancedMs
   }
@@ -74,7 +74,7 @@ export class SimulatedTestbed implements Testbed {
     await this.untilWhole()
   }
 
-  /** Resolves when all that run take each other for up and know the same schema. */
+  /** Resolves when all running nodes see each other as up and have the same metadata, including the schema. */
   async untilWhole(): Promise<void> {
     const deadlineMs = this.time.nowMs() + PATIENCE_MS
     while (!this.cluster.isWhole) {
@@ -86,7 +86,7 @@ export class SimulatedTestbed implements Testbed {
   isRunning(name: string): boolean {
     return this.cluster.isRunning(named(this.machines, name).node)
   }
-  /** Throws when the node does not run. */
+  /** Returns the node's components. Throws if the node is not running. */
   partsOf(name: string): NodeParts {
     return this.cluster.node(named(this.machines, name).node).parts
   }
@@ -153,7 +153,7 @@ export class SimulatedTestbed implements Testbed {
     return endFaults(this.faults)
   }
 
-  /** Time that is skipped passes for the nodes only, as with processes. */
+  /** Sets a timer that ignores skipped time. As with real processes, `clock advance` affects only the nodes. */
   #after(delayMs: number, fn: () => void): () => void {
     const { clock } = this.cluster.simulation
     const dueMs = this.time.nowMs() + delayMs

@@ -1,4 +1,5 @@
-// A cluster as a scenario sees it, whatever it is made of: simulated nodes, processes or containers.
+// The interface through which a scenario controls a cluster, whether it consists of simulated nodes, processes or
+// containers.
 import type { ClusterFaults } from "../../node/faults/cluster-faults.ts"
 import type { Parameters } from "../../node/admin/admin-client.ts"
 import type { SocketClient } from "../client/socket-client.ts"
@@ -18,32 +19,32 @@ export const NODE_VERBS = [
 export type NodeVerb = (typeof NODE_VERBS)[number]
 
 export interface Time {
-  /** Never goes back. */
+  /** Returns monotonic time. */
   nowMs(): number
-  /** Returns what cancels it. */
+  /** Sets a timer, and returns a function that cancels it. */
   after(delayMs: number, fn: () => void): () => void
 }
 
 export interface Testbed {
   readonly time: Time
-  /** Of all members, running or not. */
+  /** The names of all members, running or not. */
   readonly names: readonly string[]
   readonly faults: ClusterFaults
-  /** Resolves when all nodes serve clients. */
+  /** Starts the cluster. Resolves when all nodes accept clients. */
   begin(): Promise<void>
-  /** Also when it is paused. */
+  /** Returns whether the node is running. A paused node counts as running. */
   isRunning(name: string): boolean
-  /** Rejects when nobody listens. */
+  /** Opens a client connection to the node. Rejects if the node is not listening. */
   connect(name: string): Promise<SocketClient>
-  /** Resolves when it is done. What is so already is left as it is. */
+  /** Applies the verb to the node and resolves when it is done. Does nothing if the node is already in that state. */
   command(verb: NodeVerb, name: string): Promise<void>
-  /** One more node joins. Resolves when it has its data. */
+  /** Adds a node. Resolves when it has bootstrapped. */
   add(): Promise<void>
-  /** What nodetool asks: node/admin/operations.ts. */
+  /** Runs an admin operation on the node, as nodetool does (see node/admin/operations.ts). */
   operate(name: string, verb: string, parameters: Parameters): Promise<Readonly<Record<string, unknown>>>
-  /** Ends all faults and pauses. Time that has passed stays so. */
+  /** Ends all faults and resumes paused nodes. It does not undo `clock advance`. */
   heal(): Promise<void>
-  /** Where links and disks misbehave by themselves: whether they do from now on. */
+  /** Turns random link and disk faults on or off, on testbeds that have them. */
   setRough?(isRough: boolean): void
 }
 
@@ -55,10 +56,14 @@ export const REAL_TIME: Time = {
   },
 }
 
-/** Longer than any timeout, replay and reconnection of the nodes together. */
+/**
+ * The timeout for a response or a node's start. It is longer than the nodes' timeouts, replay and reconnection
+ * together.
+ */
 export const PATIENCE_MS = 90_000
 /**
- * Enough for hints, batches and views to catch up. Much more, and the scrub would mend a wrong view before it is seen.
+ * Long enough for hints, batches and views to catch up. With a much longer wait, the view scrub would repair a wrong
+ * view before the test could detect it.
  */
 const EVENTUALLY_MS = 60_000
 
@@ -66,7 +71,7 @@ export function sleep(time: Time, delayMs: number): Promise<void> {
   return new Promise((resolve) => void time.after(delayMs, resolve))
 }
 
-/** Tries at growing intervals until `attempt` does not throw. After a minute it throws what the last attempt threw. */
+/** Retries `attempt` at growing intervals until it succeeds. After a minute, rethrows its last error. */
 export async function eventually<T>(time: Time, attempt: () => Promise<T>): Promise<T> {
   const begunMs = time.nowMs()
   for (;;) {
@@ -86,12 +91,15 @@ export async function endFaults(faults: ClusterFaults): Promise<void> {
   if (numbers.length > 0) await faults.heal(numbers)
 }
 
-/** Resolves when the others own what the node at "address:port" had. One that does not run is removed by another. */
+/**
+ * Removes a node from the ring, and resolves when the other nodes own its ranges. `place` is its "address:port". A
+ * running node is decommissioned; otherwise another node runs removenode for it.
+ */
 export async function leaveRing(bed: Testbed, name: string, place: string): Promise<void> {
   const other = bed.names.find((each) => each !== name && bed.isRunning(each))
   if (other === undefined) throw new Error(`nobody is there to take the data of ${name}`)
   if (bed.isRunning(name)) await bed.operate(name, "decommission", [])
-  // It is refused while the node is still taken for alive.
+  // Retry, because removenode is rejected while the node is still marked as up.
   else await eventually(bed.time, () => bed.operate(other, "removenode", [["host", place]]))
   await eventually(bed.time, async () => {
     const { members } = (await bed.operate(other, "status", [])) as { members: { address: string; port: number }[] }
@@ -100,7 +108,7 @@ export async function leaveRing(bed: Testbed, name: string, place: string): Prom
   })
 }
 
-/** Throws when there is none of that name. */
+/** Finds a node by name. Throws if there is none. */
 export function named<T extends { readonly name: string }>(nodes: readonly T[], name: string): T {
   const found = nodes.find((node) => node.name === name)
   if (found === undefined)

@@ -1,8 +1,8 @@
-// Money moves between the accounts of one partition, by batches on condition that both balances are what the client has
-// read.
+// The bank workload: clients transfer money between the accounts of one partition. Each transfer is a conditional batch
+// that requires both balances to be what the client last read.
 //
-// Law 1: in every serial read, and in the end, the balances add up to what there was at first.
-// Law 2: no balance is negative.
+// Invariant 1: in every serial read, and at the end, the balances add up to the initial total.
+// Invariant 2: no balance is negative.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { type Rows, type Session, type Verdict, type Workload, counted } from "./workload.ts"

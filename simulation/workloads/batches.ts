@@ -1,7 +1,7 @@
-// Logged batches over two tables, whose partitions lie on different replicas.
+// The batches workload: logged batches that write to two tables, in partitions that generally have different replicas.
 //
-// Law 1: an acknowledged batch is whole.
-// Law 2: any other is whole or not there at all, once the batch log has replayed it.
+// Invariant 1: an acknowledged batch is fully applied.
+// Invariant 2: after batchlog replay, any other batch is applied either fully or not at all.
 import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
 export class Batches implements Workload {

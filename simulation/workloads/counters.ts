@@ -1,6 +1,7 @@
-// Counters that several clients add to.
+// The counters workload: several clients increment a few counters.
 //
-// Law 1: a counter is at least what was acknowledged, and at most that and what is of unknown outcome together.
+// Invariant: a counter is at least the sum of its acknowledged increments, and at most that sum plus the increments of
+// unknown outcome.
 import type { Random } from "../../runtime/random.ts"
 import type { Rows, Session, Verdict, Workload } from "./workload.ts"
 

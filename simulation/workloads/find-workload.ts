@@ -1,4 +1,4 @@
-// Workloads by name, and users' own by the path of their module.
+// Looks up built-in workloads by name, and loads user-written workloads by module path.
 import { basename, resolve } from "node:path"
 import { pathToFileURL } from "node:url"
 import { StatementError } from "../client/driver-client.ts"
@@ -24,7 +24,10 @@ export const WORKLOADS: ReadonlyMap<string, () => Workload> = new Map<string, ()
   ["truncations", () => new Truncations()],
 ])
 
-/** What makes the workload anew. A path counts from the working directory. Throws an Error for the user. */
+/**
+ * Returns a factory that creates a new instance of the workload. A path is relative to the working directory. Error
+ * messages are meant for the user.
+ */
 export async function findWorkload(name: string): Promise<() => Workload> {
   const known = WORKLOADS.get(name)
   if (known !== undefined) return known
@@ -46,6 +49,7 @@ export async function findWorkload(name: string): Promise<() => Workload> {
   return () => adapted(basename(name).replace(/\.\w+$/, ""), workload())
 }
 
+/** Adapts a user-written workload to the internal Workload interface. */
 function adapted(name: string, user: UserWorkload): Workload {
   const workload: Workload & { steps: number; unknown: number } = {
     name,

@@ -1,15 +1,16 @@
-// Clients count together by UPDATE ... IF, and each leaves its mark in a list.
+// The conditional-updates workload: clients increment a shared value with UPDATE ... IF, and each update appends a
+// unique mark to a list.
 //
-// Law 1: an update that was told as applied is there exactly once; one of unknown outcome at most once; any other
-// never.
-// Law 2: the number is how many were applied: no two of them started from the same value.
+// Invariant 1: the mark of an update reported as applied is in the list exactly once, that of an update of unknown
+// outcome at most once, and that of any other update never.
+// Invariant 2: the value equals the number of applied updates, so no two of them started from the same value.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Rows, Session, Verdict, Workload } from "./workload.ts"
 
-/** Then the next row begins, so that lists stay short. */
+/** After this many applied updates the clients switch to a new row, so that the lists stay short. */
 const MARKS_PER_ROW = 50
-/** Rows that are counted in at the same time. Two clients share one: more of them would mostly wait for each other. */
+/** The number of rows in use at a time. Two clients share each row; more would mostly wait for each other. */
 const LANES = 2
 
 interface Row {
@@ -26,16 +27,16 @@ export class Increments implements Workload {
   unknown = 0
   #lastMark = 0
   readonly #rows: Row[] = []
-  /** By lane: the row that is counted in. */
+  /** The current row of each lane. */
   readonly #current = Array.from({ length: LANES }, () => this.#newRow())
-  /** By client: the row it counts in, and the value it believes to be there. */
+  /** For each client, its row and the value that it expects there. */
   readonly #known = new Map<number, { readonly row: Row; readonly value: string }>()
 
   async step(client: number, session: Session, random: Random): Promise<void> {
     const lane = client % LANES
     const row = this.#current[lane] as Row
     const known = this.#known.get(client)
-    // Now and then what it believes is refreshed by a serial read, which sees all that was applied before.
+    // Occasionally refresh the expected value with a serial read, which must see every earlier applied update.
     const value = known?.row === row && random.below(5) > 0 ? known.value : await this.#read(row, session)
     if (value === null) return
     const mark = ++this.#lastMark
@@ -62,7 +63,7 @@ export class Increments implements Workload {
     return row
   }
 
-  /** Null: not known. */
+  /** Reads the row's value at SERIAL. Returns null if the read fails. */
   async #read(row: Row, session: Session): Promise<string | null> {
     const atLeast = row.applied.length
     const { kind, rows } = await session.ask(`SELECT v FROM ks.increments WHERE id = ${row.id}`, CONSISTENCY.serial)

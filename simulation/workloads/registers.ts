@@ -1,7 +1,7 @@
-// Rows that are overwritten and deleted, under a view whose key changes with every write.
+// The registers workload: clients overwrite and delete rows of a table with a view whose key changes on every write.
 //
-// Law 1: a row is what was acknowledged last, or something written after that whose outcome nobody knows.
-// Law 2: a view row for every row of the base, and no other.
+// Invariant 1: a row holds its last acknowledged write, or a later write of unknown outcome.
+// Invariant 2: the view has exactly one row for each base row, and no others.
 import type { Random } from "../../runtime/random.ts"
 import { FIRST_TIMESTAMP, type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
@@ -18,17 +18,21 @@ export class Registers implements Workload {
   steps = 0
   unknown = 0
   #last = 0
-  /** By id: the last acknowledged content, and after it those of unknown outcome. */
+  /**
+   * The allowed contents of each row, by id: the last acknowledged write, followed by later writes of unknown outcome.
+   */
   readonly #possible = new Map<number, string[]>()
   readonly #isStamped: boolean
 
-  /** `isStamped`: writes carry timestamps of their own. Law 1 needs them where the nodes' clocks differ. */
+  /**
+   * If `isStamped` is set, writes carry explicit timestamps. Invariant 1 requires that when the nodes' clocks differ.
+   */
   constructor(isStamped = false) {
     this.#isStamped = isStamped
   }
 
   async step(client: number, session: Session, random: Random): Promise<void> {
-    // Each client has rows of its own: writes of one row follow each other.
+    // Each client has its own rows, so the writes to one row are sequential.
     const id = client + this.clients * random.below(ROWS_PER_CLIENT)
     const value = ++this.#last
     const how = random.below(8)

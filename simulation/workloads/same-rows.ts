@@ -1,14 +1,17 @@
-// Whether two answers hold the same rows, in whatever order: a view and its query recomputed, or the same read through
-// two nodes.
+// Compares two results as unordered collections of rows: a view and its recomputed query, or the same read through two
+// nodes.
 import { type Rows, differing } from "./workload.ts"
 
-/** A line for each row that `found` lacks or should not have. Empty: they are the same. */
+/**
+ * Returns one line for each row that is missing from `found` or should not be in it (a ghost row). The list is empty if
+ * the results are equal.
+ */
 export function rowDifferences(expected: Rows, found: Rows): string[] {
   const wanted = new Set(numbered(expected))
   return differing(wanted, new Set(numbered(found))).map((row) => `${wanted.has(row) ? "missing" : "ghost"} row ${row}`)
 }
 
-/** A row that comes again is another row. */
+/** Formats the rows as lines and numbers the repeats, so that a duplicate counts as a distinct row. */
 function numbered(rows: Rows): string[] {
   const counts = new Map<string, number>()
   return rows.map((row) => {

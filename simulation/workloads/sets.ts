@@ -1,7 +1,7 @@
-// Sets that clients add to and read, at QUORUM. No element is added twice.
+// The sets workload: clients add elements to sets and read them, at QUORUM. No element is added twice.
 //
-// Law 1: a read has every element that was acknowledged, or seen by a read, before it began.
-// Law 2: it has none that was refused, or that nobody added.
+// Invariant 1: a read contains every element that was acknowledged, or seen by another read, before it began.
+// Invariant 2: a read contains no element whose write was rejected, or that no client added.
 import type { Random } from "../../runtime/random.ts"
 import { type Rows, type Session, type Verdict, type Workload, counted } from "./workload.ts"
 

@@ -1,27 +1,31 @@
-// A table under a view that is truncated again and again while rows come in. Ids are never used twice.
+// The truncations workload: a table with a view is truncated repeatedly while clients insert rows. Ids are never
+// reused.
 //
-// Law 1: an insert that had ended, however it ended, when a TRUNCATE was asked for is not there after that was
-// answered.
-// Law 2: an insert that was begun after the answer and acknowledged is there until the next TRUNCATE is asked for.
-// Law 3: a view row for every row of the base, and no other.
+// Invariant 1: an insert that had ended, with any outcome, before a TRUNCATE was sent is gone once that TRUNCATE is
+// acknowledged.
+// Invariant 2: an acknowledged insert that began after that acknowledgement stays until the next TRUNCATE is sent.
+// Invariant 3: the view has exactly one row for each base row, and no others.
 //
-// A TRUNCATE of unknown outcome may happen at any later time: from then on law 2 says nothing, and the next round has a
-// new table.
+// A TRUNCATE of unknown outcome may take effect at any later time. After one, invariant 2 is not checked, and the next
+// round uses a new table.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { pushAll } from "../../data/arrays.ts"
 import { type Rows, type Session, type Verdict, type Workload, differing } from "./workload.ts"
 
-/** Nobody heard from the node that orders changes: the TRUNCATE may have happened, or still happen. */
+/**
+ * The errors for a metadata leader that did not respond in time. The TRUNCATE may have taken effect, or may still do
+ * so.
+ */
 const UNANSWERED =
   /^error server: (The node that orders schema and topology changes did not answer in time|Metadata epoch \d+ did not arrive in time)$/
 
-/** Steps of client 0 between two truncations, at most. */
+/** The range of the random number of steps that client 0 takes between two truncations. */
 const MAX_PAUSE = 60
 
 interface Insert {
   readonly id: number
-  /** Moments are counted, not timed: a smaller one was before. */
+  /** A logical time from the counter `#now`. A smaller value is earlier. */
   readonly begun: number
   ended: number
   isAcknowledged: boolean
@@ -38,7 +42,7 @@ export class Truncations implements Workload {
   #now = 0
   #pause = 10
   #isSpoiled = true
-  /** When the last TRUNCATE was asked for that was answered, and when that was. */
+  /** The logical times at which the last acknowledged TRUNCATE was sent and acknowledged. */
   #truncated = { asked: 0, answered: 0 }
   #inserts: Insert[] = []
 
@@ -61,11 +65,11 @@ export class Truncations implements Workload {
   async #truncate(session: Session): Promise<void> {
     const asked = ++this.#now
     const { kind } = await session.ask(`TRUNCATE ks.truncated_${this.#table}`, CONSISTENCY.quorum, UNANSWERED)
-    // One that was refused must have removed nothing: law 2 goes on.
+    // A rejected TRUNCATE must not have removed anything, so only an unknown outcome suspends invariant 2.
     if (kind === "unknown") this.#isSpoiled = true
     if (kind !== "done") return
     this.#truncated = { asked, answered: ++this.#now }
-    // Whoever looks at once sees it too.
+    // The truncation must already be visible to a read that follows immediately.
     const { kind: read, rows } = await session.ask(`SELECT id FROM ks.truncated_${this.#table}`)
     if (read !== "done") return
     const back = this.#back(new Set(rows.map(([id]) => Number(id))))

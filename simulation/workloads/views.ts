@@ -1,14 +1,14 @@
-// Few rows that all clients change at ONE and QUORUM, with timestamps that tie and come out of order, under four kinds
-// of view.
+// The views workload: all clients modify the same few rows at ONE and QUORUM, with tied and out-of-order timestamps.
+// The table has four kinds of view.
 //
-// Law 1: in the end each view is its query, computed from the base table.
+// Invariant: each view eventually equals its query, evaluated on the base table.
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import { rowDifferences } from "./same-rows.ts"
 import { FIRST_TIMESTAMP, type Rows, type Session, type Verdict, type Workload, counted } from "./workload.ts"
 
 const COLUMNS = "p, c, a, b"
-/** `has`: of a base row's a and b, as text. */
+/** The views. `has` returns whether a base row with these values of a and b, as text, belongs in the view. */
 const VIEWS: readonly { name: string; where: string; key: string; has: (a: string, b: string) => boolean }[] = [
   { name: "by_a", where: "AND a IS NOT NULL", key: "a, p, c", has: (a) => a !== "null" },
   { name: "by_c", where: "", key: "c, p", has: () => true },

@@ -1,62 +1,76 @@
-// What a load under faults consists of: clients that do one step after the other, and a judge that knows what they were
-// told.
+// The interface of workloads that run under faults. A workload's clients each run steps in sequence and record the
+// outcomes, and `judge` checks the database's contents against that record.
 import type { Consistency } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
 import type { Client } from "../public-types.ts"
 
-/** Rows of one read, values as text. */
+/** The rows of one read, with values formatted as text. */
 export type Rows = readonly (readonly string[])[]
 
 export interface Outcome {
-  /** done: as asked. unknown: it may have taken effect, or do so later. refused: it never will. */
+  /**
+   * "done" means that the statement succeeded, "unknown" that it may have taken effect or may still do so, and
+   * "refused" that it never will.
+   */
   readonly kind: "done" | "unknown" | "refused"
-  /** Values as text, 'quoted' when they are text themselves. */
+  /** The result rows. Values are formatted as CQL literals, so strings are 'quoted'. */
   readonly rows: Rows
 }
 
 export interface Session {
-  /** At QUORUM unless said. Throws for an error that no fault explains; `expected`: further errors that one does. */
+  /**
+   * Executes a statement, at QUORUM by default. Throws on an error that no fault can explain. Errors that match
+   * `expected` also count as an unknown outcome.
+   */
   ask(text: string, consistency?: Consistency, expected?: RegExp): Promise<Outcome>
-  /** Where the session has one: a client with a driver's values. */
+  /** A client that uses cassandra-driver's value types, if the session provides one. */
   readonly client?: Client
 }
 
 export interface Verdict {
-  /** Must never be seen at QUORUM, not even before hints, replays and views have caught up. */
+  /**
+   * Problems that must never be visible at QUORUM, even before hints, batchlog replay and view updates have caught up.
+   */
   readonly wrong: readonly string[]
-  /** Must be gone once they have. */
+  /** Problems that must disappear once hints, batchlog replay and view updates have caught up. */
   readonly unfinished: readonly string[]
 }
 
 export interface Workload {
   readonly name: string
   readonly clients: number
-  /** Statements that make its tables. Run before the first round. */
+  /** The statements that create the workload's tables. They run before the first step. */
   readonly schema: readonly string[]
-  /** REQUIRES: a client's next step begins when its last one has ended. */
+  /** Runs one step of the given client. REQUIRES: that client's previous step has ended. */
   step(client: number, session: Session, random: Random): Promise<void>
-  /** What to read to see everything that counts now. Asked between rounds, when no step runs. */
+  /** Returns the queries that read all the data that `judge` needs. It is called only while no step is running. */
   reads(): readonly string[]
-  /** Judges the answers to `reads()`, in their order. */
+  /** Checks the results of the `reads()` queries, given in the same order. */
   judge(answers: readonly Rows[]): Verdict
-  /** Judges by asking, once all faults are over. Throws while something is wrong. */
+  /** An additional check that runs its own queries after all faults have ended. It is retried while it throws. */
   check?(session: Session): Promise<void>
-  /** Steps so far, and how many of them nobody knows the outcome of. */
+  /** The number of steps so far, and how many of them had an unknown outcome. */
   readonly steps: number
   readonly unknown: number
-  /** Between rounds: tables that are spoiled are made anew. */
+  /**
+   * Creates new tables in place of those that can no longer be checked. It is called before the clients start, and
+   * between the rounds of a test that has several.
+   */
   renew?(session: Session): Promise<void>
 }
 
-/** Far from any clock, so that counted timestamps are never taken for late writes. */
+/**
+ * The base for counter-generated write timestamps. It is far ahead of any clock, so that nodes never treat those writes
+ * as late.
+ */
 export const FIRST_TIMESTAMP = 4_000_000_000_000_000
 
-/** What only one of the two has. */
+/** Returns the symmetric difference of two sets. */
 export function differing<T>(one: ReadonlySet<T>, other: ReadonlySet<T>): T[] {
   return [...[...one].filter((value) => !other.has(value)), ...[...other].filter((value) => !one.has(value))]
 }
 
-/** Counts a step of the workload by how it ended, and hands the outcome on. */
+/** Adds a step with this outcome to the workload's counters, and returns the outcome. */
 export function counted(workload: { steps: number; unknown: number }, outcome: Outcome): Outcome {
   workload.steps++
   if (outcome.kind === "unknown") workload.unknown++
