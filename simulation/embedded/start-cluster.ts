@@ -52,8 +52,9 @@ export interface EmbeddedCluster extends AsyncDisposable {
    */
   partition(...groups: readonly (NodeName | readonly NodeName[])[]): Promise<void>
   /**
-   * Injects a fault, written like the arguments of `belvedere fault`. Examples are "delay 50ms" and "reply --table ks.t
-   * --error WriteTimeout --once".
+   * Injects a fault, written like the arguments of `belvedere fault`. For example:
+   * - "delay 50ms"
+   * - "reply --table ks.t --error WriteTimeout --once"
    */
   fault(words: string): Promise<void>
   /** Clears all faults and resumes paused nodes. Resolves when all running nodes see each other as up. */
