@@ -1,4 +1,4 @@
-// What a node that is away costs the others, and how it catches up.
+// Tests the resources that the other nodes spend on a node that is down, and how that node catches up when it returns.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DirtyRanges } from "../../coordinator/views/outbox/dirty-ranges.ts"
@@ -26,7 +26,7 @@ async function start(settings: Partial<StorageSettings>): Promise<SimulatedClust
   return cluster
 }
 
-test("a dead node holds a bounded part of the log; its view is right when it is back, also after a loss of power", async () => {
+test("a down node pins a bounded part of the commit log; its view is correct after it returns, even if the others lost power", async () => {
   const cluster = await start({ maxViewBacklogBytes: 2 * SEGMENT_BYTES, maxHintsBytesPerHost: 4096 })
   const write = async (round: number): Promise<void> => {
     for (let k = 0; k < 20; k++) {
@@ -59,7 +59,7 @@ test("a dead node holds a bounded part of the log; its view is right when it is 
   expect(await rowsOf(cluster, 3, "by_v", CONSISTENCY.one)).toEqual(expected)
 })
 
-test("hints keep to the rate while clients are served, and not when there are none", async () => {
+test("hint delivery is rate-limited only while clients are being served", async () => {
   const cluster = await start({ catchUpRowsPerSecond: 32 })
   await run(cluster, 1, "CREATE TABLE ks.plain (k int PRIMARY KEY)")
   const { hints, parts } = cluster.node(1)
@@ -77,7 +77,7 @@ test("hints keep to the rate while clients are served, and not when there are no
   expect(hints.pendingBytes(3)).toBe(0)
 })
 
-test("what is marked during a scrub stays dirty, and a mark that the disk refused is written with the next", async () => {
+test("a range marked during a view scrub stays dirty, and a mark that failed to persist is written with the next one", async () => {
   let [saved, isFull]: [unknown, boolean] = [null, true]
   const file = {
     read: () => saved,
@@ -108,7 +108,7 @@ async function repair(cluster: SimulatedCluster, parameters: Record<string, stri
   )
 }
 
-test("deletions outlast gc_grace_seconds while a replica is away, and go once it is repaired", async () => {
+test("tombstones outlive gc_grace_seconds while a replica is down, and are purged once it is repaired", async () => {
   const cluster = await startSmall(3)
   const purge = async (): Promise<void> => {
     for (const node of [1, 2])
@@ -144,7 +144,7 @@ test("an incremental repair reads only ranges that were written since the last o
   expect(Math.max(...counts)).toBe(1)
 })
 
-test("an incremental repair brings back what a replica has lost with a file that it cannot read", async () => {
+test("an incremental repair restores the rows that a replica lost with an unreadable SSTable", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
   const configure = () => ({ tokensPerNode: 2, storage })
   const cluster = await startMembers({ seed: 2, nodes: 2, factor: 2, rows: 6, configure, onError: () => undefined })
@@ -159,7 +159,7 @@ test("an incremental repair brings back what a replica has lost with a file that
 })
 
 test.each(["is an old copy", "has been away"])(
-  "a node takes its own place when it %s, and has all rows before it serves",
+  "a node replaces itself when it %s, and has all rows before it serves",
   async (why) => {
     const cluster = await startSmall(3)
     const { hostId } = cluster.node(3).parts.identity
@@ -184,7 +184,7 @@ test.each(["is an old copy", "has been away"])(
   },
 )
 
-test("an old copy that is the only replica of something does not serve, however often it is started", async () => {
+test("a node on an old copy of its disk refuses every start if it is the only replica of a range", async () => {
   const cluster = await startSmall(1)
   cluster.kill(3)
   await cluster.wait(writeStateFile(cluster.simulation.disk(3), "node3", "age", 0))
@@ -194,7 +194,7 @@ test("an old copy that is the only replica of something does not serve, however 
   }
 })
 
-test("a replica that answers later than its spare is not asked first for long", async () => {
+test("a replica that is slower than the speculative retry soon stops being queried first", async () => {
   const cluster = await startSmall(3)
   const {
     store,

@@ -1,9 +1,9 @@
-// Batches that are refused for their size: too long for a golden file.
+// Tests that oversized batches are rejected. The statements are too long for a golden file.
 import { expect, test } from "vitest"
 import { answerText } from "../../simulation/client/answer-text.ts"
 import { SimulatedBackEnd } from "../cql/simulated-back-end.ts"
 
-test("a batch of several partitions above 50 KiB is refused, and nothing of it is written; one of a single partition is not", async () => {
+test("a multi-partition batch above 50 KiB is rejected and writes nothing; a single-partition batch is accepted", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const lines = async (query: string): Promise<readonly string[]> =>

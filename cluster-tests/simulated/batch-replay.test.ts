@@ -1,4 +1,4 @@
-// Logged batches that their coordinator did not finish, with replicas down and with wrong clocks.
+// Tests the replay of logged batches that their coordinator did not finish, with replicas down and with skewed clocks.
 import { expect, test, vi } from "vitest"
 import { BatchSink } from "../../coordinator/batchlog/batch-rows.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -22,7 +22,10 @@ function simple(factor: number): string {
   return `'class': 'SimpleStrategy', 'replication_factor': ${factor}`
 }
 
-/** Only node 2 stores the batch, so that node 1 gives up before it writes anything. */
+/**
+ * Sends a batch that reaches only node 2's batch log, so that the coordinator, node 1, gives up before it writes any
+ * row.
+ */
 async function abandonBatch(cluster: SimulatedCluster): Promise<void> {
   cluster.simulation.hub.cutOneWay(1, 3)
   await expect(run(cluster, 1, BATCH, CONSISTENCY.one)).rejects.toMatchObject({ writeType: "BATCH_LOG" })
@@ -67,9 +70,10 @@ test.each([
   { days: 1, restarts: false },
   { days: 1, restarts: true },
   { days: -20, restarts: false },
-])("a batch from a clock that is off by $days days is replayed (keeper restarts: $restarts)", async (given) => {
+])("a batch from a clock that is off by $days days is replayed (batch log node restarts: $restarts)", async (given) => {
   const cluster = await start(3, simple(3))
-  // A new process has given out no time yet that would hold its batch ids back.
+  // Restart the coordinator. The times in batch ids never go back within a process, which would hide a clock that is
+  // behind.
   cluster.kill(1)
   await cluster.restart(1)
   cluster.node(1).process.clock.skewMicros = given.days * DAY_MICROS
@@ -104,7 +108,7 @@ test("the hints of a replayed batch are as old as the batch", async () => {
   expect(apply.mock.calls.filter(([, source]) => source === "hint")).toEqual([])
 })
 
-test("a batch that loses a replica once it is logged is answered with a timeout, since it will be applied", async () => {
+test("a batch that loses a replica after it is logged reports a timeout, since it will still be applied", async () => {
   const cluster = await start(3, simple(3))
   const { hub } = cluster.simulation
   hub.setConditions(2, 1, { delayMinMs: 300, delayMaxMs: 300, dropRate: 0, duplicateRate: 0 })

@@ -74,7 +74,10 @@ async function createSchema(cluster: SimulatedCluster, factor: number, readRepai
   await cluster.sleep(2000)
 }
 
-/** Node 3 answers without a byte limit, and the others know that it runs an older release. */
+/**
+ * Makes node 3 behave like an older release: it ignores the byte limit of reads, and the other nodes see it as
+ * outdated.
+ */
 function pretendOlderRelease(cluster: SimulatedCluster): void {
   const { store } = cluster.node(3)
   const read = store.read.bind(store)
@@ -83,7 +86,10 @@ function pretendOlderRelease(cluster: SimulatedCluster): void {
   for (const node of [1, 2]) vi.spyOn(cluster.node(node).metadata, "outdatedMember").mockReturnValue(outdated)
 }
 
-/** Each write reaches one or two nodes, and its hints are lost. */
+/**
+ * Starts the oracle and a cluster whose replicas differ: each write reaches only one or two nodes, and its hints are
+ * lost.
+ */
 async function startDiverged(seed: number): Promise<Clusters> {
   const maxHeldAnswerBytes = 256 << (seed % 4)
   const cluster = await SimulatedCluster.start({

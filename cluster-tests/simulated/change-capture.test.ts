@@ -1,4 +1,4 @@
-// Change data capture: what consumers read, and that nothing of a table is missing in it.
+// Tests change data capture: the records that consumers read, and that no write to a table is missing from them.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { type Change, type ReadOptions, readChanges } from "../../node/cdc/change-reader.ts"
@@ -30,7 +30,7 @@ async function start(storage: Partial<StorageSettings> = {}, nodes = 1, seed = 1
 
 const insert = (k: number): string => `INSERT INTO ks.t (k, v) VALUES (${k}, '${"x".repeat(500)}')`
 
-test("every kind of write, and reading on behind each position", async () => {
+test("every kind of write is captured, and reading can resume after each position", async () => {
   const { ask, read } = await start()
   let session = ""
   let seen = 0
@@ -65,7 +65,7 @@ test("every kind of write, and reading on behind each position", async () => {
     expect(await read({ after: position })).toEqual(all.slice(index + 1))
 })
 
-test.each([1, 2])("captured changes outlive kill -9 (1) and, in batch mode, loss of power (2): %i", async (seed) => {
+test.each([1, 2])("captured changes survive kill -9 (1) and, in batch mode, a power loss (2): %i", async (seed) => {
   const isBatch = seed % 2 === 0
   const { cluster, send, ask, keys } = await start({ commitlogSync: isBatch ? "batch" : "periodic" }, 1, seed)
   const acknowledged: number[] = []
@@ -85,7 +85,7 @@ test.each([1, 2])("captured changes outlive kill -9 (1) and, in batch mode, loss
   expect(await keys()).toEqual(expect.arrayContaining([...acknowledged, ...stored]))
 })
 
-test("a replica that was away captures its hints", async () => {
+test("a replica that was down captures the hints that it receives", async () => {
   const { cluster, ask, keys } = await start({}, 2)
   cluster.kill(2)
   await ask(insert(1))
@@ -94,7 +94,7 @@ test("a replica that was away captures its hints", async () => {
   expect(await keys()).toContain(1)
 })
 
-test("a full log refuses writes until it is consumed, or drops the oldest changes", async () => {
+test("a full CDC log rejects writes until it is consumed, or drops the oldest changes", async () => {
   const { cluster, ask, keys } = await start({ cdcTotalSpaceBytes: 16_000 })
   let taken = 0
   while (
@@ -116,7 +116,7 @@ test("a full log refuses writes until it is consumed, or drops the oldest change
   expect([kept.length < 32, kept.at(-1)]).toEqual([true, 59])
 })
 
-test("a write that the log's disk refuses is not stored; damage is told, and can be passed", async () => {
+test("a write that cannot be captured is not stored; corruption is reported and can be skipped", async () => {
   const { ask, disk, read, keys, dataDirectory } = await start()
   for (const k of [1, 2, 3]) await ask(insert(k))
   disk().failNext("write", "EIO", "cdc_raw")

@@ -1,4 +1,4 @@
-// Nodes measure each other's clocks, and a clock that is ahead purges nothing early.
+// Tests that nodes measure each other's clock skew, and that a node whose clock is ahead does not purge data early.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { startOperated } from "./disk-copies.ts"

@@ -1,10 +1,11 @@
-// Conditional updates of every kind and serial reads of a few partitions, by clients of all nodes, while messages are lost, late and
-// repeated and nodes are killed or lose their power.
+// Randomized test of conditional updates (lightweight transactions). Clients on all nodes send conditional updates of
+// every kind and serial reads to a few partitions, while messages are dropped, delayed and duplicated, and nodes are
+// killed or lose power.
 //
-// Law 1: what clients are told can have happened one operation after the other (linearizability.ts). "Applied" and "not applied" are
-//        certain, and so are all errors but "unknown": see the table at the top of coordinator/paxos/paxos-proposer.ts.
+// Law 1: the results that clients receive are linearizable (linearizability.ts). "Applied", "not applied" and every
+// error except "unknown" are definite outcomes; see the table at the top of coordinator/paxos/paxos-proposer.ts.
 //
-// With two data centres every other seed has its clients in the first one, at LOCAL_SERIAL.
+// With two data centres, every other seed keeps its clients in the first one and uses LOCAL_SERIAL.
 import { expect } from "vitest"
 import {
   CONSISTENCY,
@@ -24,10 +25,10 @@ const KEYS = [1, 2, 3]
 const RUN_MS = 8000
 const PATIENCE_MS = 8000
 
-/** The partition: its static column and its one row. */
+/** The model of a partition: its static column and its only row. */
 interface State {
   readonly s: number | null
-  /** It was inserted and is there whatever its columns are. */
+  /** Whether the row has a row marker from an INSERT, so that it exists even if all its columns are null. */
   readonly marked: boolean
   readonly v: number | null
   readonly l: readonly string[]
@@ -49,7 +50,10 @@ function equals(column: string, value: number | null): string {
   return `${column} = ${value === null ? "null" : value}`
 }
 
-/** `name` and `value` are of this step alone. */
+/**
+ * Draws a random conditional update. `known` is the state that the client last read; `name` and `value` are unique to
+ * this step.
+ */
 function stepOf(random: Random, key: number, known: State, name: string, value: number): Step {
   const where = `k = ${key} AND c = 1`
   switch (random.below(7)) {
@@ -118,7 +122,9 @@ class Run {
     return nodes[random.below(nodes.length)] as number
   }
 
-  /** One that clients talk to. */
+  /**
+   * Picks a random coordinator. At LOCAL_SERIAL it is always in the first data centre, which has the odd node numbers.
+   */
   #clientNode(random: Random): number {
     const node = this.#aNode(random)
     return this.#isLocal && node % 2 === 0 ? node - 1 : node
@@ -160,7 +166,7 @@ class Run {
     )
     const outcome = typeof told === "string" ? told : told[0]?.[0]?.[0] === 1 ? "applied" : "refused"
     this.counts[outcome]++
-    // What failed for certain never happened.
+    // An update that definitely failed had no effect, so it stays out of the history.
     if (outcome === "failed") return
     const apply =
       outcome === "refused"
@@ -169,7 +175,7 @@ class Run {
     this.#add(key, calledMs, outcome === "unknown" ? Infinity : this.#nowMs, `n${node} ${text}: ${outcome}`, apply)
   }
 
-  /** What a serial read finds; null: it failed. */
+  /** Runs a serial read and adds it to the history. Returns the state that it found, or null if it failed. */
   async read(node: number, key: number): Promise<State | null> {
     const calledMs = this.#nowMs
     const rows = await this.#told(
@@ -181,7 +187,8 @@ class Run {
     this.counts.reads++
     const [s = null, v = null, l = null] = rows[0] ?? []
     const found = { s: s?.readInt32BE(0) ?? null, v: v?.readInt32BE(0) ?? null, l: l === null ? [] : textsOf(l) }
-    // An empty row that was inserted has a clustering; a static column alone has none.
+    // An inserted row returns its clustering value even if it is empty; a partition with only a static column returns
+    // null.
     const isThere = rows[0]?.[3] !== undefined && rows[0][3] !== null
     const isSeen = (state: State): boolean =>
       state.s === found.s && state.v === found.v && state.l.join() === found.l.join() && exists(state) === isThere
@@ -191,7 +198,10 @@ class Run {
     return { ...found, marked: isThere }
   }
 
-  /** The rows of the answer, or what its error says of an update. */
+  /**
+   * Returns the rows of the response or, after an error or a client timeout, what that implies for the outcome of an
+   * update.
+   */
   async #told(answer: Promise<ClientResult>): Promise<ClientResult["rows"] | "applied" | "unknown" | "failed"> {
     const { clock } = this.cluster.simulation
     const told = answer.then(
@@ -262,7 +272,8 @@ async function check(environment: Environment): Promise<void> {
 }
 
 forSeeds("conditional updates happen one after the other", FILE, 4, (_seed, environment) => check(environment))
-// The only replica decides by itself what its own clients ask for, between the rounds of others.
+// With a single replica, that node decides its own clients' updates locally, interleaved with the Paxos rounds of other
+// coordinators.
 forSeeds(
   "conditional updates of one replica happen one after the other",
   FILE,

@@ -1,4 +1,6 @@
-// The only replica commits what no acceptor has accepted. A commit that has timed out may still wait in the store for room.
+// Tests conditional updates on a single replica, which commits them without a Paxos accept step. A commit that has
+// timed out may still be waiting for memtable space, and later updates of the partition must not be decided before it
+// lands.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -10,7 +12,7 @@ import { run as flush } from "../../storage/jobs/flush.ts"
 const FIRST = "INSERT INTO ks.t (k, a) VALUES ('k', 'first') IF NOT EXISTS"
 const SECOND = "INSERT INTO ks.t (k, b) VALUES ('k', 'second') IF NOT EXISTS"
 
-/** Whether it was applied, or the class of the error. */
+/** Runs a statement and returns whether it was applied, or the class name of its error. */
 async function told(cluster: SimulatedCluster, node: number, text: string): Promise<boolean | string> {
   try {
     return (await cluster.client(node).query(text)).rows[0]?.[0]?.[0] === 1
@@ -20,7 +22,7 @@ async function told(cluster: SimulatedCluster, node: number, text: string): Prom
   }
 }
 
-/** Nothing is flushed until the function returned is called, and writes wait. */
+/** Blocks flushes and fills the memtables until writes stall. Returns a function that unblocks the flushes. */
 async function fillMemtables(cluster: SimulatedCluster, node: number): Promise<() => void> {
   const { jobs } = cluster.node(node).process
   const { promise, resolve } = Promise.withResolvers<void>()
@@ -51,7 +53,7 @@ async function start(): Promise<{ cluster: SimulatedCluster; owner: number }> {
   return { cluster, owner: cluster.node(1).metadata.current().placement("ks", high, low).read[0] as number }
 }
 
-/** When all has landed. */
+/** Waits for outstanding writes to land, and then reads the row at SERIAL. */
 async function row(cluster: SimulatedCluster, node: number): Promise<unknown> {
   await cluster.sleep(1000)
   const { rows } = await cluster.wait(
@@ -63,24 +65,27 @@ async function row(cluster: SimulatedCluster, node: number): Promise<unknown> {
 test.each([
   [200, false],
   [4000, "WriteTimeoutError"],
-])("nothing is decided before a commit that has timed out; there is room %i ms later", async (fullMs, answer) => {
-  const { cluster, owner } = await start()
-  const makeRoom = await fillMemtables(cluster, owner)
-  expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
-  const second = told(cluster, owner, SECOND)
-  await cluster.sleep(fullMs)
-  makeRoom()
-  expect([await cluster.wait(second), await row(cluster, owner)]).toEqual([answer, ["first", undefined]])
-})
+])(
+  "no update is decided ahead of a commit that has timed out; memtable space is freed %i ms later",
+  async (fullMs, answer) => {
+    const { cluster, owner } = await start()
+    const makeRoom = await fillMemtables(cluster, owner)
+    expect(await cluster.wait(told(cluster, owner, FIRST))).toBe("CasWriteUnknownError")
+    const second = told(cluster, owner, SECOND)
+    await cluster.sleep(fullMs)
+    makeRoom()
+    expect([await cluster.wait(second), await row(cluster, owner)]).toEqual([answer, ["first", undefined]])
+  },
+)
 
-test("nor does another node decide anything, though its steps do not wait as the commit does", async () => {
+test("another coordinator cannot overtake a delayed commit either, although its Paxos steps are not delayed", async () => {
   const { cluster, owner } = await start()
   const {
     store,
     process: { clock },
   } = cluster.node(owner)
   const apply = store.apply.bind(store)
-  // As the write throttle does, which slows the user's table and not system.paxos.
+  // Delay only the commit. The write throttle does the same: it slows the user's table but not system.paxos.
   vi.spyOn(store, "apply").mockImplementationOnce((mutation, source, derive) => {
     const copy = Buffer.from(mutation)
     return clock.sleep(2400).then(() => apply(copy, source, derive))

@@ -1,7 +1,7 @@
-// Conditional updates whose answers are lost or whose replicas lose their power.
+// Tests conditional updates whose Paxos responses are lost or whose replicas lose power.
 //
-// Law 1: what was told as applied stays, whoever loses power right after.
-// Law 2: an update that its coordinator tried again, because answers were lost, takes effect once.
+// - Law 1: an update reported as applied is durable, even if a replica loses power right afterwards.
+// - Law 2: an update that its coordinator retried because responses were lost takes effect only once.
 import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -24,7 +24,7 @@ async function run(
   return (await cluster.wait(cluster.client(node).query(text))).rows
 }
 
-/** Null: the client was told that something went wrong. */
+/** Runs a conditional update and returns whether it was applied, or null if the client received an error. */
 async function isApplied(cluster: SimulatedCluster, node: number, text: string): Promise<boolean | null> {
   try {
     return (await cluster.client(node).query(text)).rows[0]?.[0]?.[0] === 1
@@ -34,7 +34,7 @@ async function isApplied(cluster: SimulatedCluster, node: number, text: string):
   }
 }
 
-test("law 1: a replica with a slow disk loses power once the client has its answer", async () => {
+test("law 1: a replica with a slow disk loses power right after the client gets its response", async () => {
   let applied = 0
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = await start(seed, 3, "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
@@ -60,7 +60,7 @@ test("law 1: a replica with a slow disk loses power once the client has its answ
   expect(applied).toBeGreaterThan(3)
 })
 
-/** A partition key that node 4 has no copy of, and those who have. */
+/** Finds a partition key of which node 4 is not a replica, and returns it with its replicas. */
 function keyElsewhere(cluster: SimulatedCluster): { readonly key: number; readonly owners: readonly number[] } {
   for (let key = 0; ; key++) {
     const bytes = Buffer.alloc(4)
@@ -71,7 +71,7 @@ function keyElsewhere(cluster: SimulatedCluster): { readonly key: number; readon
   }
 }
 
-test("law 2: a coordinator that is no replica hears only some of the answers", async () => {
+test("law 2: a coordinator that is not a replica receives only some of the responses", async () => {
   let applied = 0
   for (let seed = 1; seed <= 8; seed++) {
     const cluster = await start(seed, 4, "CREATE TABLE ks.t (k int PRIMARY KEY, l list<text>)")
@@ -101,7 +101,7 @@ test("law 2: a coordinator that is no replica hears only some of the answers", a
   expect(applied).toBeGreaterThan(90)
 })
 
-test("links whose answers take longer than the pause between two askings", async () => {
+test("updates succeed on links whose round trip is longer than the resend interval", async () => {
   const cluster = await start(1, 3, "CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 150, delayMaxMs: 250 }
   for (let key = 0; key < 5; key++) {
@@ -114,7 +114,7 @@ test("links whose answers take longer than the pause between two askings", async
   }
 })
 
-test("clocks that went back, and a node that starts again with one", async () => {
+test("updates succeed after clocks jump back, also on a node that has just restarted", async () => {
   const cluster = await start(2, 3, "CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 0) IF NOT EXISTS")
   for (let value = 1; value <= 6; value++) {

@@ -1,4 +1,6 @@
-// Conditional updates in one round trip, and in one turn: a test for each rule of docs/decisions/0068-offers.md that needs a cluster.
+// Tests the Paxos fast path, which decides a conditional update in one round trip, and the single-replica case, which
+// decides it in one event loop iteration. There is a test for each rule of docs/decisions/0068-offers.md that needs a
+// cluster.
 import { afterEach, expect, test, vi } from "vitest"
 import { readHead } from "../../coordinator/paxos/paxos-codec.ts"
 import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"
@@ -34,7 +36,7 @@ async function start(nodes = 3, factor = nodes, more: Partial<ClusterOptions> = 
   return cluster
 }
 
-/** Whether it was applied, or the class of the error. */
+/** Runs a statement and returns whether it was applied, or the class name of its error. */
 async function told(cluster: SimulatedCluster, node: number, text = INSERT): Promise<boolean | string> {
   try {
     return (await cluster.client(node).query(text, { consistency: CONSISTENCY.quorum })).rows[0]?.[0]?.[0] === 1
@@ -44,10 +46,16 @@ async function told(cluster: SimulatedCluster, node: number, text = INSERT): Pro
   }
 }
 
-/** `kind`: the name of the verb, or "offer". Gives what arrives; null: nothing. */
+/**
+ * Intercepts an internode message. `kind` is the name of the verb, or "offer" for a fast-path proposal. Returns the
+ * bytes to deliver, or null to drop the message.
+ */
 type Meddle = (kind: string, bytes: Uint8Array, from: number, to: number) => Uint8Array | null
 
-/** The kinds of all messages about data from now on. */
+/**
+ * Passes every later message through `meddle`. Returns a growing list of the kinds of the data-path messages that were
+ * sent.
+ */
 function listen(meddle: Meddle = (_kind, bytes) => bytes): string[] {
   const kinds: string[] = []
   const { send } = SimulatedNetwork.prototype
@@ -61,13 +69,16 @@ function listen(meddle: Meddle = (_kind, bytes) => bytes): string[] {
   return kinds
 }
 
+/**
+ * Strips the fast-path proposal from a prepare message, which leaves the plain prepare that an earlier release reads.
+ */
 function headOf(prepare: Uint8Array): Uint8Array {
   const reader = new ByteReader(prepare, ENVELOPE_SIZE)
   readHead(reader)
   return prepare.subarray(0, reader.at)
 }
 
-/** Of the commit log alone. */
+/** Delays the node's commit log syncs. Its other disk operations keep their speed. */
 function slowSyncs(cluster: SimulatedCluster, node: number, delayMs: number): void {
   const {
     store,
@@ -87,7 +98,7 @@ test.each([
   [1, 2],
   [3, 5],
 ])(
-  "one update behind the other waits for disks and links, and for no pause between syncs: %i nodes",
+  "sequential updates wait for disks and links, but not for the pause between syncs: %i nodes",
   async (nodes, mostMs) => {
     const cluster = await start(nodes)
     await cluster.wait(told(cluster, 1))
@@ -130,7 +141,7 @@ test.each([
   expect(await cluster.wait(told(cluster, 1, text))).toBe(applied)
 })
 
-test("the proposer has accepted an update of which the other replica knows nothing", async () => {
+test("the proposer has accepted an update that the other live replica has not seen", async () => {
   const cluster = await start()
   listen((kind, bytes, from, to) => (from === 2 && (kind === "write" || to === 3) ? null : bytes))
   void told(cluster, 2)
@@ -139,7 +150,7 @@ test("the proposer has accepted an update of which the other replica knows nothi
   expect(await cluster.wait(told(cluster, 1))).toBe(false)
 })
 
-test("nothing is offered under a ballot that the proposer's own acceptor refuses", async () => {
+test("the fast path is not used with a ballot that the proposer's own acceptor rejects", async () => {
   const cluster = await start()
   cluster.node(2).process.clock.skewMicros = 60e6
   await cluster.wait(told(cluster, 2))
@@ -149,7 +160,7 @@ test("nothing is offered under a ballot that the proposer's own acceptor refuses
   expect(kinds).not.toContain("offer")
 })
 
-test("nothing is offered before the proposer's promise is durable; the others decide when that takes long", async () => {
+test("the fast path waits until the proposer's promise is durable; if that takes long, the other replicas decide", async () => {
   const cluster = await start()
   const kinds = listen()
   slowSyncs(cluster, 1, 60_000)
@@ -157,7 +168,7 @@ test("nothing is offered before the proposer's promise is durable; the others de
   expect(kinds).not.toContain("offer")
 })
 
-test("an offer that was lost is not taken for another node's update of the same microsecond", async () => {
+test("a lost fast-path proposal is not confused with another node's update of the same microsecond", async () => {
   const cluster = await start()
   listen((kind, bytes, from) => (kind === "offer" && from === 1 ? null : bytes))
   const micros = cluster.node(1).process.clock.nowMicros()
@@ -165,7 +176,7 @@ test("an offer that was lost is not taken for another node's update of the same 
   expect(await cluster.wait(Promise.all([told(cluster, 1), told(cluster, 2)]))).toEqual(["CasWriteUnknownError", true])
 })
 
-test("an offer whose answers were all lost is found again by its ballot", async () => {
+test("a fast-path proposal whose responses were all lost is recognized by its ballot", async () => {
   const cluster = await start()
   const kinds: string[] = listen((kind, bytes) =>
     kind === "paxosAccept" && !kinds.includes("paxosPrepare") ? null : bytes,
@@ -174,7 +185,7 @@ test("an offer whose answers were all lost is found again by its ballot", async 
 })
 
 test.each([[[3]], [[2, 3]]])(
-  "nodes %j read only the head of an offer, as earlier releases do, and links are slow",
+  "nodes %j treat a fast-path proposal as a plain prepare, as earlier releases do, and links are slow",
   async (earlier) => {
     const cluster = await start()
     cluster.simulation.hub.conditions = { ...CALM, delayMinMs: 550, delayMaxMs: 550 }
@@ -185,14 +196,14 @@ test.each([[[3]], [[2, 3]]])(
   },
 )
 
-test("each replica reads its state, and then its rows", async () => {
+test("each replica reads its Paxos state before its rows", async () => {
   const cluster = await start()
   const reads = [1, 2].map((node) => vi.spyOn(cluster.node(node).store, "read"))
   await cluster.wait(told(cluster, 1))
   for (const { mock } of reads) expect(mock.calls.slice(0, 2).map(([{ table }]) => table.name)).toEqual(["paxos", "t"])
 })
 
-test("the round after an offer has a later ballot", async () => {
+test("the full round that follows a fast-path attempt has a later ballot", async () => {
   const cluster = await start()
   const micros = { offer: 0, paxosPropose: 0 }
   listen((kind, bytes) => {
@@ -204,7 +215,7 @@ test("the round after an offer has a later ballot", async () => {
   expect(micros.paxosPropose).toBeGreaterThan(micros.offer)
 })
 
-test("who is silent is not waited for long when the other has declined", async () => {
+test("the proposer does not wait long for a silent replica once the other one has declined", async () => {
   const cluster = await start()
   listen((kind, bytes, _from, to) => (to === 3 ? null : kind === "offer" ? headOf(bytes) : bytes))
   const answer = told(cluster, 1)
@@ -215,14 +226,14 @@ test("who is silent is not waited for long when the other has declined", async (
 test.each([
   ["of five replicas", 5, 5],
   ["by a node that is no replica", 3, 2],
-])("nothing is offered %s", async (_name, nodes, factor) => {
+])("the fast path is not used for an update %s", async (_name, nodes, factor) => {
   const cluster = await start(nodes, factor)
   const kinds = listen()
   expect(await cluster.wait(told(cluster, [1, 2, 3].find((node) => !owners(cluster).includes(node)) ?? 1))).toBe(true)
   expect(kinds).not.toContain("offer")
 })
 
-test("nothing is offered while the range moves", async () => {
+test("the fast path is not used during a range movement", async () => {
   const cluster = await start(2, 1)
   const [owner] = owners(cluster)
   const kinds = listen((kind, bytes) => (kind === "read" ? null : bytes))
@@ -234,11 +245,11 @@ test("nothing is offered while the range moves", async () => {
 })
 
 test.each(["before", "after"])(
-  "the proposer does not accept its offer when owners change %s it has left",
+  "the proposer does not accept its own fast-path proposal if the replicas change %s it is sent",
   async (when) => {
     const cluster = await start(3, 2)
     const [proposer, other] = owners(cluster)
-    // No whole round gets anywhere.
+    // Drop plain prepares, so that no full Paxos round can make progress.
     const kinds = listen((kind, bytes) => (kind === "paxosPrepare" ? null : bytes))
     slowSyncs(cluster, when === "before" ? proposer : other, 200)
     void told(cluster, proposer)
@@ -254,7 +265,7 @@ test.each(["before", "after"])(
   },
 )
 
-test("an accepted offer is copied only when it is durable", async () => {
+test("an accepted fast-path proposal is streamed only once it is durable", async () => {
   const cluster = await start()
   slowSyncs(cluster, 2, 500)
   await cluster.wait(told(cluster, 1))
@@ -265,7 +276,7 @@ test("an accepted offer is copied only when it is durable", async () => {
   await cluster.wait(copy)
 })
 
-test("the only replica: updates of one partition share a sync, and none is answered before it", async () => {
+test("on a single replica, updates of one partition share a sync, and none is acknowledged before it", async () => {
   const cluster = await start(1)
   slowSyncs(cluster, 1, 100)
   const answers = [1, 2, 3].map(() => told(cluster, 1))
@@ -280,12 +291,12 @@ test.each([
   [5, false],
   [5, true],
 ])(
-  "an update that finds the rows gone comes after their TRUNCATE: %i replicas, proposer behind: %s",
+  "an update that finds the rows truncated is ordered after the TRUNCATE: %i replicas, proposer behind: %s",
   async (nodes, isBehind) => {
     const cluster = await start(nodes)
     await cluster.wait(told(cluster, 1))
     await cluster.sleep(100)
-    // The rows are gone for a while before the epoch counts.
+    // Widen the window in which the rows are already gone but the TRUNCATE's epoch is not yet in effect.
     for (const {
       store,
       process: { clock },
@@ -293,7 +304,7 @@ test.each([
       const truncate = store.truncate.bind(store)
       vi.spyOn(store, "truncate").mockImplementation((table) => truncate(table).then(() => clock.sleep(300)))
     }
-    // As if it had not begun to empty the table: the acceptors must notice.
+    // Pretend that the proposer has not begun to truncate the table, so that the acceptors must detect the TRUNCATE.
     if (isBehind) vi.spyOn(cluster.node(nodes).parts.voided, "isEmptied").mockReturnValue(false)
     const truncating = cluster.client(1).query("TRUNCATE ks.t")
     await cluster.sleep(150)
@@ -307,11 +318,11 @@ test.each([
 )
 
 test.each(["round", "offer"])(
-  "no update is made of what a replica has read while it empties the table: %s",
+  "no update is based on what a replica read while it was truncating the table: %s",
   async (way) => {
     const cluster = await start()
     const [slow, emptying, proposer] = [1, 2, 3]
-    // The row is at a quorum, without the proposer.
+    // Write the row to a quorum that excludes the proposer.
     listen((kind, bytes, _from, to) => {
       if (way === "round" && kind === "offer") return headOf(bytes)
       return to === proposer && (kind === "write" || kind === "hint") ? null : bytes
@@ -324,7 +335,7 @@ test.each(["round", "offer"])(
       process: { clock },
     } of cluster.running) {
       const [begin, truncate, read] = [voided.begin.bind(voided), store.truncate.bind(store), store.read.bind(store)]
-      // Two nodes come to it late, and the third takes long over it.
+      // Two nodes start to truncate late. The third starts early and takes long to finish.
       const lateMs = node === emptying ? 50 : 800
       vi.spyOn(voided, "begin").mockImplementation(
         (epoch, tables) => void clock.after(lateMs, () => begin(epoch, tables)),
@@ -335,7 +346,8 @@ test.each(["round", "offer"])(
           .then(() => truncate(table))
           .then(() => clock.sleep(900 - lateMs)),
       )
-      // An offer that comes before waits for the disk meanwhile.
+      // Slow down reads, so that a fast-path proposal that arrives before the truncation is still reading when it
+      // starts.
       const readMs = node === slow ? 200 : 100
       vi.spyOn(store, "read").mockImplementation((command, sink) => {
         const own = ownReadCommand(command)
@@ -351,7 +363,7 @@ test.each(["round", "offer"])(
     const { rows } = await cluster.wait(
       cluster.client(1).query("SELECT v FROM ks.t WHERE k = 'k'", { consistency: CONSISTENCY.serial }),
     )
-    // Before the TRUNCATE, or after it.
+    // The update may be ordered either before or after the TRUNCATE.
     expect([
       [false, 0],
       [true, 1],
@@ -359,7 +371,7 @@ test.each(["round", "offer"])(
   },
 )
 
-test("a round whose read is refused for a TRUNCATE is followed by another", async () => {
+test("a round whose read is rejected because of a TRUNCATE is retried", async () => {
   const cluster = await start(5)
   let isEmptying = false
   const kinds: string[] = listen((kind, bytes) => {
@@ -376,7 +388,7 @@ test("a round whose read is refused for a TRUNCATE is followed by another", asyn
 })
 
 test.each([1, 3])(
-  "no update is made of a table that a failed TRUNCATE has emptied, until that is tried again: %i replicas",
+  "an update of a table that a failed TRUNCATE has emptied waits until the TRUNCATE is retried: %i replicas",
   async (nodes) => {
     const cluster = await start(nodes, nodes, { warned: (_, line) => expect(line).toContain("ENOSPC") })
     await cluster.wait(told(cluster, 1))

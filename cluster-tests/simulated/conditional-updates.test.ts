@@ -1,8 +1,10 @@
-// Clients on all nodes add to one number by UPDATE ... IF, while messages are lost and repeated and a node is killed.
+// Tests conditional updates. In the randomized test, clients on all nodes increment one number with UPDATE ... IF,
+// while messages are dropped and duplicated and nodes are killed.
 //
-// Law 1: every update that was told as applied took effect once, and no two from the same value: the number in the end is
-//        at least the count of those, and at most that count and the uncertain ones together.
-// Law 2: a serial read sees every update applied before it began, and the number never goes back.
+// - Law 1: every update reported as applied took effect once, and no two started from the same value. The final number
+//   is therefore at least the count of applied updates, and at most that count plus the updates with an unknown
+//   outcome.
+// - Law 2: a serial read sees every update that was applied before it began, and the number never decreases.
 import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -63,7 +65,7 @@ class Run {
     return value
   }
 
-  /** Adds one to what is there; returns what is there now as far as it was told. */
+  /** Tries to increment the number from `known`. Returns the latest value that this client knows afterwards. */
   async #add(node: number, known: number): Promise<number> {
     const condition = known === 0 ? "null" : `'${known}'`
     const rows = await this.#query(
@@ -83,7 +85,7 @@ class Run {
     return known + 1
   }
 
-  /** Null: failed, or nobody answered. */
+  /** Returns the rows, or null if the query failed or got no response in time. */
   async #query(
     node: number,
     text: string,
@@ -144,7 +146,7 @@ forSeeds("increments by IF", "cluster-tests/simulated/conditional-updates.test.t
   if (linkStallMs + diskStallMs + lostPerMille === 0) expect(run.applied).toBeGreaterThan(0)
 })
 
-test("a majority is needed, and the commit reaches who was away", async () => {
+test("a conditional update needs a majority, and a replica that was down learns of the commit", async () => {
   const cluster = await SimulatedCluster.start({ seed: 50, nodes: 3, schema: testSchema(3) })
   cluster.kill(3)
   await cluster.sleep(5000)
@@ -162,7 +164,7 @@ test("a majority is needed, and the commit reaches who was away", async () => {
   expect(rows[0]?.map((value) => value?.toString("latin1"))).toEqual(["\0", "k", "\0\0\0\x01", undefined, "a"])
 })
 
-test("clients of one node do not contend: all of a hundred updates at once are answered", async () => {
+test("clients of one coordinator do not contend: a hundred concurrent updates all get a result", async () => {
   const cluster = await SimulatedCluster.start({ seed: 51, nodes: 3, schema: testSchema(3) })
   const answers = Array.from({ length: 100 }, (_, index) =>
     cluster.client(1).query(`INSERT INTO ks.t (k, c, v) VALUES ('k', 1, '${index}') IF NOT EXISTS`),
@@ -192,7 +194,7 @@ test("a conditional update moves the row of a view", async () => {
   expect((await run("SELECT v FROM ks.t WHERE k = 1", CONSISTENCY.serial)).rows).toHaveLength(1)
 })
 
-test("the statements of a BATCH message, conditional or reading first, each with its own values", async () => {
+test("each statement of a BATCH message uses its own values, also if it is conditional or reads before it writes", async () => {
   const cluster = await SimulatedCluster.start({ seed: 53, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
   const client = cluster.client(1)
   const run = (text: string) => cluster.wait(client.query(text))
@@ -233,7 +235,7 @@ test("the statements of a BATCH message, conditional or reading first, each with
   })
 })
 
-test("clients that race on a sound cluster are all told who has won", async () => {
+test("clients that race on a healthy cluster all get a definite result, and exactly one wins", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3), inMemory: true })
   const { clock, hub, random } = cluster.simulation
   hub.conditions = { ...hub.conditions, delayMaxMs: 5 }

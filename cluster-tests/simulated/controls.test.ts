@@ -1,4 +1,5 @@
-// What nodetool's controls do to a running cluster. Their text is in processes/nodetool.test.ts.
+// Tests the effects of nodetool's control commands on a running cluster. Their output is tested in
+// processes/nodetool.test.ts.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import {
@@ -43,7 +44,7 @@ async function start(nodes: number) {
   }
 }
 
-test("a node without gossip is down; its hints are refused, thrown away, held back and delivered as told; a repair of two hosts brings the rest", async () => {
+test("disablegossip marks a node as down; its hints can be truncated, disabled, paused and resumed; a repair of two hosts sends the rest", async () => {
   const { cluster, control, write, stats } = await start(3)
   await control("disablegossip", 3)
   await cluster.sleep(10_000)
@@ -76,7 +77,7 @@ test("a node without gossip is down; its hints are refused, thrown away, held ba
   expect([stats(3).memtableRows, parts.repairRecords.knownBefore(cluster.table("ks", "t").id)]).toEqual([3, 0])
 })
 
-test("compaction is switched, slowed, stopped and remembered", async () => {
+test("compaction can be disabled, throttled and stopped, and appears in the history", async () => {
   const { cluster, ask, control, flush, stats } = await start(1)
   await ask("ALTER TABLE ks.t WITH compression = {'enabled': false}")
   await control("disableautocompaction")
@@ -108,7 +109,7 @@ test("compaction is switched, slowed, stopped and remembered", async () => {
   expect((await ask("SELECT k FROM ks.t")).rows).toHaveLength(2000)
 })
 
-test("an index that lost its entries is rebuilt; the busiest partition is found among more than are counted", async () => {
+test("an index that lost its entries is rebuilt; toppartitions finds the busiest among more partitions than it has counters", async () => {
   const { cluster, ask, control, write } = await start(1)
   await ask("CREATE INDEX i ON ks.t (v)")
   const top = begin(cluster, `toppartitions?${T}&duration=5000&s=4&k=1`)
@@ -124,7 +125,7 @@ test("an index that lost its entries is rebuilt; the busiest partition is found 
   expect((await ask("SELECT k FROM ks.t WHERE v = 'v'")).rows).toHaveLength(11)
 })
 
-test("a role comes only from its CIDR groups, by the narrowest range, also on connections that are open", async () => {
+test("a role connects only from its CIDR groups, where the narrowest range wins; open connections are checked too", async () => {
   const { cluster, client, ask, prepareWith } = await securedNode()
   const control = (request: string) => cluster.wait(begin(cluster, request))
   await expect(control("updatecidrgroup?group=office&cidr=10.0.0.0/33")).rejects.toThrow("not a valid CIDR")
@@ -149,7 +150,7 @@ test("a role comes only from its CIDR groups, by the narrowest range, also on co
   await expect(cluster.wait(open.query("USE ks"))).rejects.toThrow("You do not have access from this IP 10.0.0.1")
 })
 
-test("a backup holds old and new connections, but not for ever, and where clients log in it takes a token", async () => {
+test("a backup pauses existing and new connections for a limited time, and needs an admin token if clients must log in", async () => {
   await expect(begin((await securedNode()).cluster, "backuphold?tag=a")).rejects.toThrow("backups take a token")
   const { cluster } = await securedNode({ adminToken: "a token" })
   const connect = (): TestConnection => new TestConnection(cluster.node(1).parts.protocol.accept)
@@ -171,7 +172,7 @@ test("a backup holds old and new connections, but not for ever, and where client
   await expect(begin(cluster, "backuprelease?tag=a")).rejects.toThrow("Clients are not held for longer")
 })
 
-test("a backup is refused when it would lack the rows of an SSTable that was set aside", async () => {
+test("a backup is rejected if it would lack the rows of a quarantined SSTable", async () => {
   const { cluster, prepareWith } = await securedNode({ adminToken: "a token" })
   await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY)")
   vi.spyOn(cluster.node(1).parts.store, "scrub", "get").mockReturnValue({ filesAside: () => 1 } as never)

@@ -1,13 +1,14 @@
-// A copy of several chunks: one is written while the next is read, into memory that an earlier one had.
+// Tests streaming a range in several chunks. One chunk is written while the next is read into the reused memory of an
+// earlier one.
 import { expect, test, vi } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { operate, run, startMembers, untilMembers } from "./members.ts"
 
-/** Of about half a MiB each: three chunks. */
+/** The rows have about half a MiB each, so this many fill three chunks. */
 const ROWS = 150
 const valueOf = (c: number): Buffer => Buffer.alloc(500_000 - 1000 * (c % 50), c)
 
-test.each(["slow", "refused"])("all rows come when the second chunk is %s", async (fate) => {
+test.each(["slow", "refused"])("all rows arrive when the write of the second chunk is %s", async (fate) => {
   const cluster = await startMembers({ seed: 1, nodes: 2, factor: 1, configure: () => ({ tokensPerNode: 1 }) })
   await run(cluster, 1, "CREATE TABLE ks.large (k int, c int, v blob, PRIMARY KEY (k, c))")
   for (let c = 0; c < ROWS; c++)

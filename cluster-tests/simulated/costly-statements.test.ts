@@ -1,4 +1,5 @@
-// Short statements whose work grows with a power of their length: each is answered at once, or refused.
+// Tests short statements whose cost could grow polynomially or exponentially with their length. Each must finish
+// quickly or be rejected.
 import { beforeAll, expect, onTestFinished, test, vi } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
@@ -28,13 +29,13 @@ test.each([
   expect((await ask("SELECT v FROM ks.t")).rows[0]?.[0]?.readInt32BE()).toBe(result)
 })
 
-test("JSON of JSON doubles up to a limit", async () => {
+test("nested to_json calls, which double the size, stop at a limit", async () => {
   await expect(ask(`SELECT ${nested("to_json($)", 40, "key")} FROM system.local`)).rejects.toThrow(
     "has more than 16777216 bytes",
   )
 })
 
-test("partitions times rows times bytes of a write have a limit", async () => {
+test("the product of partitions, rows and bytes of a write is limited", async () => {
   const partitions = `a IN ${HUNDRED} AND b IN ${HUNDRED}`
   for (const write of ["UPDATE ks.wide SET v = ''", "DELETE FROM ks.wide"]) {
     await expect(ask(`${write} WHERE ${partitions} AND c IN ${HUNDRED} AND d IN ${HUNDRED}`)).rejects.toThrow(
@@ -47,7 +48,7 @@ test("partitions times rows times bytes of a write have a limit", async () => {
   expect((await ask("SELECT * FROM ks.wide")).rows).toEqual([])
 })
 
-test("user types of user types multiply up to a limit, from whichever end they grow", async () => {
+test("the expanded size of nested user types is limited, whether an inner or an outer type grows", async () => {
   const fields = (type: string): string => Array.from({ length: 50 }, (_, index) => `f${index} frozen<${type}>`).join()
   await ask("CREATE TYPE ks.u0 (a int)")
   for (const level of [1, 2]) await ask(`CREATE TYPE ks.u${level} (${fields(`u${level - 1}`)})`)
@@ -69,7 +70,7 @@ test("thousands of conditions on one collection are each tested", async () => {
   for (const absent of [-1, 3000]) expect((await ask(`${update} AND l CONTAINS ${absent}`)).rows[0]?.[0]?.[0]).toBe(0)
 })
 
-test("write times of many elements and slices of one map take a search each", async () => {
+test("write times of many elements and slices of one map cost one search each", async () => {
   const keys = Array.from({ length: 500 }, (_, index) => index - 100)
   const writes = keys
     .filter((key) => key % 2 === 0)

@@ -1,6 +1,8 @@
-// Counters on three nodes: whoever leads, whatever is lost on the way, no acknowledged addition is.
+// Tests counters on three nodes. No acknowledged increment is lost, whichever replica leads it and whichever messages
+// are dropped.
 //
-// Law 1: in the end every replica's sum is at least what was acknowledged, and at most that and what failed together.
+// Law 1: in the end, every replica's total is at least the sum of the acknowledged increments, and at most that sum
+// plus the failed increments.
 import { expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -38,7 +40,7 @@ async function count(
   return rows[0]?.[0] === undefined || rows[0][0] === null ? null : Number(rows[0][0].readBigInt64BE(0))
 }
 
-test("an update through a node that is no replica is led by one", async () => {
+test("an update through a coordinator that is not a replica is led by a replica", async () => {
   const cluster = await start(1, 1)
   for (const node of NODES)
     for (const key of ["a", "b", "c", "d"])
@@ -47,7 +49,7 @@ test("an update through a node that is no replica is led by one", async () => {
     for (const key of ["a", "b", "c", "d"]) expect(await count(cluster, node, CONSISTENCY.one, key)).toBe(6)
 })
 
-test("deleted, a counter starts again from nothing, on every replica", async () => {
+test("a deleted counter restarts from zero on every replica", async () => {
   const cluster = await start(2, 3)
   for (const node of NODES) await run(cluster, "UPDATE ks.t SET n = n + 5 WHERE k = 'k' AND c = 1", node)
   await cluster.sleep(10)
@@ -60,7 +62,7 @@ test("deleted, a counter starts again from nothing, on every replica", async () 
   for (const node of NODES) expect(await count(cluster, node, CONSISTENCY.one)).toBe(1)
 })
 
-test("a leader that loses power goes on beside what it had told others", async () => {
+test("a leader that loses power does not overwrite the increments that it had replicated", async () => {
   const cluster = await start(3, 3)
   for (let time = 0; time < 3; time++) {
     await run(cluster, "UPDATE ks.t SET n = n + 1 WHERE k = 'k' AND c = 1", 2)

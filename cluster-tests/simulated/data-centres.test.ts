@@ -1,5 +1,5 @@
-// Quorum writes through membership changes in one and in several data centres, and the procedures that add and remove
-// one.
+// Tests that quorum writes survive membership changes in one and in several data centres, and tests the procedures that
+// add and remove a data centre.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -71,14 +71,14 @@ async function lose(cluster: SimulatedCluster, ...nodes: number[]): Promise<void
   await untilMembers(cluster, length - nodes.length)
 }
 
-/** How many of the nodes store every row. */
+/** Counts how many of the given nodes store every row. */
 async function holders(cluster: SimulatedCluster, ...nodes: number[]): Promise<number> {
   const lengths: number[] = []
   for (const node of nodes) lengths.push((await cluster.contents(node, cluster.table("ks", "t"))).length)
   return lengths.filter((length) => length > 0 && length === Math.max(...lengths)).length
 }
 
-/** How many of the rows a conditional insert finds missing, and writes. */
+/** Sends a conditional insert for every row, and returns how many were applied. */
 async function insertIfAbsent(
   cluster: SimulatedCluster,
   node: number,
@@ -124,7 +124,7 @@ test.each([
   expect(await insertIfAbsent(cluster, 5, CONSISTENCY.localQuorum, CONSISTENCY.localSerial)).toBe(0)
 })
 
-test("a factor that is lowered to the number of remaining nodes first brings every write to them", async () => {
+test("lowering the replication factor to the number of remaining nodes first copies every write to them", async () => {
   const cluster = await start(5, 5, simple(5))
   await writeWithout(cluster, [1, 2], 3, CONSISTENCY.quorum)
   await lose(cluster, 4, 5)
@@ -149,7 +149,7 @@ test("a lost data centre is removed node by node and then dropped, and no QUORUM
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.eachQuorum)).toEqual(ALL_ROWS)
 })
 
-test("a lost data centre is dropped from the keyspace first, and its nodes are removed then", async () => {
+test("a lost data centre is first dropped from the keyspace, and then its nodes are removed", async () => {
   const cluster = await start(5, 3, across({ dc1: 3, dc2: 2 }))
   await writeWithout(cluster, [1, 2], 3, CONSISTENCY.quorum)
   for (const node of [4, 5]) cluster.kill(node)

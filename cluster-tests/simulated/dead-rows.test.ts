@@ -1,5 +1,5 @@
-// More dead data than one message can carry lies side by side: streams, repairs and reads page through it. What cannot
-// be sent at all fails with a reason.
+// Tests runs of tombstones and expired rows that are larger than one internode message. Streaming, repairs and reads
+// page through them. A row that cannot be sent at all fails with an error that gives the reason.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, ReadFailureError } from "../../cql/errors.ts"
 import { PageRetries } from "../../coordinator/moves/page-retries.ts"
@@ -9,7 +9,7 @@ import { NOTHING_FOUND, ViewSession } from "./view-session.ts"
 
 /** The simulated network drops larger messages. */
 const MESSAGE_BYTES = 128 << 10
-/** Together more than twice MESSAGE_BYTES. */
+/** The number of dead items. Together they are more than twice MESSAGE_BYTES. */
 const ITEMS = 300
 const text = (number: number): string => `'${String(number).padStart(1000, "0")}'`
 
@@ -37,7 +37,7 @@ async function start(nodes: number, factor: number, maxQueueBytes = MESSAGE_BYTE
   return cluster
 }
 
-/** Through node 1. One live row follows the dead ones. */
+/** Writes dead data of the given kind through node 1, followed by one live row. */
 async function write(cluster: SimulatedCluster, kind: string): Promise<void> {
   const statement = DEAD_DATA[kind] as (number: number) => string
   for (let number = 0; number < ITEMS; number++) await run(cluster, 1, statement(number), CONSISTENCY.one)
@@ -63,7 +63,7 @@ async function startWithEmptyReplica(kind: string): Promise<SimulatedCluster> {
   return cluster
 }
 
-test.each(Object.keys(DEAD_DATA))("a node joins over %s", async (kind) => {
+test.each(Object.keys(DEAD_DATA))("a joining node streams %s", async (kind) => {
   const cluster = await start(1, 2)
   await write(cluster, kind)
   void cluster.startNode(2)
@@ -119,7 +119,7 @@ test("a row that is larger than any message fails reads and streams with the rea
   await expect(reading).rejects.toThrow(reason)
 })
 
-test("a read succeeds beside an older release that could not send its answer", async () => {
+test("a read succeeds although a replica on an older release cannot send its oversized response", async () => {
   const cluster = await start(2, 2)
   await write(cluster, "row tombstones")
   const { store } = cluster.node(2)
@@ -129,7 +129,7 @@ test("a read succeeds beside an older release that could not send its answer", a
   expect(await run(cluster, 1, "SELECT v FROM ks.t WHERE k = 'k'")).toEqual(["7"])
 })
 
-test("a join waits for a source that is down, however long", async () => {
+test("a join waits indefinitely for a source that is down", async () => {
   const cluster = await start(1, 2)
   await write(cluster, "row tombstones")
   const reads = vi.spyOn(cluster.node(1).store, "read")
@@ -145,7 +145,7 @@ test("a join waits for a source that is down, however long", async () => {
   retries.mockRestore()
 })
 
-test("a scrub compares rows that together are larger than a message", async () => {
+test("a view scrub compares rows that together are larger than a message", async () => {
   const cluster = await start(2, 2, 1 << 20)
   await run(cluster, 1, "CREATE TABLE ks.big (k int, c int, v int, pad blob, PRIMARY KEY (k, c))")
   await run(

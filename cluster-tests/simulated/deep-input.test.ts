@@ -1,4 +1,4 @@
-// Input whose depth would overflow the stack is refused with an error that says so.
+// Tests that input nested deeply enough to overflow the stack is rejected with an error that says so.
 import { beforeAll, expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { ERROR_CODE } from "../../cql/errors.ts"
@@ -9,7 +9,7 @@ import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
 
 let query: (text: string) => Promise<ClientResult>
 
-/** `levels` calls inside each other, each around a chain of `links` additions. */
+/** Builds an expression of `levels` nested calls, each around a chain of `links` additions. */
 const chains = (first: string, levels: number, links: number): string =>
   "abs(".repeat(levels) + first + `${" + 1".repeat(links)})`.repeat(levels)
 
@@ -60,13 +60,13 @@ test("a stored aggregate view that is deeper than the limit stays readable", asy
   expect(rows[0]![0]!.readBigInt64BE()).toBe(1201n)
 })
 
-test("JSON", async () => {
+test("deeply nested JSON is rejected", async () => {
   const deep = "[".repeat(30_000) + "]".repeat(30_000)
   await expect(query(`INSERT INTO ks.deep JSON '{"k": 1, "l": ${deep}}'`)).rejects.toThrow("nesting depth exceeds")
   await expect(query(`INSERT INTO ks.deep (k, l) VALUES (1, from_json('${deep}'))`)).rejects.toThrow("nesting depth")
 })
 
-test("user types inside each other, from whichever end they grow", async () => {
+test("the nesting depth of user types is limited, whether an inner or an outer type grows", async () => {
   const around = (inner: string): string => `frozen<${"tuple<".repeat(120)}${inner}${">".repeat(120)}>`
   await query("CREATE TYPE ks.u0 (a int)")
   await query(`CREATE TYPE ks.u1 (a ${around("u0")})`)

@@ -1,5 +1,5 @@
-// SELECTs by key that go the short way (cql/select/select-direct.ts) against the same ones the long way: traced requests
-// always go that way. Pages go on where the other way stopped.
+// Compares SELECTs by key on the direct read path (cql/select/select-direct.ts) with the same statements on the general
+// path, which traced requests always take. Both paths must also resume from the same paging state.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -78,7 +78,7 @@ test.each([
   ["made", 3, []],
   ["altered", 1, ["ALTER KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"]],
 ])(
-  "the first read at QUORUM that a node coordinates of a keyspace %s elsewhere does not go the short way",
+  "a coordinator's first QUORUM read of a keyspace %s on another node does not take the direct path",
   async (_, factor, later) => {
     const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: { keyspaces: [], nextTableId: 1000 } })
     const run = (node: number, text: string): Promise<ClientResult> =>
@@ -87,7 +87,7 @@ test.each([
     await run(1, "CREATE TABLE app.t (k int PRIMARY KEY)")
     for (const text of later) await run(1, text)
     await cluster.simulation.run(() => cluster.running.every(({ parts }) => parts.metadata.current().move === null))
-    // A store's first read of a table is measured, and goes the long way for that.
+    // A store times its first read of a table, so that read always takes the general path. Get it out of the way.
     await cluster.wait(cluster.client(1).query("SELECT k FROM app.t WHERE k = 1", { consistency: CONSISTENCY.all }))
     cluster.partition([3], [1, 2])
     await run(1, "INSERT INTO app.t (k) VALUES (1)")
@@ -95,7 +95,10 @@ test.each([
   },
 )
 
-/** Nothing is deleted before the third round: until then most reads can go the short way. */
+/**
+ * Returns a random write. Deletions start only in the third round, so that until then most reads can take the direct
+ * path.
+ */
 function randomWrite(below: (bound: number) => number, round: number): string {
   const k = ["a", "b"][below(2)] as string
   const c = below(8)

@@ -1,6 +1,9 @@
-// A column is dropped, by timestamps of all kinds, and added again before or after views are made, while nodes are cut off and hear of old
-// writes late: every node shows the same rows, and every view is what its query says of them. Few writes come behind the schema's changes:
-// each tells the views of a whole row, and would mend what the change had broken.
+// Randomized test of dropped columns. A column is dropped at a random timestamp and added again before or after views
+// are created, while nodes are partitioned and receive old writes late. In the end every node must return the same
+// rows, and every view must match its query.
+//
+// Few writes follow the schema changes, because each write sends the whole row to the views and would repair what the
+// change had broken.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -26,7 +29,7 @@ class History {
     this.#nodes = nodes
   }
 
-  /** The views that are there in the end. */
+  /** Writes rows, drops a column, adds it again and creates views. Returns the names of the views. */
   async round(): Promise<string[]> {
     const random = this.#random
     const column = ["a", "b"][random.below(2)] as string
@@ -38,7 +41,7 @@ class History {
     if (isEarly) await add()
     const views = isEarly || column === "b" ? Object.keys(VIEWS) : ["by_c"]
     for (const view of views) await this.#change(VIEWS[view] as string)
-    // Mostly they are built when the column comes back.
+    // In most runs, let the views finish building before the column is added again.
     if (random.below(4) > 0) await this.#cluster.sleep(5000)
     if (!isEarly) await add()
     for (let left = random.below(LATE_WRITES + 1); left > 0; left--) await this.#write(["a", "b"])
@@ -49,7 +52,10 @@ class History {
     for (const view of views) await this.#change(`DROP MATERIALIZED VIEW app.${view}`)
   }
 
-  /** Of the schema: every node hears of it, but not of the writes before. */
+  /**
+   * Runs a schema change, with retries. It heals the network first, so every node gets the change, but not necessarily
+   * the earlier writes.
+   */
   async #change(statement: string): Promise<void> {
     this.#cluster.heal()
     for (let attempt = 1; ; attempt++) {
@@ -58,7 +64,7 @@ class History {
         return
       } catch (error) {
         if (!(error instanceof RequestError) || attempt === 10) throw error
-        // It may have been made all the same.
+        // An earlier attempt may have succeeded despite its error.
         if (/already exists|doesn't exist|was not found/.test(error.message)) return
         await this.#cluster.sleep(1000)
       }
@@ -120,7 +126,7 @@ forSeeds(
       environment.begin(cluster)
       const views = await history.round()
       await environment.settle(cluster, 30_000)
-      // Read repair of the base gives every replica every write; the views must follow by themselves.
+      // Read repair gives every base replica every write. The views must then catch up without further help.
       await rows(cluster, 1, "base")
       await cluster.sleep(10_000)
       const base = await rows(cluster, 1, "base")

@@ -9,7 +9,7 @@ import { type SecuredNode, securedNode } from "./secured-node.ts"
 const READ = "SELECT key FROM system.local"
 const RECREATE = ["DROP ROLE u", "CREATE ROLE u WITH LOGIN = true AND PASSWORD = 'new'"]
 
-/** Logs in over the native protocol. The result tells whether the connection may read. */
+/** Logs in over the native protocol. Returns a function that checks whether the connection may read. */
 async function connect({ cluster }: SecuredNode, password: string): Promise<() => Promise<boolean>> {
   const connection = new TestConnection(cluster.node(1).parts.protocol.accept)
   const exchange = async (frame: Buffer): Promise<number | undefined> => {
@@ -35,7 +35,7 @@ test("connections of a dropped role stay locked out, whether or not they have se
   await expect(connect(node, "own")).rejects.toThrow()
 })
 
-test("statements that were prepared before do not run either, and no others are prepared", async () => {
+test("a connection of a dropped role can neither execute prepared statements nor prepare new ones", async () => {
   const { cluster, client, prepareWith } = await securedNode()
   const old = client("u")
   const { prepared } = await cluster.wait(old.prepare(READ))

@@ -1,5 +1,5 @@
-// Clusterings that are equal but have other bytes: 1.5 and 1.50 (data/key-forms.ts). Random ones are in the histories of
-// view-history.ts and in the statements of the generator.
+// Tests clustering values that compare equal but have different encodings ("forms"), such as the decimals 1.5 and 1.50
+// (data/key-forms.ts). The histories of view-history.ts and the statement generator cover random cases.
 import { expect, test } from "vitest"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
@@ -19,7 +19,7 @@ async function start(nodes: number): Promise<{ cluster: SimulatedCluster; query:
     schema: { keyspaces: [], nextTableId: 1000 },
     simulation: { bodies: { flush, compact } },
   })
-  /** The first column of the answer, a decimal, as "unscaled/scale". */
+  /** Runs a statement and returns the first column of each row, a decimal, as "unscaled/scale". */
   const query: Query = async (text, node = 1, consistency = CONSISTENCY.one) => {
     const { rows } = await cluster.wait(cluster.client(node).query(text, { consistency }))
     return rows.map(([value]) => {
@@ -32,7 +32,7 @@ async function start(nodes: number): Promise<{ cluster: SimulatedCluster; query:
   return { cluster, query }
 }
 
-test("replicas that got the forms in other orders hold the same bytes", async () => {
+test("replicas that received the forms in different orders converge on the same bytes", async () => {
   const { cluster, query } = await start(3)
   cluster.partition([1], [2], [3])
   await cluster.sleep(5000)
@@ -67,13 +67,13 @@ test("an entry of an index stays when its row is written in another form", async
   expect(await query("SELECT c FROM app.t WHERE v = 7")).toEqual(["150/2"])
 })
 
-test("a view of an earlier release goes on by the bytes of its keys", async () => {
+test("a view created by an earlier release keeps comparing its keys byte by byte", async () => {
   const { cluster, query } = await start(3)
   await query(
     "CREATE MATERIALIZED VIEW app.w AS SELECT * FROM app.t WHERE k IS NOT NULL AND c IS NOT NULL AND v IS NOT NULL PRIMARY KEY ((v, c), k)",
   )
   await cluster.wait(cluster.startSchema(withoutEqualForms(cluster.state.schema)))
-  // Until every node knows it.
+  // Wait until every node has the schema.
   await cluster.sleep(5000)
   await query("INSERT INTO app.t (k, c, v) VALUES (1, 1.50, 7)", 1, CONSISTENCY.all)
   await cluster.sleep(5000)

@@ -1,4 +1,5 @@
-// Groups by value under random writes, large enough to be answered from figures, compared with a model.
+// Tests that aggregate views group decimals by value, so that 1.5 and 1.50 are one group. The groups are written at
+// random, are large enough to be read from partial aggregates, and are compared with a model.
 import { expect, test } from "vitest"
 import { NOTHING_FOUND, ViewSession, type Values, valuesOf } from "./view-session.ts"
 
@@ -58,24 +59,27 @@ test("every way of reading shows the groups of the model, for a regular column a
   }
 })
 
-test.each([3, 60])("a group of %i rows has the same spelling in both directions", async (rows) => {
-  const session = await ViewSession.start(0)
-  await session.run("CREATE TABLE k.sale (id int PRIMARY KEY, price decimal, size decimal)")
-  await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*) FROM k.sale GROUP BY price, size")
-  for (let id = 0; id < 2 * rows; id++) {
-    const zeros = "0".repeat(id)
-    await session.run(`INSERT INTO k.sale (id, price, size) VALUES (${id}, 1.5${zeros}, ${id % 2}.5${zeros})`)
-  }
-  await session.run("WAIT FOR VIEW k.v")
-  const select = "SELECT cast(price AS text) AS p, cast(size AS text) AS s, count FROM k.v"
-  const scanned = await session.rows(select)
-  expect(scanned).toEqual([
-    { p: "1.5", s: "0.5", count: rows },
-    { p: "1.50", s: "1.50", count: rows },
-  ])
-  const backwards = `${select} WHERE price = 1.500 ORDER BY size DESC`
-  expect(await session.rows(backwards)).toEqual(scanned.toReversed())
-  const { pagingState } = await session.run(backwards, { pageSize: 1 })
-  expect(await session.rows(backwards, { pageSize: 1, pagingState })).toEqual([scanned[0]])
-  expect(await session.rows(`${select} WHERE price = 1.5 AND size = 1.5 ORDER BY size DESC`)).toEqual([scanned[1]])
-})
+test.each([3, 60])(
+  "a group of %i rows shows the same form of its key in ascending and descending order",
+  async (rows) => {
+    const session = await ViewSession.start(0)
+    await session.run("CREATE TABLE k.sale (id int PRIMARY KEY, price decimal, size decimal)")
+    await session.run("CREATE MATERIALIZED VIEW k.v AS SELECT count(*) FROM k.sale GROUP BY price, size")
+    for (let id = 0; id < 2 * rows; id++) {
+      const zeros = "0".repeat(id)
+      await session.run(`INSERT INTO k.sale (id, price, size) VALUES (${id}, 1.5${zeros}, ${id % 2}.5${zeros})`)
+    }
+    await session.run("WAIT FOR VIEW k.v")
+    const select = "SELECT cast(price AS text) AS p, cast(size AS text) AS s, count FROM k.v"
+    const scanned = await session.rows(select)
+    expect(scanned).toEqual([
+      { p: "1.5", s: "0.5", count: rows },
+      { p: "1.50", s: "1.50", count: rows },
+    ])
+    const backwards = `${select} WHERE price = 1.500 ORDER BY size DESC`
+    expect(await session.rows(backwards)).toEqual(scanned.toReversed())
+    const { pagingState } = await session.run(backwards, { pageSize: 1 })
+    expect(await session.rows(backwards, { pageSize: 1, pagingState })).toEqual([scanned[0]])
+    expect(await session.rows(`${select} WHERE price = 1.5 AND size = 1.5 ORDER BY size DESC`)).toEqual([scanned[1]])
+  },
+)

@@ -1,4 +1,5 @@
-// Reads of views with aggregates: what they cost, and that they stay exact when replicas differ or entries change other than by writes.
+// Tests the partial aggregates that serve reads of aggregate views: what reads cost, and that they stay exact when
+// replicas differ or when entries change other than through writes.
 import { expect, test } from "vitest"
 import { liveRows } from "../../coordinator/views/aggregates/figure-messages.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
@@ -20,7 +21,7 @@ const ROWS = 300
 const KEY = Buffer.from("a")
 const SIZES: FigureSizes = { leafBits: 2, fanoutBits: 2, entriesPerRead: 100, mostBytes: 1 << 20 }
 
-/** One group of ROWS rows, whose figures all nodes keep. */
+/** Starts a cluster with one group of ROWS rows, whose partial aggregates are cached on every node. */
 async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes> = () => ({})) {
   const cluster = await SimulatedCluster.start({
     seed: 1,
@@ -34,7 +35,7 @@ async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes
     await run(`BEGIN UNLOGGED BATCH ${statements.join("; ")} APPLY BATCH`)
     await cluster.sleep(300)
   }
-  /** All pages; of each value its last four bytes. */
+  /** Reads all pages of a query, and decodes the last four bytes of each value as an integer. */
   const ints = async (text: string, options: ClientOptions = {}, node = 1): Promise<string[]> => {
     const { rows, pagingState } = await run(text, options, node)
     const page = rows.map((row) => row.map((value) => value?.readInt32BE(value.length - 4)).join(" "))
@@ -61,14 +62,14 @@ async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes
     shown,
     queried,
     store,
-    /** Compares the view with its query, and returns how many entries node 1 counted for that. */
+    /** Compares the view with its query, and returns how many entries node 1 had to aggregate for that read. */
     cost: async (): Promise<number> => {
       const { figures } = cluster.node(1).coordinator
       const before = figures.entriesCounted
       expect(await shown()).toEqual(await queried())
       return figures.entriesCounted - before
     },
-    /** Of the group on node 1, masks too. */
+    /** Returns the group's view entries on node 1, including retractions. */
     entries: (): Row[] => {
       const rows: Row[] = []
       const row = (bytes: Buffer, from: number, to: number) =>
@@ -82,7 +83,7 @@ async function start(nodes: number, sizes: (node: number) => Partial<FigureSizes
   }
 }
 
-test("figures follow writes, flushes and purges; a maximum that goes or a cell that expires costs one span", async () => {
+test("partial aggregates follow writes, flushes and purges; a deleted maximum or an expired cell recomputes one span", async () => {
   const { cluster, view, run, write, store, cost, entries } = await start(1)
   await cluster.wait(store(1).flush())
   await write("UPDATE k.t SET n = 1000 WHERE p = 0 AND id = 7", "INSERT INTO k.t (p, id, g, n) VALUES (0, 999, 'a', 5)")
@@ -98,7 +99,7 @@ test("figures follow writes, flushes and purges; a maximum that goes or a cell t
   expect(await cost()).toBe(0)
 })
 
-test("figures notice entries that a scrub takes out, that are streamed in, and that are truncated", async () => {
+test("partial aggregates reflect entries that a view scrub removes, that are streamed in, and that are truncated", async () => {
   const { cluster, view, run, store, shown, entries } = await start(1)
   const last = entries().at(-1) as Row
   const clustering = Buffer.from(last.clustering)
@@ -125,7 +126,7 @@ test.each([
     "of different sizes, beyond their budget",
     (node: number) => ({ leafBits: node, entriesPerRead: 20 * node, mostBytes: 15_000 }),
   ],
-])("a quorum is exact though each replica lacks other writes, with spans %s", async (_name, sizes) => {
+])("a quorum read is exact although each replica misses different writes, with spans %s", async (_name, sizes) => {
   const { cluster, view, write, store, shown, queried, entries } = await start(3, sizes)
   const old = entries()
   const changes = [
@@ -152,7 +153,7 @@ test.each([
   }
 })
 
-test("groups of any size are found in both orders, in pages and behind filters; DESCRIBE makes the same views", async () => {
+test("groups of any size are found in both orders, in pages and with filters; DESCRIBE output recreates the same views", async () => {
   const { cluster, run, write, ints } = await start(1)
   await run("CREATE TABLE k.w (p int, c decimal, id int, n int, PRIMARY KEY (p, c, id))")
   await run("CREATE MATERIALIZED VIEW k.wv AS SELECT sum(n) AS s FROM k.w GROUP BY p, c HAVING count(*) != 16")
@@ -176,7 +177,8 @@ test("groups of any size are found in both orders, in pages and behind filters; 
     ["WHERE p > 0 AND c >= 3", "ALLOW FILTERING"],
   ]
   for (const [where, rest] of clauses) {
-    // Read backwards, a table spells a group as its last row does. A view has one spelling in both directions.
+    // In a reversed read, a table shows a group's key in the form that its last row has. A view shows one form in both
+    // directions.
     const query = `SELECT p, c, sum(n) FROM k.w ${where} GROUP BY p, c HAVING count(*) != 16`
     const expected = rest === "ORDER BY c DESC" ? (await ints(query)).toReversed() : await ints(`${query} ${rest}`)
     for (const pageSize of [1, 2, 100])

@@ -1,4 +1,5 @@
-// Random histories of views with aggregates (group-history.ts). A few seeds here; SIMULATION_SEEDS=5000 tries as many.
+// Runs random histories of aggregate views (group-history.ts). Only a few seeds run by default; set
+// SIMULATION_SEEDS=5000 for more.
 import { expect } from "vitest"
 import { GroupHistory } from "./group-history.ts"
 import { forSeeds } from "./seeds.ts"

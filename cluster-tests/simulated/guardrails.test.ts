@@ -1,4 +1,4 @@
-// Thresholds for what roles may make and ask, in the words of Cassandra.
+// Tests guardrails, the limits on the schemas and requests of ordinary roles. The messages match Cassandra's.
 import { expect, test } from "vitest"
 import { parseGuardrail } from "../../coordinator/guardrails/guardrail-settings.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -23,7 +23,7 @@ const GUARDRAILS = {
   fields_per_udt_fail_threshold: 1,
 }
 
-test("above a threshold there is a warning, above the next a refusal; superusers are free", async () => {
+test("exceeding the warn threshold warns and exceeding the fail threshold rejects; superusers are exempt", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 1,
@@ -83,7 +83,7 @@ test("above a threshold there is a warning, above the next a refusal; superusers
   expect(await ask("CREATE TABLE b.y (k int PRIMARY KEY)", "cassandra")).toBe("")
 })
 
-/** `settings`: as on the command line. */
+/** Starts a cluster with logins and guardrails. `settings` holds `name=value` pairs, written as on the command line. */
 async function guarded(settings: string, options: Partial<ClusterOptions> = {}): Promise<SecuredNode> {
   const pairs = settings
     .trim()
@@ -104,7 +104,7 @@ const verdict = (answer: Promise<{ warnings: readonly string[] }>): Promise<stri
     (error: Error) => `refused: ${error.message}`,
   )
 
-test("what requests are warned of and refused for", async () => {
+test("the warnings and rejections of requests match the golden file", async () => {
   const { ask } = await guarded(`
     page_size_warn_threshold=10 page_size_fail_threshold=20 partition_keys_in_select_warn_threshold=2 in_select_cartesian_product_fail_threshold=3
     items_per_collection_warn_threshold=2 collection_size_fail_threshold=15B column_value_size_fail_threshold=24B vector_dimensions_fail_threshold=4
@@ -152,7 +152,7 @@ test("what requests are warned of and refused for", async () => {
   expect(await verdict(ask("cassandra", "SELECT * FROM ks.t WHERE v = '' ALLOW FILTERING"))).toBe("ok")
 })
 
-test("no way of writing gets around them, and nothing is written", async () => {
+test("prepared statements, batches and conditional updates cannot bypass guardrails, and rejected writes store nothing", async () => {
   const { cluster, client, ask } = await guarded(
     "column_value_size_fail_threshold=4B maximum_timestamp_fail_threshold=1d minimum_timestamp_fail_threshold=1d",
   )
@@ -178,7 +178,7 @@ test("no way of writing gets around them, and nothing is written", async () => {
   await ask("u", `UPDATE ks.t SET v = 'fits' ${ROW} IF v = null`)
 })
 
-test("tombstones count for superusers too", async () => {
+test("the tombstone thresholds apply to superusers too", async () => {
   const { ask, prepareWith } = await guarded("tombstone_warn_threshold=1 tombstone_failure_threshold=3")
   const read = (): Promise<string> => verdict(ask("cassandra", "SELECT * FROM ks.t WHERE k = 1"))
   await prepareWith(`DELETE FROM ks.t ${ROW}`)
@@ -189,7 +189,7 @@ test("tombstones count for superusers too", async () => {
   expect(await read()).toMatch(/^refused: .*READ_TOO_MANY_TOMBSTONES/)
 })
 
-test("terms of indexes, time windows without a TTL, and options that are ignored", async () => {
+test("guardrails cover index term sizes, time windows without a TTL, and ignored table options", async () => {
   const { ask, prepareWith } = await guarded(`
     sai_string_term_size_fail_threshold=4B sai_frozen_term_size_warn_threshold=8B sai_vector_term_size_warn_threshold=4B
     non_partition_restricted_index_query_enabled=false zero_ttl_on_twcs_warned=true table_properties_ignored=comment`)
@@ -227,7 +227,7 @@ test("terms of indexes, time windows without a TTL, and options that are ignored
   expect(await tablesWith("comment = 'c'")).toBe(1)
 })
 
-test("filters on several columns count where replicas are merged", async () => {
+test("the guardrail on filtering by several columns applies only to reads that merge replicas", async () => {
   const { ask, prepareWith } = await guarded("intersect_filtering_query_enabled=false", { nodes: 2 })
   await prepareWith(
     `CREATE KEYSPACE two ${REPLICATION.replace("1", "2")}`,
@@ -275,7 +275,7 @@ test("large partitions are logged by the flush or compaction that writes them, a
   expect(many.map((line) => Number(/ks.t:(\d+)/.exec(line)?.[1]))).toEqual([14, 13, 12, 11, 10, 9, 8, 7, 6, 5])
 })
 
-test("another node's disk fills: writes to its keys are warned of, then refused, until there is room", async () => {
+test("as another node's disk fills, writes to its keys get a warning and then are rejected, until space is freed", async () => {
   const lines: string[] = []
   const { cluster, ask, prepareWith } = await guarded(
     "data_disk_usage_percentage_warn_threshold=20 data_disk_usage_percentage_fail_threshold=60 data_disk_usage_max_disk_size=10MiB",

@@ -1,11 +1,11 @@
-// Attacks by strangers, and by roles that may do little.
+// Tests the defences against unauthenticated clients and against roles with few permissions.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { TestConnection, authResponseFrame, optionsFrame, startupFrame } from "../../cql/protocol/client-side.ts"
 import { boundValues } from "../../simulation/cluster/simulated-client.ts"
 import { securedNode } from "./secured-node.ts"
 
-test("a guesser does not learn the right password from a quick answer, and locks no other address out", async () => {
+test("a client that guesses passwords learns nothing from a fast response, and does not lock out other addresses", async () => {
   const { cluster } = await securedNode()
   const logins = cluster.node(1).parts.logins!
   await cluster.wait(logins.logIn("cassandra", "first", "10.0.0.8:1"))
@@ -14,7 +14,8 @@ test("a guesser does not learn the right password from a quick answer, and locks
   )
   await expect.soft(cluster.wait(logins.logIn("cassandra", "first", "10.0.0.7:1"))).rejects.toThrow("Too many clients")
   expect(await cluster.wait(logins.logIn("u", "own", "10.0.0.9:1"))).toBe("u")
-  // The queue is not worked off at ten seconds a guess: an application whose password is corrected gets in.
+  // The queued guesses must not take ten seconds each, or an application whose password has been corrected could not
+  // log in.
   const begunMs = cluster.simulation.clock.monotonicMs()
   await cluster.wait(guesses)
   expect(await cluster.wait(logins.logIn("cassandra", "first", "10.0.0.7:1"))).toBe("cassandra")
@@ -41,7 +42,7 @@ test("a role cannot give itself a hash that takes hours to check", async () => {
   )
 })
 
-test("a stranger cannot make the node hold large frames", async () => {
+test("an unauthenticated connection cannot make the node buffer large frames", async () => {
   const { cluster } = await securedNode()
   const connection = new TestConnection(cluster.node(1).parts.protocol.accept)
   connection.send(startupFrame())
@@ -49,7 +50,7 @@ test("a stranger cannot make the node hold large frames", async () => {
   expect(connection.destroyed).toBe(true)
 })
 
-test("a view takes ALTER on its table also when the table's keyspace is not named", async () => {
+test("creating a view requires ALTER on its base table, even if the base table's keyspace is not named", async () => {
   const { ask, prepareWith } = await securedNode()
   await prepareWith("CREATE TABLE ks.t (k int PRIMARY KEY, v int)")
   const view =
@@ -76,7 +77,7 @@ test("a conditional update neither shows masked columns nor tests them", async (
   expect(String((await ask("cassandra", insert)).rows)).toContain("secret")
 })
 
-test("aggregates show and test masks, also in a view that is older than the mask", async () => {
+test("aggregates return and filter on masked values, even in a view that is older than the column mask", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true, hasViewExtensions: true })
   await prepareWith(
     "CREATE TABLE ks.t (k int PRIMARY KEY, g int, v text)",
@@ -112,7 +113,7 @@ test("traces, which every role may read, hold no passwords", async () => {
   }
 })
 
-test("requests beyond the rate are refused, and taken again later", async () => {
+test("requests above the rate limit are rejected, and are accepted again later", async () => {
   const { cluster, client } = await securedNode({ maxRequestsPerSecond: 10 })
   for (const [pauseMs, taken] of [
     [5000, 10],

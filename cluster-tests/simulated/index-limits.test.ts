@@ -1,5 +1,5 @@
-// Indexes at the limits of what an entry can say and of what a search keeps in memory; and beside views, after restarts,
-// dropped tables and dropped columns. One node, the real engine.
+// Tests secondary indexes at the size limit of an entry and at the memory limit of a search. Also tests indexes
+// together with views, across restarts, and after drops. The tests use one node with the real storage engine.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
@@ -25,7 +25,7 @@ async function start(): Promise<{ cluster: SimulatedCluster; query: Query }> {
 
 const count = (rows: number): string[] => [rows.toString(16).padStart(16, "0")]
 
-test("more matches than a search sorts, and more points than it looks up in a partition, are all found", async () => {
+test("all matches are found, even above the limits on sorted matches and on point lookups per partition", async () => {
   const { cluster, query } = await start()
   await query("CREATE TABLE app.t (k int, c int, v int, PRIMARY KEY (k, c))")
   await query("CREATE CUSTOM INDEX ON app.t (v) USING 'sai'")
@@ -78,7 +78,7 @@ test("values, keys and clusterings that do not fit an entry are found", async ()
   expect(await sizes("c = ? ", long("c", 1))).toEqual(["1 1", "2 1", "3 1", "60000 1"])
 })
 
-test("an index beside a view, over restarts", async () => {
+test("an index and a view on the same table survive restarts", async () => {
   const { cluster, query } = await start()
   await query("CREATE TABLE app.t (k int PRIMARY KEY, v int, w int)")
   await query(
@@ -101,7 +101,7 @@ test("an index beside a view, over restarts", async () => {
   expect(await query("SELECT k FROM app.t WHERE w > 1")).toEqual(["00000001"])
 })
 
-test("what is dropped is gone, with its entries, and a new index of the name begins anew", async () => {
+test("dropping an index or table removes the entries, and a new index of the same name starts afresh", async () => {
   const { cluster, query } = await start()
   await query("CREATE TABLE app.t (k int PRIMARY KEY, v int, w int)")
   await query("CREATE INDEX i ON app.t (v)")

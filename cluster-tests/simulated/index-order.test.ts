@@ -117,7 +117,7 @@ forSeeds("index queries return the rows of wide partitions in order", FILE, 4, a
   }
 })
 
-test("with the sizes of production, small pages of a descending partition have every row once", async () => {
+test("with production sizes, small pages of a descending partition return every row once", async () => {
   const columns = "(p int, c int, v int, PRIMARY KEY (p, c)) WITH CLUSTERING ORDER BY (c DESC)"
   const cluster = await start(1, 1, DEFAULT_SIZES, columns)
   await execute(cluster, "CREATE INDEX ON app.t (v)")

@@ -1,7 +1,9 @@
-// Queries by index at QUORUM on replicas that each lack some writes: what they answer is what the rows are when all
-// replicas' versions are merged. A second table without indexes gets the same statements at ALL and is asked with ALLOW
-// FILTERING; its answers are what is expected. Writes of the first reach two replicas of three, past the coordinator, so
-// that nothing hints or repairs; indexes are made before, between and after writes; nodes are flushed, killed and started.
+// Tests index queries at QUORUM on replicas that each miss some writes. The results must match the rows after all
+// replicas' versions are merged. The oracle is a second table without indexes, which gets the same writes at ALL and is
+// queried with ALLOW FILTERING.
+//
+// Writes to the indexed table bypass the coordinator and reach two of three replicas, so that no hint or repair fills
+// the gap. Indexes are created before, between and after the writes, and nodes are flushed, killed and restarted.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { run as compact } from "../../storage/jobs/compact.ts"
@@ -48,7 +50,7 @@ forSeeds("indexes answer at QUORUM what the merged rows are", FILE, 3, async (se
   const query = (text: string, consistency: Consistency = CONSISTENCY.quorum): Promise<string[]> =>
     everyPage(cluster, 1 + below(3), text, consistency, below(2) === 0 ? 0 : 1 + below(5))
   await query("CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
-  // Reads must not make the replicas equal.
+  // Disable read repair, so that the replicas stay different.
   await query(`CREATE TABLE app.t ${COLUMNS} WITH read_repair = 'NONE'`)
   await query(`CREATE TABLE app.u ${COLUMNS}`)
   const waiting = [...INDEXES]
@@ -108,7 +110,10 @@ forSeeds("indexes answer over a ring of which each node holds a part", FILE, 1, 
   await compareAll(query, queries, [CONSISTENCY.one, CONSISTENCY.quorum])
 })
 
-/** Each query gives the same rows with indexes, at each level, as without. */
+/**
+ * Checks that each query returns the same rows from the indexed table, at every given level, as from the table without
+ * indexes.
+ */
 async function compareAll(
   query: (text: string, consistency: Consistency) => Promise<string[]>,
   queries: string[],

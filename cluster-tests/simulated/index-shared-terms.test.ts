@@ -1,4 +1,5 @@
-// Several cells of a row may make the same entry of an index. The end of one of them does not hide the others.
+// Several cells of a row can produce the same index entry. These tests check that the expiry or deletion of one cell
+// does not hide the others.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -21,7 +22,7 @@ async function indexed(
 test.each([
   ["l", "l += [5]", "l += [5]"],
   ["m", "m[1] = 5", "m[2] = 5"],
-])("%s: a value is found when a later one like it has expired", async (column, lasting, expiring) => {
+])("%s: a value is still found after a later, equal value has expired", async (column, lasting, expiring) => {
   const { cluster, query } = await indexed(column)
   await query(`UPDATE app.t SET ${lasting} ${ROW}`)
   await query(`UPDATE app.t USING TTL 1 SET ${expiring} ${ROW}`)
@@ -33,9 +34,10 @@ test.each([
   ["c", "c = 7"],
   ["j", "j = 1"],
   ["m", "m CONTAINS 5"],
-])("%s: an older write that comes behind a sweep is found", async (column, where) => {
+])("%s: a write with an older timestamp that arrives after an index sweep is found", async (column, where) => {
   const { cluster, query } = await indexed(column)
-  // The node that will miss the older write is the farthest in its log: its deletion of the entry is the latest of all.
+  // Advance the commit log of the node that will miss the older write beyond the others', so that its deletion of the
+  // index entry is the latest.
   for (let row = 0; row < 20; row++)
     await writeToTwo(cluster, `DELETE FROM app.t USING TIMESTAMP 1 WHERE k = 2 AND j = 2 AND c = ${row}`, row % 2)
   await query(`UPDATE app.t USING TIMESTAMP 20 SET m[1] = 5 ${ROW}`)

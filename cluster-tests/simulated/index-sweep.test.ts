@@ -1,3 +1,4 @@
+// Tests the index sweep, which deletes stale index entries, on rows with large collections.
 import { expect, test, vi } from "vitest"
 import { IndexSweeper } from "../../coordinator/indexes/index-sweeper.ts"
 import { testSchema } from "../../coordinator/testing.ts"
@@ -28,7 +29,7 @@ function sweep(cluster: SimulatedCluster, sizes: InternalSizes = DEFAULT_SIZES):
   return cluster.wait(new IndexSweeper(options).sweep())
 }
 
-test("a sweep reads each large collection once, few in a turn, and deletes what is gone", async () => {
+test("a sweep reads each large collection once, yields to the event loop in between, and deletes the stale entries", async () => {
   const cluster = await start(15, 400)
   const {
     store,
@@ -45,7 +46,7 @@ test("a sweep reads each large collection once, few in a turn, and deletes what 
   expect(reads.most).toBeLessThanOrEqual(11)
 })
 
-test.each([1, 5000])("a sweep that collects %i bytes of entries at a time deletes the same", async (bytes) => {
+test.each([1, 5000])("a sweep that collects %i bytes of entries at a time deletes the same entries", async (bytes) => {
   const cluster = await start(3, 20)
   expect(await sweep(cluster, { ...DEFAULT_SIZES, indexSweepBytes: bytes })).toBe(6)
   expect(await sweep(cluster)).toBe(0)

@@ -1,4 +1,5 @@
-// What a node keeps of statements in traces, the activity log and the slow query log: no passwords, and bounded.
+// Tests the statement texts that a node keeps in traces, the activity log and the slow query log. They must contain no
+// passwords and use bounded memory.
 import { setFlagsFromString } from "node:v8"
 import { runInNewContext } from "node:vm"
 import { expect, test } from "vitest"

@@ -1,4 +1,5 @@
-// Keys that an older release would misread, or would store in another form, while such a release is a member.
+// Tests keys that an older release would misread or store in another form, while a node on such a release is a member
+// of the cluster.
 import { beforeAll, expect, test, vi } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -19,7 +20,7 @@ async function beforeUpgrade(work: () => Promise<unknown>): Promise<void> {
   await work().finally(() => outdated.mockRestore())
 }
 
-test("a clustering whose size does not fit 16 bits is refused until every node is upgraded", async () => {
+test("a clustering whose size does not fit 16 bits is rejected until every node is upgraded", async () => {
   const long = `'${"x".repeat(65_532)}'`
   const insert = `INSERT INTO ks.t (k, c) VALUES (1, ${long})`
   const writes = [insert, `${insert} IF NOT EXISTS`, `BEGIN BATCH ${insert} APPLY BATCH`]
@@ -34,7 +35,7 @@ test("a clustering whose size does not fit 16 bits is refused until every node i
   expect((await ask("SELECT c FROM ks.t")).rows.map(([c]) => c?.length)).toEqual([65_531, 65_532])
 })
 
-test("a view that an older release has known keeps its limit for keys", async () => {
+test("a view created while an older release was a member keeps that release's key size limit", async () => {
   await ask("CREATE TABLE ks.base (k int PRIMARY KEY, v text)")
   await beforeUpgrade(() =>
     ask(`CREATE MATERIALIZED VIEW ks.v AS SELECT * FROM ks.base
@@ -45,7 +46,7 @@ test("a view that an older release has known keeps its limit for keys", async ()
   await expect(ask(insert)).rejects.toThrow("of 65536 is longer")
 })
 
-/** A vector<set<int>, 1>. */
+/** Encodes a value of type `vector<set<int>, 1>`, with the set's two elements in the given order. */
 function vectorOf(first: number, second: number): Buffer {
   const set = Buffer.alloc(20)
   for (const [index, value] of [2, 4, first, 4, second].entries()) set.writeInt32BE(value, 4 * index)
@@ -78,7 +79,7 @@ test("sets inside vectors stay as bound, except in tables whose rows an older re
   }
 })
 
-test("a restore beside an older release brings in no key that it would treat otherwise", async () => {
+test("while an older release is a member, a restore brings in no key that this release would handle differently", async () => {
   const target = await SimulatedCluster.start({ seed: 2, nodes: 1 })
   vi.spyOn(target.node(1).metadata, "outdatedMember").mockReturnValue(target.state.nodes[0] ?? null)
   const restore = (verb: string, body: Buffer): Promise<unknown> =>

@@ -1,4 +1,5 @@
-// Many large reads at once through one node: what it keeps of their answers is bounded, and each read has an answer of its own.
+// Tests admission control for many large, concurrent reads through one coordinator. The memory that their responses
+// hold is bounded, and every read gets its own result or error.
 import { expect, test } from "vitest"
 import { CONSISTENCY, OverloadedError, ReadTimeoutError } from "../../cql/errors.ts"
 import { CALM } from "../../runtime/simulated/simulated-network.ts"
@@ -33,7 +34,7 @@ async function start(
   return cluster
 }
 
-/** Reads of this node's store for requests that have no answer yet, seen from outside. */
+/** Wraps a node's store to count the reads that have begun for requests whose client has no response yet. */
 class Unanswered {
   readonly #perRequest: number
   begun = 0
@@ -70,7 +71,7 @@ function rowsOf(result: ClientResult | Error): number {
   return result instanceof Error ? -1 : result.rows.length
 }
 
-test("reads that find too much held wait for their turn, and all of them are answered", async () => {
+test("reads queue while too many response bytes are held, and all of them complete", async () => {
   const cluster = await start(1, 3, 3)
   const unanswered = new Unanswered(cluster, 1)
   const results = await cluster.wait(readAll(cluster.client(1), unanswered))
@@ -79,7 +80,7 @@ test("reads that find too much held wait for their turn, and all of them are ans
   expect(cluster.node(1).coordinator.heldAnswerBytes).toBe(0)
 })
 
-test("a request that has read a part goes on before others begin", async () => {
+test("a request that has read part of its data continues before new requests are admitted", async () => {
   const cluster = await start(2, 3, 3)
   const unanswered = new Unanswered(cluster, 1, 2)
   const results = await cluster.wait(readAll(cluster.client(1), unanswered, "SELECT * FROM ks.t WHERE k IN (1, 2)"))
@@ -88,7 +89,7 @@ test("a request that has read a part goes on before others begin", async () => {
   expect(unanswered.most).toBeLessThanOrEqual(2 * (BOUND / PARTITION_BYTES + 1))
 })
 
-test("when the other replicas are silent each read ends in time, as a timeout or refused, and nothing stays held", async () => {
+test("when the other replicas are silent, each read times out or is rejected in time, and all memory is released", async () => {
   const cluster = await start(3, 3, 3)
   const { hub } = cluster.simulation
   const unanswered = new Unanswered(cluster, 1)
@@ -103,7 +104,7 @@ test("when the other replicas are silent each read ends in time, as a timeout or
   expect(cluster.node(1).coordinator.heldAnswerBytes).toBe(0)
 })
 
-test("reads whose client has gone are dropped when their turn comes", async () => {
+test("queued reads whose client has disconnected are dropped instead of admitted", async () => {
   const cluster = await start(4, 3, 3)
   const client = cluster.client(1)
   const unanswered = new Unanswered(cluster, 1)
@@ -113,7 +114,7 @@ test("reads whose client has gone are dropped when their turn comes", async () =
   expect(unanswered.begun).toBeLessThanOrEqual(BOUND / PARTITION_BYTES + 1)
 })
 
-test("a read that is larger than the bound by itself is done, also when replicas differ", async () => {
+test("a single read that exceeds the limit completes, even when replicas differ", async () => {
   const cluster = await start(7, 3, 3, PARTITION_BYTES / 4)
   cluster.simulation.hub.setConditions(1, 3, { ...CALM, dropRate: 1 })
   await cluster.wait(
@@ -140,7 +141,7 @@ test("small reads of other tables do not wait for large ones", async () => {
   await cluster.wait(reading)
 })
 
-test("answers of other nodes are bounded as well, though all of them were asked before the first came", async () => {
+test("responses from other nodes are bounded too, even if all requests were sent before the first response arrived", async () => {
   const cluster = await start(5, 4, 2)
   const reads = new Map([1, 2, 3, 4].map((node) => [node, new Unanswered(cluster, node)]))
   await cluster.wait(cluster.client(1).query(SELECT, { consistency: CONSISTENCY.all }))
@@ -149,7 +150,7 @@ test("answers of other nodes are bounded as well, though all of them were asked 
   const { coordinator } = cluster.node(other)
   let mostBytes = 0
   let refused = 0
-  // One of them is asked for the data, the other for digests.
+  // One replica is asked for data and the other for digests, so slow down each of them in turn.
   for (const slow of owners) {
     cluster.simulation.hub.setConditions(slow, other, { ...CALM, delayMinMs: 1000, delayMaxMs: 1000 })
     const reading = readAll(cluster.client(other), null)

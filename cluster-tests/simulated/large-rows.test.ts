@@ -1,4 +1,5 @@
-// Work over large rows yields by bytes: a few rows must not hold the node as long as thousands would.
+// Tests that work on large rows yields to the event loop by bytes, not only by row count. Otherwise a few large rows
+// would block the node as long as thousands of small ones.
 import { beforeAll, expect, test, vi } from "vitest"
 import { digestRows } from "../../coordinator/views/entries/row-walk.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
@@ -12,7 +13,10 @@ import { TurnCounts } from "./turn-counts.ts"
 const ROWS = 60
 const COLUMNS = "p int, c int, v int, e vector<float, 2>, b blob, PRIMARY KEY (p, c)"
 const BLOB = `0x${"ab".repeat(20 << 10)}`
-/** A share is about ten of these rows by their bytes. By their number, all would fit in one. */
+/**
+ * Measured in bytes, about ten of these rows fill one chunk of a read. By row count alone, all of them would fit in
+ * one.
+ */
 const SIZES = {
   ...DEFAULT_SIZES,
   rowsPerShare: 50 + ROWS * 3,

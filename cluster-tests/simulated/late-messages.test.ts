@@ -1,4 +1,4 @@
-// Messages that come late or twice: a network may do both, and a node may have died meanwhile.
+// Tests messages that the network delays or duplicates, possibly across a restart of their sender.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -7,7 +7,7 @@ import { insert, testSchema } from "../../coordinator/testing.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
-test("an acknowledgement of what a process asked that has died is none for the next one", async () => {
+test("after a restart, an acknowledgement for the previous process does not count for a new write", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
@@ -22,7 +22,7 @@ test("an acknowledgement of what a process asked that has died is none for the n
   cluster.kill(1)
   await cluster.restart(1)
   await cluster.sleep(100)
-  // Nobody hears of the new writes; the old ones are answered in a moment.
+  // Drop the new writes on their way to the replicas. The acknowledgements of the old writes are about to arrive.
   for (const node of [2, 3]) hub.setConditions(1, node, { ...CALM, dropRate: 1 })
   const writes = Array.from({ length: 50 }, (_, index) =>
     cluster.startWrite(1, insert("new", index, "v", 1), CONSISTENCY.quorum),
@@ -31,7 +31,7 @@ test("an acknowledgement of what a process asked that has died is none for the n
   expect(outcomes.filter(({ status }) => status === "fulfilled")).toEqual([])
 })
 
-test("an update of a counter that comes twice to its leader is made once", async () => {
+test("a counter update that reaches its leader twice is applied once", async () => {
   const cluster = await SimulatedCluster.start({ seed: 2, nodes: 4, schema: { keyspaces: [], nextTableId: 1000 } })
   const run = (text: string, consistency: Consistency = CONSISTENCY.all) =>
     cluster.wait(cluster.client(1).query(text, { consistency }))

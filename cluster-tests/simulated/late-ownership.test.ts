@@ -40,7 +40,7 @@ async function join(cluster: SimulatedCluster, node: number): Promise<void> {
   await untilMembers(cluster, node)
 }
 
-/** The node's reads of single partitions of ks.t begin only when the function returned is called. */
+/** Holds the node's single-partition reads of ks.t. Returns a function that releases them. */
 function holdReads(cluster: SimulatedCluster, node: number): () => void {
   const { store } = cluster.node(node)
   const read = store.read.bind(store)
@@ -56,7 +56,7 @@ test("counter updates that wait at their leader while it hands the range over ar
   const cluster = await start(2, 1, "counter")
   await cluster.wait(add(cluster, 1, 100))
   const release = holdReads(cluster, 2)
-  // Of each partition one update is reading and one is queued behind it.
+  // For each partition, one update is reading and another is queued behind it.
   const late = Promise.all([add(cluster, 1, 1), add(cluster, 1, 2)])
   await join(cluster, 3)
   release()
@@ -64,7 +64,7 @@ test("counter updates that wait at their leader while it hands the range over ar
   expect(await counts(cluster)).toEqual(KEYS.map(() => 103))
 })
 
-test("a counter update that reaches its leader after the range is handed over is not added to nothing", async () => {
+test("a counter update that reaches its former leader after a handover is added to the existing count", async () => {
   const cluster = await start(3, 1, "counter")
   await cluster.wait(add(cluster, 3, 100))
   const { hub } = cluster.simulation
@@ -77,7 +77,7 @@ test("a counter update that reaches its leader after the range is handed over is
   expect(await counts(cluster)).toEqual(KEYS.map(() => 101))
 })
 
-test("a node that gets a range back does not write over a shard of its own that it no longer has", async () => {
+test("a node that gets a range back does not overwrite its own earlier counter shard, which it no longer stores", async () => {
   const cluster = await start(3, 2, "counter")
   for (const node of [1, 2, 3]) await cluster.wait(add(cluster, node, 100))
   await cluster.sleep(1000)
@@ -92,7 +92,7 @@ test("a node that gets a range back does not write over a shard of its own that 
   expect(await counts(cluster)).toEqual(KEYS.map(() => 303))
 })
 
-test("a leader that goes on without an unreadable SSTable does not write over the shards that were in it", async () => {
+test("a leader that continues without an unreadable SSTable does not overwrite the counter shards in it", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
   const cluster = await start(3, 3, "counter", { storage })
   await cluster.wait(add(cluster, 1, 100))
@@ -135,7 +135,7 @@ test("a hint that arrives after its replica has handed the range over goes to th
   await cluster.restart(2)
   const before = cluster.node(1).metadata.current()
   await join(cluster, 3)
-  // The hints are addressed as they were before the join, like messages that were long on their way.
+  // Address the hints by the metadata from before the join, as if their messages had been delayed for a long time.
   const current = vi.spyOn(cluster.node(1).metadata, "current").mockReturnValue(before)
   hints.isPaused = false
   hints.nodeUp(2)
@@ -147,7 +147,7 @@ test("a hint that arrives after its replica has handed the range over goes to th
   expect(stored).toBe(KEYS.length)
 })
 
-test("a hint that goes to other owners keeps its age", async () => {
+test("a hint that is redirected to new replicas keeps its age", async () => {
   const cluster = await start(4, 3, "int")
   const { hints } = cluster.node(1).parts
   hints.isPaused = true

@@ -1,5 +1,5 @@
-// Schema changes that a node hears of late: it was paused, cut off or slow, and nobody waited for it. Who has been told that a change is made
-// is never answered by an older schema, whomever it asks.
+// Tests schema changes that reach a node late, because it was paused, partitioned or slow and the change did not wait
+// for it. Once a client has received confirmation of a change, no node may answer it from an older schema.
 import { expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import { testSchema } from "../../coordinator/testing.ts"
@@ -10,7 +10,7 @@ import type { ClientOptions, ClientResult } from "../../simulation/cluster/simul
 
 const KEYSPACE = "CREATE KEYSPACE app WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}"
 const SELECT = "SELECT * FROM app.t WHERE id = 1"
-/** Until links are down and everybody has given up whom they led to. */
+/** Long enough for broken links to be detected and for their peers to be marked as down. */
 const GIVEN_UP_MS = 15_000
 
 async function cutOff(seed: number): Promise<SimulatedCluster> {
@@ -33,14 +33,14 @@ function ask(
 }
 const namesOf = ({ metadata }: ClientResult): string[] => (metadata?.columns ?? []).map(({ name }) => name)
 
-test("a keyspace that was dropped can be made at once through a node that has not heard of it", async () => {
+test("a dropped keyspace can be created again at once through a node that missed the drop", async () => {
   const cluster = await cutOff(1)
   await ask(cluster, 1, "DROP KEYSPACE app")
   cluster.heal()
   expect((await ask(cluster, 3, KEYSPACE)).event?.change).toBe("CREATED")
 })
 
-test("IF NOT EXISTS and IF EXISTS go by the newest schema", async () => {
+test("IF NOT EXISTS and IF EXISTS use the latest schema", async () => {
   const cluster = await cutOff(2)
   await ask(cluster, 1, "DROP TABLE app.t")
   await ask(cluster, 2, "CREATE TABLE app.u (id int PRIMARY KEY)")
@@ -49,7 +49,7 @@ test("IF NOT EXISTS and IF EXISTS go by the newest schema", async () => {
   expect((await ask(cluster, 3, "DROP TABLE IF EXISTS app.u")).event?.change).toBe("DROPPED")
 })
 
-test("what was made meanwhile is known, and what was changed is answered as it is", async () => {
+test("a node that rejoins knows the tables, columns and keyspaces that were created in its absence", async () => {
   const statements = [SELECT, "SELECT c FROM app.t", "INSERT INTO app.u (id) VALUES (1)", "USE other"]
   for (const [index, statement] of statements.entries()) {
     const cluster = await cutOff(3 + index)
@@ -65,7 +65,7 @@ test("what was made meanwhile is known, and what was changed is answered as it i
   }
 })
 
-test("a node that is alone goes on with what it has, and refuses what it does not know", async () => {
+test("an isolated node keeps serving its last schema, and rejects unknown columns without a long wait", async () => {
   const cluster = await cutOff(9)
   await ask(cluster, 1, "ALTER TABLE app.t ADD c int")
   const startedMs = cluster.simulation.clock.monotonicMs()
@@ -74,7 +74,7 @@ test("a node that is alone goes on with what it has, and refuses what it does no
   expect(cluster.simulation.clock.monotonicMs() - startedMs).toBeLessThan(1500)
 })
 
-test("a node that hears the leader, and is not heard, makes its clients wait once", async () => {
+test("a node that can receive from the leader but not send to it delays its clients only once", async () => {
   const cluster = await cutOff(10)
   cluster.heal()
   await cluster.sleep(5000)
@@ -91,7 +91,10 @@ test("a node that hears the leader, and is not heard, makes its clients wait onc
   expect(Math.max(...waitsMs.slice(1))).toBeLessThan(10)
 })
 
-/** Clients that talk to any node, one after the other, while links, disks and whole nodes lag. */
+/**
+ * A random history of schema changes and reads, sent one at a time to random nodes while links, disks and whole nodes
+ * lag.
+ */
 class History {
   readonly #cluster: SimulatedCluster
   readonly #random: Random
@@ -99,7 +102,7 @@ class History {
   readonly #columns = ["id", "b"]
   #keyspace: string | null = null
   #count = 0
-  /** Answers that told of a change, and those that were held against them. */
+  /** The number of confirmed schema changes. `checked` counts the reads that were compared with them. */
   told = 0
   checked = 0
 
@@ -117,7 +120,7 @@ class History {
     for (let index = this.#random.below(4); index > 0; index--) await this.#read()
   }
 
-  /** Of one node's links, or of none. */
+  /** Heals the network, usually isolates one random node, and lets some time pass. */
   async #lag(): Promise<void> {
     this.#cluster.heal()
     const lagging = this.#node()
@@ -135,7 +138,7 @@ class History {
     if (await this.#change(`ALTER TABLE app.t ADD ${name} int`)) this.#columns.push(name)
   }
 
-  /** What one node has dropped another can make. */
+  /** Creates and drops a keyspace. The name is reused, to check that any node can create what another has dropped. */
   async #keyspaceAgain(): Promise<void> {
     const name = this.#keyspace ?? `k${this.#count}`
     this.#keyspace = null
@@ -143,7 +146,7 @@ class History {
     if (await this.#change(`DROP KEYSPACE ${name}`)) this.#keyspace = name
   }
 
-  /** Whether the client may take it for made, everywhere. */
+  /** Runs a schema change, and returns whether the response guarantees that it is in effect on every node. */
   async #change(text: string): Promise<boolean> {
     const result = await this.#ask(text)
     if (result === null || result.warnings.length > 0) return false
@@ -159,7 +162,7 @@ class History {
     expect(this.#columns.filter((name) => !namesOf(result).includes(name))).toEqual([])
   }
 
-  /** Null: the node could not answer, and said so. */
+  /** Runs a statement on a random node. Returns null if the node reported that it could not serve it. */
   async #ask(text: string): Promise<ClientResult | null> {
     try {
       return await ask(this.#cluster, this.#node(), text)

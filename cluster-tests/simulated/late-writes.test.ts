@@ -1,4 +1,5 @@
-// A row that was acknowledged before a TRUNCATE, and reaches a replica after it: by each way that a write may take.
+// Tests writes that were acknowledged before a TRUNCATE but reach a replica after it, on every path that a write can
+// take.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { TABLE_ID, insert } from "../../coordinator/testing.ts"
@@ -36,7 +37,7 @@ class Setting {
     this.cluster.simulation.hub.setConditions(from, to, conditions)
   }
 
-  /** Truncates the table on nodes 1 and 2; node 3 hears of it some 200 ms after this has resolved. */
+  /** Truncates the table on nodes 1 and 2. Node 3 learns of it about 200 ms after the returned promise resolves. */
   async truncateWithout3(name: string): Promise<void> {
     for (const from of [1, 2]) this.link(SLOW, from, 3)
     const [first, second, third] = [1, 2, 3].map((node) => this.cluster.node(node).metadata) as [
@@ -50,7 +51,7 @@ class Setting {
     expect(third.current().epoch).toBe(epoch - 1)
   }
 
-  /** Rows of each node, in the end. */
+  /** Waits for the cluster to settle. Returns the number of rows read at ONE through each node, and then at ALL. */
   async rows(table = "t"): Promise<number[]> {
     await this.cluster.sleep(30_000)
     const counts: number[] = []
@@ -63,8 +64,8 @@ class Setting {
 
 const BEFORE = "INSERT INTO ks.t (k, c, v) VALUES ('k', 1, 'before')"
 
-describe("a row of before a TRUNCATE stays away", () => {
-  test("when its message lags", async () => {
+describe("a row written before a TRUNCATE does not reappear", () => {
+  test("when its message is delayed", async () => {
     for (let seed = 1; seed <= 5; seed++) {
       const setting = await Setting.start(seed)
       setting.link(LATE)
@@ -75,7 +76,7 @@ describe("a row of before a TRUNCATE stays away", () => {
     }
   })
 
-  test("when its message comes between the truncation of the data and the epoch that it belongs to", async () => {
+  test("when its message arrives after the data is truncated but before the TRUNCATE's epoch takes effect", async () => {
     const setting = await Setting.start(6)
     const { metadata, metadataLag } = setting.cluster.node(3)
     metadataLag.ms = 1500
@@ -85,14 +86,14 @@ describe("a row of before a TRUNCATE stays away", () => {
     const truncating = setting.cluster.client(1).query("TRUNCATE ks.t")
     const epoch = metadata.current().epoch + 1
     await setting.cluster.simulation.run(() => metadata.current().epoch === epoch, { maxMs: 10_000 })
-    // What is not on the disk now comes from the log again.
+    // Restart the node, so that it replays unflushed writes from the commit log.
     setting.cluster.kill(3)
     await setting.cluster.restart(3)
     await setting.cluster.wait(truncating)
     expect(await setting.rows()).toEqual([0, 0, 0, 0])
   })
 
-  test("when it comes as a hint, and the other table of its batch gets its part", async () => {
+  test("when it arrives as a hint, whose update to another table is still applied", async () => {
     const setting = await Setting.start(7)
     setting.link(DEAF)
     await setting.run(
@@ -105,13 +106,14 @@ describe("a row of before a TRUNCATE stays away", () => {
     expect(await setting.rows("kept")).toEqual([1, 1, 1, 1])
   })
 
-  test("when the batch log writes it again", async () => {
+  test("when the batch log replays it", async () => {
     const setting = await Setting.start(8)
     const { epoch } = setting.cluster.node(1).metadata.current()
     expect(setting.cluster.table("ks", "t").id).toBe(TABLE_ID)
     await setting.run("TRUNCATE ks.t")
     const { coordinator } = setting.cluster.node(1)
-    // As batch-replay.ts does when it has not heard of the TRUNCATE yet. It counts as done: the batch leaves the log.
+    // Write as batch-replay.ts does before it learns of the TRUNCATE. The write must succeed, so that the batch leaves
+    // the batch log.
     await setting.cluster.wait(
       new Promise<void>((resolve, reject) => {
         coordinator.write(
@@ -128,14 +130,14 @@ describe("a row of before a TRUNCATE stays away", () => {
     expect(await setting.rows()).toEqual([0, 0, 0, 0])
   })
 
-  test("when a read repairs it", async () => {
+  test("when read repair sends it", async () => {
     for (let seed = 10; seed < 15; seed++) {
       const setting = await Setting.start(seed)
       setting.cluster.partition([1, 2], [3])
       await setting.run(BEFORE)
       setting.cluster.heal()
       await setting.cluster.sleep(5)
-      // The answers come at once, the repair lags.
+      // The read's responses arrive at once, but its repair is delayed.
       const reading = setting.cluster
         .client(1)
         .query("SELECT * FROM ks.t", { consistency: CONSISTENCY.all })
@@ -159,7 +161,7 @@ describe("a row of before a TRUNCATE stays away", () => {
   })
 })
 
-describe("through a node that has not heard of the TRUNCATE yet", () => {
+describe("through a coordinator that has not yet learned of the TRUNCATE", () => {
   async function behind(seed: number, name: string): Promise<Setting> {
     const setting = await Setting.start(seed)
     await setting.run("INSERT INTO ks.t (k, c, l) VALUES ('k', 1, [1, 2, 3])", CONSISTENCY.all)
@@ -168,7 +170,7 @@ describe("through a node that has not heard of the TRUNCATE yet", () => {
     return setting
   }
 
-  test("a write at a quorum is made anew, and stays", async () => {
+  test("a write at QUORUM is retried and survives", async () => {
     const setting = await behind(23, "t")
     const row = setting.cluster.client(3).query("INSERT INTO ks.t (k, c, v) VALUES ('k', 2, 'after')")
     const batch = setting.cluster
@@ -180,7 +182,7 @@ describe("through a node that has not heard of the TRUNCATE yet", () => {
     expect(await setting.rows()).toEqual([3, 3, 3, 3])
   })
 
-  test("a counter is read and added to once more", async () => {
+  test("a counter update reads the counter again, and so starts from zero", async () => {
     const setting = await behind(21, "counts")
     await setting.run("UPDATE ks.counts SET n = n + 2 WHERE k = 'k'", CONSISTENCY.quorum, 3)
     await setting.cluster.sleep(30_000)
@@ -188,7 +190,7 @@ describe("through a node that has not heard of the TRUNCATE yet", () => {
     expect(rows[0]?.[0]?.readBigInt64BE()).toBe(2n)
   })
 
-  test("an element of a list that is no more cannot be set", async () => {
+  test("an element of a truncated list cannot be set", async () => {
     const setting = await behind(22, "t")
     await expect(
       setting.run("UPDATE ks.t SET l[1] = 9 WHERE k = 'k' AND c = 1", CONSISTENCY.quorum, 3),

@@ -1,4 +1,5 @@
-// Many operations on one list: they see each other's effects, and share their reads.
+// Tests many operations on one list in a single statement or batch. They see each other's effects and share their
+// reads.
 import fc from "fast-check"
 import { beforeAll, expect, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"

@@ -1,8 +1,8 @@
-// A logged batch over several partitions takes effect everywhere or nowhere, whoever dies meanwhile.
+// Tests that a logged batch over several partitions is applied completely or not at all, whichever node dies meanwhile.
 //
-// Law 1: in the end a batch that was acknowledged is whole on every replica, and any other is whole or not there at all. Where
-//        messages are lost, or come too late for a node that was killed, a replica may lack rows for which nobody lives who
-//        could keep a hint; a read at ALL, which repairs it, is asked instead.
+// Law 1: in the end, an acknowledged batch is complete on every replica, and any other batch is either complete or
+// absent. If messages are lost or delayed, a replica may miss rows because the node that would have kept the hint was
+// killed. Such runs check with a read at ALL, which repairs the replica.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { testSchema } from "../../coordinator/testing.ts"
@@ -19,7 +19,7 @@ function batch(round: number): string {
   return `BEGIN BATCH ${KEYS.map((key) => `INSERT INTO ks.t (k, c, v) VALUES ('${key}', ${round}, 'x');`).join(" ")} APPLY BATCH`
 }
 
-/** Partitions that have a row of the round, as one node sees it. */
+/** Counts the partitions that have the given round's row, as read through one node. */
 async function found(
   cluster: Cluster,
   node: number,
@@ -44,7 +44,7 @@ async function logged(cluster: Cluster, nodes: readonly number[] = NODES): Promi
   return count
 }
 
-test("acknowledged, the batch is in the log no more", async () => {
+test("an acknowledged batch is removed from the batch log", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3) })
   await cluster.wait(cluster.client(1).query(batch(1)))
   await cluster.sleep(100)
@@ -52,7 +52,7 @@ test("acknowledged, the batch is in the log no more", async () => {
   expect(await logged(cluster)).toBe(0)
 })
 
-test.each([1, 3])("%i nodes: nobody walks through what finished batches have left", async (nodes) => {
+test.each([1, 3])("%i nodes: no node scans the tombstones of finished batches", async (nodes) => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes, schema: testSchema(nodes) })
   await cluster.sleep(15_000)
   const reads = cluster.running.map(({ store }) => vi.spyOn(store, "read"))
@@ -68,13 +68,14 @@ test.each([1, 3])("%i nodes: nobody walks through what finished batches have lef
 })
 
 test.each(["runs on", "starts again", "cannot read its batches once"])(
-  "a batch that came long after the start is finished by a keeper that %s",
+  "a batch logged long after startup is replayed by a batch log node that %s",
   async (what) => {
     const cluster = await SimulatedCluster.start({ seed: 1, nodes: 2, schema: testSchema(1), onError: () => undefined })
     await cluster.sleep(15_000)
     const { store } = cluster.node(2)
     const apply = store.apply.bind(store)
-    // The coordinator never hears that the batch is kept, and so writes nothing.
+    // Partition the network so that the coordinator never learns that the batch is logged, and therefore writes
+    // nothing.
     const applying = vi.spyOn(store, "apply").mockImplementation((...words) => {
       if (words[1] === "batch") cluster.partition([1], [2])
       return apply(...words)
@@ -87,7 +88,7 @@ test.each(["runs on", "starts again", "cannot read its batches once"])(
       cluster.kill(2)
       await cluster.restart(2)
     }
-    // Looks come to nothing while the replicas of some partitions are away.
+    // Replays cannot finish while the replicas of some partitions are unreachable.
     await cluster.sleep(30_000)
     expect(await logged(cluster, [2])).toBe(1)
     cluster.heal()
@@ -99,7 +100,7 @@ test.each(["runs on", "starts again", "cannot read its batches once"])(
 test.each([
   ["its row", 1],
   ["one of its mutations", 2],
-])("a node alone finishes a batch when the sync of %s has failed", async (_, failing) => {
+])("a single node replays a batch after the sync of %s has failed", async (_, failing) => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), onError: () => undefined })
   await cluster.sleep(15_000)
   const { store } = cluster.node(1)
@@ -115,7 +116,7 @@ test.each([
   expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
 })
 
-test("batches that cannot be finished are read by their ids, and others are served between them", async () => {
+test("batches that keep failing are read by id, and their replay yields to the event loop", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), onError: () => undefined })
   await cluster.sleep(15_000)
   const { store, process } = cluster.node(1)
@@ -135,7 +136,7 @@ test("batches that cannot be finished are read by their ids, and others are serv
   expect(writes.most).toBeLessThanOrEqual(16 * KEYS.length)
 })
 
-test("a clock that is set back during a batch leaves no row of it", async () => {
+test("a batch leaves the batch log even if the clock is set back meanwhile", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 3, schema: testSchema(3) })
   const { store } = cluster.node(2)
   const apply = store.apply.bind(store)
@@ -148,7 +149,7 @@ test("a clock that is set back during a batch leaves no row of it", async () => 
   expect(await logged(cluster)).toBe(0)
 })
 
-test.each(["is imported", "is never synced"])("a batch whose row %s is finished", async (what) => {
+test.each(["is imported", "is never synced"])("a batch whose batch log row %s is replayed", async (what) => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1) })
   await cluster.sleep(15_000)
   const { store, coordinator } = cluster.node(1)
@@ -166,7 +167,7 @@ test.each(["is imported", "is never synced"])("a batch whose row %s is finished"
   expect([await found(cluster, 1, 1), await logged(cluster, [1])]).toEqual([KEYS.length, 0])
 })
 
-test("too few replicas: nothing is written, now or later", async () => {
+test("with too few live replicas nothing is written, now or later", async () => {
   const cluster = await SimulatedCluster.start({ seed: 2, nodes: 3, schema: testSchema(3) })
   cluster.kill(2)
   cluster.kill(3)
@@ -181,7 +182,7 @@ test("too few replicas: nothing is written, now or later", async () => {
   expect(await found(cluster, 1, 1)).toBe(0)
 })
 
-test("nobody keeps it in time: the write type is BATCH_LOG", async () => {
+test("if no node logs the batch in time, the timeout has write type BATCH_LOG", async () => {
   const cluster = await SimulatedCluster.start({ seed: 3, nodes: 3, schema: testSchema(3) })
   cluster.partition([1], [2, 3])
   await expect(cluster.wait(cluster.client(1).query(batch(1)))).rejects.toMatchObject({

@@ -1,4 +1,5 @@
-// Roles live where the schema lives: no node that dies or loses its disk takes them along.
+// Tests roles and logins. Roles are stored in the metadata log with the schema, so they survive the death or disk loss
+// of any node.
 import { expect, test, vi } from "vitest"
 import { run as password } from "../../node/security/password-job.ts"
 import { OPEN, type SecuritySettings } from "../../node/settings/security-settings.ts"
@@ -45,7 +46,7 @@ async function ask(cluster: SimulatedCluster, node: number, statement: string, r
   return cluster.wait(client.query(statement))
 }
 
-test("three nodes make one superuser, and it may log in on each", async () => {
+test("three nodes create a single superuser, which can log in on each of them", async () => {
   const cluster = await start(1)
   for (const node of [1, 2, 3]) expect(await logIn(cluster, node, "cassandra", "first")).toBe("cassandra")
   await expect(logIn(cluster, 2, "cassandra", "cassandra")).rejects.toThrow(
@@ -53,7 +54,7 @@ test("three nodes make one superuser, and it may log in on each", async () => {
   )
 })
 
-test("a password that nobody gave is made up, and said once", async () => {
+test("if no superuser password is configured, one is generated and logged once", async () => {
   const said: string[] = []
   const cluster = await start(2, { superuserPassword: null }, (_, line) => said.push(line))
   expect(said).toHaveLength(1)
@@ -63,7 +64,7 @@ test("a password that nobody gave is made up, and said once", async () => {
 })
 
 test.each([1, 2, 3])(
-  "roles are there without node %i, and what changed meanwhile counts there when it is back",
+  "roles work while node %i is down, and it applies the changes it missed when it returns",
   async (gone) => {
     const cluster = await start(10 + gone)
     await ask(cluster, gone, "CREATE ROLE u WITH PASSWORD = 'old' AND LOGIN = true")
@@ -81,7 +82,7 @@ test.each([1, 2, 3])(
   },
 )
 
-test("two nodes that change roles at the same time lose nothing of either", async () => {
+test("concurrent role changes on different nodes are all kept", async () => {
   const cluster = await start(20)
   await cluster.wait(
     Promise.all(
@@ -97,7 +98,7 @@ test("two nodes that change roles at the same time lose nothing of either", asyn
   expect(cluster.node(1).metadata.current().roles.roles).toHaveLength(16)
 })
 
-test("what is revoked on one node is refused on all, also to statements prepared before, alone and in batches", async () => {
+test("a permission revoked on one node is denied on all, even to statements prepared earlier, alone and in batches", async () => {
   const cluster = await start(30, { hasPermissions: true })
   for (const statement of [
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -128,7 +129,7 @@ test("what is revoked on one node is refused on all, also to statements prepared
   }
 })
 
-test("a table made under the name of one that was dropped is nobody's but its maker's", async () => {
+test("a table that reuses the name of a dropped one is accessible only to its creator", async () => {
   const cluster = await start(31, { hasPermissions: true })
   for (const statement of [
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}",
@@ -148,7 +149,7 @@ test("a table made under the name of one that was dropped is nobody's but its ma
   }
 })
 
-test("who guesses passwords waits longer each time, many at once as well; other roles beside and the same role elsewhere do not", async () => {
+test("each password guess waits longer, even in parallel; other roles at that address and the same role elsewhere do not wait", async () => {
   const cluster = await start(40)
   const { clock } = cluster.simulation
   await ask(cluster, 1, "CREATE ROLE app WITH PASSWORD = 'own' AND LOGIN = true")
@@ -180,7 +181,7 @@ test("who guesses passwords waits longer each time, many at once as well; other 
   ).toHaveLength(100)
 })
 
-test("a password that bcrypt would shorten or confuse with others is refused; existing ones still log in", async () => {
+test("a password that bcrypt would truncate or confuse with others is rejected; existing ones still log in", async () => {
   const cluster = await start(50)
   const refusals = [
     ["é".repeat(37), "Password must not be longer than 72 bytes"],
@@ -202,7 +203,7 @@ test("the first superuser's password is checked as well", async () => {
   await expect(start(51, { superuserPassword: "a".repeat(73) })).rejects.toThrow("must not be longer than 72 bytes")
 })
 
-test("with logins and no cluster secret a node warns on loopback too, and of a secret that is not text", async () => {
+test("a node with logins warns if the cluster secret is missing, even on loopback, or is not valid text", async () => {
   const warningsWith = async (clusterSecret: string | null): Promise<unknown[]> => {
     const { parts } = (await start(52)).node(1)
     const warn = vi.fn()

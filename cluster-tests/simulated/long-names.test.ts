@@ -1,4 +1,4 @@
-// The native protocol gives a name 65,535 bytes. A longer one in a schema event must not end the node.
+// The native protocol limits a name to 65,535 bytes. A longer name in a schema event must not crash the node.
 import { expect, test } from "vitest"
 import { encodeSchemaChange } from "../../cql/protocol/result-schema-change.ts"
 import { ByteWriter } from "../../data/bytes.ts"
@@ -6,7 +6,7 @@ import { securedNode } from "./secured-node.ts"
 
 const NAME = "é".repeat(40_000)
 
-test("names of more than 65,535 bytes are refused", async () => {
+test("names of more than 65,535 bytes are rejected", async () => {
   const { ask, prepareWith } = await securedNode()
   await prepareWith("CREATE TYPE ks.p (a int)")
   for (const statement of [
@@ -26,7 +26,7 @@ test("names of more than 65,535 bytes are refused", async () => {
   }
 })
 
-test("an event about a long name that is stored already, or about a long signature, is sent cut", () => {
+test("an event for a long name that is already stored, or for a long signature, is sent truncated", () => {
   const out = new ByteWriter(64)
   const signature = { keyspace: "ks", name: NAME, argumentTypes: [NAME] }
   encodeSchemaChange(out, 4, { change: "DROPPED", target: "FUNCTION", ...signature })

@@ -1,4 +1,5 @@
-// A role without UNMASK and SELECT_MASKED learns nothing about masked values from what accompanies its rows.
+// Tests that a role without UNMASK and SELECT_MASKED learns nothing about masked columns through side channels: paging
+// states, write times, groups, tokens and traces.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { ClientResult } from "../../simulation/cluster/simulated-client.ts"
@@ -61,7 +62,7 @@ test("paging states show neither a masked key nor its length", async () => {
   }
 })
 
-test("a position of the client's own making is refused, because it would search the masked column", async () => {
+test("a forged paging state is rejected, because it could be used to search the masked column", async () => {
   const node = await start()
   const query = "SELECT id FROM ks.t WHERE g = 0"
   const plain = (await node.ask("cassandra", query, { pageSize: 1 })).pagingState
@@ -91,7 +92,7 @@ test("paging continues on other coordinators, after a restart and after a change
   expect(states.filter((state) => state.includes("@hidden")).length).toBe(0)
 })
 
-test("a query that pages through a rolling upgrade continues, and is sealed from the end of the upgrade", async () => {
+test("a query keeps paging through a rolling upgrade, and its paging states are encrypted once the upgrade ends", async () => {
   const node = await start(2)
   const { cluster } = node
   const { metadata } = cluster.node(1)
@@ -138,7 +139,7 @@ test("paging needs no metadata majority after an upgrade, even if no masked read
   expect(states.filter((state) => state.includes("@hidden"))).toEqual([])
 })
 
-test("writetime() and ttl() tell neither the elements of a masked collection nor their number", async () => {
+test("writetime() and ttl() reveal neither the elements of a masked collection nor their number", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
     "CREATE TYPE ks.pair (a int, b int)",
@@ -164,7 +165,7 @@ test("writetime() and ttl() tell neither the elements of a masked collection nor
   expect((await ask("u", "SELECT maxwritetime(s) FROM ks.c")).rows[0]![0]!.readBigInt64BE()).toBe(5n)
 })
 
-test("grouping by a function of a masked column is a search of it", async () => {
+test("grouping by a function of a masked column is rejected like a search of it", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasColumnMasks: true })
   await prepareWith(
     "CREATE TABLE ks.d (k int, born timestamp MASKED WITH DEFAULT, PRIMARY KEY (k, born))",

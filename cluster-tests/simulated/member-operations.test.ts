@@ -1,4 +1,5 @@
-// What an operator asks of a cluster's members besides joining and leaving (moves.test.ts).
+// Tests operator commands on cluster members, such as rebuild, assassinate, move and drain. Joining and leaving are in
+// moves.test.ts.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -25,7 +26,7 @@ test("rebuild brings back what a node has lost, in the table and its view", asyn
   )
 })
 
-test("a node that dies for good while it joins stands in the way until it is assassinated", async () => {
+test("a node that dies permanently while joining blocks cleanup until it is assassinated", async () => {
   const cluster = await start(2, 1)
   cluster.startNode(4).catch(() => undefined)
   await cluster.simulation.run(() => cluster.state.move !== null)
@@ -52,7 +53,7 @@ test("a node that dies for good while it joins stands in the way until it is ass
   expect((await cluster.wait(cluster.client(1).query("SELECT k FROM ks.t"))).rows).toHaveLength(ROWS)
 })
 
-test("a node with one token moves to another, with its rows, and drivers hear of it", async () => {
+test("a node with one token moves to another token without losing rows, and drivers are notified", async () => {
   const cluster = await startMembers({
     seed: 5,
     nodes: 3,
@@ -73,7 +74,7 @@ test("a node with one token moves to another, with its rows, and drivers hear of
   expect(events.mock.calls.flat()).toMatchObject([{ change: "MOVED_NODE", address: "10.0.0.2" }])
 })
 
-test("a node outside the ring coordinates, owns nothing and is missed by nobody, until it joins", async () => {
+test("a node outside the ring coordinates requests but owns nothing until it joins, and its death blocks nothing", async () => {
   const cluster = await startMembers({
     seed: 6,
     nodes: 2,
@@ -110,7 +111,7 @@ test("a node outside the ring coordinates, owns nothing and is missed by nobody,
   ])
 })
 
-test("a drained node serves no clients, has nothing in memory, and is drained once", async () => {
+test("a drained node serves no clients and has empty memtables, and a second drain does nothing", async () => {
   const cluster = await start(3, 3)
   await expect(operate(cluster, 3, "move", { token: "1" })).rejects.toThrow(
     "This node has more than one token and cannot be moved thusly.",

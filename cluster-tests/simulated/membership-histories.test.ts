@@ -1,9 +1,10 @@
-// Clients of all nodes while members join, move, leave, lose their disks and are replaced or removed, and the replication factor
-// changes; under kills, partitions, stalls and clock skew (membership-changes.ts).
+// Randomized test of membership changes (membership-changes.ts). Clients use all nodes while members join, move, leave,
+// lose their disks and are replaced or removed, and while the replication factor changes. Kills, partitions, stalls and
+// clock skew happen at the same time. The test checks three laws:
 //
-// 1. Registers and sets that are changed by conditional updates are linearizable, at whatever level they are committed.
-// 2. A scan at QUORUM finds every write that was acknowledged at QUORUM before it began, deletions among them.
-// 3. Every change ends. Then the view has the rows of its table.
+// 1. Registers and sets that are changed by conditional updates are linearizable, at any commit consistency level.
+// 2. A scan at QUORUM finds every write, including deletions, that was acknowledged at QUORUM before it began.
+// 3. Every membership change finishes, and afterwards the view has the same rows as its base table.
 import { expect } from "vitest"
 import {
   CONSISTENCY,
@@ -25,7 +26,7 @@ import { forSeeds } from "./seeds.ts"
 const KEYS = [0, 1, 2, 3, 4, 5]
 const ROWS = 30
 const PATIENCE_MS = 8000
-/** Of one client, so that histories stay short enough to be searched. */
+/** The maximum number of operations per client. It keeps the histories short enough for the linearizability check. */
 const MOST_TURNS = 80
 
 /** A register, and the set of all values that it has had, ascending. */
@@ -39,7 +40,10 @@ class Clients {
   readonly #cluster: SimulatedCluster
   readonly #random: Random
   readonly #known = new Map<number, number | null>()
-  /** By row: the last value that was acknowledged, and all that were tried since. Null: deleted. */
+  /**
+   * The values that a scan may find in each row: the last acknowledged one, and all attempted since. Null means
+   * deleted.
+   */
   readonly #allowed = Array.from({ length: ROWS }, (): (number | null)[] => [null])
   #value = 0
 
@@ -84,7 +88,7 @@ class Clients {
     return true
   }
 
-  /** REQUIRES: one at a time. */
+  /** Runs one non-conditional write or a scan. Calls must not overlap, because the model assumes a single writer. */
   async plain(): Promise<void> {
     const [k, stamp, kind] = [this.#random.below(ROWS), ++this.#value, this.#random.below(6)]
     if (kind === 0) return void (await this.scan())
@@ -111,7 +115,7 @@ class Clients {
     return this.#cluster.simulation.clock.monotonicMs()
   }
 
-  /** Null: no answer. */
+  /** Runs a statement on a random serving node. Returns the result, the error, or null if no response came in time. */
   async #ask(text: string, consistency: Consistency): Promise<ClientResult | RequestError | null> {
     const serving = this.#cluster.running.filter(({ parts }) => parts.isReady)
     if (serving.length === 0) return new RequestError(0, "no node serves clients")
@@ -168,7 +172,7 @@ forSeeds(
       for (const history of clients.histories)
         expect(whyNotLinearizable(history, { v: null, all: [] }), "law 1").toBeNull()
       expect(await cluster.wait(clients.scan())).toBe(true)
-      // Hints that are still under way change both.
+      // Wait for hints in flight, which would change the table and the view between the two reads.
       await cluster.sleep(3000)
       const { node } = pick(random, cluster.running)
       expect(await rowsOf(cluster, node, "by_v", CONSISTENCY.one), "law 3").toEqual(

@@ -1,8 +1,10 @@
-// Schema changes while nodes die, links are cut and everything is late. Whatever happens:
+// Tests schema changes through the metadata log while nodes die, links are cut and messages are delayed. Three laws
+// hold throughout:
 //
-// 1. What a client was told about a change never becomes false: made is made, refused is not made later either.
-// 2. In the end all nodes have one schema.
-// 3. A majority goes on changing the schema, whichever nodes are gone. A minority refuses at once, and serves data.
+// 1. The reported outcome of a change is final: a confirmed change stays applied, and a rejected one is never applied
+//    later.
+// 2. In the end all nodes have the same schema.
+// 3. Any majority can keep changing the schema. A minority rejects changes at once, but still serves data.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import type { Environment } from "../../simulation/cluster/environment.ts"
@@ -19,7 +21,7 @@ async function startThree(seed: number): Promise<SimulatedCluster> {
 }
 
 describe("three nodes", () => {
-  test.each([1, 2, 3])("go on without node %i, and it follows when it is back", async (gone) => {
+  test.each([1, 2, 3])("keep changing the schema without node %i, which catches up when it returns", async (gone) => {
     const cluster = await startThree(gone)
     cluster.kill(gone)
     for (const node of [1, 2, 3])
@@ -42,7 +44,7 @@ describe("three nodes", () => {
   })
 
   test.each([1, 2, 3, 4, 5, 6])(
-    "elect one at the first try when two canvass at once, over links that take 400 ms: seed %i",
+    "elect a leader at the first attempt when two start a pre-vote at once, over links that take 400 ms: seed %i",
     async (seed) => {
       const cluster = await startThree(seed)
       cluster.simulation.hub.conditions = { delayMinMs: 400, delayMaxMs: 400, dropRate: 0, duplicateRate: 0 }
@@ -52,14 +54,14 @@ describe("three nodes", () => {
     },
   )
 
-  test.each([1500, 4000])("find a new leader on disks that take %i ms for a vote", async (lagMs) => {
+  test.each([1500, 4000])("elect a new leader on disks that take %i ms to persist a vote", async (lagMs) => {
     const cluster = await startThree(lagMs)
     for (const node of [2, 3]) cluster.simulation.disk(node).syncLatencyMs = [lagMs, lagMs]
     cluster.kill(1)
     await cluster.simulation.run(() => cluster.running.some(({ metadata }) => metadata.isLeader), { maxMs: 300_000 })
   })
 
-  test("take one for a full voter that has missed more changes than the others keep, while its own log was long", async () => {
+  test("count a node as a full voter after it missed more changes than the others retain, even if its own log was long", async () => {
     const cluster = await startThree(20)
     const comment = (text: string): Promise<unknown> =>
       cluster.wait(cluster.client(1).query(`ALTER TABLE ks.t WITH comment = '${text}'`))
@@ -79,7 +81,7 @@ describe("three nodes", () => {
   })
 
   test.each([1, 2, 3])(
-    "node %i alone refuses a TRUNCATE within two seconds, serves data, and nothing happens later",
+    "node %i, when isolated, rejects DDL within two seconds, serves data, and applies nothing later",
     async (alone) => {
       const cluster = await startThree(10 + alone)
       await cluster.wait(
@@ -110,16 +112,19 @@ describe("three nodes", () => {
   )
 })
 
-/** One client that makes tables, and fills and empties one of its own. */
+/** A client that creates and drops tables, and that writes to and truncates a table of its own. */
 class Worker {
   readonly cluster: SimulatedCluster
   readonly node: number
-  /** Tables by name: whether they are there; null: nobody was told. */
+  /** Whether each table, by name, must exist. Null means that the outcome is unknown. */
   readonly tables = new Map<string, boolean | null>()
-  /** Rows of its own table: whether they are there; null: nobody was told. */
+  /** Whether each row of the client's own table must exist. Null means that the outcome is unknown. */
   readonly rows = new Map<number, boolean | null>()
   #next = 1
-  /** Rows written while a TRUNCATE had no answer, its node having died, with the epoch that they were written at: it may come after them. */
+  /**
+   * Maps each row that was written while a TRUNCATE had no response, because its coordinator died, to the epoch of the
+   * write. That TRUNCATE may still take effect after these rows.
+   */
   readonly besideTruncate = new Map<number, number>()
   #openTruncates = 0
 
@@ -132,7 +137,7 @@ class Worker {
     const { clock, random } = this.cluster.simulation
     while (clock.monotonicMs() < untilMs) {
       await clock.sleep(random.float() * 300)
-      // A process that is killed answers nobody, and its client goes on.
+      // A killed process never responds, so the client stops waiting and continues.
       if (!this.cluster.isRunning(this.node)) continue
       const process = this.cluster.node(this.node)
       let isDone = false
@@ -171,12 +176,15 @@ class Worker {
     this.#openTruncates++
     const truncated = await this.#told(`TRUNCATE ks.own${this.node}`)
     this.#openTruncates--
-    // A row of which nobody was told may still be on its way.
+    // A write with an unknown outcome may still be in flight, so its row stays unknown.
     for (const [id, isThere] of before)
       this.rows.set(id, truncated === null || isThere === null ? null : isThere && !truncated)
   }
 
-  /** True: made; false: refused, for good; null: neither is certain. */
+  /**
+   * Runs a statement. Returns true if it took effect, false if it was definitely rejected, and null if the outcome is
+   * unknown.
+   */
   async #told(text: string): Promise<boolean | null> {
     try {
       await this.cluster.client(this.node).query(text)
@@ -228,10 +236,10 @@ forSeeds(
     await environment.settle(cluster, 1000)
     await cluster.wait(Promise.all(working))
     await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
-    // Law 2.
+    // Law 2: all nodes have the same schema.
     for (const { metadata } of cluster.running)
       expect(metadata.current().schema.version).toBe(cluster.running[0]!.metadata.current().schema.version)
-    // Law 1.
+    // Law 1: every reported outcome still holds.
     const names = new Set(cluster.state.schema.keyspaces[0]!.tables.map(({ name }) => name))
     for (const { node, tables, rows, besideTruncate } of workers) {
       const { truncationEpoch } = cluster.table("ks", `own${node}`).descriptor

@@ -122,7 +122,7 @@ test.each(MOVEMENTS)("%s keeps every write, and leaves no stale copy and no snap
   }
 })
 
-test("abortbootstrap ends a joining node that is alive with a clear message", async () => {
+test("abortbootstrap stops a live joining node with a clear message", async () => {
   const cluster = await start(3, 2)
   hold(cluster)
   const joining = cluster.startNode(4).then(
@@ -144,7 +144,7 @@ test("abortbootstrap ends a joining node that is alive with a clear message", as
   await expect(operate(cluster, 1, "abortmovement")).rejects.toThrow("No range movement is in progress")
 })
 
-test("an aborted removal is not begun again, and the node can be replaced", async () => {
+test("an aborted removal is not restarted, and the node can be replaced", async () => {
   const cluster = await start(4, 3, (node) => (node === 5 ? { replace: "10.0.0.4" } : {}))
   await kill(cluster, 4)
   const release = hold(cluster)
@@ -160,7 +160,7 @@ test("an aborted removal is not begun again, and the node can be replaced", asyn
   expect(await rowsOf(cluster, 5, "t", CONSISTENCY.all)).toEqual(firstRows(ROWS))
 })
 
-test("a movement cannot be aborted once the new owners are read", async () => {
+test("a movement cannot be aborted once reads go to the new owners", async () => {
   const cluster = await start(3, 1)
   const release = hold(cluster, "switch")
   await operate(cluster, 3, "decommission")
@@ -172,7 +172,7 @@ test("a movement cannot be aborted once the new owners are read", async () => {
   await untilMembers(cluster, 2)
 })
 
-test("beside an older release, a decommission can be aborted and a replication change cannot", async () => {
+test("while an older release is a member, a decommission can be aborted but a replication change cannot", async () => {
   const cluster = await start(3, 1)
   hold(cluster)
   for (const { metadata } of cluster.running) {
@@ -189,7 +189,7 @@ test("beside an older release, a decommission can be aborted and a replication c
 })
 
 // Rows of a table with an index are streamed through the commit log, the others as SSTables.
-test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk is taken back, %s an index", async (index) => {
+test.each(["without", "with"])("an ALTER KEYSPACE that fills a disk can be reverted, %s an index", async (index) => {
   const cluster = await SimulatedCluster.start({
     seed: 1,
     nodes: 3,
@@ -316,7 +316,7 @@ test("a node that was down when its nodetool join was aborted cleans up before a
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.all)).toEqual([])
 })
 
-test("beside an older release, a node does not join during a cleanup", async () => {
+test("while an older release is a member, a node does not join during a cleanup", async () => {
   const cluster = await start(3, 1)
   const release = hold(cluster)
   await alter(cluster, 2)
@@ -481,13 +481,13 @@ test("decommission, cleanup and a second ALTER KEYSPACE wait for a movement in p
   expect(await rowsOf(cluster, 1, "t", CONSISTENCY.three)).toEqual(firstRows(ROWS))
 })
 
-test("a factor of 0 is refused", async () => {
+test("a replication factor of 0 is rejected", async () => {
   const cluster = await start(2, 2)
   await expect(alter(cluster, 0)).rejects.toThrow("Cannot alter keyspace ks: its data would be left with no replica")
   expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(ROWS))
 })
 
-test("cleanup after a lowered factor takes a snapshot first, and removes nothing without it", async () => {
+test("cleanup after lowering the replication factor takes a snapshot first, and removes nothing if that fails", async () => {
   const cluster = await start(3, 3, (node) => ({ autoSnapshot: node !== 3 }))
   await run(cluster, 1, "CREATE TABLE ks.scratch (k int PRIMARY KEY) WITH allow_auto_snapshot = false")
   await mark(cluster, 0, ROWS)

@@ -1,4 +1,4 @@
-// What a move of ownership could lose, bring back or wait for without end: one test for each way.
+// Tests the ways in which a range movement could lose data, resurrect data or hang. There is one test for each hazard.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { QUESTION } from "../../coordinator/views/scrub/scrub-messages.ts"
@@ -32,7 +32,7 @@ async function decommission(cluster: SimulatedCluster, node: number): Promise<vo
   cluster.kill(node)
 }
 
-test("a conditional update that is decided and not committed goes to the new owner", async () => {
+test("a conditional update that is decided but not committed reaches the new owner", async () => {
   const cluster = await start(3, 1, 0)
   const { coordinator } = cluster.node(1)
   const commits = vi.spyOn(coordinator, "write").mockImplementation((...call) => call[5].done(null))
@@ -70,7 +70,7 @@ test("a write that waits at the old owner when the move begins is copied", async
   expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(ROWS))
 })
 
-test("what only the leaving node has is handed over", async () => {
+test("rows that only the leaving node has are handed over", async () => {
   const cluster = await start(3, 2, 40, () => ({ tokensPerNode: 8 }))
   const { id } = cluster.table("ks", "t")
   for (const node of [1, 2]) await cluster.wait(cluster.node(node).store.truncate(id))
@@ -89,7 +89,7 @@ test("a replacement waits for a replica that is down: it may have the last copy 
   await untilMembers(cluster, 5)
 })
 
-test("two dead nodes are removed, though each is to copy from the other", async () => {
+test("two dead nodes can be removed, although each would be a streaming source for the other's removal", async () => {
   const cluster = await start(5, 3, ROWS)
   await kill(cluster, 4, 5)
   for (const host of ["10.0.0.4", "10.0.0.5"]) await operate(cluster, 1, "removenode", { host })
@@ -98,7 +98,7 @@ test("two dead nodes are removed, though each is to copy from the other", async 
   for (const node of [1, 2, 3]) expect(await rowsOf(cluster, node, "t", CONSISTENCY.one)).toEqual(firstRows(ROWS))
 })
 
-test("a node that dies while it leaves is replaced, and what others had copied does not stay with them", async () => {
+test("a node that dies while leaving is replaced, and the others drop the rows that they had streamed from it", async () => {
   const cluster = await start(4, 2, ROWS, (node) => (node === 5 ? { replace: "10.0.0.4" } : {}))
   const table = cluster.table("ks", "t")
   const before = await cluster.contents(1, table)
@@ -122,7 +122,7 @@ test("hints for a node that is removed go to the new owners", async () => {
   expect(await rowsOf(cluster, 1, "t")).toEqual(firstRows(ROWS))
 })
 
-test("an index that is made while its table is copied has all rows", async () => {
+test("an index created while its table is being streamed covers all rows", async () => {
   const cluster = await start(3, 1, ROWS)
   await run(cluster, 1, "DROP MATERIALIZED VIEW ks.by_v")
   const {
@@ -140,14 +140,14 @@ test("an index that is made while its table is copied has all rows", async () =>
   for (const k of KEYS) expect(await run(cluster, 1, `SELECT k FROM ks.t WHERE v = ${k}`)).toEqual([String(k)])
 })
 
-test("a scan that a whole move overtakes misses no row", async () => {
+test("a scan misses no row if a whole range movement completes while it runs", async () => {
   const cluster = await start(2, 1, 40)
   for (const {
     store,
     process: { clock },
   } of cluster.running) {
     const read = store.read.bind(store)
-    // The rows are found at once, and are late.
+    // The read finds its rows at once, but its response is delayed.
     const slow = vi
       .spyOn(store, "read")
       .mockImplementation((command, sink) => Promise.resolve(read(command, sink)).then(() => clock.sleep(5000)))
@@ -159,14 +159,14 @@ test("a scan that a whole move overtakes misses no row", async () => {
   expect((await cluster.wait(scan)).rows).toHaveLength(40)
 })
 
-test("a node leaves although it never ceases to owe views something", async () => {
+test("a node can leave even if it always has pending view updates", async () => {
   const cluster = await start(2, 1, ROWS)
   vi.spyOn(cluster.node(2).views, "pending", "get").mockReturnValue(1)
   await decommission(cluster, 2)
   expect(await rowsOf(cluster, 1, "by_v")).toEqual(firstRows(ROWS))
 })
 
-test.each([1, 2])("node %i of two leaves, and the other one votes", async (node) => {
+test.each([1, 2])("node %i of two leaves, and the other one can change the schema alone", async (node) => {
   const cluster = await start(2, 1, ROWS)
   await decommission(cluster, node)
   cluster.kill(3 - node)
@@ -175,7 +175,7 @@ test.each([1, 2])("node %i of two leaves, and the other one votes", async (node)
   expect(await rowsOf(cluster, 3 - node, "t")).toEqual(firstRows(ROWS))
 })
 
-test("a node that has left is not taken for a new one when it tells its addresses", async () => {
+test("a node that has left is not admitted as a new one when it announces its addresses", async () => {
   const cluster = await start(3, 1, ROWS)
   const {
     config,
@@ -187,7 +187,7 @@ test("a node that has left is not taken for a new one when it tells its addresse
   expect(cluster.state.nodes).toHaveLength(2)
 })
 
-test("a scrub of dirty ranges does not wait for a node that was removed while it was asked", async () => {
+test("a view scrub of dirty ranges does not wait for a node that was removed during the request", async () => {
   const cluster = await start(4, 2, ROWS)
   const { views, parts } = cluster.node(1)
   const { id } = cluster.table("ks", "by_v")

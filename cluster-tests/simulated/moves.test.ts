@@ -1,8 +1,10 @@
-// Nodes that come, go and take each other's place while clients read and write. Whatever happens:
+// Tests range movements: nodes join, leave and replace each other while clients read and write. Three laws hold
+// throughout:
 //
-// 1. A row whose write was acknowledged at QUORUM is found at QUORUM, all the time.
-// 2. A number that is raised by conditional updates counts each that was applied, and none twice.
-// 3. In the end every replica of a row has it, the view shows what the table has, and nobody has anything that it does not own.
+// 1. A row whose write was acknowledged at QUORUM is always found at QUORUM.
+// 2. A number that conditional updates increment counts each applied update exactly once.
+// 3. In the end every replica of a row has it, the view matches the base table, and no node stores data that it does
+//    not own.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -29,17 +31,20 @@ function simple(factor: number): string {
   return `{'class': 'SimpleStrategy', 'replication_factor': ${factor}}`
 }
 
-/** A cluster with a table of rows (id, v), a view by v and an index on v, and a client that goes on writing. */
+/**
+ * The test fixture: a cluster with a table of rows (id, v), a view by v and an index on v, and a client that keeps
+ * writing.
+ */
 class Town {
   readonly cluster: SimulatedCluster
   readonly replaced = new Map<number, string>()
-  /** What each row's v is, as far as anybody was told. */
+  /** The acknowledged value of `v` for each row. Rows whose last write has an unknown outcome are left out. */
   readonly written = new Map<number, number>()
   #raised = 0
   #uncertain = 0
   #next = 1
 
-  /** `place`: of each node; left out: each is on a rack of its own. */
+  /** `place` returns each node's data centre and rack. By default every node is on a rack of its own. */
   constructor(seed: number, place: (node: number) => Partial<NodeConfig> = () => ({})) {
     const configure = (node: number): Partial<NodeConfig> => ({
       replace: this.replaced.get(node) ?? "",
@@ -74,7 +79,7 @@ class Town {
     return this.cluster.wait(this.cluster.client(node).query(text))
   }
 
-  /** One more row, or another value for one. */
+  /** Inserts a new row or overwrites an existing one. */
   async write(node: number): Promise<void> {
     const number = this.#next++
     const id = number % 3 === 0 ? 1 + (number % ROWS) : number
@@ -85,17 +90,17 @@ class Town {
       this.written.set(id, number)
     } catch (error) {
       if (!(error instanceof RequestError)) throw error
-      // It may be there or not: nothing is expected of the row until it is written again.
+      // The write may or may not have been applied, so nothing is expected of the row until it is written again.
       if (before === undefined) return
     }
   }
 
-  /** Law 1, through one node, and the writes go on. */
+  /** Keeps writing and reading through one node for `ms` milliseconds, and checks law 1 on each read. */
   async live(node: number, ms: number): Promise<void> {
     const { clock, random } = this.cluster.simulation
     const untilMs = clock.monotonicMs() + ms
     while (clock.monotonicMs() < untilMs) {
-      // A process that is killed answers nobody.
+      // A killed process never responds, so stop waiting when the node dies.
       const process = this.cluster.isRunning(node) ? this.cluster.node(node) : null
       let isDone = process === null
       if (!isDone) void this.#turn(node).then(() => (isDone = true))
@@ -125,7 +130,10 @@ class Town {
       ).toEqual([expected])
   }
 
-  /** By a client that nobody waits for: it does not know what became of a request when its node dies. */
+  /**
+   * Increments the number with a conditional update. The update counts as uncertain until its response arrives, which
+   * never happens if the node dies.
+   */
   async #raise(node: number): Promise<void> {
     const client = this.cluster.client(node)
     this.#uncertain++
@@ -152,7 +160,7 @@ class Town {
     await this.cluster.simulation.run(isSettled, { maxMs: 600_000 })
   }
 
-  /** Laws 2 and 3. */
+  /** Waits for the cluster to settle, and checks laws 2 and 3. */
   async check(): Promise<void> {
     await this.settled()
     const {
@@ -213,7 +221,7 @@ class Town {
     }
   }
 
-  /** Whatever happens meanwhile. */
+  /** Makes the node leave the cluster, and retries through any faults until it has left. */
   async leave(node: number): Promise<void> {
     const { clock } = this.cluster.simulation
     for (;;) {
@@ -241,7 +249,7 @@ class Town {
   }
 }
 
-describe("under a client's load", () => {
+describe("under client load", () => {
   test("a node joins a cluster that holds data", async () => {
     const town = new Town(1)
     await town.begin(3, 2)
@@ -257,7 +265,7 @@ describe("under a client's load", () => {
     ])
   })
 
-  test("a node that dies while it joins goes on where it was", async () => {
+  test("a node that dies while joining resumes streaming where it stopped", async () => {
     const town = new Town(6)
     await town.begin(3, 2)
     const { cluster } = town
@@ -277,7 +285,7 @@ describe("under a client's load", () => {
     await town.check()
   })
 
-  test("a node leaves, and takes nothing with it", async () => {
+  test("a node leaves without any loss of data", async () => {
     const town = new Town(2)
     await town.begin(4, 2)
     const living = town.live(1, 6000)
@@ -315,7 +323,7 @@ describe("under a client's load", () => {
     await town.check()
   })
 
-  test("a keyspace gets more replicas, which have everything then", async () => {
+  test("the replication factor is raised, and the new replicas have all data", async () => {
     const town = new Town(5)
     await town.begin(4, 1)
     await town.ask(1, `ALTER KEYSPACE ks WITH replication = ${simple(3)}`)
@@ -325,19 +333,19 @@ describe("under a client's load", () => {
   })
 })
 
-test("a keyspace gets fewer replicas: the one that stays has what only the others had", async () => {
+test("the replication factor is lowered, and the remaining replica gets the rows that only the others had", async () => {
   const town = new Town(7)
   await town.begin(4, 3)
   await town.settled()
   const { cluster } = town
-  // As after a disk that has lost something: what a quorum has acknowledged is still with two of three.
+  // Simulate data loss on one disk. Two of the three replicas still have every acknowledged row.
   await cluster.wait(cluster.node(2).store.truncate(cluster.table("ks", "t").id))
   await town.ask(1, `ALTER KEYSPACE ks WITH replication = ${simple(1)}`)
   await cluster.wait(town.live(1, 1000))
   await town.check()
 })
 
-test("replication is not altered while a node joins, but after that", async () => {
+test("replication cannot be altered while a node joins, but can be afterwards", async () => {
   const town = new Town(8)
   await town.begin(3, 1)
   const { cluster } = town
@@ -372,7 +380,10 @@ test("a keyspace moves from one data centre to two, and then to the other one al
   }
 })
 
-/** Kills, cuts and starts, until the moves are done. */
+/**
+ * Randomly kills, isolates and restarts nodes, for at most eight steps or until the movements are done. Then heals the
+ * cluster.
+ */
 async function trouble({ cluster }: Town, machines: () => readonly number[], isDone: () => boolean): Promise<void> {
   const { simulation } = cluster
   const { random, hub, clock } = simulation
@@ -410,7 +421,7 @@ forSeeds("moves while nodes die and links are cut", "cluster-tests/simulated/mov
       const leaving =
         machines.length > 3 && random.below(2) === 0 ? (machines[2 + random.below(machines.length - 2)] as number) : 0
       if (leaving === 0) {
-        // Whoever has left does not come back with its old disk.
+        // Use a new node number, because a node that has left cannot return with its old disk.
         const joining = ++newest
         machines.push(joining)
         void cluster.startNode(joining)

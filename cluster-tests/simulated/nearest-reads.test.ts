@@ -1,5 +1,6 @@
-// ORDER BY … ANN OF from the packed vectors of one node or several, against a sort of all rows in JavaScript, with many equal similarities; while
-// rows are overwritten, deleted, expire, and the node flushes, compacts, truncates and starts again.
+// Tests vector search (ORDER BY … ANN OF) over the packed vectors of one node or several. The oracle is a sort of all
+// rows in JavaScript. Many rows have equal similarity. Meanwhile rows are overwritten, deleted and expire, and the node
+// flushes, compacts, truncates and restarts.
 import { expect, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -17,7 +18,7 @@ const DIMENSION = 3
 type Vector = readonly number[]
 type Below = (bound: number) => number
 
-/** Often the same: then more rows are equally near than are looked at. */
+/** Draws a random vector. One vector recurs often, so that more rows tie than the search takes as candidates. */
 const drawn = (below: Below): Vector =>
   below(3) === 0 ? [1, 1, 1] : Array.from({ length: DIMENSION }, () => below(7) - 3)
 const sum = (a: Vector, b: Vector, term: (x: number, y: number) => number): number =>
@@ -96,7 +97,7 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
     const wanted = drawn(below)
     if (dot(wanted, wanted) === 0) continue
     if (below(3) === 0) {
-      // Writes while vectors are packed or searched: they must be there for the next search.
+      // Write while vectors are being packed or searched. The next search must see these writes.
       const early = cluster.client(1).query(`SELECT k FROM app.t ORDER BY e ANN OF [${wanted.join()}] LIMIT 3`, {
         consistency: CONSISTENCY.one,
         pageSize: 0,
@@ -119,7 +120,8 @@ forSeeds("the nearest rows are those that a sort of all rows gives", FILE, 3, as
       `step ${step}`,
     ).toEqual(expected)
   }
-  // Otherwise all rows were named, and nothing is shown.
+  // Check that searches really excluded rows. If they had always returned every row as a candidate, the test would
+  // prove nothing.
   expect(packed).toBeGreaterThan(20)
 })
 
@@ -133,7 +135,8 @@ forSeeds(
       nodes: 3,
       schema: { keyspaces: [], nextTableId: 1000 },
       simulation: { bodies: { flush, compact } },
-      // A SELECT scans on if one command brings as many rows as it may, which the nearest rows never do in production.
+      // Keep the production value. A SELECT continues with a scan if a read command returns its maximum number of rows,
+      // which a vector search never does in production.
       sizes: { ...drawSizes(seed, "mixed"), selectCommandRows: DEFAULT_SIZES.selectCommandRows },
     })
     const random = cluster.simulation.random.child("statements")
@@ -183,7 +186,7 @@ forSeeds(
       .filter(([{ table }]) => table.name === "t")
       .map(([{ target }]) => target.kind)
     expect(new Set(kinds)).toEqual(new Set(["partition"]))
-    // What is written while there is no index is found with the next one.
+    // A row written while there is no index must be found by the next index.
     await query("DROP INDEX app.t_e_idx")
     await query("INSERT INTO app.t (k, e) VALUES (999, [5000, 0, 0])")
     await query(

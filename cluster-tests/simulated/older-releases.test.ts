@@ -64,7 +64,7 @@ test("the data directory is closed to older releases from then on, and not befor
   expect(formatVersion()).toBe(3)
 })
 
-test("a backup with such a view has a newer format, and is not restored beside an old node", async () => {
+test("a backup with such a view has a newer format, and is not restored while an older release is a member", async () => {
   const source = await ViewSession.start(0, { nodes: 1 }, 1)
   await source.createView()
   const schemaOf = (): SchemaDescriptor => source.cluster.node(1).metadata.current().schemaDescriptor

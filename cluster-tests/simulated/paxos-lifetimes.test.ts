@@ -1,4 +1,5 @@
-// Paxos state never brings back a row that a plain DELETE has removed, however it is copied, finished or sent again.
+// Tests the lifetime of Paxos state. It must never resurrect a row that a plain DELETE has removed, whether the state
+// is streamed, a proposal is finished late or a commit is resent.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { loadState, paxosTable } from "../../coordinator/paxos/paxos-table.ts"
@@ -50,7 +51,10 @@ async function found(cluster: SimulatedCluster, node: number, level: Consistency
   return rows
 }
 
-/** The nodes store steps of Paxos, but no write to the table, until the function returned is called. */
+/**
+ * Makes the nodes fail every write to the table, while they still store Paxos state. Also disables hints. Returns a
+ * function that lets writes succeed again.
+ */
 function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table = "t"): () => void {
   const { id } = cluster.table("ks", table)
   for (const { parts } of cluster.running) parts.hints.isEnabled = false
@@ -65,7 +69,10 @@ function failCommits(cluster: SimulatedCluster, nodes: readonly number[], table 
   return () => spies.forEach((spy) => spy.mockRestore())
 }
 
-/** The keys for which `INSERT ... IF NOT EXISTS` is applied. `values` has the columns of the table behind the key. */
+/**
+ * Runs `INSERT ... IF NOT EXISTS` for every key, and returns the keys for which it was applied. `values` fills the
+ * columns after the key.
+ */
 async function insertAll(
   cluster: SimulatedCluster,
   node: number,
@@ -127,7 +134,7 @@ test.each([
   expect([await found(cluster, 4, serial), await found(cluster, 1, all)]).toEqual([[], []])
 })
 
-test("a proposal that is finished days later expires when it would have", async () => {
+test("a proposal that is finished days later keeps its original expiry", async () => {
   const cluster = await start(3)
   const restore = failCommits(cluster, [1, 2, 3])
   await expect(run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (0, 1) IF NOT EXISTS")).rejects.toThrow("failed")
@@ -169,7 +176,7 @@ test("the hints of a proposal that is finished days later are as old as the prop
   expect([hints.pendingBytes(3), await found(cluster, 1, all, [0])]).toEqual([0, []])
 })
 
-test("a replica that missed commits older than gc_grace_seconds gets what they still mean", async () => {
+test("a replica that missed commits older than gc_grace_seconds gets those effects that are still current", async () => {
   const cluster = await start(3, 1000)
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 0)", all)
   const restore = failCommits(cluster, [2, 3])
@@ -179,7 +186,7 @@ test("a replica that missed commits older than gc_grace_seconds gets what they s
   await cluster.sleep(2000)
   restore()
   await run(cluster, 1, "DELETE FROM ks.t WHERE k = 2", all)
-  // No repair has run, so nothing but Paxos brings the commits to the others.
+  // No repair has run, so only Paxos can bring the commits to the other replicas.
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 0")
   await pass(cluster, 2000)
   await compact(cluster, [1, 2, 3])

@@ -1,5 +1,6 @@
-// What an acceptor knows lies in a row of system.paxos, written without reading it. Whatever the order of its mutations, what is
-// read back is what the pure acceptor (coordinator/paxos/acceptor.ts) would hold.
+// An acceptor's state is stored in a row of system.paxos, which is written without being read first. This test checks
+// that, in whatever order the mutations are applied, the state that is read back equals that of the pure acceptor
+// (coordinator/paxos/acceptor.ts).
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { type AcceptorState, NO_STATE, type Proposal, prepare, propose } from "../../coordinator/paxos/acceptor.ts"
@@ -26,7 +27,7 @@ function committed(state: AcceptorState, proposal: Proposal): AcceptorState {
   }
 }
 
-test("promises, acceptances and commits in any order", async () => {
+test("the stored state matches the pure acceptor after promises, acceptances and commits in any order", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: testSchema(1), inMemory: true })
   const { store, metadata } = cluster.node(1)
   const { schema } = metadata.current()
@@ -42,7 +43,7 @@ test("promises, acceptances and commits in any order", async () => {
       let state = NO_STATE
       for (const [kind, micros] of given) {
         const ballot = { micros, node: 1 }
-        // Earlier builds stored none.
+        // Earlier builds stored no lineage, so leave it empty for half of the proposals.
         const lineage = micros % 2 === 0 ? [micros, 0] : []
         const proposal: Proposal = {
           ballot,
@@ -67,7 +68,7 @@ test("promises, acceptances and commits in any order", async () => {
         )
       }
       expect(loadState(store, paxos, table, key, NOW_SECONDS, 0)).toEqual(state)
-      // Made before a TRUNCATE: the contents are void, the ballots still count.
+      // After a TRUNCATE at a later epoch, the proposals are discarded but their ballots still count.
       expect(loadState(store, paxos, table, key, NOW_SECONDS, 6)).toEqual({ ...state, accepted: null, committed: null })
     }),
     { numRuns: 200, seed: 3 },

@@ -1,5 +1,5 @@
-// Prepared statements over schema changes: what Cassandra forgets is forgotten on every node, and nobody reads or writes by
-// columns that are no longer there.
+// Tests prepared statements across schema changes. Every node evicts the same statements as Cassandra does, and no
+// client reads or writes with outdated column metadata.
 import { describe, expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { ERROR_CODE, RequestError } from "../../cql/errors.ts"
@@ -49,7 +49,10 @@ class Statement {
     this.#known = (await this.#cluster.wait(this.#client.prepare(this.#text))).prepared
     return this
   }
-  /** What this client would make of the rows: its own names, unless the answer brings others. Or "unprepared". */
+  /**
+   * Executes the statement and formats the rows as a driver would: with its cached column names, unless the response
+   * brings new ones. Returns "unprepared" if the node demands a new PREPARE.
+   */
   async execute(options: ClientOptions = {}): Promise<string> {
     const { version } = this.#client.state
     const resultMetadataId = version < 5 ? null : (this.#known?.resultMetadata?.id.toString("latin1") ?? null)
@@ -93,7 +96,10 @@ const STATEMENTS = {
   f: "SELECT app.f(b) FROM app.u",
 }
 
-/** As Cassandra 5.0.6 does for each: the letters of the statements above that it forgets; and what brings the old state back for the next. */
+/**
+ * Each entry has a schema change, the letters of the STATEMENTS that Cassandra 5.0.6 evicts for it, and optionally a
+ * statement that restores the schema for the next entry.
+ */
 const CHANGES: readonly (readonly [change: string, forgotten: string, undo?: string])[] = [
   ["ALTER TABLE app.t ADD aa int", "tiv"],
   ["ALTER TABLE app.t RENAME id TO id2", "tiv", "ALTER TABLE app.t RENAME id2 TO id"],
@@ -124,7 +130,7 @@ const CHANGES: readonly (readonly [change: string, forgotten: string, undo?: str
   ["DROP KEYSPACE app", "tivuf"],
 ]
 
-test("a schema change forgets on every node what Cassandra forgets, and nothing else", async () => {
+test("a schema change evicts on every node exactly the statements that Cassandra evicts", async () => {
   const cluster = await started(1)
   const clients = NODES.map((node) => cluster.client(node))
   for (const [change, forgotten, undo] of CHANGES) {
@@ -156,7 +162,7 @@ function clientOf(cluster: SimulatedCluster, version: number): SimulatedClient {
 }
 
 describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
-  test("read by the columns that there are, also when another client has prepared the statement again", async () => {
+  test("read the current columns, even when another client has prepared the statement again", async () => {
     const cluster = await started(2)
     const [first, second] = [
       await new Statement(cluster, clientOf(cluster, version), SELECT).prepare(),
@@ -169,7 +175,8 @@ describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
     const { id } = first
     expect((await first.prepare()).id).toEqual(id)
     expect(await first.execute(byId)).toBe(NEW)
-    // It says which columns it knows, or can not know.
+    // A v5 client sends the id of its result metadata and gets the new columns. An older client cannot, so it must
+    // prepare again.
     expect(await second.execute(byId)).toBe(version === 5 ? NEW : "unprepared")
     expect(await second.execute({ ...byId, skipMetadata: false })).toBe(NEW)
     expect(await second.execute(byId)).toBe(version === 5 ? NEW : "unprepared")
@@ -178,7 +185,7 @@ describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
     expect(await first.execute(byId)).toBe(NEW)
   })
 
-  test("do not write values of types that the columns had", async () => {
+  test("do not write values with the columns' former types", async () => {
     const cluster = await started(3)
     const insert = "INSERT INTO app.u (id, b) VALUES (?, ?)"
     const [first, second] = [
@@ -198,7 +205,7 @@ describe.each([3, 4, 5])("clients of protocol v%i", (version) => {
   })
 })
 
-test("who prepares again learns nothing new when only options have changed, and nobody else has to", async () => {
+test("when only table options have changed, one client's new PREPARE is enough for all clients", async () => {
   const cluster = await started(4)
   const [first, second] = [
     await new Statement(cluster, cluster.client(1), SELECT).prepare(),
@@ -210,7 +217,7 @@ test("who prepares again learns nothing new when only options have changed, and 
   expect(await second.execute({ values: [ONE] })).toBe(OLD)
 })
 
-test("a client that prepares on one connection and executes on another is believed after a while", async () => {
+test("a client that prepares on one connection and executes on another is trusted after a while", async () => {
   const cluster = await started(5)
   const old = await new Statement(cluster, cluster.client(1), SELECT).prepare()
   await cluster.wait(cluster.client(2).query("ALTER TABLE app.t ADD aa int"))
@@ -222,7 +229,7 @@ test("a client that prepares on one connection and executes on another is believ
     await expect(elsewhere()).rejects.toMatchObject({ code: ERROR_CODE.unprepared })
   await cluster.sleep(10_001)
   expect((await elsewhere()).rows).toHaveLength(1)
-  // Each connection by itself.
+  // The wait applies to each connection separately.
   expect(await old.execute({ values: [ONE] })).toBe("unprepared")
   await cluster.wait(cluster.client(2).query("ALTER TABLE app.t ADD ab int"))
   await again.prepare()

@@ -1,11 +1,12 @@
-// Clients write, delete and read while links fall away, lose and repeat messages, and processes are killed.
+// Randomized test in which clients write, delete and read while links are cut, messages are dropped and duplicated, and
+// processes are killed. Three of four seeds run the real storage engine on simulated disks; the others use the
+// in-memory store.
 //
-// Three of four seeds run on the engine over simulated disks, the others on the store in memory.
-//
-// Law 1: a read at QUORUM sees, of each row, at least the last write that was acknowledged at QUORUM or ALL before the read
-//        began (quorums overlap; blocking read repair).
-// Law 2: when all is well again, a read at ALL sees every write that was acknowledged at ONE or more: a kill loses nothing.
-// Law 3: after that read all replicas are equal, byte for byte (hints and read repair).
+// - Law 1: a read at QUORUM sees, for each row, at least the last write that was acknowledged at QUORUM or ALL before
+//   the read began. This relies on overlapping quorums and blocking read repair.
+// - Law 2: after the faults end, a read at ALL sees every write that was acknowledged at ONE or above. A kill loses
+//   nothing.
+// - Law 3: after that read, hints and read repair have made all replicas equal, byte for byte.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -26,7 +27,7 @@ const CLUSTERINGS = 4
 const RUN_MS = 40_000
 const PATIENCE_MS = 15_000
 
-/** For each row (and partition, whose name ends in a slash) the newest timestamp of anything in it. */
+/** Collects the newest timestamp of each row, keyed "key/clustering", and of each partition deletion, keyed "key/". */
 class Newest implements RowSink {
   readonly timestamps = new Map<string, number>()
   #key = ""
@@ -45,7 +46,7 @@ class Newest implements RowSink {
   }
   partitionEnd(): void {}
 
-  /** A partition's deletion counts for its rows. */
+  /** Returns the newest timestamp of a row, taking its partition's deletion into account. */
   of(place: string): number {
     const partition = place.slice(0, place.indexOf("/") + 1)
     return Math.max(this.timestamps.get(place) ?? 0, this.timestamps.get(partition) ?? 0)
@@ -59,7 +60,10 @@ class Run {
   readonly cluster: SimulatedCluster
   readonly #environment: Environment
   readonly #random: Random
-  /** By place: newest timestamp acknowledged at a quorum, and at all. */
+  /**
+   * The newest timestamp acknowledged at QUORUM or ALL, for each row or partition. `any` holds the same for every
+   * consistency level.
+   */
   readonly quorum = new Map<string, number>()
   readonly any = new Map<string, number>()
   writes = 0
@@ -142,7 +146,7 @@ class Run {
     return Math.floor(this.cluster.simulation.clock.nowMicros() / 1e6)
   }
 
-  /** False when the request failed, or its coordinator died with it. */
+  /** Returns false if the request failed or got no response in time, for example because its coordinator died. */
   async #succeeds(request: Promise<void>): Promise<boolean> {
     const { clock } = this.cluster.simulation
     const outcome = request.then(
@@ -177,7 +181,7 @@ class Run {
           break
         case 4:
           if (!this.cluster.isRunning(node)) break
-          // Where acknowledgements wait for the disk, a loss of power takes nothing either.
+          // In sync modes where acknowledgements wait for the disk, a power loss must not lose writes either.
           if (this.#environment.knobs.sync !== "periodic" && random.below(2) === 0) this.cluster.powerLoss(node)
           else this.cluster.kill(node)
           await clock.sleep(random.float() * 3000)

@@ -6,7 +6,10 @@ import { JOBS, run } from "./members.ts"
 
 const DAY_SECONDS = 86_400
 const KEYS = 40
-/** The schedule looks once a minute, and a repair that fails takes some seconds. */
+/**
+ * Long enough for a round of scheduled repair: the schedule checks once a minute, and a repair that fails takes some
+ * seconds.
+ */
 const ROUND_MS = 130_000
 
 async function start(): Promise<SimulatedCluster> {
@@ -21,7 +24,7 @@ async function start(): Promise<SimulatedCluster> {
   await run(cluster, 1, "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await run(cluster, 1, "CREATE TABLE ks.t (k int PRIMARY KEY, pad text)")
   await run(cluster, 1, "CREATE TABLE ks.filler (k int PRIMARY KEY, pad text) WITH gc_grace_seconds = 0")
-  // So large that the differences take several pages.
+  // The rows are large enough that the differences between replicas take several pages.
   const pad = "x".repeat(100_000)
   for (let k = 0; k < KEYS; k++) {
     await run(cluster, 1, `INSERT INTO ks.t (k, pad) VALUES (${k}, '${pad}')`, CONSISTENCY.all)
@@ -34,7 +37,7 @@ async function passDays(cluster: SimulatedCluster, days: number): Promise<void> 
   await cluster.sleep(ROUND_MS)
 }
 
-/** Only `node` gets the deletions, and their hints are lost. */
+/** Deletes all rows on `node` only. The hints for the other replicas are lost. */
 async function deleteOnlyOn(cluster: SimulatedCluster, node: number): Promise<void> {
   const hints = vi.spyOn(cluster.node(node).hints, "add").mockReturnValue(false)
   cluster.partition(
@@ -51,7 +54,10 @@ async function localRows(cluster: SimulatedCluster, node: number): Promise<numbe
   return (await run(cluster, node, "SELECT k FROM ks.t", CONSISTENCY.one)).length
 }
 
-/** For each running node: seconds since the repair that permits purging. Infinity: there was none. */
+/**
+ * Returns, for each running node, the seconds since the last repair that permits purging tombstones, or Infinity if
+ * there was none.
+ */
 function repairAges(cluster: SimulatedCluster): number[] {
   const nowSeconds = cluster.simulation.clock.nowMicros() / 1e6
   return cluster.running.map(({ parts }) => {
@@ -102,7 +108,7 @@ test("the other replicas repair each other while one has a full disk", async () 
   const cluster = await start()
   await passDays(cluster, 1)
   cluster.simulation.disk(3).capacityBytes = 0
-  // These use up the room that the commit log has allocated.
+  // Use up the space that the commit log has already allocated.
   for (const size of [60_000, 1000, 10]) {
     const pad = "x".repeat(size)
     for (let k = 0; k < 100; k++) await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${pad}')`)

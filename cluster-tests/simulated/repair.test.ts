@@ -1,9 +1,10 @@
-// Replicas that have lost hints, messages and a whole disk are made the same by a repair. Of each seed's history:
+// Randomized test of anti-entropy repair, on replicas that have lost hints, messages or all data of a table. Each
+// seed's history must satisfy these laws:
 //
-// Law 1: after a repair every replica of a partition has what all of them knew together before it, and no more.
-// Law 2: a second repair sends nothing: also when replicas have purged at different times since.
-// Law 3: a view shows what its table has, though nobody has read either.
-// Law 4: what a TRUNCATE has removed in the middle of a repair does not come back by it.
+// - Law 1: after a repair, every replica of a partition has exactly the merged data that the replicas had before it.
+// - Law 2: a second repair sends nothing, even if replicas have purged tombstones at different times since.
+// - Law 3: a view matches its base table without the help of read repair.
+// - Law 4: a repair does not resurrect rows that a concurrent TRUNCATE has removed.
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -33,7 +34,7 @@ const SCHEMA = [
   "CREATE TABLE ks.counts (k int PRIMARY KEY, n counter)",
 ]
 
-/** A statement about few rows, so that they meet. */
+/** Returns a random write. There are few distinct rows, so that writes often collide. */
 function statement(random: Random, number: number): string {
   const [k, c] = [random.below(KEYS), random.below(ROWS)]
   const row = `k = ${k} AND c = ${c}${random.below(4) === 0 ? ".0" : ""}`
@@ -62,6 +63,7 @@ function statement(random: Random, number: number): string {
   }
 }
 
+/** The test fixture: a cluster, and the writes, faults and repairs that the tests apply to it. */
 class Town {
   readonly cluster: SimulatedCluster
   readonly #environment: Environment
@@ -101,7 +103,7 @@ class Town {
     }
   }
 
-  /** The node dies, and what it kept for others goes with it. */
+  /** Kills the node, deletes the hints that it stored for other nodes, and restarts it. */
   async forgetHints(node: number): Promise<void> {
     this.cluster.kill(node)
     const disk = this.cluster.simulation.disk(node)
@@ -110,7 +112,7 @@ class Town {
     await this.cluster.restart(node)
   }
 
-  /** By replica, everything that it has of the table. */
+  /** Returns everything that each node stores of the table, by node number. */
   async contents(table: TableSchema): Promise<Map<number, ResponsePartition[]>> {
     const found = new Map<number, ResponsePartition[]>()
     for (const { node, store } of this.cluster.running) {
@@ -122,7 +124,7 @@ class Town {
     return found
   }
 
-  /** Every node repairs the ranges of which it is the first replica; returns the number of mutations that took. */
+  /** Repairs every node's primary ranges, and returns the number of mutations that the repairs sent. */
   async repair(): Promise<number> {
     let mutations = 0
     for (const {
@@ -138,7 +140,7 @@ class Town {
     return mutations
   }
 
-  /** The node comes back with a disk that has nothing of the table any more. */
+  /** Removes all of ks.t from the node's disk, and restarts the node. */
   async loseTable(node: number): Promise<void> {
     const { cluster } = this
     await cluster.simulation.run(() => cluster.running.every(({ views }) => views.pending === 0), { maxMs: 120_000 })
@@ -148,7 +150,7 @@ class Town {
     await cluster.simulation.run(() => cluster.isWhole, { maxMs: 60_000 })
   }
 
-  /** A repair during which nodes die, or the table is truncated. */
+  /** Runs a repair during which either nodes are killed or the table is truncated. */
   async repairAmongFaults(isTruncated = false): Promise<void> {
     const { cluster, random } = this
     const { nodes } = this.#environment
@@ -170,11 +172,11 @@ class Town {
       cluster.kill(node)
       await cluster.restart(node)
     }
-    // The process that began it may be gone.
+    // The process that started the repair may have been killed, so do not wait for it forever.
     await cluster.wait(Promise.race([outcome, cluster.simulation.clock.sleep(20_000)]))
   }
 
-  /** Flushes and purges on some nodes. */
+  /** Flushes and compacts, and so purges tombstones, on the nodes that `isHere` selects. */
   async purgeHere(isHere: (node: number) => boolean): Promise<void> {
     const tables = [...TABLES, "by_a"].map((name) => this.cluster.table("ks", name).id)
     for (const { node, store } of this.cluster.running)
@@ -186,7 +188,7 @@ function hex(bytes: Uint8Array | null): string {
   return bytes === null ? "" : Buffer.from(bytes).toString("hex")
 }
 
-/** What a reader sees of partitions at a second, by partition. */
+/** Returns the rows that a client would see at the time `atSeconds`, as text for each partition key. */
 function visible(partitions: readonly ResponsePartition[], atSeconds: number): Map<string, string> {
   const found = new Map<string, string>()
   for (const { key, rows } of partitions) {
@@ -245,7 +247,8 @@ async function expectViewRight({ cluster }: Town): Promise<void> {
         .client(node)
         .query(`SELECT k, c, a, b FROM ks.${table}`, { consistency: CONSISTENCY.one, pageSize: 10_000 }),
     )
-    // 1 and 1.0 are one row. Which is shown, the newest cell says, and the view does not have all of them.
+    // 1 and 1.0 are the same row. The newest cell decides which form is shown, and the view does not have all cells, so
+    // compare by value.
     const plain = (value: Buffer): string => String(value.readInt8(4) / 10 ** value.readInt32BE(0))
     return rows
       .filter(([, , a]) => a !== null)
@@ -264,7 +267,10 @@ async function allContents(town: Town, cluster: SimulatedCluster): Promise<Await
   return contents
 }
 
-/** However little there is. Their digests are compared with those that the others make by a walk. */
+/**
+ * Makes even nodes compute repair digests in background jobs, however small the table is. The tests then compare those
+ * digests with the ones that odd nodes compute by reading the rows in place.
+ */
 const evenNodesHashInJobs: NonNullable<ClusterOptions["ports"]> = (ports, { node }) => {
   return node % 2 === 1
     ? ports
@@ -279,7 +285,7 @@ forSeeds(
   "cluster-tests/simulated/repair.test.ts",
   3,
   async (_seed, environment) => {
-    // With scheduled repairs no replica would purge before it is repaired.
+    // Turn off scheduled repair. With it, no replica would purge tombstones before it is repaired.
     const configure = () => ({ autoRepair: false })
     const cluster = await environment.start({
       simulation: JOBS,
@@ -339,10 +345,11 @@ forSeeds(
     environment.begin(cluster)
     await town.write(WRITES / 2)
     for (const node of environment.nodes) await town.forgetHints(node)
-    // What is in hints alone comes now.
+    // Give the writes that exist only as hints time to arrive.
     await environment.settle(cluster, 20_000)
     const before = await allContents(town, cluster)
-    // Not before the others have all that the node has: its view would speak of rows that nobody knows.
+    // Lose the table only in the second pass, once the other replicas have all of this node's rows. Otherwise the view
+    // would keep entries for rows that no replica has.
     for (const isLost of [false, true]) {
       if (isLost) await town.loseTable(1)
       await cluster.sleep(60_000)
@@ -350,7 +357,8 @@ forSeeds(
       await expectViewRight(town)
     }
 
-    // What the last repair wrote is compared once more. Then nobody has written, and nothing is read.
+    // The ranges that the last repair wrote to are compared once more. After that there are no new writes, so no repair
+    // should run.
     await cluster.sleep(60_000)
     let runs = 0
     for (const {

@@ -1,4 +1,5 @@
-// ALTER KEYSPACE raises a replication factor: the new replicas lack what was written before, and nobody may notice.
+// Tests raising a replication factor with ALTER KEYSPACE. The new replicas start without the earlier writes, and
+// clients must never notice.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, UnavailableError } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -61,7 +62,7 @@ test.each([
   }
 })
 
-test("writes since then are on the new replicas too, conditional updates see what was there, and going back loses nothing", async () => {
+test("later writes reach the new replicas, conditional updates see the earlier rows, and lowering the factor again loses nothing", async () => {
   const { cluster, run, found } = await start(5, 1)
   await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)
   for (let k = 0; k < ROWS; k++) {
@@ -82,7 +83,7 @@ test("writes since then are on the new replicas too, conditional updates see wha
 })
 
 test.each(["before", "after"])(
-  "rows that were deleted while a node was no replica stay away when it is one again: a view made %s that",
+  "rows deleted while a node was not a replica do not reappear when it becomes one again: a view created %s that",
   async (when) => {
     const { cluster, run } = await start(8, 3)
     const makeView = (): Promise<ClientResult> =>
@@ -101,14 +102,14 @@ test.each(["before", "after"])(
       return found
     }
     expect(await rows()).toEqual([0, 0, 0])
-    // What a new replica would tell of this row has the value of before.
+    // If a new replica still had the deleted row, this update would make it send the old value of `v` to the view.
     for (let k = 0; k < ROWS; k++) await run(`UPDATE ks.t SET a = 7 WHERE k = ${k}`)
     await cluster.sleep(5000)
     expect(await rows()).toEqual([ROWS, ROWS, 0])
   },
 )
 
-test("a new replica that is down stops no write; the old one does, since it is read", async () => {
+test("writes succeed while a new replica is down, but not while the old one is, since it still serves reads", async () => {
   const { cluster, run } = await start(6, 1)
   await run(`ALTER KEYSPACE ks WITH replication = ${options(3)}`)
   cluster.kill(4)
@@ -121,7 +122,7 @@ test("a new replica that is down stops no write; the old one does, since it is r
   for (const error of refused) expect(error).toBeInstanceOf(UnavailableError)
 })
 
-test("a keyspace without tables, or without more nodes, has its new factor at once", async () => {
+test("a new replication factor takes effect at once if there is nothing to stream", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 7,
     nodes: 1,

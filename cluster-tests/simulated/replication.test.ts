@@ -1,4 +1,4 @@
-// Three nodes under one seed: what a client was told holds through partitions and kills.
+// Tests basic replication on three nodes: acknowledged writes survive partitions and kills.
 import { describe, expect, test } from "vitest"
 import {
   CONSISTENCY,
@@ -16,7 +16,9 @@ import { Buffer } from "../../runtime/pure.ts"
 import { SimulatedCluster, wholeTable } from "../../simulation/cluster/cluster.ts"
 import { RowTexts, deleteRow, insert, testSchema } from "../../coordinator/testing.ts"
 
-/** The engine on simulated disks; it and the store in memory take turns by seed. */
+/**
+ * Starts three nodes. Odd seeds use the real storage engine on simulated disks, and even seeds use the in-memory store.
+ */
 function start(seed: number): Promise<SimulatedCluster> {
   return SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: seed % 2 === 0 })
 }
@@ -58,7 +60,7 @@ describe("three nodes", () => {
     }
   })
 
-  test("many writes at once, from two nodes: each has its acknowledgement from everybody", async () => {
+  test("many concurrent writes from two coordinators are each acknowledged by all replicas", async () => {
     const cluster = await start(5)
     const writes = Array.from({ length: 200 }, (_, index) =>
       cluster.startWrite((index % 2) + 1, insert(`k${index}`, 1, "v", 1), CONSISTENCY.all),
@@ -67,7 +69,7 @@ describe("three nodes", () => {
     expect(await rows(cluster, 3, wholeTable(cluster.table("ks", "t")), CONSISTENCY.one)).toHaveLength(200)
   })
 
-  test("a node that is cut off misses writes, gets them as hints when healed", async () => {
+  test("a partitioned node misses writes, and gets them as hints when the network heals", async () => {
     const cluster = await start(2)
     cluster.partition([1], [2, 3])
     await cluster.sleep(5000)
@@ -83,7 +85,7 @@ describe("three nodes", () => {
       expect(await rows(cluster, node, partition(cluster, "k"), CONSISTENCY.one)).toEqual(["k/1=new", "k/2=one"])
   })
 
-  test("before the cut is noticed a write times out with what was received, and becomes a hint", async () => {
+  test("before a partition is detected, a write times out with the count of acknowledgements, and is hinted", async () => {
     const cluster = await start(3)
     cluster.partition([1], [2, 3])
     await expect(cluster.write(1, insert("k", 1, "v", 10), CONSISTENCY.quorum)).rejects.toEqual(
@@ -136,7 +138,7 @@ describe("three nodes", () => {
   })
 })
 
-describe("reads that find replicas different", () => {
+describe("reads that find a digest mismatch", () => {
   async function diverged(seed: number): Promise<SimulatedCluster> {
     const cluster = await start(seed)
     const keys = [1, 2, 3, 4, 5, 6]
@@ -144,12 +146,12 @@ describe("reads that find replicas different", () => {
       await cluster.write(1, insert("k", clustering, `v${clustering}`, 10), CONSISTENCY.all)
     return cluster
   }
-  /** Applied by one node alone, as if the others had lost it. */
+  /** Applies a mutation on one node only, as if the other replicas had lost it. */
   function only(cluster: SimulatedCluster, node: number, mutation: Buffer): void {
     void cluster.node(node).store.apply(mutation, "client", null)
   }
 
-  test("the newest version wins and the others are repaired before the answer", async () => {
+  test("the newest version wins, and the other replicas are repaired before the response", async () => {
     const cluster = await diverged(10)
     only(cluster, 1, insert("k", 2, "newest", 20))
     only(cluster, 2, insert("k", 7, "only on two", 20))
@@ -172,7 +174,7 @@ describe("reads that find replicas different", () => {
     ])
   })
 
-  test("nor do they shorten what is read of each partition of a range", async () => {
+  test("rows that one replica deleted do not count against the per-partition limit of a range read", async () => {
     const cluster = await diverged(12)
     for (const clustering of [1, 2, 3, 4])
       await cluster.write(1, insert("other", clustering, `w${clustering}`, 10), CONSISTENCY.all)
@@ -188,8 +190,8 @@ describe("reads that find replicas different", () => {
   })
 })
 
-describe("numbers in errors", () => {
-  /** The node's disk refuses from now on. */
+describe("replica counts in errors", () => {
+  /** Makes every later read and write on these nodes fail with a disk error. */
   function fail(cluster: SimulatedCluster, ...nodes: number[]): void {
     for (const node of nodes) {
       const store = cluster.node(node).store as { read: unknown; apply: unknown }
@@ -200,7 +202,7 @@ describe("numbers in errors", () => {
   }
   const failures = (...nodes: number[]) => nodes.map((node) => ({ address: `10.0.0.${node}`, code: 0 }))
 
-  test("a read that times out counts its answers, and says whether one had the data", async () => {
+  test("a read timeout reports the number of responses, and whether one had the data", async () => {
     const cluster = await start(20)
     cluster.partition([1], [2, 3])
     await expect(rows(cluster, 1, partition(cluster, "k"), CONSISTENCY.quorum)).rejects.toEqual(
@@ -210,14 +212,14 @@ describe("numbers in errors", () => {
       new UnavailableError(CONSISTENCY.all, 3, 1),
     )
   })
-  test("a replica that fails is replaced by a spare one", async () => {
+  test("a read falls back to another replica when one fails", async () => {
     const cluster = await start(21)
     await cluster.write(1, insert("k", 1, "v", 10), CONSISTENCY.all)
     fail(cluster, 2)
     expect(await rows(cluster, 1, partition(cluster, "k"), CONSISTENCY.quorum)).toEqual(["k/1=v"])
     expect(await rows(cluster, 2, partition(cluster, "k"), CONSISTENCY.quorum)).toEqual(["k/1=v"])
   })
-  test("a read that fails names the replicas that did", async () => {
+  test("a read failure names the replicas that failed", async () => {
     const cluster = await start(22)
     fail(cluster, 2, 3)
     const error: unknown = await rows(cluster, 1, partition(cluster, "k"), CONSISTENCY.quorum).catch(
@@ -235,7 +237,7 @@ describe("numbers in errors", () => {
       new ReadFailureError(CONSISTENCY.one, 0, 1, failures(2), false),
     )
   })
-  test("a write fails as soon as it cannot succeed, and waits for nobody", async () => {
+  test("a write fails as soon as it cannot succeed, without waiting for the timeout", async () => {
     const cluster = await start(23)
     fail(cluster, 2, 3)
     const startedMs = cluster.simulation.clock.monotonicMs()
@@ -252,7 +254,7 @@ describe("numbers in errors", () => {
     expect(cluster.simulation.clock.monotonicMs() - startedMs).toBeLessThan(100)
     await cluster.write(1, insert("k", 2, "v", 10), CONSISTENCY.one)
   })
-  test("levels that make no sense are refused", async () => {
+  test("consistency levels that do not apply to the operation are rejected", async () => {
     const cluster = await start(24)
     await expect(cluster.write(1, insert("k", 1, "v", 10), CONSISTENCY.serial)).rejects.toThrow(
       "You must use conditional updates for serializable writes",
@@ -264,7 +266,7 @@ describe("numbers in errors", () => {
   })
 })
 
-test("the same seed gives the same run, another seed another", async () => {
+test("the same seed gives the same run, and another seed a different one", async () => {
   async function run(seed: number): Promise<string> {
     const cluster = await start(seed)
     for (let index = 0; index < 10; index++)

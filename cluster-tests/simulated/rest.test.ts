@@ -1,4 +1,5 @@
-// Clusters in which nothing happens for a while (node/members/rest.ts).
+// Tests quiescence: the nodes of an idle cluster run their periodic timers, including heartbeats, less often
+// (node/members/rest.ts).
 import { expect, test } from "vitest"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
@@ -11,7 +12,7 @@ async function resting(seed: number, nodes = 3): Promise<SimulatedCluster> {
   return cluster
 }
 
-/** Of each node's clock within two seconds. */
+/** Counts, for each node, how often a 200 ms periodic timer fires within two seconds. */
 async function beats(cluster: SimulatedCluster): Promise<number[]> {
   const counts = cluster.running.map(() => 0)
   const clocks = cluster.running.map(({ process }) => process.clock)
@@ -25,7 +26,7 @@ const terms = (cluster: SimulatedCluster): string[] =>
   cluster.running.map(({ metadata: { pulse } }) => `${pulse.term} of ${pulse.leader}`)
 
 test.each([1, 3])(
-  "%i nodes rest beside a client that says nothing; a statement to one wakes all, and they rest again",
+  "%i nodes quiesce while their client is idle; a statement to one wakes them all, and they quiesce again",
   async (nodes) => {
     const cluster = await resting(nodes, nodes)
     expect(Math.max(...(await beats(cluster)))).toBeLessThanOrEqual(3)
@@ -36,7 +37,7 @@ test.each([1, 3])(
   },
 )
 
-test("nobody rests while a node is down", async () => {
+test("no node quiesces while another is down", async () => {
   const cluster = await resting(4)
   cluster.kill(3)
   await cluster.sleep(20_000)
@@ -44,7 +45,7 @@ test("nobody rests while a node is down", async () => {
 })
 
 test.each([1, 2, 3, 4, 5])(
-  "a leader that is cut off after a long rest is replaced and taken for down within four seconds: seed %i",
+  "a leader that is cut off after a long idle period is replaced and marked as down within four seconds: seed %i",
   async (seed) => {
     const cluster = await resting(seed)
     await cluster.sleep(120_000)
@@ -58,7 +59,7 @@ test.each([1, 2, 3, 4, 5])(
 )
 
 test.each([0, 100, 400, 600])(
-  "resting and waking change no leader and let no lease end, over links that take %i ms",
+  "quiescing and waking neither change the leader nor let a lease expire, over links that take %i ms",
   async (delayMs) => {
     const cluster = await resting(delayMs)
     const before = terms(cluster)
@@ -68,7 +69,8 @@ test.each([0, 100, 400, 600])(
     for (let round = 0; round < 40; round++) {
       await cluster.sleep(2000 + random.below(6000))
       await cluster.wait(cluster.client(1 + (round % 3)).query(ASKED))
-      // The lag has come all at once.
+      // Start checking leases only in the second round, because the sudden rise in link delay may itself let one
+      // expire.
       if (round === 1)
         clock.every(
           20,

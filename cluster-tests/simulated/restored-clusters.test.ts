@@ -1,4 +1,5 @@
-// All nodes are restored from disk copies of different moments, and a majority of voters is lost for good.
+// Tests two disasters: all nodes are restored from disk copies taken at different times, or a majority of the voters is
+// lost permanently.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { forceRecovery } from "../../node/admin/force-recovery.ts"
@@ -10,7 +11,10 @@ function tablesOf(cluster: SimulatedCluster, node: number): string[] {
   return [...cluster.node(node).metadata.current().schema.keyspaces.get("ks")!.tables.keys()].sort()
 }
 
-/** All nodes are down. The copy of node 1 is the latest, and alone has ks.orders. */
+/**
+ * Returns a cluster whose nodes are all down, with restored disks. Node 1's copy is the latest: it alone has ks.orders
+ * or, depending on `between`, has seen two more elections.
+ */
 async function restored(seed: number, between: "a table" | "elections" = "a table"): Promise<Operated> {
   const operated = await startOperated({ seed })
   const { cluster, start } = operated
@@ -27,9 +31,9 @@ async function restored(seed: number, between: "a table" | "elections" = "a tabl
   return operated
 }
 
-describe("copies of different moments", () => {
+describe("disk copies taken at different times", () => {
   test.each(["a table", "elections"] as const)(
-    "with %s between them, a diverged log is refused by name and replaced on request",
+    "with %s between them, a node with a diverged log is rejected with the reason, and replaced on request",
     async (between) => {
       const { cluster, start, log } = await restored(1, between)
       await cluster.wait(Promise.all([start(2), start(3)]))
@@ -63,7 +67,7 @@ describe("copies of different moments", () => {
   })
 
   test.each([1, 2, 3, 4, 5, 6, 7, 8])(
-    "started together, all nodes go on with the newest schema (seed %i)",
+    "when started together, all nodes continue with the newest schema (seed %i)",
     async (seed) => {
       const { cluster, start } = await restored(seed)
       await cluster.wait(Promise.all([1, 2, 3].map((node) => start(node))))
@@ -76,7 +80,7 @@ describe("copies of different moments", () => {
 })
 
 describe("an old copy from when the node was the only voter elects itself, and", () => {
-  /** Node 1 has run alone from such a copy, and has just reached the others. */
+  /** Returns a cluster in which node 1 has run alone from such a copy, and has just reconnected to the others. */
   async function split(nodes: number, arePeersRestarted: boolean): Promise<Operated> {
     const operated = await startOperated({ nodes: 2 })
     const { cluster, start } = operated
@@ -104,7 +108,7 @@ describe("an old copy from when the node was the only voter elects itself, and",
     expect(cluster.running.filter(({ parts }) => !parts.isBinaryOpen).map(({ node }) => node)).toEqual([1])
   })
 
-  test("takes no new node into its cluster", async () => {
+  test("admits no new node to its cluster", async () => {
     const { cluster, start } = await split(3, false)
     void start(4)
     await cluster.sleep(5000)
@@ -116,7 +120,7 @@ describe("a forced recovery", () => {
   const recover = (cluster: SimulatedCluster, node: number, lost: number[], isDryRun = false) =>
     cluster.wait(forceRecovery(cluster.node(node).parts, { lost: lost.map((one) => `10.0.0.${one}`), isDryRun }))
 
-  test("gives one survivor of three a working cluster, says what may be lost, and fences the others", async () => {
+  test("gives one survivor of three a working cluster, reports what may be lost, and fences the others", async () => {
     const { cluster, start } = await startOperated()
     await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
     for (const node of [1, 2]) cluster.kill(node)
@@ -161,7 +165,7 @@ describe("a forced recovery", () => {
     expect([tablesOf(cluster, 4), tablesOf(cluster, 5), restarts]).toEqual([["ours", "t"], ["ours", "t"], []])
   })
 
-  test("works on a survivor without a vote, beside the former leader", async () => {
+  test("works on a survivor that is not a voter, while the former leader is also alive", async () => {
     const { cluster } = await startOperated({ nodes: 4 })
     await cluster.sleep(5000)
     const { voters, leader } = cluster.node(1).metadata
@@ -187,7 +191,7 @@ describe("a forced recovery", () => {
     expect(cluster.node(leader).metadata.voters).toEqual([leader])
   })
 
-  test("is refused while it is not needed", async () => {
+  test("is rejected when it is not needed", async () => {
     const { cluster } = await startOperated({ nodes: 5 })
     await cluster.sleep(5000)
     await expect(recover(cluster, 5, [1])).rejects.toThrow("10.0.0.1:7000 is up")

@@ -1,5 +1,6 @@
-// LIKE, = and ranges by SASI indexes at QUORUM on replicas that each lack some writes, against a plain filter over the same
-// rows: a second table without indexes gets the same statements at ALL, is read whole, and its rows are compared in JavaScript.
+// Tests LIKE, equality and range queries through SASI indexes at QUORUM, on replicas that each miss some writes. The
+// oracle is a second table without indexes, which gets the same writes at ALL, is read in full and is filtered in
+// JavaScript.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { SASI_CLASS } from "../../data/sasi-index.ts"
@@ -40,7 +41,7 @@ type Below = (bound: number) => number
 const letters = (below: Below, least: number, most: number, from: string): string =>
   Array.from({ length: least + below(most - least + 1) }, () => from[below(from.length)] ?? "").join("")
 
-/** One restriction, with what it says in JavaScript. */
+/** Returns a random restriction, both as CQL and as the equivalent JavaScript predicate. */
 function randomQuery(below: Below): Query {
   const name = (["c", "s", "a", "b", "d"] as const)[below(5)] ?? "c"
   const wanted = letters(below, 1, 3, "abAB")
@@ -101,7 +102,7 @@ function randomWrite(below: Below, timestamp: number): string {
   }
 }
 
-/** As `everyPage` gives them: k, c, s, a, b, d, n. */
+/** Parses a line from `everyPage`, which has the columns k, c, s, a, b, d and n in hex. */
 function rowOf(line: string): Row {
   const [, c, s, a, b, d, n] = line.split(" ").map((value) => (value === "null" ? null : Buffer.from(value, "hex")))
   const text = (value: Buffer | null | undefined): string | null => value?.toString() ?? null
@@ -126,7 +127,7 @@ forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, asyn
   let found = 0
   const compare = async (level: Consistency): Promise<void> => {
     const queries = Array.from({ length: 1 + below(2) }, () => randomQuery(below))
-    // Two restrictions of one column are refused.
+    // Two restrictions on the same column would be rejected, so drop the second.
     const [first, second] = queries as [Query, Query | undefined]
     const both = second === undefined || second.where[0] === first.where[0] ? [first] : [first, second]
     const where = both.map((one) => one.where).join(" AND ") + (below(4) === 0 ? ` AND k = ${below(5)}` : "")
@@ -158,6 +159,6 @@ forSeeds("SASI indexes answer at QUORUM what a plain filter does", FILE, 2, asyn
   refuseScans(cluster)
   await sweep(cluster, below)
   for (let count = 0; count < 60; count++) await compare(below(2) === 0 ? CONSISTENCY.quorum : CONSISTENCY.all)
-  // Random writes may leave few rows, but a run in which nothing is found says nothing.
+  // Random writes may leave few rows, but a run in which no query matches proves nothing.
   expect(found).toBeGreaterThan(5)
 })

@@ -1,5 +1,5 @@
-// SELECT through the coordinator and the engines of three nodes: whatever was deleted or never there, pages of any size
-// give what no paging gives, and limits count what is shown.
+// Tests SELECT through the coordinator and the storage engines of a cluster. Whatever rows were deleted or never
+// written, pages of any size return the same rows as an unpaged query, and limits count only live rows.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"

@@ -1,5 +1,5 @@
-// Replicas that each have some of the writes, read at ALL with every kind of limit: the client gets what one store with all
-// of the writes gives, and a replica that was read is repaired.
+// Tests short read protection. Replicas that each have only some of the writes are read at ALL with every kind of
+// limit. The client must get the same rows as from one store with all writes, and the replicas must be repaired.
 import { expect } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -77,7 +77,7 @@ function randomCommand(random: Random, whole: ReadCommand, lastSeen: ReadCommand
   }
 }
 
-/** Live rows as text, and where the last one was. */
+/** Collects the live rows as text, and the position of the last one. */
 class Result extends RowTexts {
   last: ReadCommand["after"] = null
   #token = { high: 0, low: 0 }

@@ -1,5 +1,6 @@
-// A replica that does not keep up: its disk does not take memtables for a while, every operation of its disk stalls, or its link does.
-// What waits for it is bounded everywhere, every client has an answer, and nothing is missing afterwards.
+// Tests a replica that cannot keep up, because it cannot flush for a while, its disk stalls or its link lags. The
+// writes that wait for it must be bounded on every node, every client must get a response, and no write may be missing
+// afterwards.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, OverloadedError, RequestError, WriteTimeoutError } from "../../cql/errors.ts"
 import type { ApplySource, Derive } from "../../data/local-store.ts"
@@ -15,10 +16,13 @@ import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 const MEMTABLE_BYTES = 1 << 19
 const VALUE = "x".repeat(1000)
 const SLOW = 3
-/** On their way from each of the other nodes and from itself: the replica is up, and is asked whether it has time by now. */
+/**
+ * The bytes of hints that may be in flight to the slow replica, from each of the other nodes and from itself. The
+ * replica counts as up, so hint delivery keeps probing whether it has recovered.
+ */
 const HINT_BYTES = 3 * 64 * 1100
 
-/** Writes that wait in the stores, seen from outside. */
+/** Wraps a node's store to measure the writes that wait in it. */
 class Waiting {
   bytes = 0
   mostBytes = 0
@@ -51,7 +55,7 @@ interface Load {
   unanswered: number
 }
 
-/** So many writes a second through each node in turn, for some seconds. */
+/** Sends `perSecond` writes a second for `seconds`, through each node in turn. Calls `perTick` every 50 ms. */
 async function write(
   cluster: SimulatedCluster,
   load: Load,
@@ -95,7 +99,7 @@ async function start(seed: number, commitlogSync: CommitLogSync): Promise<Simula
   return cluster
 }
 
-/** Jobs of the node wait until the function returned is called. */
+/** Blocks the slow node's background jobs, such as flushes. Returns a function that unblocks them. */
 function hangJobs(cluster: SimulatedCluster): () => void {
   const { jobs } = cluster.node(SLOW).process
   const { promise, resolve } = Promise.withResolvers<void>()
@@ -139,7 +143,7 @@ test.each([
   ["has a disk that stalls", "batch", stallDisk],
   ["has a link that lags", "periodic", slowLink],
 ] as const)(
-  "a replica that %s: what waits is bounded, everybody is answered, and nothing is missing afterwards",
+  "a replica that %s: waiting writes are bounded, every client gets a response, and nothing is missing afterwards",
   async (_how, commitlogSync, makeSlow) => {
     const cluster = await start(3, commitlogSync)
     const waiting = new Waiting()
@@ -154,7 +158,8 @@ test.each([
     expect(load.unanswered).toBe(0)
     expect(load.refused.filter((error) => !(error instanceof RequestError))).toEqual([])
     expect(load.written.size).toBeGreaterThan(1200)
-    // Longer than two seconds nobody waits for the answer. A write that is in the log waits for the disk, however long.
+    // A queued write is dropped after two seconds, since its coordinator has timed out by then. This does not hold in
+    // batch mode, where a write that is already in the commit log waits for the disk indefinitely.
     if (commitlogSync === "periodic") expect(waiting.longestMs).toBeLessThan(2100)
     expect(waiting.bytes).toBeLessThan(HINT_BYTES)
     resume()
@@ -170,7 +175,7 @@ test.each([
   120_000,
 )
 
-/** How long it takes in simulated time, and the error. */
+/** Waits for `work`, and returns the simulated time that it took and its error, or null. */
 async function timed(
   cluster: SimulatedCluster,
   work: Promise<unknown>,
@@ -186,7 +191,7 @@ async function timed(
   return { ms: nowMs() - begunMs, error }
 }
 
-test("a coordinator keeps a bounded number of bytes for a replica that does not answer: what is beyond is a hint at once, or refused", async () => {
+test("a coordinator holds bounded bytes for an unresponsive replica; further writes are hinted at once or rejected", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 4,
     nodes: 3,
@@ -220,7 +225,7 @@ test("a coordinator keeps a bounded number of bytes for a replica that does not 
   ])
 })
 
-test("what is done in part is not refused: a conditional update, a batch and a counter become hints for replicas that have no time", async () => {
+test("partly applied work is not rejected: a conditional update, a batch and a counter update are hinted for overloaded replicas", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 6,
     nodes: 3,
@@ -263,7 +268,7 @@ test("what is done in part is not refused: a conditional update, a batch and a c
   expect(rows.map(([key]) => (key as Buffer).readInt32BE(0)).toSorted((a, b) => a - b)).toEqual([0, 1, 2, 5, 7, 8])
 })
 
-test("what the network does not take is an answer: a hint at once, another replica, a timeout that nobody waits for", async () => {
+test("a message that the network rejects leads at once to a hint, a read from another replica, or a timeout error", async () => {
   const cluster = await start(5, "periodic")
   const { network } = cluster.node(1).process
   const send = network.send.bind(network)

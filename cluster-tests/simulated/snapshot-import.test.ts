@@ -1,4 +1,5 @@
-// A snapshot is imported while its table is truncated: what is left of the import does not come behind the truncation.
+// Tests importing a snapshot while its table is truncated. The remainder of the import must not be written after the
+// truncation.
 import { expect, test } from "vitest"
 import { type Answer, OPERATIONS, type OperationParts } from "../../node/admin/operations.ts"
 import { operationParts } from "../../node/admin/operation-parts.ts"
@@ -34,7 +35,7 @@ async function startImport(parts: OperationParts): Promise<Answer> {
   return operation(parts, new URLSearchParams({ snapshot: "s", keyspace: "ks", table: "t" }))
 }
 
-test("a snapshot that is imported after a truncation comes back whole", async () => {
+test("a snapshot imported after a truncation restores all rows", async () => {
   const { cluster, parts } = await snapshotted()
   await cluster.wait(cluster.client(1).query("TRUNCATE ks.t"))
   expect(await keysIn(cluster)).toBe(0)
@@ -42,7 +43,7 @@ test("a snapshot that is imported after a truncation comes back whole", async ()
   expect(await keysIn(cluster)).toBe(ROWS)
 })
 
-test("one that a truncation overtakes is refused, and nothing of it stays", async () => {
+test("an import that a truncation interrupts fails and leaves no rows", async () => {
   const { cluster, parts } = await snapshotted()
   let imported = 0
   let truncation: Promise<unknown> | null = null
@@ -51,7 +52,7 @@ test("one that a truncation overtakes is refused, and nothing of it stays", asyn
     beginImport: () => {
       const write = parts.beginImport()
       return async (mutation) => {
-        // The rest of the import comes while the truncation is on its way, and after it.
+        // The remaining rows are imported while the truncation is in progress, and after it.
         if (++imported === ROWS / 2) truncation = cluster.client(1).query("TRUNCATE ks.t")
         await cluster.simulation.clock.sleep(1)
         return write(mutation)

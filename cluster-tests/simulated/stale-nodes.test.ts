@@ -1,5 +1,5 @@
-// A node whose data must not be used is refused whenever it first reaches a peer: an old copy, a removed node, and a
-// replica that was absent or could not store writes for longer than deletions are kept.
+// Tests that a node with stale data is rejected as soon as it reaches a peer. That covers an old copy of a disk, a
+// removed node, and a replica that was down or unable to store writes for longer than tombstones are kept.
 import { expect, test, vi } from "vitest"
 import { OWN_FEATURE_LEVEL } from "../../coordinator/cluster/features.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -31,14 +31,14 @@ async function purge(cluster: SimulatedCluster, ...nodes: number[]): Promise<voi
 async function fillDisk(cluster: SimulatedCluster, node: number): Promise<void> {
   await run(cluster, 1, "CREATE TABLE ks.filler (k int PRIMARY KEY, pad text)")
   cluster.simulation.disk(node).capacityBytes = 0
-  // The commit log has reserved room before.
+  // Use up the space that the commit log has already allocated.
   for (const size of [60_000, 1000, 10]) {
     for (let k = 0; k < 100; k++)
       await run(cluster, 1, `INSERT INTO ks.filler (k, pad) VALUES (${k}, '${"x".repeat(size)}')`)
   }
 }
 
-test("an old copy whose network comes up late is refused, however long and often it has run alone", async () => {
+test("an old copy whose network comes up late is rejected, however long and often it has run alone", async () => {
   const { cluster, start, restarts } = await withOldCopy()
   cluster.partition([1, 2], [3])
   for (let k = 10; k < 14; k++) {
@@ -81,7 +81,7 @@ test("a peer that is down still counts as upgraded after a restart", async () =>
   expect(cluster.node(1).parts.featureLevelOf(3)).toBe(OWN_FEATURE_LEVEL)
 })
 
-/** Node 3 is refused while it runs, and accepted again. */
+/** Makes node 3 count as stale while it runs, and then lets it be accepted again. */
 async function refuseAndAccept(cluster: SimulatedCluster): Promise<void> {
   const { admission } = cluster.node(3).parts
   const refusal = vi
@@ -155,7 +155,7 @@ test("an old copy does not serve while another node is down, unless the operator
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3])
 })
 
-test("a node that was removed while it was cut off stops serving when it reaches a peer, and can join anew", async () => {
+test("a node that was removed while partitioned stops serving when it reaches a peer, and can join as a new node", async () => {
   const { cluster, start, restarts } = await startOperated({ nodes: 4 })
   cluster.partition([1, 2, 3], [4])
   await cluster.sleep(6000)
@@ -170,7 +170,7 @@ test("a node that was removed while it was cut off stops serving when it reaches
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 5])
 })
 
-test("a node whose own metadata says that it was given up does not serve, even without a peer to tell it", async () => {
+test("a node whose own metadata marks it as given up does not serve, even without reaching a peer", async () => {
   const { cluster, start } = await startOperated()
   const { leader } = cluster.node(1).metadata
   await cluster.wait(cluster.node(leader).metadata.propose({ kind: "giveUp", node: leader, fate: "replace" }))
@@ -180,7 +180,7 @@ test("a node whose own metadata says that it was given up does not serve, even w
   await expect(cluster.wait(start(leader))).rejects.toThrow("was given up")
 })
 
-test("a node that was cut off for longer than deletions are kept is refused without a restart; the majority is not", async () => {
+test("a node that was partitioned for longer than tombstones are kept is rejected without a restart; the majority is not", async () => {
   const { cluster, start, restarts, passDays } = await startOperated()
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
   cluster.partition([1, 2], [3])
@@ -228,7 +228,7 @@ test("a node that only one peer could not reach is not absent", async () => {
   ])
 })
 
-test("two nodes that count each other as absent do not refuse each other for ever", async () => {
+test("two nodes that count each other as absent do not reject each other forever", async () => {
   const { cluster, start, restarts } = await startOperated()
   const [one, other] = [1, 2, 3].filter((node) => node !== cluster.node(1).metadata.leader) as [number, number]
   cluster.simulation.hub.cut(one, other)
@@ -242,7 +242,7 @@ test("two nodes that count each other as absent do not refuse each other for eve
   expect(await rowsOf(cluster, one, "t", CONSISTENCY.all)).toEqual([])
 })
 
-test("deletions are kept for an absent replica through time that is not counted, as when the whole cluster is off", async () => {
+test("tombstones are kept for an absent replica through time that does not count as absence, as when the whole cluster is off", async () => {
   const { cluster, start, passDays } = await startOperated()
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
   cluster.kill(3)
@@ -258,7 +258,7 @@ test("deletions are kept for an absent replica through time that is not counted,
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
 })
 
-test("deletions are kept for an absent replica although another one has passed the bound", async () => {
+test("tombstones are kept for an absent replica although another one has exceeded the absence limit", async () => {
   const { cluster, start, passDays } = await startOperated()
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
   cluster.kill(3)
@@ -295,7 +295,7 @@ test("--on-stale-data keep does not forgive a later absence", async () => {
   expect(restarts).toEqual([3])
 })
 
-test("a node replaces itself on request even if its former host id is a member no more", async () => {
+test("a node replaces itself on request even if its former host id is no longer a member", async () => {
   const { cluster, start } = await startOperated({ nodes: 4 })
   const copy = copyDisk(cluster, 4)
   await cluster.wait(start(4))
@@ -310,7 +310,7 @@ test("a node replaces itself on request even if its former host id is a member n
   expect(cluster.state.nodes.map(({ node }) => node)).toEqual([1, 2, 3, 6])
 })
 
-test("deletions are kept for a replica whose disk is full for longer than gc_grace_seconds", async () => {
+test("tombstones are kept for a replica whose disk is full for longer than gc_grace_seconds", async () => {
   const { cluster, restarts, passDays } = await startOperated()
   await run(cluster, 1, "ALTER TABLE ks.t WITH gc_grace_seconds = 3600")
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
@@ -326,7 +326,7 @@ test("deletions are kept for a replica whose disk is full for longer than gc_gra
   expect(cluster.node(1).parts.isPresent(3)).toBe(true)
 })
 
-test("a replica whose disk is full for longer than deletions are kept serves nothing until its data is replaced", async () => {
+test("a replica whose disk is full for longer than tombstones are kept serves nothing until its data is replaced", async () => {
   const { cluster, start, restarts, passDays } = await startOperated()
   await run(cluster, 1, "INSERT INTO ks.t (k, v) VALUES (1, 1)", CONSISTENCY.all)
   await fillDisk(cluster, 3)
@@ -345,7 +345,7 @@ test("a replica whose disk is full for longer than deletions are kept serves not
   expect(await rowsOf(cluster, 3, "t", CONSISTENCY.all)).toEqual([])
 })
 
-test("a stale node does not replace itself on the word of a peer that has died since", async () => {
+test("a stale node does not replace itself on the report of a peer that has since died", async () => {
   const { cluster, restarts, passDays } = await startOperated()
   await fillDisk(cluster, 3)
   await passDays(11)
@@ -357,7 +357,7 @@ test("a stale node does not replace itself on the word of a peer that has died s
   expect([restarts, cluster.node(3).parts.admission.refusal?.remedy]).toEqual([[], "wait"])
 })
 
-test("a stale node does not replace itself while the others have no leader to take it in", async () => {
+test("a stale node does not replace itself while the others have no leader to admit it", async () => {
   const { cluster, start } = await withOldCopy()
   for (const { metadata } of cluster.running) vi.spyOn(metadata, "leader", "get").mockReturnValue(0)
   await expect(cluster.wait(start(3))).rejects.toThrow("does not replace itself")

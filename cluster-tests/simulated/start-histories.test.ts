@@ -1,9 +1,9 @@
-// Clusters that come about, and come back, in every order and at the worst moments: machines that are slow, cut off, killed or without power
-// while they start, that have moved, or have lost their disk. Whatever happens:
+// Randomized test of forming and restarting a cluster. Nodes start in any order. While they start they are slow,
+// partitioned, killed or lose power, and some have a new address or have lost their disk. Three laws hold throughout:
 //
-// 1. There is one cluster, with one id; nobody begins a second one, and nobody serves clients outside of it.
-// 2. Once links are whole and all machines run, every node is ready and agrees with the others: nobody is stuck.
-// 3. A node that has lost its disk is refused, with a reason, as soon as it hears of a member.
+// 1. There is one cluster with one id. No node founds a second one, and no node serves clients outside of it.
+// 2. Once the network is healed and all machines run, every node becomes ready and agrees with the others.
+// 3. A node that has lost its disk is rejected, with a reason, as soon as it reaches a member.
 import { expect } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import type { NodeConfig } from "../../node/settings/config.ts"
@@ -15,8 +15,12 @@ const FILE = "cluster-tests/simulated/start-histories.test.ts"
 const PATIENCE = { maxMs: 180_000 }
 
 /**
- * How the nodes are told of each other. launcher: all are seeds, and node 1 is told to begin when nobody has data, as `npm start` does.
- * listed: all are seeds. single: node 1 is the only seed. selfish: all are seeds, and each lists itself first.
+ * How the seed lists are configured:
+ *
+ * - launcher: all nodes are seeds, and node 1 founds the cluster if no node has data, as with `npm start`.
+ * - listed: all nodes are seeds.
+ * - single: node 1 is the only seed.
+ * - selfish: all nodes are seeds, and each lists itself first.
  */
 type Way = "launcher" | "listed" | "single" | "selfish"
 
@@ -89,7 +93,7 @@ class History {
     await this.cluster.sleep(withinMs + 1)
   }
 
-  /** Cuts, kills and losses of power while the nodes start; then all is well. */
+  /** Injects random partitions, kills and power losses while the nodes start, and then heals the network. */
   async trouble(rounds: number): Promise<void> {
     const { simulation } = this.cluster
     for (let round = 0; round < rounds; round++) {
@@ -110,13 +114,13 @@ class History {
     simulation.hub.heal()
   }
 
-  /** Law 1. */
+  /** Checks law 1: all running nodes have the same cluster id. */
   checkOne(): void {
     const ids = new Set(this.cluster.running.map(({ metadata }) => metadata.state().clusterId))
     expect(ids.size).toBeLessThanOrEqual(1)
   }
 
-  /** Law 2: `nodes` are ready, know each other and agree. */
+  /** Checks law 2: starts `nodes`, and waits until they are ready, know each other and agree. */
   async settled(nodes: readonly number[]): Promise<void> {
     for (const node of nodes) this.start(node)
     const isFound = (node: number): boolean =>
@@ -169,7 +173,7 @@ class History {
       this.#places.set(node, places.splice(this.random.below(places.length), 1)[0] as number)
   }
 
-  /** The machine gets a new disk. */
+  /** Kills the node and erases its disk. */
   wipe(node: number): void {
     this.cluster.kill(node)
     this.cluster.simulation.disk(node).removeTree(`node${node}`)
@@ -193,7 +197,7 @@ forSeeds("a cluster that comes back is the same, wherever its nodes are", FILE, 
   await history.settled(history.nodes)
   const id = history.cluster.state.clusterId
   await history.cluster.wait(history.cluster.startSchema(testSchema(1)))
-  // What only the first node knows goes with its disk.
+  // Wait until every node has the schema, so that it does not depend on the first node's disk.
   await history.settled(history.nodes)
   history.stopAll()
   if (seed % 2 === 0) history.moveAll()
@@ -207,7 +211,7 @@ forSeeds("a member serves clients without the first node, also at a new address"
   const history = new History(seed)
   await history.settled(history.nodes)
   history.stopAll()
-  // Without a seed that is up, members that have moved meet through one that has not.
+  // If no seed is up, members with new addresses find each other through one that kept its address.
   if (history.way === "single") history.moveOne()
   else if (seed % 2 === 0) history.moveAll()
   const others = history.nodes.slice(1)
@@ -223,12 +227,13 @@ forSeeds("a node that has lost its disk is refused, and the others go on", FILE,
   await history.settled(history.nodes)
   if (history.nodes.length === 1) return
   await history.cluster.wait(history.cluster.startSchema(testSchema(1)))
-  // What only the first node knows goes with its disk.
+  // Wait until every node has the schema. Anything that only the first node knows would be lost with its disk.
   await history.settled(history.nodes)
-  // Every second time the first node, without which nobody takes others in.
+  // On every other seed, lose the first node, without which no node admits new members.
   const lost = seed % 2 === 0 ? 1 : oneOf(history.random, history.nodes)
   const others = history.nodes.filter((node) => node !== lost)
-  // With the first node as only seed nobody but the members can tell it that it is not the first: they must be up.
+  // If the first node is the only seed, only the other members can stop it from founding a new cluster, so they must
+  // stay up.
   if (history.way !== "single" && history.random.below(2) === 0) history.stopAll()
   history.wipe(lost)
   history.start(lost)

@@ -1,11 +1,12 @@
-// How a cluster comes about: beginning, joining, agreeing. Every simulated cluster does it as a real one does.
+// Tests how a cluster forms: one node founds it, the others join, and all agree on the metadata. Every simulated
+// cluster goes through the same steps as a real one.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
 import { SimulatedNetwork } from "../../runtime/simulated/simulated-network.ts"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 
-test("nodes that start together are one cluster, each with the number it wished for, and agree on the schema", async () => {
+test("nodes that start together form one cluster, each with the node number it requested, and agree on the schema", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 5, schema: testSchema(3) })
   const { clusterName, nodes, schema } = cluster.state
   expect([clusterName, nodes.map(({ node, listenAddress }) => `${node} ${listenAddress}`)]).toEqual([
@@ -20,7 +21,7 @@ test("nodes that start together are one cluster, each with the number it wished 
   expect(schema.keyspaces.map(({ name }) => name)).toEqual(["ks"])
 })
 
-test("nodes that start together do not wait for messages that were sent before there was a way", async () => {
+test("nodes that start together do not wait for messages that were sent before their links were up", async () => {
   for (let seed = 1; seed <= 10; seed++) {
     const cluster = new SimulatedCluster({ seed, nodes: 3, inMemory: true, metadataLagMs: 2 })
     const fromMs = cluster.simulation.clock.monotonicMs()
@@ -29,7 +30,7 @@ test("nodes that start together do not wait for messages that were sent before t
   }
 })
 
-test("all of it comes back from its seed", async () => {
+test("start-up is reproducible from its seed", async () => {
   const run = (seed: number): Promise<string> =>
     withAmbientStubs(async () => {
       const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3) })
@@ -42,7 +43,7 @@ test("all of it comes back from its seed", async () => {
   expect(await run(7)).not.toBe(await run(8))
 })
 
-test("a first seed that could not look up its own name when it started begins all the same", async () => {
+test("a first seed that could not resolve its own name at start-up still founds the cluster", async () => {
   const { requestByAddress } = SimulatedNetwork.prototype
   const names = vi.spyOn(SimulatedNetwork.prototype, "requestByAddress").mockImplementation(function (
     this: SimulatedNetwork,

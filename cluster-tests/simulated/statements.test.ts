@@ -1,4 +1,5 @@
-// Statements through the executor on three simulated nodes: the whole way but for the client's bytes.
+// Tests statements through the executor on three simulated nodes. This covers the whole request path except the native
+// protocol's encoding.
 import { expect, test } from "vitest"
 import { CONSISTENCY, WriteTimeoutError } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -48,7 +49,7 @@ async function session(seed: number, ...statements: string[]): Promise<Session> 
   return { cluster, run, texts }
 }
 
-test("tables made on one node are written and read on the others", async () => {
+test("tables created on one node can be written and read on the others", async () => {
   const { run, texts } = await session(1, KEYSPACE)
   expect((await run(2, TABLE)).event).toEqual({ change: "CREATED", target: "TABLE", keyspace: "app", name: "t" })
   for (const node of [1, 2, 3]) await run(node, `INSERT INTO app.t (k, c, v) VALUES ('k', ${node}, 'v${node}')`)
@@ -58,7 +59,7 @@ test("tables made on one node are written and read on the others", async () => {
   expect((await run(3, TABLE.replace("TABLE", "TABLE IF NOT EXISTS"))).kind).toBe("void")
 })
 
-test("how a keyspace of the system is replicated is known on all nodes, and after a restart", async () => {
+test("a change to a system keyspace's replication reaches all nodes and survives a restart", async () => {
   const { cluster, run, texts } = await session(8)
   const replication = "{'class': 'SimpleStrategy', 'replication_factor': 3}"
   expect((await run(1, `ALTER KEYSPACE system_traces WITH replication = ${replication}`)).event).toEqual({
@@ -88,7 +89,7 @@ test("two nodes that change the schema at once both succeed", async () => {
   await run(3, "INSERT INTO app.u (k, c, v) VALUES ('k', 1, 'v')")
 })
 
-test("pages go on where they stopped, through any node", async () => {
+test("paging resumes where it stopped, through any node", async () => {
   const { cluster, run } = await session(3, KEYSPACE, TABLE)
   for (let row = 0; row < 25; row++) await run(1, `INSERT INTO app.t (k, c, v) VALUES ('k${row % 4}', ${row}, 'v')`)
   const seen: string[] = []
@@ -131,7 +132,7 @@ test("batches: several statements on one partition are one mutation, with one ti
   )
 })
 
-test("a write that times out says what kind of write it was", async () => {
+test("a write timeout reports the write type", async () => {
   const { cluster } = await session(6, KEYSPACE, TABLE)
   cluster.partition([1], [2, 3])
   const none = boundValues([])
@@ -145,7 +146,7 @@ test("a write that times out says what kind of write it was", async () => {
   )
 })
 
-test("TRUNCATE empties the table everywhere, also where the hint for it comes later", async () => {
+test("TRUNCATE empties the table on every node, even one that receives an older hint afterwards", async () => {
   const { cluster, run, texts } = await session(7, KEYSPACE, TABLE)
   await run(1, "INSERT INTO app.t (k, c, v) VALUES ('k', 1, 'v')", { consistency: CONSISTENCY.all })
   cluster.kill(3)
@@ -159,7 +160,7 @@ test("TRUNCATE empties the table everywhere, also where the hint for it comes la
     expect(await texts(node, "SELECT c FROM app.t", { consistency: CONSISTENCY.one })).toEqual(["3"])
 })
 
-test("a traced request leaves its session and events", async () => {
+test("a traced request records its session and events", async () => {
   const { cluster, run } = await session(8, KEYSPACE, TABLE)
   const { tracingId } = await run(1, "INSERT INTO app.t (k, c, v) VALUES ('k', 1, 'v')", { traced: true })
   await cluster.sleep(1000)

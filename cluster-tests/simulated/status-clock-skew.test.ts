@@ -1,4 +1,4 @@
-// What `nodetool status` says about the nodes' clocks.
+// Tests the clock skew warnings of `nodetool status`.
 import { expect, test } from "vitest"
 import { membersOf } from "../../node/admin/member-operations.ts"
 import { statusText } from "../../cli/nodetool/member-verbs.ts"

@@ -1,4 +1,4 @@
-// What cannot be delivered, or not now, does not hold up what can.
+// Tests that writes which cannot be delivered, permanently or for now, do not block those that can.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, ReadFailureError } from "../../cql/errors.ts"
 import { batchMutation } from "../../coordinator/batchlog/batch-rows.ts"
@@ -17,7 +17,7 @@ function runner(cluster: SimulatedCluster): (statement: string, consistency?: Co
     cluster.wait(cluster.client(1).query(statement, { consistency }))
 }
 
-test("a mutation above half a log segment is refused before anybody has it; one just below reaches every replica by every way", async () => {
+test("a mutation above half a commit log segment is rejected before any node stores it; one just below reaches every replica on every write path", async () => {
   const cluster = await SimulatedCluster.start({
     seed: 3,
     nodes: 3,
@@ -67,7 +67,7 @@ test("a mutation above half a log segment is refused before anybody has it; one 
   }
 })
 
-test("a hint file that cannot be read is disk_failure_policy's matter, and is read again later", async () => {
+test("an unreadable hint file is handled by disk_failure_policy, and is read again later", async () => {
   const lines: string[] = []
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
   const cluster = await SimulatedCluster.start({
@@ -91,7 +91,7 @@ test("a hint file that cannot be read is disk_failure_policy's matter, and is re
   await cluster.converged("ks", "t", 0)
 })
 
-test("batches whose replicas are away hold up no others, however many they are", async () => {
+test("any number of batches whose replicas are down do not block the replay of others", async () => {
   const cluster = await SimulatedCluster.start({ seed: 3, nodes: 3, schema: testSchema(1) })
   const owner = (key: string): number => {
     const { high, low } = tokenOf(Buffer.from(key))
@@ -125,7 +125,7 @@ test("batches whose replicas are away hold up no others, however many they are",
   expect((await runner(cluster)("SELECT id FROM system.batches")).rows).toEqual([])
 })
 
-test("a read whose replica cannot be repaired, for its disk is full, fails as a read", async () => {
+test("a read whose read repair hits a full disk reports a read failure", async () => {
   const errors: string[] = []
   const cluster = await SimulatedCluster.start({
     seed: 5,

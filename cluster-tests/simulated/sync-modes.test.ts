@@ -1,8 +1,8 @@
-// What an answer is worth when the power of the whole cluster fails: with commitlog_sync batch and group everything that was
-// acknowledged, whatever it rests on: replicas' answers, counters, conditional updates, logged batches, hints at ANY.
+// Tests durability when the whole cluster loses power. The tests cover plain writes, counters, conditional updates,
+// logged batches, and hints at ANY.
 //
-// Law 1: with batch and group nothing acknowledged is missing after all nodes lost power at once.
-// With periodic something is, or the test could not fail.
+// Law 1: with `commitlog_sync` set to batch or group, no acknowledged write is missing after all nodes lose power at
+// once. With periodic, some must be missing, which shows that the test can detect a loss.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
@@ -12,7 +12,7 @@ import { forSeeds } from "./seeds.ts"
 const NODES = [1, 2, 3]
 const RUN_MS = 120
 const MAX_RUN_MS = 30_000
-/** Nothing is slow or lost. */
+/** Knobs for a run without stalls, clock skew or lost messages. */
 const STEADY: Partial<Knobs> = {
   nodes: 3,
   dataCenters: 1,
@@ -26,7 +26,7 @@ const STEADY: Partial<Knobs> = {
   linkStallMs: 0,
 }
 
-/** What clients were told, and what became of it. */
+/** The writes that were acknowledged to clients, and those of them that were missing after the power loss. */
 interface Outcome {
   readonly acknowledged: {
     plain: Set<number>
@@ -60,7 +60,7 @@ async function cql(
   return rows.map((row) => [...row])
 }
 
-/** Clients on every node write until the power fails everywhere. */
+/** Runs clients on every node until all nodes lose power, then restarts the nodes and looks for lost writes. */
 async function powerFails(environment: Environment): Promise<Outcome> {
   const { nodes, seed } = environment
   const cluster = await start(environment)
@@ -88,7 +88,7 @@ async function powerFails(environment: Environment): Promise<Outcome> {
           },
         )
       if (isAnswered && !isOver) done()
-      // A refusal may take no time at all.
+      // A rejection can take no simulated time, so sleep to keep the loop from spinning.
       if (!isAnswered) await cluster.simulation.clock.sleep(10)
     }
   }
@@ -105,12 +105,12 @@ async function powerFails(environment: Environment): Promise<Outcome> {
     ])
     run(() => ["UPDATE ks.n SET n = n + 1 WHERE k = 1", () => acknowledged.additions++])
   }
-  // Not the round number of a sync's period.
+  // Vary the duration with the seed, so that it is not a multiple of the sync period.
   for (let passedMs = 0; passedMs < MAX_RUN_MS && least(acknowledged) < 2; passedMs += RUN_MS)
     await cluster.sleep(RUN_MS + (seed % 7))
   isOver = true
   for (const node of nodes) cluster.powerLoss(node)
-  // All at once: nobody begins alone what others have to agree to.
+  // Start all nodes at once, because a single node cannot finish what needs the others' agreement.
   await cluster.wait(Promise.all(nodes.map((node) => cluster.startNode(node))))
   await environment.settle(cluster, 10_000)
   return { acknowledged, missing: await missing(cluster, acknowledged) }
@@ -146,7 +146,7 @@ for (const mode of ["batch", "group"] as const) {
   )
 }
 
-test("periodic: what no sync had covered may be missing", async () => {
+test("periodic: writes that were not yet synced may be missing", async () => {
   const outcomes = [await powerFails(new Environment(1, { ...STEADY, sync: "periodic" }))]
   expect(outcomes.some(({ missing }) => missing.length > 0)).toBe(true)
 })
@@ -155,12 +155,12 @@ test.each([
   ["batch", true],
   ["periodic", false],
 ] as const)(
-  "%s: a write that hints answered at ANY reaches its replica after the power failed: %s",
+  "%s: a write at ANY that was stored only as a hint always reaches its replica after a power loss: %s",
   async (mode, always) => {
     let reached = 0
     for (let seed = 1; seed <= 5; seed++) {
       const cluster = await start(new Environment(seed, { ...STEADY, sync: mode }))
-      // One that node 1 does not own: its replica is away when it is written.
+      // Find a key that node 1 does not own, so that its replica can be down when it is written.
       let owner = 1
       let key = 0
       while (owner === 1) {

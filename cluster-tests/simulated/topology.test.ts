@@ -1,4 +1,5 @@
-// Data centres, nodes that come and go, and coordinators that have not heard of it yet.
+// Tests consistency levels across data centres, and writes while nodes join and leave, including through coordinators
+// with outdated metadata.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency, UnavailableError, WriteTimeoutError } from "../../cql/errors.ts"
 import { NO_LIMIT, type ReadCommand } from "../../data/read-command.ts"
@@ -15,7 +16,7 @@ function inTwoCenters(): SchemaDescriptor {
   return { ...schema, keyspaces: schema.keyspaces.map((keyspace) => ({ ...keyspace, replication })) }
 }
 
-/** Nodes 1-3 in dc1, 4 and 5 in dc2. */
+/** Starts nodes 1 to 3 in dc1, and nodes 4 and 5 in dc2. */
 function twoCenters(seed: number): Promise<SimulatedCluster> {
   return SimulatedCluster.start({
     seed,
@@ -40,7 +41,7 @@ async function read(cluster: SimulatedCluster, node: number, consistency: Consis
 
 describe("two data centres", () => {
   const mutation = insert("k", 1, "v", 10)
-  test("LOCAL levels go on when the other one is away; the others say what is missing", async () => {
+  test("LOCAL levels work while the other data centre is unreachable; levels that need it report the missing replicas", async () => {
     const cluster = await twoCenters(1)
     cluster.partition([1, 2, 3], [4, 5])
     await cluster.sleep(5000)
@@ -65,9 +66,9 @@ describe("two data centres", () => {
     await cluster.converged("ks", "t")
   })
 
-  test("acknowledgements of the other one do not make a LOCAL quorum", async () => {
+  test("acknowledgements from the remote data centre do not count for LOCAL_QUORUM", async () => {
     const cluster = await twoCenters(2)
-    // Not noticed yet: the replicas of the own data centre seem up and do not answer.
+    // The partition is not detected yet, so the local replicas seem to be up but do not respond.
     cluster.partition([1, 4, 5], [2, 3])
     await expect(cluster.write(1, mutation, CONSISTENCY.localQuorum)).rejects.toEqual(
       new WriteTimeoutError(CONSISTENCY.localQuorum, 1, 2, "SIMPLE"),
@@ -75,7 +76,7 @@ describe("two data centres", () => {
     await cluster.write(1, mutation, CONSISTENCY.three)
   })
 
-  test("EACH_QUORUM waits for every one of them", async () => {
+  test("EACH_QUORUM waits for a quorum in every data centre", async () => {
     const cluster = await twoCenters(3)
     await cluster.write(1, mutation, CONSISTENCY.eachQuorum)
     expect(await read(cluster, 4, CONSISTENCY.eachQuorum)).toEqual(["k/1=v"])
@@ -86,12 +87,12 @@ describe("two data centres", () => {
   })
 })
 
-describe("nodes that come and go", () => {
+describe("nodes that join and leave", () => {
   function descriptor(cluster: SimulatedCluster, node: number): NodeDescriptor {
     return cluster.state.nodes.find((candidate) => candidate.node === node) as NodeDescriptor
   }
 
-  test("a joining node gets every write, and the owners to be must reach the level like those of today", async () => {
+  test("a joining node gets every write, and both the future and the current replicas must meet the consistency level", async () => {
     const cluster = await SimulatedCluster.start({ seed: 4, nodes: 3, schema: testSchema(2), inMemory: true })
     await cluster.change({ kind: "node", node: { ...descriptor(cluster, 3), state: "joining" } })
     await cluster.sleep(1000)
@@ -114,7 +115,7 @@ describe("nodes that come and go", () => {
     expect((await cluster.contents(3, cluster.table("ks", "t"))).length).toBeGreaterThan(0)
   })
 
-  test("coordinators that have not heard of a change catch up and reach the owners", async () => {
+  test("coordinators with outdated metadata catch up and reach the current replicas", async () => {
     const cluster = await SimulatedCluster.start({ seed: 5, nodes: 4, schema: testSchema(2), inMemory: true })
     for (let round = 0; round < 30; round++) {
       const leaving = descriptor(cluster, (round % 2) + 3)
@@ -122,7 +123,7 @@ describe("nodes that come and go", () => {
         kind: "node",
         node: { ...leaving, state: leaving.state === "normal" ? "leaving" : "normal" },
       })
-      // Before anybody, or with only some, having followed.
+      // Write while none, or only some, of the nodes have applied the change.
       await cluster.sleep(cluster.simulation.random.float() * 100)
       const node = cluster.simulation.random.below(4) + 1
       await cluster.write(node, insert("k", round, "v", round + 1), CONSISTENCY.all)
@@ -132,7 +133,7 @@ describe("nodes that come and go", () => {
     const { high, low } = tokenOf(Buffer.from("k"))
     const owners = cluster.node(1).metadata.current().placement("ks", high, low).write
     expect(owners.length).toBeGreaterThanOrEqual(2)
-    // Whoever owned the key throughout has everything.
+    // A node that was a replica of the key throughout has every row.
     expect(await read(cluster, 1, CONSISTENCY.all)).toHaveLength(30)
   })
 })

@@ -1,4 +1,4 @@
-// Traced requests on three simulated nodes: which node did what.
+// Tests request tracing on three simulated nodes: each event must be attributed to the right node.
 import { expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -44,7 +44,10 @@ class Session {
     return this.cluster.wait(this.cluster.client(node).query(text, options))
   }
 
-  /** As a driver reads it: once the session has a duration its events are there. */
+  /**
+   * Runs a traced statement and reads its trace as a driver does: once the session has a duration, its events must be
+   * there.
+   */
   async traced(node: number, text: string, options: ClientOptions = {}): Promise<Trace> {
     return this.trace((await this.run(node, text, { ...options, traced: true })).tracingId)
   }
@@ -90,7 +93,7 @@ const received = (name: string, from: number) => `${name} message received from 
 const sent = (name: string, to: number) =>
   expect.stringMatching(new RegExp(`^Sending ${name} message to /10\\.0\\.0\\.${to} message size \\d+ bytes$`))
 
-test("a write at ONE: also the replicas that it does not wait for", async () => {
+test("a write at ONE also traces the replicas that it does not wait for", async () => {
   const session = await Session.start(1, 3, TABLE)
   const { duration, parameters, byNode } = await session.traced(1, "INSERT INTO app.t (k, c, v) VALUES (1, 1, 1)", {
     consistency: CONSISTENCY.one,
@@ -117,7 +120,7 @@ test("a write at ONE: also the replicas that it does not wait for", async () => 
     ])
 })
 
-test("reads: SSTables, rows and tombstones of each replica; a mismatch and its repair", async () => {
+test("a read traces the SSTables, rows and tombstones of each replica", async () => {
   const session = await Session.start(2, 3, TABLE)
   for (const c of [1, 2, 3])
     await session.run(1, `INSERT INTO app.t (k, c, v) VALUES (1, ${c}, 1)`, { consistency: CONSISTENCY.all })
@@ -141,7 +144,7 @@ test("reads: SSTables, rows and tombstones of each replica; a mismatch and its r
   )
 })
 
-test("replicas that differ are read whole and repaired", async () => {
+test("a digest mismatch traces the full reads and the read repair", async () => {
   const session = await Session.start(7, 3)
   const { cluster } = session
   await cluster.node(1).store.apply(insert("k", 1, "v", 1), "client", null)
@@ -159,7 +162,7 @@ test("replicas that differ are read whole and repaired", async () => {
   }
 })
 
-test("conditional updates, logged batches, counters led elsewhere and views", async () => {
+test("conditional updates, logged batches, counter updates and view updates are traced", async () => {
   const view =
     "CREATE MATERIALIZED VIEW app.by_v AS SELECT * FROM app.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)"
   const session = await Session.start(3, 3, TABLE, view, "CREATE TABLE app.n (k int PRIMARY KEY, n counter)")
@@ -186,7 +189,7 @@ test("conditional updates, logged batches, counters led elsewhere and views", as
       ]),
     )
   }
-  // Too large a row for an offer: a whole round.
+  // This row is too large for the fast path, so the update takes a full Paxos round.
   await session.traced(1, "CREATE TABLE app.large (k int PRIMARY KEY, v text)")
   await session.traced(1, `INSERT INTO app.large (k, v) VALUES (1, '${"v".repeat(70_000)}')`, {
     consistency: CONSISTENCY.all,
@@ -219,7 +222,7 @@ test("conditional updates, logged batches, counters led elsewhere and views", as
   expect(count.byNode.get(1)).toContain("Adding to n memtable")
 })
 
-test("what one replica asks of others: a counter's leader, the owners of a view", async () => {
+test("requests between replicas are traced: those to a counter's leader and to view replicas", async () => {
   const view =
     "CREATE MATERIALIZED VIEW app.by_v AS SELECT * FROM app.t WHERE v IS NOT NULL AND k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (v, k, c)"
   const session = await Session.start(4, 1, TABLE, view, "CREATE TABLE app.n (k int PRIMARY KEY, n counter)")
@@ -237,7 +240,7 @@ test("what one replica asks of others: a counter's leader, the owners of a view"
       "2: Acquiring counter locks",
     ]),
   )
-  // Nodes 2 and 3 owe each other entries of the view; the client's coordinator has no part in it.
+  // Nodes 2 and 3 send view updates directly to each other. The client's coordinator is not involved.
   expect(events).toEqual(
     expect.arrayContaining([
       `3: ${received("VIEW_REQ", 2)}`,
@@ -247,7 +250,7 @@ test("what one replica asks of others: a counter's leader, the owners of a view"
   )
 })
 
-test("a replica that dies takes its events along, and nothing else", async () => {
+test("a replica that dies loses only its own trace events", async () => {
   const session = await Session.start(5, 3, TABLE)
   const { cluster } = session
   const answer = cluster
@@ -263,7 +266,7 @@ test("a replica that dies takes its events along, and nothing else", async () =>
   expect(byNode.has(3)).toBe(false)
 })
 
-test("what a slow replica did is added when it is heard of", async () => {
+test("a slow replica's events are added to the trace when they arrive", async () => {
   const session = await Session.start(6, 3, TABLE)
   const { cluster } = session
   const { hub } = cluster.simulation

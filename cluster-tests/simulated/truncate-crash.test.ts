@@ -1,5 +1,5 @@
-// A node dies at each disk operation of a TRUNCATE of a table with an index and a view. Whatever is left of the table, its index and
-// its view say the same as it does.
+// Crashes a node at each disk operation of a TRUNCATE of a table with an index and a view. Whether or not the table's
+// rows survive, its index and its view must agree with it.
 import { expect, test } from "vitest"
 import type { RowSink } from "../../data/local-store.ts"
 import { withAmbientStubs } from "../../runtime/simulated/ambient.ts"
@@ -11,7 +11,7 @@ const ROWS = 5
 
 async function madeCluster(seed: number): Promise<SimulatedCluster> {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "ignore", commitFailurePolicy: "ignore" } as const
-  // What the disk refuses is logged, and the node goes on.
+  // With these policies, a disk error is logged and the node keeps running.
   const cluster = await SimulatedCluster.start({
     seed,
     nodes: 1,
@@ -31,7 +31,10 @@ async function madeCluster(seed: number): Promise<SimulatedCluster> {
   return cluster
 }
 
-/** Rows by the table itself, its index and its view, and the index's own entries: reads pass over those that lead nowhere. */
+/**
+ * Counts the rows through the table, its index and its view, and then the index's own entries. The last count is needed
+ * because index queries skip entries whose row is gone.
+ */
 async function counts(cluster: SimulatedCluster): Promise<number[]> {
   const found: number[] = []
   for (const text of ["SELECT id FROM ks.t", "SELECT id FROM ks.t WHERE a = 1", "SELECT id FROM ks.v WHERE b = 2"]) {
@@ -53,7 +56,10 @@ async function counts(cluster: SimulatedCluster): Promise<number[]> {
   return [...found, entries]
 }
 
-/** Null: the TRUNCATE was done before so many operations. */
+/**
+ * Crashes the node at the given disk operation of a TRUNCATE, and returns the counts after the restart. Returns null if
+ * the TRUNCATE finished with fewer operations.
+ */
 async function crashedAt(operation: number, kind: "kill" | "powerLoss"): Promise<number[] | null> {
   const cluster = await madeCluster(operation)
   expect(await counts(cluster)).toEqual([ROWS, ROWS, ROWS, ROWS])
@@ -75,7 +81,7 @@ async function crashedAt(operation: number, kind: "kill" | "powerLoss"): Promise
   return isDone ? null : found
 }
 
-test.each(["kill", "powerLoss"] as const)("by %s", (kind) =>
+test.each(["kill", "powerLoss"] as const)("table, index and view agree after a crash by %s", (kind) =>
   withAmbientStubs(async () => {
     const outcomes = new Map<number, number[]>()
     for (let operation = 1; ; operation++) {
@@ -88,7 +94,10 @@ test.each(["kill", "powerLoss"] as const)("by %s", (kind) =>
   }),
 )
 
-/** False: the TRUNCATE was done before so many operations. */
+/**
+ * Fails the given disk operation of a TRUNCATE, and checks the rows after a restart. Returns false if the TRUNCATE
+ * finished with fewer operations.
+ */
 async function refusedAt(number: number): Promise<boolean> {
   const cluster = await madeCluster(number)
   const disk = cluster.simulation.disk(1)
@@ -123,7 +132,7 @@ async function refusedAt(number: number): Promise<boolean> {
   return !isOver
 }
 
-test("what is written after a TRUNCATE that the disk refused stays", () =>
+test("a write after a TRUNCATE that hit a disk error survives a restart", () =>
   withAmbientStubs(async () => {
     let number = 1
     while (await refusedAt(number)) number++

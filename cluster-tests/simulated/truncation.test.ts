@@ -1,11 +1,13 @@
-// Clients write through all nodes while a table is truncated, or dropped and made again under its name, and meanwhile links
-// lag, lose and repeat messages, nodes are cut off and killed.
+// Randomized test in which clients write through all nodes while a table is truncated, or dropped and created again
+// under the same name. Meanwhile links delay, drop and duplicate messages, and nodes are partitioned and killed.
 //
-// Law 1: what was acknowledged before a TRUNCATE (or DROP) was asked for is nowhere in the end: on no node, for no reader.
-// Law 2: what was begun after the last one had been answered, and acknowledged by a quorum, is on all its owners.
-// Law 3: after every row was read at ALL its owners are equal, byte for byte.
-// Law 4: a batch on one partition writes two tables; in the one that is never truncated all that was acknowledged stays.
-// Law 5: a counter has at least what was added, and acknowledged, after its last TRUNCATE, and at most what may have been.
+// - Law 1: a write that was acknowledged before a TRUNCATE (or DROP) was requested ends up on no node.
+// - Law 2: a write that began after the last TRUNCATE returned, and that a quorum acknowledged, is on all its replicas.
+// - Law 3: after every row has been read at ALL, its replicas are equal byte for byte.
+// - Law 4: some batches write one partition key in two tables. The table that is never truncated keeps every
+//   acknowledged write.
+// - Law 5: a counter is at least the sum of the increments acknowledged after its last TRUNCATE, and at most the sum of
+//   those that may have followed that TRUNCATE.
 import { expect } from "vitest"
 import { CONSISTENCY, type Consistency, RequestError } from "../../cql/errors.ts"
 import type { RowSink } from "../../data/local-store.ts"
@@ -26,23 +28,26 @@ interface Written {
   readonly key: number
   readonly statement: string
   readonly begunMs: number
-  /** Infinity: not acknowledged. */
+  /** The time of the acknowledgement, or Infinity if there was none. */
   ackedMs: number
-  /** Of its acknowledgements some replica is in every quorum. */
+  /** Whether the write used QUORUM or ALL, so that every quorum includes a replica that acknowledged it. */
   readonly isAtQuorum: boolean
   readonly hasTwin: boolean
 }
 
-/** A TRUNCATE, or a DROP with its CREATE. */
+/** A TRUNCATE, or a DROP TABLE followed by CREATE TABLE. */
 interface Emptied {
   readonly table: "t" | "counts"
   readonly askedMs: number
-  /** When it failed: much later. By then it has happened, or never will. */
+  /**
+   * The time of the response. After a failure it is a much later time, by which the statement has either taken effect
+   * or never will.
+   */
   answeredMs: number
   isDone: boolean
 }
 
-/** The live rows' keys. */
+/** Collects the partition keys of live rows. */
 class Keys implements RowSink {
   readonly found = new Set<number>()
   #key = 0
@@ -60,7 +65,7 @@ class Keys implements RowSink {
 class Run {
   readonly cluster: SimulatedCluster
   readonly written: Written[] = []
-  /** Each adds one. */
+  /** The counter updates, each of which adds one. */
   readonly counted: Pick<Written, "begunMs" | "ackedMs">[] = []
   readonly emptied: Emptied[] = []
   readonly #random: Random
@@ -93,13 +98,15 @@ class Run {
     await this.cluster.wait(Promise.all([...clients, ...truncations, this.#nemesis(this.#random.child("nemesis"))]))
   }
 
-  /** Any running node; null: none runs. */
+  /** Picks a random running node, or returns null if none is running. */
   #pick(random: Random): number | null {
     const running = this.#nodes.filter((node) => this.cluster.isRunning(node))
     return running[random.below(Math.max(1, running.length))] ?? null
   }
 
-  /** False when it failed, or its coordinator died with it. */
+  /**
+   * Runs a statement. Returns false if it failed or got no response in time, for example because its coordinator died.
+   */
   #ask(node: number, statement: string, consistency: Consistency = CONSISTENCY.quorum): Promise<boolean> {
     const outcome = this.cluster
       .client(node)
@@ -160,7 +167,10 @@ class Run {
     if (await this.#ask(node, statement, consistency)) written.ackedMs = this.nowMs
   }
 
-  /** Only one drops: others would drop what it has made again. */
+  /**
+   * Truncates or replaces a table at random times. Only one such loop may drop it, because another would drop the table
+   * that the first has just created.
+   */
   async #empty(random: Random, mayDrop: boolean): Promise<void> {
     const { clock } = this.cluster.simulation
     while (this.nowMs < this.#endMs) {
@@ -183,8 +193,9 @@ class Run {
   }
 
   /**
-   * Whoever asks for either may die with it, or not hear the answer, or not know yet that there is something to do: it is asked
-   * again until it has happened, when what was asked before cannot happen any more.
+   * Drops ks.t and creates it again. The coordinator of either statement may die, miss the response, or have an
+   * outdated schema and do nothing. Each statement is therefore retried until it has taken effect, after a pause by
+   * which the previous attempt can no longer do so.
    */
   async #replace(random: Random): Promise<boolean> {
     const hasTable = (): boolean =>
@@ -237,7 +248,7 @@ class Run {
           else this.cluster.powerLoss(node)
           await clock.sleep(random.float() * 3000)
           await this.cluster.startNode(node)
-          // It takes writes before it has heard of what happened meanwhile.
+          // Write through the restarted node at once, before it has learned of the changes that it missed.
           for (let left = 10; left > 0; left--) {
             void this.#write(node, random)
             await clock.sleep(10)

@@ -1,4 +1,4 @@
-// The metric of rows that a view leaves out because an expression of its key or of its WHERE failed.
+// Tests the metric that counts rows which a view omits because an expression in its key or its WHERE clause failed.
 import { expect, test } from "vitest"
 import { ViewSession } from "./view-session.ts"
 
@@ -20,14 +20,14 @@ test.each([
   await session.run("UPDATE k.t SET a = 0 WHERE p = 1")
   expect(session.metric(1, METRIC)).toEqual([4])
 
-  // Rows that leave the failing state, and a null, are no failures.
+  // Rows that stop failing, and rows with a null operand, do not count as failures.
   await session.run("UPDATE k.t SET a = 1 WHERE p = 0")
   await session.run("DELETE FROM k.t WHERE p = 5")
   await session.run("INSERT INTO k.t (p, b) VALUES (21, 1)")
   expect(session.metric(1, METRIC)).toEqual([4])
 })
 
-test("a refresh counts the rows that a view which is not immediate leaves out", async () => {
+test("a refresh counts the rows that an on-demand view omits", async () => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
   await session.run(`${SELECT} FROM k.t PRIMARY KEY (ratio, p) WITH refresh = 'on_demand'`)
   await session.run("WAIT FOR VIEW k.v")

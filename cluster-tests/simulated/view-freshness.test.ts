@@ -1,4 +1,5 @@
-// A view that is known to lack something has no staleness bound, and WAIT FOR VIEW gets it repaired.
+// Tests that a view which is known to be missing updates reports no staleness bound, and that WAIT FOR VIEW triggers
+// its repair.
 import { expect, test } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -11,7 +12,10 @@ const WAIT = "WAIT FOR VIEW k.v USING TIMEOUT 10s"
 const UNKNOWN = { staleness_bound_ms: null }
 const FRESH = { staleness_bound_ms: 0, dirty_ranges: 0, held_entries: 0 }
 
-/** The table has purged a deletion of row 1 at timestamp 100. The view still has it, and hides what is older. */
+/**
+ * Sets up a base table that has purged the tombstone of row 1, at timestamp 100. The view still has that tombstone, so
+ * it hides older writes that the table now shows.
+ */
 async function afterPurge(nodes: number): Promise<ViewSession> {
   const session = await ViewSession.start(0, { nodes }, nodes)
   await session.run("ALTER TABLE k.t WITH gc_grace_seconds = 1")
@@ -27,7 +31,7 @@ async function afterPurge(nodes: number): Promise<ViewSession> {
 
 const LATE_WRITE = "INSERT INTO k.t (p, a, b) VALUES (1, 1, 2) USING TIMESTAMP 50"
 
-test.each([1, 3])("WAIT FOR VIEW repairs a write below a purged deletion, on %i nodes", async (nodes) => {
+test.each([1, 3])("WAIT FOR VIEW repairs a write that is older than a purged tombstone, on %i nodes", async (nodes) => {
   const session = await afterPurge(nodes)
   await session.run(LATE_WRITE)
   await session.cluster.sleep(100)
@@ -38,7 +42,7 @@ test.each([1, 3])("WAIT FOR VIEW repairs a write below a purged deletion, on %i 
   expect(await session.status()).toMatchObject(FRESH)
 })
 
-test("a late write is remembered over a restart, and repaired without a command", async () => {
+test("a late write is remembered across a restart, and repaired automatically", async () => {
   const session = await afterPurge(1)
   await session.run(LATE_WRITE)
   session.cluster.kill(1)
@@ -63,18 +67,21 @@ test("WAIT FOR VIEW does not wait for late writes that come after it", async () 
   expect(await session.shown("v")).toContain("1 1 2")
 })
 
-test.each(["b", "a"])("WAIT FOR VIEW ends while column %s of a row in a dirty range keeps changing", async (column) => {
-  const session = await afterPurge(3)
-  await session.run(LATE_WRITE)
-  await session.run("UPDATE k.t SET a = 1, b = 1 WHERE p = 1")
-  const stop = session.keepWriting((count) => `UPDATE k.t SET ${column} = ${count % 3} WHERE p = 1`)
-  await session.run("WAIT FOR VIEW k.v USING TIMEOUT 5s")
-  await stop()
-  await session.run(WAIT)
-  expect(await session.shown("v")).toEqual(await session.shown("t"))
-})
+test.each(["b", "a"])(
+  "WAIT FOR VIEW returns while column %s of a row in a dirty range keeps changing",
+  async (column) => {
+    const session = await afterPurge(3)
+    await session.run(LATE_WRITE)
+    await session.run("UPDATE k.t SET a = 1, b = 1 WHERE p = 1")
+    const stop = session.keepWriting((count) => `UPDATE k.t SET ${column} = ${count % 3} WHERE p = 1`)
+    await session.run("WAIT FOR VIEW k.v USING TIMEOUT 5s")
+    await stop()
+    await session.run(WAIT)
+    expect(await session.shown("v")).toEqual(await session.shown("t"))
+  },
+)
 
-test("a message from before an entry was replaced early does not bring the old entry back", async () => {
+test("an old view message does not resurrect an entry that WAIT FOR VIEW replaced early", async () => {
   const session = await ViewSession.start(0, { nodes: 2 }, 2)
   const { cluster } = session
   await session.run("ALTER TABLE k.t WITH gc_grace_seconds = 1")
@@ -103,7 +110,7 @@ test("a message from before an entry was replaced early does not bring the old e
   expect(await session.shown("v", ONE, 2)).toEqual(["1 1 2"])
 })
 
-test.each(["immediate", "on_demand"])("a file of an %s view that cannot be read is made up for", async (mode) => {
+test.each(["immediate", "on_demand"])("the rows in an unreadable SSTable of an %s view are restored", async (mode) => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, diskFailurePolicy: "best_effort" } as const
   const quiet = { onError: () => undefined, warned: () => undefined }
   const session = await ViewSession.start(6, { configure: () => ({ storage }), ...quiet })
@@ -119,12 +126,12 @@ test.each(["immediate", "on_demand"])("a file of an %s view that cannot be read 
   expect(await session.status()).not.toMatchObject(UNKNOWN)
 })
 
-test("an entry that waits to be replaced is remembered over a restart, and WAIT FOR VIEW replaces it", async () => {
+test("an entry that waits to be replaced is remembered across a restart, and WAIT FOR VIEW replaces it", async () => {
   const session = await ViewSession.start(3, { nodes: 1 }, 1)
   const { cluster } = session
   await session.createView()
   await cluster.wait(cluster.node(1).store.truncate(cluster.table("k", "t").id))
-  // The background scrub finds the three ghosts.
+  // Wait until the background view scrub finds the three ghost rows, which no longer have a base row.
   const held = (): number => cluster.node(1).parts.scrubber.entries.heldOf(cluster.table("k", "v").id)
   await cluster.simulation.run(() => held() === 3, { maxMs: 120_000 })
   await cluster.sleep(100)

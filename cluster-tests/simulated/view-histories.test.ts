@@ -1,4 +1,5 @@
-// Random histories of clusters with views (view-history.ts). A few seeds here; SIMULATION_SEEDS=5000 tries as many.
+// Runs random histories of clusters with views (view-history.ts). Only a few seeds run by default; set
+// SIMULATION_SEEDS=5000 for more.
 import { expect } from "vitest"
 import type { Random } from "../../runtime/random.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"

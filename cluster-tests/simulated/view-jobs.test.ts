@@ -1,4 +1,5 @@
-// Jobs on views through CQL and the admin port (docs/operations/view-jobs.md): what they find, what they leave alone, and how they are steered.
+// Tests view jobs through CQL and the admin port: what they find, what they leave alone, and how operators control
+// them. See docs/operations/view-jobs.md.
 import { expect, onTestFinished, test, vi } from "vitest"
 import { AgreedRows, NotAgreedError } from "../../coordinator/views/scrub/agreed-row.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -8,7 +9,10 @@ import { BY_A, NOTHING_FOUND, ViewSession, valuesOf } from "./view-session.ts"
 const REPAIR = "REPAIR MATERIALIZED VIEW k.v"
 const ONE = { consistency: CONSISTENCY.one }
 
-/** On each of three replicas: ghosts at (0, 0) and (1, 1), a stale row at (2, 2), and (9, 1) is missing. */
+/**
+ * Creates a view that is wrong on each of its three replicas. It has ghost rows at (0, 0) and (1, 1) and a stale row at
+ * (2, 2), and it lacks (9, 1).
+ */
 async function wrongView(): Promise<ViewSession> {
   const session = await ViewSession.start(20)
   await session.createView()
@@ -18,7 +22,7 @@ async function wrongView(): Promise<ViewSession> {
   return session
 }
 
-test("verify names each wrong row of each replica once; PRUNE takes the ghosts, REPAIR the rest", async () => {
+test("verify reports each wrong row of each replica once; PRUNE removes the ghost rows, and REPAIR fixes the rest", async () => {
   const session = await wrongView()
   const { job } = await session.operate("verify", { view: "k.v" })
   await session.cluster.sleep(5000)
@@ -49,7 +53,7 @@ test("verify names each wrong row of each replica once; PRUNE takes the ghosts, 
   expect(session.metric(2, "mismatches_total"), "missing, ghost, stale, hiding").toEqual([1, 2, 1, 0])
 })
 
-test("WHERE goes by the key of the view or of the base table", async () => {
+test("WHERE selects rows by the key of the view or of the base table", async () => {
   const session = await wrongView()
   const cases = {
     "a = 1": { ghost: 3 },
@@ -66,7 +70,7 @@ test("WHERE goes by the key of the view or of the base table", async () => {
   expect(await session.one(`${REPAIR} DRY RUN`)).toMatchObject({ ...NOTHING_FOUND, ghost: 3, stale: 3 })
 })
 
-test("WITH CHECK gives what the base says, and ghosts count for no limit", async () => {
+test("WITH CHECK returns the base table's values, and ghost rows do not count against limits", async () => {
   const session = await wrongView()
   const checked = await session.run("SELECT p, a, b FROM k.v WITH CHECK", ONE)
   expect(checked.warnings).toEqual(["Rows of the view differed from k.t: 2 left out, 1 corrected"])
@@ -90,7 +94,7 @@ test("WITH CHECK gives what the base says, and ghosts count for no limit", async
   expect(paged).toEqual(checked.rows)
 })
 
-test("a job keeps its rate, pauses, goes on from its checkpoint after a loss of power, and can be cancelled", async () => {
+test("a job obeys its rate limit, pauses, resumes from its checkpoint after a power loss, and can be cancelled", async () => {
   const session = await ViewSession.start(60, { configure: () => ({ tokensPerNode: 16 }) })
   const { cluster } = session
   await session.createView()
@@ -124,7 +128,7 @@ test("a job keeps its rate, pauses, goes on from its checkpoint after a loss of 
   await expect(session.operate("resume", { job: second })).rejects.toThrow("is cancelled")
 })
 
-test("a job waits for a node that is down, and ends when one has joined", async () => {
+test("a job waits for a node that is down, and finishes even if another node has joined", async () => {
   const session = await wrongView()
   const { job_id: job } = await session.one(`${REPAIR} USING RATE 1 AND TIMEOUT 1s`)
   session.cluster.kill(3)
@@ -146,7 +150,7 @@ test("a build warns its readers, resumes after a kill, and leaves a deferred vie
   const begin = async (ms: number): Promise<void> => {
     await session.operate("rate", { job, rate: 5 })
     const { job_id: refresh } = await session.one(`REFRESH MATERIALIZED VIEW k.v USING TIMEOUT ${ms}ms`)
-    // The build alone must fill the view.
+    // Cancel the refresh, so that the build alone must fill the view.
     await session.operate("cancel", { job: refresh })
   }
   await begin(1000)
@@ -181,7 +185,7 @@ test("the background scrub can be paused and sped up", async () => {
   expect(await session.status()).toMatchObject({ mismatches_missing: 5, last_full_scrub: expect.any(Number) })
 })
 
-test("looking takes SELECT on the base table, mending MODIFY too", async () => {
+test("checking a view requires SELECT on the base table, and repairing it also requires MODIFY", async () => {
   const { ask, prepareWith } = await securedNode({}, { hasViewExtensions: true })
   await prepareWith("CREATE TABLE ks.t (p int PRIMARY KEY, a int)", BY_A.replaceAll("k.", "ks."))
   const looking = ["WAIT FOR VIEW ks.v", "REPAIR MATERIALIZED VIEW ks.v DRY RUN"]
@@ -196,7 +200,7 @@ test("looking takes SELECT on the base table, mending MODIFY too", async () => {
   }
 })
 
-test("a view that is made immediate is not caught up while a row could not be settled", async () => {
+test("a view that is switched to immediate refresh does not count as caught up while a row could not be compared", async () => {
   const session = await ViewSession.start(5)
   await session.createView("WITH refresh = 'on_demand'")
   await session.run("DELETE FROM k.t WHERE p = 0")
@@ -212,7 +216,7 @@ test("a view that is made immediate is not caught up while a row could not be se
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
-test("a job does not wait for a dead node of a data centre that has nothing of the keyspace", async () => {
+test("a job does not wait for a dead node in a data centre without replicas of the keyspace", async () => {
   const session = await ViewSession.start(0, { configure: (node) => ({ dataCenter: node === 3 ? "far" : "near" }) })
   await session.run("CREATE KEYSPACE n WITH replication = {'class': 'NetworkTopologyStrategy', 'near': 2}")
   await session.run("CREATE TABLE n.t (p int PRIMARY KEY, a int)")

@@ -1,4 +1,4 @@
-// View keys at their limits: empty ones, the longest, and those that no row can have.
+// Tests view keys at their limits: empty keys, keys of the maximum length, and values too long to be a key.
 import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -12,7 +12,7 @@ const VIEW =
 interface Session {
   readonly cluster: SimulatedCluster
   run(text: string, values?: readonly Buffer[]): Promise<unknown>
-  /** "k/c/b" and the length of a, of every view row, through each node. */
+  /** Reads the view through each node, and returns every row as "k/c/b" followed by the length of `a`. */
   view(): Promise<string[]>
 }
 
@@ -39,7 +39,7 @@ async function session(seed: number): Promise<Session> {
 const INSERT = "INSERT INTO app.base (k, c, a, b) VALUES (?, ?, ?, ?)"
 const of = (size: number): Buffer => Buffer.alloc(size, "x")
 
-test("the empty key is one like any other, and the longest too; a longer one is refused before anything is written", async () => {
+test("empty and maximum-length keys work; a longer key is rejected before anything is written", async () => {
   const { cluster, run, view } = await session(1)
   await run(VIEW)
   const [k, b] = [Buffer.from("k"), Buffer.from("b")]
@@ -70,7 +70,7 @@ test("the empty key is one like any other, and the longest too; a longer one is 
   expect(await view()).toEqual([])
 })
 
-test("a row that was there before its view, with a value that can be no key, is in no view until it has another", async () => {
+test("an existing row whose value is too long for a key stays out of a new view until the value changes", async () => {
   const { cluster, run, view } = await session(2)
   const [k, b] = [Buffer.from("k"), Buffer.from("b")]
   await run(INSERT, [k, Buffer.from("1"), of(70_000), b])

@@ -1,4 +1,5 @@
-// Views of large rows: an append costs what it adds, and the memory for entries on their way is bounded in bytes.
+// Tests views of large rows. The cost of an append depends only on what it adds, and the memory for view entries in
+// flight is bounded in bytes.
 import { afterEach, expect, test, vi } from "vitest"
 import { VERB } from "../../coordinator/requests/messages.ts"
 import { JobPace } from "../../coordinator/views/state/job-pace.ts"
@@ -16,7 +17,7 @@ const WAIT = "WAIT FOR VIEW k.v"
 
 afterEach(() => void vi.restoreAllMocks())
 
-/** Counts the bytes of view messages that node 1 sends. `isLost`: they do not arrive. */
+/** Counts the bytes of the view messages that node 1 sends. If `isLost` is set, it also drops them. */
 function watchMessages(session: ViewSession, isLost = false): { bytes: number } {
   const sent = { bytes: 0 }
   const { network } = session.cluster.node(1).parts
@@ -77,7 +78,7 @@ test("an old append stays hidden by a tombstone that only the view has purged", 
   expect(await session.rows("SELECT s FROM k.v")).toEqual(await session.rows("SELECT s FROM k.t"))
 })
 
-/** All rows count as large. */
+/** With these sizes, every row counts as large. */
 const ALL_LARGE = { ...DEFAULT_SIZES, largeRowBytes: 1 }
 
 test("an append during a build does not show the row without its other columns", async () => {
@@ -91,7 +92,7 @@ test("an append during a build does not show the row without its other columns",
   expect(await session.rows("SELECT p, b, s FROM k.v")).toEqual([{ p: 7, b: 7, s: [1] }])
 })
 
-test("REPAIR restores the entry of a large row that is written all the time", async () => {
+test("REPAIR restores the entry of a large row that is written continuously", async () => {
   const session = await ViewSession.start(1, { sizes: ALL_LARGE })
   await session.run("ALTER TABLE k.t ADD s set<int>")
   await session.createView()
@@ -103,7 +104,7 @@ test("REPAIR restores the entry of a large row that is written all the time", as
   await stop()
 })
 
-test("a row that is written all the time does not count as repaired while its entry lags", async () => {
+test("a row that is written continuously does not count as repaired while its entry lags", async () => {
   const session = await ViewSession.start(10, {}, 1)
   await session.createView()
   for (const node of [1, 2, 3]) session.starve(node)
@@ -174,7 +175,7 @@ async function insertBlobs(session: ViewSession): Promise<void> {
   await session.cluster.wait(Promise.all(Array.from({ length: 100 }, (_, p) => insert(p))))
 }
 
-test.each(["writes", "a build"])("entries of %s that are not acknowledged are bounded in bytes", async (source) => {
+test.each(["writes", "a build"])("unacknowledged entries from %s are bounded in bytes", async (source) => {
   const session = await ViewSession.start(0, { nodes: 2, sizes: SMALL_BUFFERS }, 2)
   await session.run("ALTER TABLE k.t ADD c blob")
   if (source === "writes") await session.createView()

@@ -1,5 +1,5 @@
-// Small histories of what nodes lose: processes, power, log segments, a base table's data. Each is a way in which a view once
-// went wrong, here or in the model behind docs/internals/views.md.
+// Scripted tests of views when nodes lose their process, their power, commit log segments or a base table's data. Each
+// scenario breaks a simpler design, as found in this code or in the model behind docs/internals/views.md.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -36,7 +36,7 @@ async function write(
   await cluster.wait(cluster.client(node).query(statement, { consistency }))
 }
 
-/** Through every node the view is the query; returns its rows. */
+/** Checks through every node that the view matches its query, and returns the view's rows. */
 async function expectRight(cluster: SimulatedCluster): Promise<readonly string[]> {
   const base = await readBase(cluster, 1, cluster.table("k", "base"), 0, ALL)
   await cluster.sleep(5000)
@@ -48,7 +48,7 @@ async function expectRight(cluster: SimulatedCluster): Promise<readonly string[]
   return expected
 }
 
-/** What one node's own entries show. */
+/** Returns the view rows that one node's local entries produce. */
 function shownBy(cluster: SimulatedCluster, node: number): readonly string[] {
   const view = cluster.table("k", "v0")
   const collector = new RowCollector(view)
@@ -59,12 +59,15 @@ function shownBy(cluster: SimulatedCluster, node: number): readonly string[] {
 const insert = (a: string, timestamp: number, p = "p"): string =>
   `INSERT INTO k.base (p, q, a, b) VALUES ('${p}', 'q', '${a}', 'b') USING TIMESTAMP ${timestamp}`
 
-describe("a base replica and the owner of an old key that is away", () => {
+describe("a view key changes while the view replica of the old key is down", () => {
   function ownerOf(cluster: SimulatedCluster, key: Buffer): number {
     const token = tokenOf(key)
     return cluster.node(1).metadata.current().placement("k", token.high, token.low).write[0]!
   }
-  /** One replica of everything: node 1 has the row, another node the old key. */
+  /**
+   * Sets up the scenario with replication factor 1. Node 1 has the base row, node 2 the old view key, and node 3 the
+   * new one. Node 2 is down when the key changes.
+   */
   async function setting(
     seed: number,
   ): Promise<{ cluster: SimulatedCluster; p: string; old: string; next: string; away: number }> {
@@ -95,9 +98,9 @@ describe("a base replica and the owner of an old key that is away", () => {
     await cluster.wait(cluster.node(1).store.flush())
   }
 
-  test("that is all", async () => expectMoved(await setting(1)))
+  test("the old row is retracted when that replica returns", async () => expectMoved(await setting(1)))
 
-  test("a restart after a flush: the old key is known from the log alone (P2)", async () => {
+  test("after a flush and a restart, the old key is recovered from the commit log alone", async () => {
     const moved = await setting(2)
     await flushed(moved.cluster)
     moved.cluster.kill(1)
@@ -107,7 +110,7 @@ describe("a base replica and the owner of an old key that is away", () => {
     await expectMoved(moved)
   })
 
-  test("several restarts and losses of power, with flushes and new segments between, before the owner comes back", async () => {
+  test("the pending update survives several restarts, power losses, flushes and new segments", async () => {
     const moved = await setting(3)
     const { cluster, p, next } = moved
     for (let round = 0; round < 3; round++) {
@@ -128,7 +131,7 @@ describe("a base replica and the owner of an old key that is away", () => {
   })
 })
 
-test("rule L: a key that only a replica with a lost base table had told is masked by those that met its write late", async () => {
+test("a key that only a replica with a lost base table had sent is retracted by the replicas that receive its write late (rule L in views.md)", async () => {
   const cluster = await start(4)
   cluster.partition([1], [2, 3])
   await cluster.sleep(5000)
@@ -136,7 +139,8 @@ test("rule L: a key that only a replica with a lost base table had told is maske
   await write(cluster, 2, insert("two", 6), CONSISTENCY.quorum)
   await cluster.sleep(1000)
   expect(shownBy(cluster, 1)).toEqual(["one/p/q | b=b"])
-  // What node 1 knew of the row is gone, and with it what it owed; its own view and its hint for the others are not.
+  // Node 1 loses the base row and its pending view updates. It keeps its own view entries and its hint for the other
+  // replicas.
   const { store } = cluster.node(1)
   await cluster.wait(store.truncate(cluster.table("k", "base").id))
   await cluster.wait(store.flush())
@@ -150,7 +154,10 @@ test("rule L: a key that only a replica with a lost base table had told is maske
   expect(await expectRight(cluster)).toEqual(["two/p/q | b=b"])
 })
 
-/** Node 1 alone has a newer write of the row, not synced yet, when it tells node 3 what became of an old key. Then its power goes. */
+/**
+ * Cuts node 1's power just as it is due to send node 3 the retraction of an old key, while only node 1 has a newer,
+ * unsynced write of the row. `isLost` reports whether that write was lost.
+ */
 async function lostWhileTelling(seed: number): Promise<{ cluster: SimulatedCluster; isLost: boolean }> {
   const cluster = await start(seed)
   await write(cluster, 1, insert("one", 1))
@@ -159,7 +166,7 @@ async function lostWhileTelling(seed: number): Promise<{ cluster: SimulatedClust
   await cluster.sleep(5000)
   await write(cluster, 1, insert("two", 2), CONSISTENCY.quorum)
   await cluster.sleep(1000)
-  // Node 1 does not notice that node 3 is back until it has the write.
+  // Keep node 1 from noticing that node 3 is back until node 1 has the newer write.
   const node = cluster.node(1)
   node.liveness.isAlive = (peer) => peer === 2
   cluster.heal()
@@ -182,12 +189,12 @@ async function lostWhileTelling(seed: number): Promise<{ cluster: SimulatedClust
   return { cluster, isLost: a.value!.toString() === "two" }
 }
 
-test("4.2: a view key does not hear of a write that a loss of power takes back", async () => {
+test("view replicas never receive a write that a power loss can undo", async () => {
   let lost = 0
   for (let seed = 100; seed < 108; seed++) {
     const { cluster, isLost } = await lostWhileTelling(seed)
     if (isLost) lost++
-    // Older than the write that was lost, newer than all that are left.
+    // This timestamp is older than the lost write, and newer than all remaining ones.
     await write(cluster, 2, `UPDATE k.base USING TIMESTAMP 5 SET a = 'one' WHERE p = 'p' AND q = 'q'`)
     await cluster.sleep(2000)
     expect(await expectRight(cluster), `seed ${seed}`).toEqual([isLost ? "one/p/q | b=b" : "three/p/q | b=b"])
@@ -195,7 +202,7 @@ test("4.2: a view key does not hear of a write that a loss of power takes back",
   expect(lost).toBeGreaterThan(0)
 })
 
-test("a TRUNCATE voids what is owed, also by a node that was down meanwhile", async () => {
+test("a TRUNCATE cancels pending view updates, even on a node that was down at the time", async () => {
   const cluster = await start(5)
   await write(cluster, 1, insert("one", 1))
   await cluster.sleep(1000)
@@ -204,7 +211,7 @@ test("a TRUNCATE voids what is owed, also by a node that was down meanwhile", as
   await write(cluster, 1, insert("two", 2), CONSISTENCY.quorum)
   cluster.kill(2)
   await cluster.restart(3)
-  // Two of three replicas must be up, and known to be.
+  // TRUNCATE needs two of the three nodes, so wait until node 3 is seen as up.
   await cluster.sleep(1000)
   await cluster.wait(cluster.client(1).query("TRUNCATE k.base"))
   await cluster.restart(2)
@@ -215,7 +222,10 @@ test("a TRUNCATE voids what is owed, also by a node that was down meanwhile", as
   expect(await expectRight(cluster)).toEqual(["three/p/q | b=b"])
 })
 
-/** True when not all nodes had built their parts when everybody was restarted. */
+/**
+ * Restarts all nodes during a view build, and checks the finished view. Returns true if some node had not finished its
+ * part at the restart.
+ */
 async function restartedWhileBuilding(seed: number): Promise<boolean> {
   const cluster = await start(seed)
   const definition = { keys: [], select: ["b"] } as const
@@ -238,13 +248,13 @@ async function restartedWhileBuilding(seed: number): Promise<boolean> {
   return isPartly
 }
 
-test("a view is built though everybody is restarted when some have built their parts", async () => {
+test("a view build finishes although all nodes restart when only some have built their parts", async () => {
   let partly = 0
   for (let seed = 200; seed < 220; seed++) if (await restartedWhileBuilding(seed)) partly++
   expect(partly).toBeGreaterThan(2)
 })
 
-test("a view that is built has the rows that only some replicas have, without any repair", async () => {
+test("a view build includes rows that only some replicas have, without any repair", async () => {
   const cluster = await start(7)
   const base = cluster.table("k", "base")
   const partitions = Array.from({ length: 12 }, (_, index) => `p${index}`)
@@ -255,7 +265,7 @@ test("a view that is built has the rows that only some replicas have, without an
     writer.beginUpdate(base.id)
     writer.row(baseRow("q", 1, { a: "x", b: "1" }))
     writer.endUpdate()
-    // One replica of three, another one each time.
+    // Write each row to just one of the three replicas, a different one each time.
     void cluster.node(1 + (index % 3)).store.apply(Buffer.from(writer.end()), "client", null)
   })
   const definition = { keys: [], select: ["b"] } as const

@@ -1,11 +1,14 @@
-// Views under everything at once: members join, leave and lose their disks (membership-changes.ts), nodes are killed, lose power, are cut off, timestamps lie
-// in the past and the future, cells expire, a view is built while columns come and go. Every third seed purges whatever has been dead for two seconds.
-// Every fourth keeps its members: the scrub that follows a move would hide an entry that was derived wrongly.
+// Randomized test of views under all faults at once. Members join, leave and lose their disks (membership-changes.ts).
+// Nodes are killed, lose power and are partitioned. Timestamps lie in the past and the future, cells expire, and a view
+// is built while columns are added and dropped.
 //
-// 1. Within HEALING_MS of the last fault nothing is owed and no range is dirty.
-// 2. Then each view equals its query at ONE through every node, now and when all has expired. Where writes came below what was purged,
-//    it does after a scrub.
-// 3. A scrub finds nothing then.
+// Every third seed purges tombstones after two seconds. Every fourth seed has no membership change, because the view
+// scrub that follows a range movement would hide a wrongly derived entry. The test checks three laws:
+//
+// 1. Within HEALING_MS of the last fault, no view update is pending and no range is dirty.
+// 2. Each view then equals its query at ONE through every node, both now and after all cells have expired. If writes
+//    were older than purged tombstones, this holds after a view scrub.
+// 3. A view scrub then finds no mismatch.
 import { afterAll, expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { VIEW_PURGE_AFTER_SECONDS } from "../../data/view-message-age.ts"
@@ -19,10 +22,13 @@ import { intRows, isDelivered, sorted } from "./view-answers.ts"
 import { NOTHING_FOUND, valuesOf } from "./view-session.ts"
 
 const WRITES = 60
-/** Entries that say too much are held for two minutes, and one may uncover another. */
+/**
+ * The time allowed for views to converge. An entry with data that the base row lacks is held for two minutes before it
+ * is replaced, and replacing one may uncover another.
+ */
 const HEALING_MS = 600_000
 const LONG_TTL_SECONDS = 100_000
-/** Microseconds: the year 2096. */
+/** A timestamp in the year 2096, in microseconds. */
 const FUTURE = 4e15
 
 type View = Pick<Modelled, "name" | "create" | "rows">
@@ -46,7 +52,10 @@ function sums(name: string, table: Modelled): View {
   }
 }
 
-/** `others`: statements that come among the writes. Nobody waits for an answer. */
+/**
+ * Sends WRITES random statements without waiting for their responses. The statements in `others` take the place of some
+ * of the writes.
+ */
 async function write(
   cluster: SimulatedCluster,
   random: Random,
@@ -103,7 +112,7 @@ async function check(
   const base = (nowSeconds: number): Promise<ModelRow[]> => intRows(cluster, "SELECT * FROM k.t", { node, nowSeconds })
   const now = (): number => Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
   for (const { create } of views) await intRows(cluster, create, { node })
-  // A read at ALL repairs the table, and the views hear of that.
+  // A read at ALL repairs the base table, and those repairs are passed on to the views.
   await base(now())
   await healed(changes)
   if (isPurged) for (const { name } of views) expect(await scrub(name)).toMatchObject({ state: "done" })
@@ -130,7 +139,7 @@ forSeeds(
   3,
   async (seed, environment) => {
     const isPurged = seed % 3 === 0
-    // With scheduled repairs deletions would be kept for those that lack them.
+    // Turn off scheduled repair when purging. With it, tombstones would be kept for the replicas that lack them.
     const changes = await MembershipChanges.start(environment, "k", { hasViewExtensions: true, autoRepair: !isPurged })
     const { cluster } = changes
     const { clock } = cluster.simulation
@@ -165,7 +174,7 @@ forSeeds(
         ]),
       )
       environment.calm(cluster)
-      // Requests that nobody waited for end in this time.
+      // Let the requests that are still in flight finish or time out.
       await cluster.sleep(12_000)
       await healed(changes)
       await check(changes, random, [early, late], isPurged)

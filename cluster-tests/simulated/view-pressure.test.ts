@@ -1,4 +1,4 @@
-// Views whose owners are slow: what writers, WAIT FOR VIEW and system_views.view_status make of it.
+// Tests back-pressure from slow view replicas: its effect on writes, WAIT FOR VIEW and system_views.view_status.
 import { expect, test } from "vitest"
 import { CONSISTENCY, OverloadedError } from "../../cql/errors.ts"
 import { DEFAULT_STORAGE_SETTINGS } from "../../node/settings/storage-settings.ts"
@@ -7,12 +7,12 @@ import { BY_A, NOTHING_FOUND, ViewSession } from "./view-session.ts"
 const QUORUM = { consistency: CONSISTENCY.quorum }
 const SYNCHRONOUS = "WITH synchronous_updates = true"
 
-test("a synchronous view has every kind of write when that returns", async () => {
-  // With one replica, the owner of a view key is mostly another node than that of the row.
+test("a synchronous view reflects every kind of write by the time the write returns", async () => {
+  // With replication factor 1, the view row and the base row are usually on different nodes.
   const session = await ViewSession.start(0, {}, 1)
   await session.createView(SYNCHRONOUS)
   for (const node of [1, 2, 3]) {
-    // One of them is the only replica of this row, and takes the short way.
+    // One of the three coordinators is this row's only replica, and takes the single-replica write path.
     const p = 1
     const move = `UPDATE k.t SET a = ${p + 20} WHERE p = ${p}`
     for (const write of [
@@ -31,7 +31,7 @@ test("a synchronous view has every kind of write when that returns", async () =>
   }
 })
 
-test("a write fails when a synchronous view does not reach its level, and the view gets it later", async () => {
+test("a write fails when a synchronous view misses the consistency level, and the view gets it later", async () => {
   const session = await ViewSession.start(0)
   await session.createView(SYNCHRONOUS)
   const feed = session.starve(3)
@@ -51,14 +51,14 @@ test("a write fails when a synchronous view does not reach its level, and the vi
   expect(await session.status()).toMatchObject({ unreachable_nodes: 1, staleness_bound_ms: null })
 })
 
-test("writes under a slow view are throttled, then refused, on every node; other tables are not, and nothing is dropped", async () => {
+test("writes to a table with a slow view are throttled, then rejected, on every node; other tables are not, and nothing is dropped", async () => {
   const storage = { ...DEFAULT_STORAGE_SETTINGS, maxPendingViewUpdates: 60 }
   const session = await ViewSession.start(0, { configure: () => ({ storage, maxOwedViewEntries: 20 }) })
   const { clock } = session.cluster.simulation
   await session.createView()
   await session.run("CREATE TABLE k.plain (p int PRIMARY KEY)")
   const feed = session.starve(3)
-  // Node 3 owes nothing itself.
+  // Write through node 3, which has no pending view updates of its own.
   const timed = async (text: string): Promise<number> => {
     const begunMs = clock.monotonicMs()
     await session.run(text, {}, 3)
@@ -87,7 +87,7 @@ test("writes under a slow view are throttled, then refused, on every node; other
   await session.run("WAIT FOR VIEW k.v")
   for (const name of backlog) expect(session.metric(1, name), name).toEqual([0])
   expect(await session.shown("v")).toHaveLength(times.length)
-  // An owner that is down makes no pressure.
+  // A view replica that is down causes no back-pressure.
   session.cluster.kill(3)
   await session.cluster.sleep(3000)
   for (let p = 0; p < 80; p++, await session.cluster.sleep(20))

@@ -1,6 +1,8 @@
-// Law L2 for computed columns, views on views and joins: after a random history with faults a view equals its own query.
+// Tests that views with computed columns, views on views, and joins equal their own query after a random history with
+// faults.
 //
-// The model's rows are then written to an ordinary table with the view's key, and both must answer random reads alike.
+// The model's rows are then written to an ordinary table with the view's key, and the view and that table must return
+// the same results for random reads.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -61,7 +63,7 @@ forSeeds("joins of full tables are read as tables are", FILE, 1, async (seed) =>
   }
 })
 
-test("a side of a join may have more rows in a partition than one read brings", async () => {
+test("a side of a join may have more rows in a partition than one read returns", async () => {
   const session = await ViewSession.start(0, { nodes: 1 }, 1)
   const insert = (p: number): Promise<unknown> =>
     session.send(`INSERT INTO k.t (p, a, b) VALUES (${p}, 0, ${p < 2 ? 0 : 1})`)
@@ -155,7 +157,7 @@ async function runHistory(
       runNemesis(cluster, environment, random.child("nemesis"), { isOver, truncated, note: () => undefined }),
     ]),
   )
-  // Requests that nobody waited for end in this time.
+  // Let the requests that are still in flight finish or time out.
   await environment.settle(cluster, 12_000)
   await intRows(cluster, late.create)
   await delivered(cluster)
@@ -163,7 +165,7 @@ async function runHistory(
   for (const laterSeconds of [0, 2 * TTL_SECONDS]) {
     const nowSeconds = Math.floor(clock.nowMicros() / 1e6) + laterSeconds
     const rows = new Map<string, ModelRow[]>()
-    // A read at ALL repairs the table, and the views hear of that.
+    // A read at ALL repairs the base table, and those repairs are passed on to the views.
     for (const name of names) rows.set(name, await intRows(cluster, `SELECT * FROM k.${name}`, { nowSeconds }))
     await delivered(cluster)
     for (const view of views) {

@@ -1,5 +1,5 @@
-// What readers of a view see: hidden entries count for no limit and no page, at any level; an owner that lags behind hides
-// nothing and shows nothing that a newer mask of another one hides.
+// Tests reads of views. Hidden entries count against neither limits nor page sizes, at any consistency level. A lagging
+// view replica hides no rows, and cannot resurrect a row that another replica has retracted.
 import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import { CONSISTENCY, type Consistency } from "../../cql/errors.ts"
@@ -49,7 +49,10 @@ async function session(seed: number): Promise<Session> {
   return opened
 }
 
-/** Rows 0-29 of a = 1, of which every third stays; the others leave masks, or dead rows in the view without new key column. */
+/**
+ * Writes rows 0 to 29 with a = 1, and then moves or deletes all but every third. That leaves retractions in by_a, and
+ * dead rows in by_c, whose key has no column outside the base key.
+ */
 async function withHoles(seed: number): Promise<Session> {
   const opened = await session(seed)
   for (let c = 0; c < 30; c++) await opened.run(`INSERT INTO app.base (k, c, a, b) VALUES (7, ${c}, 1, ${c})`)
@@ -61,7 +64,7 @@ async function withHoles(seed: number): Promise<Session> {
   return opened
 }
 
-test("hidden entries count for no limit", async () => {
+test("hidden entries do not count against limits", async () => {
   const { ints } = await withHoles(1)
   for (const consistency of LEVELS) {
     for (const node of [1, 2, 3]) {
@@ -76,7 +79,7 @@ test("hidden entries count for no limit", async () => {
   }
 })
 
-test("nor for pages", async () => {
+test("hidden entries do not count against the page size", async () => {
   const { pages } = await withHoles(2)
   const expected = Array.from({ length: 10 }, (_, index) => String(3 * index))
   for (const consistency of LEVELS) {
@@ -88,7 +91,7 @@ test("nor for pages", async () => {
   }
 })
 
-test("an owner that was away hides nothing at QUORUM and ALL, and shows nothing that has moved", async () => {
+test("a view replica that was partitioned hides no rows at QUORUM and ALL, and shows none that have moved", async () => {
   const { cluster, run, ints } = await session(3)
   for (let c = 0; c < 10; c++) await run(`INSERT INTO app.base (k, c, a, b) VALUES (7, ${c}, 1, ${c})`)
   await cluster.sleep(2000)
@@ -97,7 +100,7 @@ test("an owner that was away hides nothing at QUORUM and ALL, and shows nothing 
   for (let c = 0; c < 8; c++) await run(`UPDATE app.base SET a = 2 WHERE k = 7 AND c = ${c}`, CONSISTENCY.quorum)
   await run("INSERT INTO app.base (k, c, a, b) VALUES (7, 100, 1, 0)", CONSISTENCY.quorum)
   await cluster.sleep(2000)
-  // Node 3 has masks of none of them, and is asked at once, before it has heard of any.
+  // Node 3 has none of the retractions. Read from it at once, before they arrive.
   const before = cluster.node(3).views.pending
   cluster.heal()
   await cluster.simulation.run(() => cluster.isWhole)

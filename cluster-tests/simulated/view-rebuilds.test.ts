@@ -1,4 +1,5 @@
-// The rebuild of views that follow the earlier rules. Their descriptors are those that 2aff1fc wrote into a backup.
+// Tests the automatic rebuild, after an upgrade, of views that follow an earlier release's rules. Their descriptors
+// come from a backup that commit 2aff1fc wrote.
 import { expect, test, vi } from "vitest"
 import { PREDECESSOR_LIFETIME_MS, ViewRebuilds } from "../../coordinator/views/jobs/view-rebuilds.ts"
 import { CONSISTENCY } from "../../cql/errors.ts"
@@ -18,7 +19,7 @@ const OLD_SCHEMA = (JSON.parse(BACKUP.toString()) as { schema: SchemaDescriptor 
 interface Mixed {
   readonly cluster: SimulatedCluster
   readonly session: ViewSession
-  /** Ends the pretence that node 3 runs the earlier release. */
+  /** Stops pretending that node 3 runs the earlier release. */
   readonly upgrade: () => void
 }
 
@@ -56,7 +57,7 @@ function untilSuccessors(cluster: SimulatedCluster): Promise<unknown> {
   return cluster.simulation.run(() => namesOf(cluster, "$new").includes("sent_per_shop$new"), { maxMs: 5000 })
 }
 
-test("beside an old node, views keep their rules and new ones that need the current rules are refused", async () => {
+test("while an older release is a member, views keep their rules, and new views that need the current rules are rejected", async () => {
   const { cluster, session } = await startMixed()
   await expectAnswers(cluster, "before")
   expect(namesOf(cluster, "$new")).toEqual([])
@@ -71,7 +72,7 @@ test("beside an old node, views keep their rules and new ones that need the curr
   await create("SELECT count(*) FROM ks.orders GROUP BY shop, price")
 })
 
-test("only affected views are rebuilt, and DESCRIBE prints statements that make them again", async () => {
+test("only affected views are rebuilt, and DESCRIBE prints statements that recreate them", async () => {
   const { cluster, session, upgrade } = await startMixed()
   const described = (): string[] =>
     keyspaceElements(cluster.node(1).metadata.current().schema.keyspaces.get("ks")!).map(({ text }) => text(true))
@@ -138,7 +139,7 @@ test("DROP, ALTER, TRUNCATE and writes during a rebuild take effect", async () =
   const { cluster, session, upgrade } = await startMixed()
   upgrade()
   await untilSuccessors(cluster)
-  // No successor can finish its build while a node is away.
+  // While a node is down, no replacement view (`name$new`) can finish its build.
   cluster.kill(3)
   await cluster.sleep(10_000)
   const statements = [

@@ -1,4 +1,5 @@
-// Refreshes of rows that are being written: every row that exists throughout is in the view exactly once afterwards.
+// Tests refreshes while rows are being written. Afterwards, every row that existed throughout must be in the view
+// exactly once.
 import { expect, test, vi } from "vitest"
 import { JobPace } from "../../coordinator/views/state/job-pace.ts"
 import { ScrubWalk } from "../../coordinator/views/scrub/scrub-walk.ts"
@@ -106,7 +107,7 @@ test("a view has each busy row once after a build during which ranges have moved
   await session.run(`${BY_A} ${ON_DEMAND}`)
   await operate(cluster, 4, "decommission")
   await untilMembers(cluster, 3)
-  // The repair that goes by entry is the slower one of the two that follow.
+  // Two repairs follow the range movement. Slow down the one that walks the view's entries, so that it finishes last.
   const { fromView } = ScrubWalk.prototype
   const slowed = vi.spyOn(ScrubWalk.prototype, "fromView").mockImplementation(function (this: ScrubWalk, ...given) {
     return cluster.simulation.clock.sleep(300).then(() => fromView.apply(this, given))
@@ -120,7 +121,7 @@ test("a view has each busy row once after a build during which ranges have moved
   await stop()
 })
 
-test("a refresh of a join beside writers loses no row", async () => {
+test("a refresh of a join during writes loses no row", async () => {
   const session = await ViewSession.start(ROWS)
   await session.run("CREATE TABLE k.names (a int PRIMARY KEY, name text)")
   await session.run(`CREATE MATERIALIZED VIEW k.v AS SELECT t.p, t.a, n.name FROM k.t AS t
@@ -138,10 +139,10 @@ test.each([
   ["PRUNE MATERIALIZED VIEW k.v WHERE p = 3", ["0 0 0", "1 1 1", "2 2 2", "3 8 3", "4 4 4"]],
   ["REPAIR MATERIALIZED VIEW k.v WHERE a IN (1, 2)", ["0 0 0", "1 9 1", "2 2 20", "3 3 3", "4 4 4"]],
   ["REPAIR MATERIALIZED VIEW k.v WHERE a = 8", ["0 0 0", "1 1 1", "2 2 2", "3 8 3", "4 4 4"]],
-])("%s leaves a row that has moved at one key", async (statement, expected) => {
+])("%s leaves a row whose view key changed at exactly one key", async (statement, expected) => {
   const session = await ViewSession.start(5)
   await session.createView(ON_DEMAND)
-  // Row 2 has a mask at the key 7 from here on.
+  // Leave a retraction of row 2 at view key 7.
   for (const a of [7, 2]) {
     await session.run(`UPDATE k.t SET a = ${a} WHERE p = 2`)
     await session.run("REFRESH MATERIALIZED VIEW k.v")

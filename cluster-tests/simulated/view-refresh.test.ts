@@ -1,4 +1,4 @@
-// Views that are brought up to date on demand or by a schedule (docs/reference/view-refresh.md).
+// Tests views that are refreshed on demand or on a schedule. See docs/reference/view-refresh.md.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -10,7 +10,7 @@ const ON_DEMAND = "WITH refresh = 'on_demand'"
 const REFRESH = "REFRESH MATERIALIZED VIEW k.v"
 const ONE = { consistency: CONSISTENCY.one }
 
-test("writes leave the view alone; REFRESH compares what was written, COMPLETE everything", async () => {
+test("writes do not change the view; REFRESH compares the written rows, and REFRESH COMPLETE all rows", async () => {
   const session = await ViewSession.start(30)
   await session.createView(ON_DEMAND)
   await session.run(REFRESH)
@@ -30,7 +30,7 @@ test("writes leave the view alone; REFRESH compares what was written, COMPLETE e
   await session.loseView(2)
   expect(await session.one(REFRESH)).toMatchObject({ checked: 0 })
   expect(await session.one(`${REFRESH} COMPLETE`)).toMatchObject({ ...NOTHING_FOUND, missing: 29 })
-  // A node that joins brings nothing newer into it.
+  // A joining node must not bring newer base data into the view.
   const refreshed = await session.shown("v")
   for (let p = 0; p < 30; p++) await session.run(`UPDATE k.t SET a = 8 WHERE p = ${p}`)
   await session.cluster.restart(4)
@@ -40,7 +40,7 @@ test("writes leave the view alone; REFRESH compares what was written, COMPLETE e
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
-test("aggregates and computed keys are refreshed, over a TRUNCATE too; a DROP ends the job", async () => {
+test("aggregates and computed keys are refreshed, also across a TRUNCATE; a DROP ends the job", async () => {
   const session = await ViewSession.start(10)
   await session.run(
     `CREATE MATERIALIZED VIEW k.v AS SELECT count(*) AS n, sum(b) AS total FROM k.t GROUP BY a ${ON_DEMAND} AND build = 'deferred'`,
@@ -77,7 +77,7 @@ test("rows expire, and are purged, as of the last refresh", async () => {
   await session.run("INSERT INTO k.t (p, a, b) VALUES (2, 2, 2)")
   await session.run(REFRESH)
   expect((await session.run("SELECT * FROM k.v")).warnings).toEqual([])
-  // This tombstone is gone before the view hears of it.
+  // This tombstone is purged before the next refresh can pass it to the view.
   await session.run("DELETE FROM k.t WHERE p = 2")
   await operate(session.cluster, 1, "flush")
   await session.cluster.sleep(200_000)
@@ -91,7 +91,7 @@ test("rows expire, and are purged, as of the last refresh", async () => {
   expect(await session.run("SELECT * FROM k.v")).toMatchObject({ rows: [], warnings: [] })
 })
 
-test("a schedule goes on under another leader, and waits for a replica that is away", async () => {
+test("a schedule continues under a new leader, and waits for a replica that is down", async () => {
   const session = await ViewSession.start(3)
   const { cluster } = session
   await session.createView("WITH refresh = {'every': '10s'}")
@@ -139,7 +139,7 @@ forSeeds(
           attempt(`UPDATE k.t SET ${draw % 3 === 0 ? "b" : "a"} = ${draw % 7 === 0 ? null : random.below(3)} ${where}`)
       }
       cluster.heal()
-      // Hints are writes, too.
+      // Wait for hints to be delivered, since they would change the table after the refresh.
       await cluster.sleep(15_000)
       expect(await session.one(REFRESH)).toMatchObject({ state: "done" })
       const expected = await session.shown("t")

@@ -1,4 +1,5 @@
-// Query rewrite: whatever a view answers in its table's place is what the table holds; and when a view is asked at all.
+// Tests query rewrite: a query that is redirected to a view returns what the base table holds. Also tests the
+// conditions under which a query is rewritten.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { formatUuid } from "../../data/types/uuids.ts"
@@ -62,7 +63,7 @@ forSeeds(
     const rows = await intRows(cluster, "SELECT * FROM k.t")
     let answered = 0
     for (let count = 0; count < (answered > 30 ? 150 : 3000); count++) {
-      // Near to what one of the views can answer.
+      // Draw a query that is close to what one of the views can answer.
       const { hasGroups, key, filtered, filter } = pick(random, views)
       const where = [
         condition(random, key[0]!, ["=", "IN"]),
@@ -90,7 +91,7 @@ forSeeds(
   },
 )
 
-test("each request decides by its values, level and page and by the view's state, and the trace tells", async () => {
+test("rewriting depends on each request's values, consistency level and paging state and on the view's state; the trace gives the reason", async () => {
   const cluster = await start(1, 3)
   const client = cluster.client(1)
   await intRows(cluster, "CREATE TABLE k.t (id int PRIMARY KEY, a int)")
@@ -164,11 +165,12 @@ test("a query that its table can answer is rewritten only when the view reads no
     ["a, p, c", "a = 1 AND p = 1 AND c > 0 ORDER BY c DESC LIMIT 1", true],
     ["a, b, p, c", "a = 1 AND b > 0 AND c = 1", false],
     ["a, c, b, p", "a = 1 AND b > 0 AND c = 1", true],
-    // Single rows, and partitions that the view would have to filter for.
+    // Reads of a single base row are not rewritten, nor are reads of a base partition that the view would have to
+    // filter for.
     ["a, p, c", "p = 1 AND c = 1 AND a = 1", false],
     ["a, b, p, c", "p = 1 AND c = 1 AND a = 1 AND b > 0", false],
     ["a, c, p", "p = 1 AND a = 1", false],
-    // The rows of a partition would be apart, or in another order.
+    // The view would return the rows of a base partition apart from each other, or in another order.
     ["a, c, p", "a = 1", false],
     ["a, p, b, c", "a = 1 AND b > 0", false],
     // The view lacks rows whose text is too long for a key.
@@ -194,7 +196,8 @@ test("a query that an older release began on a view continues there", async () =
     cluster.wait(cluster.client(1).query(text, { ...ONE, ...options }))
   const keys = ({ rows }: ClientResult): string[] => rows.map((row) => row.map((cell) => cell!.readInt32BE()).join())
 
-  // Without ALLOW FILTERING the first page comes from the view, as it did with it in older releases.
+  // Without ALLOW FILTERING, the first page comes from the view. Older releases also used the view with ALLOW
+  // FILTERING.
   const query = "SELECT p, c FROM k.t WHERE a = 7"
   const first = await ask(query, { pageSize: 2 })
   const rest = await ask(`${query} ALLOW FILTERING`, { pagingState: first.pagingState })

@@ -1,6 +1,6 @@
-// Scrubs that go on without end while clients write and delete, cells expire, tombstones are purged, messages are lost and nodes are
-// killed. They must not take away a row that is right, nor bring one back. Half of the seeds begin with a view that is wrong, so that
-// entries are replaced meanwhile.
+// Runs view scrubs continuously while clients write and delete, cells expire, tombstones are purged, messages are lost
+// and nodes are killed. A scrub must neither remove a correct row nor resurrect a deleted one. Half of the seeds start
+// with a corrupted view, so that entries are replaced during the run.
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import type { SchemaDescriptor } from "../../data/schema.ts"
@@ -26,11 +26,11 @@ const SHAPES: readonly ViewDefinition[] = [
 const NODES = [1, 2, 3]
 const GC_GRACE_SECONDS = 60
 const RUN_MS = 240_000
-/** Of which nodes are killed in the first part. */
+/** Faults are injected only during this first part of RUN_MS. */
 const CALM_MS = 80_000
 const ROWS = 24
 
-/** Tombstones may be purged while the test runs. */
+/** Returns the schema with a short gc_grace_seconds, so that tombstones can be purged during the test. */
 function hasty({ keyspaces, nextTableId }: SchemaDescriptor): SchemaDescriptor {
   const tables = (all: SchemaDescriptor["keyspaces"][number]["tables"]) =>
     all.map((table) => ({ ...table, options: { ...table.options, gcGraceSeconds: GC_GRACE_SECONDS } }))
@@ -113,14 +113,14 @@ class Race {
       this.held = Math.max(this.held, held)
       const isRunning = cluster.state.viewJobs?.jobs.find((job) => job.id === id)?.state === "running"
       if (isRunning && held === 0) continue
-      // What waits to be replaced is so by the scrub that is always on.
+      // Cancel the job instead of waiting for its held entries. The background view scrub replaces them.
       if (isRunning) await this.#ask((jobs) => jobs.outcome(id, 2000).then(() => jobs.cancel(id)))
       this.scrubs++
       return
     }
   }
 
-  /** Null: it was refused, or the node has died. */
+  /** Calls the view jobs API on a running node. Returns null if the call was rejected or the node died. */
   async #ask<T>(question: (jobs: ViewJobs) => Promise<T>): Promise<T | null> {
     const [node] = this.cluster.running
     if (node === undefined) return null
@@ -172,7 +172,10 @@ class Race {
   }
 }
 
-/** Entries that say too much, at timestamps above everything that is written for a while. Returns the clusterings of their rows. */
+/**
+ * Adds view entries with data that the base table never had, some with timestamps above all writes for a while. Returns
+ * the clusterings of the affected rows.
+ */
 function addGarbage(cluster: SimulatedCluster, random: Random): Set<string> {
   const wrong = new Set<string>()
   const base = cluster.table("k", "base")
@@ -197,10 +200,11 @@ function addGarbage(cluster: SimulatedCluster, random: Random): Set<string> {
   return wrong
 }
 
-/** What lies on each node is what the base says, but for these rows. */
+/** Checks that each node's local view rows match the base table, except for the rows in `but`. */
 async function expectRight(cluster: SimulatedCluster, but: ReadonlySet<string>): Promise<void> {
   const nowSeconds = (): number => Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
-  // Without this a row that a node lacks since its power failed would count against the views.
+  // Repair the base table first. Otherwise a row that a node lost in a power failure would look like an error in the
+  // views.
   await readBase(cluster, 1, cluster.table("k", "base"), nowSeconds(), CONSISTENCY.all)
   await cluster.sleep(5000)
   const base = await readBase(cluster, 1, cluster.table("k", "base"), nowSeconds(), CONSISTENCY.all)
@@ -238,7 +242,7 @@ forSeeds(
     const wrong = seed % 2 === 0 ? addGarbage(cluster, cluster.simulation.random.child("garbage")) : new Set<string>()
     await race.run()
     await cluster.sleep(70_000)
-    // What is written all the time is not replaced before it has rested.
+    // Skip the corrupted rows here: an entry whose row keeps being written is not replaced until the writes pause.
     await expectRight(cluster, wrong)
     expect(race.scrubs).toBeGreaterThan(5)
     expect(race.acknowledged).toBeGreaterThan(100)

@@ -1,5 +1,5 @@
-// Views that were made wrong on purpose, and what a scrub makes of them (docs/internals/views.md, section 6): every node's own part of every view is
-// compared with the base, as a reader at ONE may meet it.
+// Tests that a view scrub repairs views that were corrupted on purpose (docs/internals/views.md). Each node's local
+// part of every view is compared with the base table, because a read at ONE can return it unmerged.
 import { expect, test, vi } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { DEFAULT_SIZES } from "../../data/internal-sizes.ts"
@@ -34,7 +34,7 @@ function start(seed: number, shapes: readonly ViewDefinition[], replicationFacto
     nodes: 3,
     schema: schemaOf(namedViews(shapes), replicationFactor),
     simulation: { bodies: { flush, compact } },
-    // `shownBy` reads a view in one turn.
+    // Keep the production chunk size, because `shownBy` must read a whole view synchronously.
     sizes: { ...drawSizes(seed, "mixed"), rowsPerShare: DEFAULT_SIZES.rowsPerShare },
   })
 }
@@ -47,7 +47,7 @@ function nowSeconds(cluster: SimulatedCluster): number {
   return Math.floor(cluster.simulation.clock.nowMicros() / 1e6)
 }
 
-/** What one node's own entries show. */
+/** Returns the view rows that one node's local entries produce. */
 function shownBy(
   cluster: SimulatedCluster,
   node: number,
@@ -61,7 +61,9 @@ function shownBy(
   return showEntries(view, definition, collector.live, second)
 }
 
-/** Every node shows exactly the rows that it owns, now and later. */
+/**
+ * Checks that every node's local entries produce exactly the rows that it owns, now and at later times as cells expire.
+ */
 async function expectEqualAtOne(
   cluster: SimulatedCluster,
   shapes: readonly ViewDefinition[],
@@ -72,7 +74,7 @@ async function expectEqualAtOne(
     for (const node of NODES) {
       for (const later of LATER_SECONDS) {
         const second = nowSeconds(cluster) + later
-        // What lies elsewhere is read by nobody.
+        // Ignore rows that the node does not own, since no read would fetch them from it.
         const isOwned = (row: string): boolean => {
           const { high, low } = tokenOf(Buffer.from(row.slice(0, row.indexOf("/"))))
           return cluster.node(1).metadata.current().placement("k", high, low).read.includes(node)
@@ -87,7 +89,7 @@ async function expectEqualAtOne(
   }
 }
 
-test("a view table that is lost on one node is made again", async () => {
+test("a view table that is lost on one node is rebuilt", async () => {
   const cluster = await start(1, [BY_A])
   for (let count = 0; count < 10; count++)
     await write(
@@ -107,7 +109,7 @@ test("a view table that is lost on one node is made again", async () => {
   for (const node of NODES) expect(shownBy(cluster, node, BY_A)).toEqual(expected)
 })
 
-test("the scrub that nobody asked for lets others be served after every few rows that lie on the node itself", async () => {
+test("the background view scrub yields to the event loop every few local rows", async () => {
   const cluster = await SimulatedCluster.start({ seed: 1, nodes: 1, schema: schemaOf(namedViews([BY_A]), 1) })
   for (let count = 0; count < 100; count++)
     await write(cluster, `INSERT INTO k.base (p, q, a, b) VALUES ('p${count}', 'q', 'a', 'b')`)
@@ -135,7 +137,7 @@ function statement(random: Random): string {
   return `UPDATE k.base USING TIMESTAMP ${stamp}${ttl} SET a = ${value(["x", "y"])}, ${pick(random, ["b", "c", "u"])} = ${value(["1", "2"])}, f = ${value(["on", "off"])} WHERE ${where}`
 }
 
-/** A row that the base never had, older or newer than what it has. */
+/** Returns a row that the base table never had, with timestamps that may be older or newer than the real ones. */
 function inventedRow(random: Random): Row {
   const stamp = (): number => STAMP - 20 + random.below(60)
   const row = baseRow(`q${random.below(2)}`, 0, {
@@ -163,7 +165,7 @@ function inventedRow(random: Random): Row {
   return { ...row, cells, deletion }
 }
 
-/** Puts entries into one node's part of the view that no base replica has told, or takes some out. */
+/** Corrupts one node's part of the view: adds entries that no base replica sent, and sometimes truncates it first. */
 async function corrupt(cluster: SimulatedCluster, random: Random, base: TableSchema, view: TableSchema): Promise<void> {
   const { store } = cluster.node(pick(random, NODES))
   const kind = random.below(8)
@@ -172,7 +174,7 @@ async function corrupt(cluster: SimulatedCluster, random: Random, base: TableSch
   for (let count = random.below(6); count > 0; count--) {
     const told = rowView(`p${random.below(3)}`, inventedRow(random))
     const other = rowView("", inventedRow(random))
-    // Masks, too: at keys that the row is not at.
+    // Also add retractions, at keys that the row does not have.
     for (const viewKey of keysToNotify(
       base,
       view,
@@ -205,7 +207,7 @@ forSeeds(
     for (const view of views) for (let count = 0; count < 4; count++) await corrupt(cluster, random, base, view)
     for (const { name } of views) expect(await scrub(cluster, name, true)).toMatchObject({ state: "done" })
     await expectEqualAtOne(cluster, shapes, "scrubbed")
-    // A scrub of what is right finds nothing and writes nothing.
+    // A scrub of a correct view finds nothing and writes nothing.
     const before = await Promise.all(
       NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))),
     )
@@ -215,7 +217,7 @@ forSeeds(
         NODES.flatMap((node) => [base, ...views].map((table) => cluster.node(node).store.scrub?.changes(table.id))),
       ),
     ).toEqual(before)
-    // Nothing is left that would hide what is written later.
+    // No leftover entry may hide later writes.
     for (let count = 0; count < 25; count++)
       await write(cluster, statement(random).replace(/TIMESTAMP \d+/, `TIMESTAMP ${STAMP + 20 + count}`))
     await cluster.sleep(3000)

@@ -1,4 +1,4 @@
-// Small histories in which jobs, refresh and query rewrite meet changes of members and restores.
+// Scripted tests in which view jobs, refreshes and query rewrite overlap with membership changes and restores.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { RESTORE_CONTROLS } from "../../node/admin/restore-controls.ts"
@@ -9,7 +9,7 @@ import { BY_A, ViewSession } from "./view-session.ts"
 const ON_DEMAND = "WITH refresh = 'on_demand'"
 const ONE = { consistency: CONSISTENCY.one }
 
-/** Pauses the job before it exists, so that none of it is done. */
+/** Pauses a job before it is created, so that it starts paused and does no work. */
 async function pauseAhead({ cluster }: ViewSession, id: string): Promise<void> {
   await cluster.wait(
     cluster.node(1).metadata.propose({ kind: "viewJob", step: "control", id, control: { isPaused: true } }),
@@ -27,7 +27,7 @@ test("builds and jobs do not wait for a node without tokens", async () => {
   expect(await session.one("REFRESH MATERIALIZED VIEW k.v")).toMatchObject({ state: "done", checked: 0 })
 })
 
-test("a query that only a view can answer is answered all through a join", async () => {
+test("a query that only a view can answer keeps working while a node joins", async () => {
   const session = await ViewSession.start(3, { nodes: 2 }, 2)
   const { cluster } = session
   await session.createView("WITH query_rewrite = true")
@@ -37,7 +37,7 @@ test("a query that only a view can answer is answered all through a join", async
   expect(await session.rows("SELECT p FROM k.t WHERE a = 1", ONE)).toEqual([{ p: 1 }])
 })
 
-test("a view on demand has the rows that changed their owner while it was being built", async () => {
+test("an on-demand view has the rows that changed their owner while it was being built", async () => {
   const session = await ViewSession.start(20, { nodes: 2 }, 1)
   const { cluster } = session
   const job = `build-${cluster.state.schema.nextTableId}`
@@ -50,7 +50,7 @@ test("a view on demand has the rows that changed their owner while it was being 
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
-test("a build ends although its nodes have begun it with different rings", async () => {
+test("a build finishes although its nodes began it with different rings", async () => {
   const session = await ViewSession.start(10, { nodes: 2, configure: () => ({ tokensPerNode: 6 }) }, 2)
   const { cluster } = session
   const job = `build-${cluster.state.schema.nextTableId}`
@@ -67,7 +67,7 @@ test("a build ends although its nodes have begun it with different rings", async
   expect(await session.shown("v")).toEqual(await session.shown("t"))
 })
 
-test("a view that catches up cannot be made to look complete by cancelling that", async () => {
+test("a view's catch-up job cannot be cancelled, since the view would then look complete", async () => {
   const session = await ViewSession.start(3, { nodes: 1 }, 1)
   const { cluster } = session
   await session.createView(ON_DEMAND)
@@ -77,7 +77,7 @@ test("a view that catches up cannot be made to look complete by cancelling that"
   await expect(session.operate("cancel", { job })).rejects.toThrow("lacks rows")
 })
 
-test("a restored view on demand is read as of the restore, not of its creation", async () => {
+test("a restored on-demand view is read as of the restore, not as of its creation", async () => {
   const old = await ViewSession.start(0, { nodes: 1 }, 1)
   await old.createView(ON_DEMAND)
   const { schemaDescriptor: schema, roles } = old.cluster.node(1).metadata.current()

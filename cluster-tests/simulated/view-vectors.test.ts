@@ -1,7 +1,7 @@
-// The golden vectors as statements through every node: every vector in several orders, each write
-// through another node and at another level, on a calm network and on one that loses, repeats and reorders. Then each view,
-// read at ALL through every node at every instant of the vector, is what the vector says, and what the query recomputed from
-// the base says.
+// Runs the golden test vectors for views as CQL statements on a cluster. Every vector is written in several orders,
+// each write through a random node and at a random consistency level, on a healthy network and on one that drops,
+// duplicates and reorders messages. Each view is then read at ALL through every node, at every instant of the vector.
+// It must match both the vector's expected rows and the query recomputed from the base table.
 import { expect } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -13,7 +13,7 @@ import { forSeeds } from "./seeds.ts"
 import { readBase, readView, recompute } from "./view-oracle.ts"
 
 const ORDERS = 3
-/** All writes are made before second 0 of the vectors. */
+/** The vectors' second 0 lies this far in the future, so that all writes finish before it. */
 const BEFORE_SECONDS = 300
 const schemaWith = (replication: string): readonly string[] => [
   `CREATE KEYSPACE k WITH replication = ${replication}`,
@@ -43,7 +43,7 @@ function literal(value: string | number | null): string {
   return value === null ? "null" : `'${value}'`
 }
 
-/** `secondsLeft`: until second 0 of the vectors. */
+/** Converts a vector's mutation to CQL. `secondsLeft` is the time until the vectors' second 0. */
 function statementOf(
   { ts, at = 0, ttl, insert = false, set = {}, del = [], deleteRow = false }: VectorMutation,
   partition: string,
@@ -73,7 +73,7 @@ class Run {
     this.#zeroSeconds = this.#nowSeconds() + BEFORE_SECONDS
   }
 
-  /** All cases at once; the mutations of each in its order. Every one is written until it has succeeded. */
+  /** Writes all cases concurrently, and each case's mutations in order. Every mutation is retried until it succeeds. */
   async write(cases: readonly Case[]): Promise<void> {
     await this.cluster.wait(Promise.all(cases.map((each) => this.#writeCase(each, this.#random.child(each.partition)))))
   }
@@ -177,7 +177,8 @@ forSeeds(
     await run.write(cases)
     await environment.settle(cluster, 30_000)
     await run.check(cases)
-    // Expiry is told by the coordinator's clock, and the vectors count seconds.
+    // Clock skew is turned off below, because the coordinator's clock decides expiry and the vectors are exact to the
+    // second.
   },
   { skewMs: 0 },
 )

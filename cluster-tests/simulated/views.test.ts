@@ -1,5 +1,5 @@
-// Views on simulated nodes while links fall away, processes are killed and machines lose their power. When all is well again and everybody has
-// what was written, every view row equals the query recomputed from the base.
+// Tests views on simulated nodes while links are cut, processes are killed and machines lose power. Once the faults end
+// and every replica has all writes, every view must equal its query recomputed from the base table.
 import { describe, expect, test } from "vitest"
 import { CONSISTENCY, RequestError } from "../../cql/errors.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -34,7 +34,7 @@ function sorted(all: readonly (number | null)[][]): string[] {
   return all.map((row) => row.join(" ")).toSorted()
 }
 
-/** Through every node at ALL. */
+/** Checks, through every node at ALL, that both views match the base table. */
 async function expectViewsToBeRight(cluster: SimulatedCluster, nodes: readonly number[] = NODES): Promise<void> {
   for (const node of nodes) {
     const base = await rows(cluster, node, "SELECT k, c, a, b FROM app.base")
@@ -100,8 +100,8 @@ test("a view made on a table that holds data is built from it", async () => {
   expect(await rows(cluster, 3, "SELECT b FROM app.by_b")).toHaveLength(20)
 })
 
-describe("a view's table takes no part in what keeps tables alike (views.md, section 0)", () => {
-  /** Deletes the entry of the row (1, 1) in by_a, at a timestamp that beats everything. */
+describe("a view's table gets neither read repair nor hints", () => {
+  /** Returns a mutation that deletes the entry of row (1, 1) in by_a, at a timestamp higher than any other. */
   function entryDeletion(view: TableSchema): Buffer {
     const writer = new MutationWriter()
     const int = (value: number): Buffer => Buffer.from([0, 0, 0, value])
@@ -166,7 +166,7 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
   const endMs = clock.monotonicMs() + RUN_MS
   let acknowledged = 0
   const client = async (own: Random): Promise<void> => {
-    // Where faults have refused nearly every write there is too little to check yet.
+    // If faults have made nearly every write fail, keep writing, so that there is enough to check.
     while (clock.monotonicMs() < endMs + (acknowledged > 5 ? 0 : 120_000)) {
       await clock.sleep(own.float() * 150)
       const node = nodes[own.below(nodes.length)] as number
@@ -203,7 +203,8 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
           duplicateRate: own.below(2) * 0.1,
         }
       else if (cluster.isRunning(node)) {
-        // Without power a node forgets what it acknowledged and had not synced; it may not have told a view of it.
+        // After a power loss, a node forgets writes that it acknowledged but had not synced. It must not have sent them
+        // to a view.
         if (own.below(2) === 0) cluster.kill(node)
         else cluster.powerLoss(node)
         await clock.sleep(own.float() * 2000)
@@ -219,7 +220,7 @@ forSeeds("views under faults", "cluster-tests/simulated/views.test.ts", 4, async
     ]),
   )
   await environment.settle(cluster, 30_000)
-  // Read repair of the base gives every replica every write; the views must follow by themselves.
+  // Read repair gives every base replica every write. The views must then catch up without further help.
   await rows(cluster, 1, "SELECT * FROM app.base")
   await cluster.sleep(10_000)
   for (const node of nodes) expect(cluster.node(node).views.pending, `node ${node} owes nobody a view entry`).toBe(0)

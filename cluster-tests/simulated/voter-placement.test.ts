@@ -1,4 +1,5 @@
-// A cluster that grew one data centre or rack after the other can change schema and members without any one of them.
+// Tests the placement of metadata voters. A cluster that grew one data centre or rack at a time must still be able to
+// change its schema and members after losing any one of them.
 import { expect, test } from "vitest"
 import { SimulatedCluster } from "../../simulation/cluster/cluster.ts"
 import { JOBS, operate, run, untilMembers } from "./members.ts"

@@ -1,5 +1,5 @@
-// Plain writes and conditional updates in turns, each through another node, whose clocks differ: what was acknowledged later
-// is what stays, though neither names a time.
+// Alternates plain writes and conditional updates through random nodes whose clocks differ. The write that was
+// acknowledged later must win, although neither sets a timestamp.
 import { expect, test } from "vitest"
 import { testSchema } from "../../coordinator/testing.ts"
 import type { Random } from "../../runtime/random.ts"
@@ -21,7 +21,7 @@ class Session {
   ask(text: string): Promise<ClientResult> {
     return this.#cluster.wait(this.#cluster.client(1 + this.#random.below(3)).query(text))
   }
-  /** Null: there is no such row. */
+  /** Reads the row's value, or returns null if there is no such row. */
   async value(): Promise<string | null> {
     const { rows } = await this.ask("SELECT v FROM ks.t WHERE k = 'k' AND c = 1")
     return rows[0]?.[0]?.toString() ?? null
@@ -29,7 +29,7 @@ class Session {
 }
 
 test.for([1, 2, 3, 4, 5])(
-  "the later of a plain write and a conditional update stays, whatever the nodes' clocks say: seed %d",
+  "the later of a plain write and a conditional update wins despite clock skew: seed %d",
   async (seed) => {
     const cluster = await SimulatedCluster.start({ seed, nodes: 3, schema: testSchema(3), inMemory: true })
     const random = cluster.simulation.random.child("writes")

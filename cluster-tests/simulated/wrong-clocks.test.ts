@@ -30,7 +30,7 @@ test.each([
   { what: "ballot", column: "v int", write: "UPDATE ks.t SET v = 1 WHERE k = ? IF v != 2" },
   { what: "write timestamp", column: "v int", write: "UPDATE ks.t SET v = 1 WHERE k = ?" },
   { what: "counter clock", column: "v counter", write: "UPDATE ks.t SET v = v + 1 WHERE k = ?" },
-])("a future $what stays with its key", async ({ column, write }) => {
+])("a future $what affects only its own key", async ({ column, write }) => {
   const cluster = await start(column)
   await askAhead(cluster, write.replace("?", "0"))
   for (const node of NODES) {
@@ -42,7 +42,7 @@ test.each([
   expect(await run(cluster, 1, "SELECT k FROM ks.t", CONSISTENCY.all)).toEqual(["0"])
 })
 
-test("a counter deletion with a future timestamp stays with its key", async () => {
+test("a counter deletion with a future timestamp affects only its own key", async () => {
   const cluster = await start("v counter")
   await askAhead(cluster, "DELETE FROM ks.t WHERE k = 0")
   for (const k of [0, 1]) await ask(cluster, 1, `UPDATE ks.t SET v = v + 1 WHERE k = ${k}`)
