@@ -1,5 +1,5 @@
-// What a replica answers to writes: one message to each node for all its mutations of a turn of the event loop, and only
-// after the log has been written.
+// Tests how a replica acknowledges writes: one message to each coordinator for all its mutations in one event loop
+// iteration, sent only after the commit log has been written.
 import { expect, test } from "vitest"
 import { resolveSchema } from "../data/resolve-schema.ts"
 import type { Network, NetworkHandlers, NodeId } from "../runtime/network.ts"
@@ -17,7 +17,7 @@ import { insert, testSchema } from "./testing.ts"
 import { WRITE_HEAD_SIZE } from "./writes/write-message.ts"
 
 class ReplicaBench {
-  /** "node verb: request ids", and "write out". */
+  /** The events in order: "<node> <verb>: <request ids>" for a response, and "write out" for a commit log write. */
   readonly log: string[] = []
   failure: Error | null = null
   #handlers: NetworkHandlers | null = null
@@ -76,7 +76,7 @@ class ReplicaBench {
   }
 }
 
-test("the writes of a turn are acknowledged together, node by node, once the log is written", () => {
+test("the writes of one event loop iteration get one acknowledgement per coordinator, after the commit log is written", () => {
   const bench = new ReplicaBench()
   bench.write(2, 10)
   bench.write(3, 20)
@@ -91,7 +91,7 @@ test("the writes of a turn are acknowledged together, node by node, once the log
   expect(bench.log.slice(3)).toEqual(["write out", "3 ack: 22"])
 })
 
-test("when the log fails every write of the turn is refused", () => {
+test("when the commit log fails, every write of the iteration is rejected", () => {
   const bench = new ReplicaBench()
   bench.failure = new DiskError("EIO", "commitlog", "write")
   bench.write(2, 10)

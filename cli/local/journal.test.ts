@@ -3,7 +3,7 @@ import { Journal } from "./journal.ts"
 
 const texts = (lines: readonly { text: string }[]): string => lines.map(({ text }) => text).join("")
 
-test("gives what came after a line, as long as it is kept", () => {
+test("returns the retained lines after a given line number", () => {
   const journal = new Journal(3)
   expect(journal.after(0)).toEqual([])
   for (const text of "abcde") journal.add(null, text)
@@ -18,7 +18,7 @@ test("gives what came after a line, as long as it is kept", () => {
   expect(journal.after(5)).toMatchObject([{ number: 6, node: "node1", text: "f" }])
 })
 
-test("whoever waits gets the next line, or none in time", async () => {
+test("a waiting reader gets the next line, or nothing after the timeout", async () => {
   const journal = new Journal(3)
   const next = journal.next(0, 60_000)
   journal.add(null, "a")

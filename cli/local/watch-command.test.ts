@@ -23,13 +23,13 @@ function node(name: string, up: readonly string[], requests: number): WatchedNod
   }
 }
 
-test("levels count the worst keys: those whose copies are where nobody answers", () => {
+test("available consistency levels assume the worst case: keys with replicas on the unreachable nodes", () => {
   expect([3, 2, 1, 0].map((up) => levelsOf(3, up).join())).toEqual(["ALL,QUORUM,ONE", "QUORUM,ONE", "ONE", ""])
   expect([5, 4, 3, 2].map((up) => levelsOf(5, up).join())).toEqual(["ALL,QUORUM,ONE", "QUORUM,ONE", "ONE", ""])
   expect([levelsOf(1, 1), levelsOf(2, 1)]).toEqual([["ALL", "QUORUM", "ONE"], ["ONE"]])
 })
 
-test("the picture in the terminal", () => {
+test("renders the cluster for the terminal", () => {
   const before: ClusterWatch = {
     atMs: 0,
     nodes: [node("node1", ["node1"], 100), node("node2", ["node2"], 0)],

@@ -18,7 +18,7 @@ function program(): { entry: string; part: string; cache: string } {
 const run = (bundle: string | null, script = "main.cjs"): string =>
   execFileSync(process.execPath, [join(bundle as string, script)], { encoding: "utf8" }).trim()
 
-test("a bundle is used again until a source changes, and its modules know where they came from", async () => {
+test("a bundle is reused until a source changes, and its modules keep their original import.meta.url", async () => {
   const { entry, part, cache } = program()
   const first = await cachedBundle([entry], cache)
   expect(await cachedBundle([entry], cache)).toBe(first)
@@ -29,14 +29,14 @@ test("a bundle is used again until a source changes, and its modules know where 
   expect(run(await cachedBundle([entry], cache))).toBe(pathToFileURL(part).href)
 })
 
-test("a module that is loaded later can be in one script with all the rest", async () => {
+test("a dynamically imported module can be bundled into the same script as the others", async () => {
   const { entry, part, cache } = program()
   const bundle = await cachedBundle([entry, part], cache)
   expect(run(bundle, "whole.cjs")).toBe("first")
   expect(readdirSync(bundle as string).filter((name) => name.includes("part"))).toEqual([])
 })
 
-test("the sources run where there can be no bundle", async () => {
+test("returns null when no bundle can be built, so that the sources run instead", async () => {
   const { entry, part, cache } = program()
   expect(await cachedBundle([entry], join(part, "below a file"))).toBeNull()
   await cachedBundle([entry], cache)
@@ -44,7 +44,7 @@ test("the sources run where there can be no bundle", async () => {
   expect(await cachedBundle([entry], cache)).toBeNull()
 })
 
-test("the packages in a bundle load without a warning, wherever it lies, and their licences are beside it", async () => {
+test("bundled packages load without a warning from any folder, and their licences are written beside the bundle", async () => {
   const bundle = (await cachedBundle(
     [join(import.meta.dirname, "../../node/metadata/control-message.ts")],
     program().cache,

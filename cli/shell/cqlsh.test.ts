@@ -7,7 +7,7 @@ import { afterAll, expect, test } from "vitest"
 const folder = mkdtempSync(join(tmpdir(), "belvedere-"))
 afterAll(() => rmSync(folder, { recursive: true, force: true }))
 
-/** Like cqlsh it gives up a line at Ctrl-C, and goes on. */
+/** A fake cqlsh. Like the real one, it discards the current line on Ctrl-C and continues. */
 const SESSION = `#!/bin/sh
 [ "$1" = --version ] && exit 0
 trap 'echo given up' INT
@@ -17,9 +17,9 @@ echo "said $line"
 exit 3
 `
 
-test("Ctrl-C belongs to the session", async () => {
+test("Ctrl-C reaches cqlsh and does not end the launcher", async () => {
   writeFileSync(join(folder, "cqlsh"), SESSION, { mode: 0o755 })
-  // A process group of its own, as a terminal's foreground job: Ctrl-C is a signal to all of it.
+  // The child gets its own process group, like a terminal's foreground job: Ctrl-C signals the whole group.
   const child = spawn(process.execPath, [join(import.meta.dirname, "../../node/launch.mjs"), "cqlsh", "127.0.0.1"], {
     cwd: folder,
     env: { ...process.env, PATH: folder + delimiter + process.env["PATH"] },

@@ -1,5 +1,5 @@
-// The real cqlsh against three nodes. What it shows for whole sequences of statements is in sessions (session.ts); here
-// is what sessions cannot say: output that differs from run to run, exit codes, files.
+// Runs the real cqlsh against three nodes. Recorded sessions (session.ts) check its output for whole sequences of
+// statements. The other tests cover what a recording cannot: output that differs from run to run, exit codes and files.
 import { execFile } from "node:child_process"
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -121,7 +121,7 @@ ours("TRACING ON shows what nodes did when", async () => {
     )
     expect(trace).toMatch(/Sending \w+ message to \/127\.\d+\.\d+\.[23]/)
     const times = events.slice(0, -1).map(([, timestamp]) => Number((timestamp as string).slice(17, 26)) * 1e6)
-    // What happened is listed in its order, whichever node it was on.
+    // Events are listed in time order across all nodes.
     expect(times).toEqual(times.toSorted((a, b) => a - b))
     const sources = new Set(events.map(([, , source]) => source))
     expect([...sources].toSorted()).toEqual([1, 2, 3].map((node) => address.replace(/\d+$/, String(node))))

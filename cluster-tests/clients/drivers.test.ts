@@ -1,4 +1,5 @@
-// What every driver must do against three nodes, of which one dies: `npm run test:clients`. The programs are in gocql/, java/ and rust/.
+// Runs the same scenario with each driver against three nodes, one of which is killed: `npm run test:clients`. The
+// client programs are in gocql/, java/ and rust/.
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
 import { type Command, buildGo, buildJava, buildRust, missing } from "./program-builds.ts"
@@ -16,7 +17,8 @@ const SCHEMA = [
   `CREATE TABLE shop.kinds (id int PRIMARY KEY, a ascii, bi bigint, bl blob, bo boolean, da date, de decimal, d double, du duration, f float, ine inet,
     i int, si smallint, te text, ti time, ts timestamp, tu timeuuid, ty tinyint, u uuid, vi varint, l list<text>, s set<int>, m map<text, double>,
     n frozen<list<frozen<set<int>>>>, ad frozen<address>, t tuple<int, text>)`,
-  // The programs have these values in their own types: as row 2 they write them, and this row must read alike.
+  // Each program holds these values in its driver's own types. It writes them as row 2, and must read the same values
+  // from this row.
   `INSERT INTO shop.kinds (id, a, bi, bl, bo, da, de, d, du, f, ine, i, si, te, ti, ts, tu, ty, u, vi, l, s, m, n, ad, t) VALUES (1,
     'ascii', -9223372036854775808, 0x00ff, true, '1066-10-14', -0.000000001, 1e300, 1y2mo3d4h5m6s7ms8us9ns, 1.5, '2001:db8::1',
     -1, -32768, 'tëxt\n', '13:14:15.123456789', 1709206496789, b54adc00-67f9-11d9-9669-0800200c9a66, -128, 00000000-0000-4000-8000-000000000005,
@@ -30,7 +32,7 @@ const SCHEMA = [
   "CREATE TABLE shop.survived (id int PRIMARY KEY)",
 ]
 
-/** What every driver finds. */
+/** The output expected from every driver's program. */
 const LINES = [
   "nodes up: 3",
   "people: id, name, town",
@@ -63,7 +65,10 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-/** `lacks` are the beginnings of lines about what the driver does not have. */
+/**
+ * Declares the test of one driver. `lacks` lists the prefixes of expected lines about features that the driver does not
+ * have.
+ */
 function driver(
   name: string,
   tools: readonly string[],
@@ -79,7 +84,7 @@ function driver(
       await build(),
       LINES.filter((line) => !lacks.some((what) => line.startsWith(what))),
     )
-    // What the driver wrote means on the server what the literals mean.
+    // The server must see the same values in the row that the driver wrote as in the row written with literals.
     const [given, written] = await Promise.all(
       [1, 2].map(async (id) => (await client.execute(`SELECT JSON * FROM shop.kinds WHERE id = ${id}`)).first()),
     )

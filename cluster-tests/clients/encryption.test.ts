@@ -1,4 +1,4 @@
-// A cluster that talks TLS to clients and between its nodes, with a secret, as docs/operations/security.md sets it up.
+// A cluster with client and internode TLS and a cluster secret, set up as docs/operations/security.md describes.
 import { readFileSync, writeFileSync } from "node:fs"
 import { Client } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
@@ -33,7 +33,7 @@ afterAll(async () => {
   certificates.remove()
 })
 
-test("the Node.js driver, with a certificate; without one it is refused", async () => {
+test("the Node.js driver connects with a client certificate and is rejected without one", async () => {
   const own = readFileSync(certificates.client)
   const connect = (certificate: object): Client =>
     new Client({

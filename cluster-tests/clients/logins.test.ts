@@ -1,4 +1,4 @@
-// Logging in with a password as users do: the Node.js driver, the Python driver and cqlsh.
+// Password authentication with the Node.js driver, the Python driver and cqlsh.
 import { Client, auth, type errors } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { FIRST_ADDRESS, type TestCluster, startCluster } from "../processes/cluster.ts"
@@ -55,7 +55,7 @@ cluster.shutdown()`
   expect((await pythonText(program("wrong"))).stderr).toContain("Provided username app and/or password are incorrect")
 })
 
-test("cqlsh: -u and -p, LOGIN, and none", async () => {
+test("cqlsh: -u and -p, LOGIN, and no credentials", async () => {
   const { code, stdout } = await cqlsh(FIRST_ADDRESS, 9042, "LIST USERS;\n", ["-u", "cassandra", "-p", "cassandra"])
   expect(code).toBe(0)
   expect(stdout).toContain("       app | False |         ALL")

@@ -1,4 +1,5 @@
-// Object mappers against three nodes, of which one dies: `npm run test:clients`. The programs are mapper.py, mapper.ts and java/src/Mapper.java.
+// Runs object mappers against three nodes, one of which is killed: `npm run test:clients`. The programs are mapper.py,
+// mapper.ts and java/src/Mapper.java.
 import { resolve } from "node:path"
 import { afterAll, beforeAll, test } from "vitest"
 import { type TestCluster, startCluster } from "../processes/cluster.ts"
@@ -14,7 +15,7 @@ const SCHEMA = [
   "CREATE MATERIALIZED VIEW library.books_by_title AS SELECT * FROM library.books WHERE title IS NOT NULL AND author IS NOT NULL PRIMARY KEY (title, author)",
 ]
 
-/** What every mapper finds. */
+/** The output expected from every mapper's program. */
 const LINES = [
   "by author: Lavinia (2008, Harcourt), The Dispossessed (1974, Harper & Row)",
   "by title: Le Guin",

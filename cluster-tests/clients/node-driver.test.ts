@@ -46,7 +46,7 @@ test("hosts, tokens and replicas", async () => {
   await client.execute("CREATE KEYSPACE js_one WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await client.metadata.refreshKeyspaces()
   expect((client.getReplicas("js", Buffer.from([0, 0, 0, 1])) as unknown[]).length).toBe(3)
-  // The driver's token of a key is the server's, and one node holds it.
+  // The driver computes the same token for a key as the server, and finds one replica for it.
   await client.execute("CREATE TABLE js_one.t (id int PRIMARY KEY)")
   for (let id = 0; id < 20; id++) await client.execute("INSERT INTO js_one.t (id) VALUES (?)", [id], prepare)
   const rows = await client.execute("SELECT id, token(id) AS t FROM js_one.t", [], { consistency: consistencies.one })
@@ -103,7 +103,7 @@ test("every type, bound and read back", async () => {
   expect(names.map((name) => empty[name])).toEqual(names.map(() => null))
 })
 
-/** Driver values as something that can be compared. */
+/** Converts a driver value to a plain value that can be compared. */
 function plain(value: unknown): unknown {
   if (value instanceof types.Vector || value instanceof Float32Array) return Array.from(value as Iterable<number>)
   if (value instanceof types.Tuple) return value.values()
@@ -118,7 +118,7 @@ function plain(value: unknown): unknown {
   return Object.getPrototypeOf(value) === Object.prototype ? value : String(value)
 }
 
-test("pages: eachRow, stream, async iteration, and by hand", async () => {
+test("paging: eachRow, stream, async iteration, and manual", async () => {
   await client.execute("CREATE TABLE js.paged (id int, c int, PRIMARY KEY (id, c))")
   const total = 3000
   for (let at = 0; at < total; at += 500) {
@@ -172,7 +172,7 @@ test("pages: eachRow, stream, async iteration, and by hand", async () => {
   expect(paged).toEqual(expected.filter((value) => value % 37 === 5).toReversed())
 })
 
-test("prepared statements live through ALTER TABLE", async () => {
+test("prepared statements survive ALTER TABLE", async () => {
   await client.execute("CREATE TABLE js.altered (id int PRIMARY KEY, b int)")
   await client.execute("INSERT INTO js.altered (id, b) VALUES (:id, :b)", { id: 1, b: 2 }, prepare)
   const read = (): Promise<types.ResultSet> => client.execute("SELECT * FROM js.altered WHERE id = ?", [1], prepare)
@@ -183,11 +183,11 @@ test("prepared statements live through ALTER TABLE", async () => {
   expect(after.columns.map(({ name }) => name)).toEqual(["id", "b", "c"])
   expect({ ...after.first() }).toEqual({ id: 1, b: 2, c: "new" })
   await client.execute("DROP TABLE js.altered")
-  // The driver prepares it again, is refused, and says that no host could be asked.
+  // The driver tries to prepare the statement again, fails, and reports that no host is available.
   await expect(read()).rejects.toBeInstanceOf(errors.NoHostAvailableError)
 })
 
-test("batches, timestamps and times to live", async () => {
+test("batches, timestamps and TTLs", async () => {
   await client.execute("CREATE TABLE js.batched (id int, c int, v text, PRIMARY KEY (id, c))")
   const queries = Array.from({ length: 20 }, (_, index) => ({
     query: "INSERT INTO js.batched (id, c, v) VALUES (?, ?, ?)",
@@ -283,7 +283,7 @@ test("metadata of tables, views and types", async () => {
   expect({ ...rows.first() }).toEqual({ a: 5, id: 1, ck: "x" })
 })
 
-test("events: what another client makes is known, and nodes that go and come", async () => {
+test("events: a client learns of another client's schema changes, and of nodes going down and up", async () => {
   const watching = new Client({
     contactPoints: [cluster.local.node(2).address],
     localDataCenter: "datacenter1",

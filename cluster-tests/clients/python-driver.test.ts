@@ -1,5 +1,5 @@
-// The Python driver on protocol v5 with LZ4 against three nodes: the tests are in driver_tests.py, which runs them all in
-// one process; each is shown as a test of its own here.
+// Runs the Python driver (protocol v5, LZ4) against three nodes. The tests are in driver_tests.py, which runs them all
+// in one process. This file reports each of them as a separate test.
 import { readFileSync } from "node:fs"
 import { resolve } from "node:path"
 import { afterAll, beforeAll, expect, test } from "vitest"

@@ -1,4 +1,4 @@
-// docker/compose.yaml with passwords and TLS laid over it. Needs a compose command, and port 9042 of this machine:
+// Runs docker/compose.yaml with an overlay for passwords and TLS. Needs a compose command and the local port 9042:
 //
 //   COMPOSE="docker compose" .ci/containers npm run test:containers -- compose
 import { execFile } from "node:child_process"
@@ -12,7 +12,7 @@ import { IMAGE } from "./image.ts"
 const [PROGRAM = "", ...WORDS] = process.env["COMPOSE"]?.split(" ") ?? []
 
 test.skipIf(PROGRAM === "")(
-  "its nodes are restarted in turn, and no request fails",
+  "no request fails during a rolling restart",
   async () => {
     const certificates = makeCertificates()
     const [directory, overlay] = [certificates.path(""), certificates.path("secured.json")]

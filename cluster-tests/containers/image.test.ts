@@ -1,4 +1,5 @@
-// The image on its own: in the place of Cassandra's in testcontainers, with scripts that run before clients come, within 256 MB.
+// Tests of a single container: as a replacement for Cassandra's image in testcontainers, with init scripts that run
+// before clients are served, and within 256 MB of memory.
 import { execFile } from "node:child_process"
 import { readFileSync } from "node:fs"
 import { resolve } from "node:path"
@@ -14,7 +15,7 @@ import { IMAGE } from "./image.ts"
 const READY = Wait.forLogMessage("Startup complete")
 const started: { stop(): Promise<unknown> }[] = []
 const clients: Client[] = []
-/** Podman lists all that the image exposes as ports to bind. */
+/** Podman lists every port that the image exposes as a port to bind. */
 const OTHER_PORTS = [7000]
 const SCRIPTS = "/docker-entrypoint-initdb.d"
 
@@ -35,7 +36,7 @@ async function run(container: StartedTestContainer, ...words: string[]): Promise
   return { exitCode, output }
 }
 
-/** What a StatefulSet runs in its container to ask after it. */
+/** The probe commands that the StatefulSet in a Kubernetes manifest runs in its container. */
 function probesOf(text: string): string[][] {
   interface Probed {
     readonly spec?: {
@@ -52,7 +53,10 @@ function probesOf(text: string): string[][] {
   )
 }
 
-/** Podman leaves health checks to systemd; where there is none they are run from here. Returns what ends that. */
+/**
+ * Podman relies on systemd to run health checks, and systemd may be absent, so the test runs them itself. Returns a
+ * function that stops them.
+ */
 function runHealthChecks(): () => void {
   if (process.env["CONTAINER_CLI"] !== "podman") return () => undefined
   let isEnded = false
@@ -71,7 +75,7 @@ function runHealthChecks(): () => void {
   }
 }
 
-test("testcontainers' module for Cassandra takes it, and finds what it has set", async () => {
+test("testcontainers' Cassandra module starts the image, and its settings take effect", async () => {
   onTestFinished(runHealthChecks())
   const container = await new CassandraContainer(IMAGE)
     .withExposedPorts(...OTHER_PORTS)
@@ -92,7 +96,7 @@ test("testcontainers' module for Cassandra takes it, and finds what it has set",
   ).toHaveLength(1)
 })
 
-test("scripts run once, in order, before clients are served; cqlsh and nodetool are there; a stop drains", async () => {
+test("init scripts run once, in order, before clients are served; cqlsh and nodetool work; stopping drains the node", async () => {
   let log = ""
   const container = await new GenericContainer(IMAGE)
     .withExposedPorts(9042, ...OTHER_PORTS)
@@ -113,7 +117,7 @@ test("scripts run once, in order, before clients are served; cqlsh and nodetool 
     .start()
   started.push(container)
   const isServed = "Starting listening for CQL clients on /0.0.0.0:9042"
-  // The container is started when its line is there, which may come here a little later.
+  // The wait strategy has already seen this line, but the log consumer may receive it a little later.
   await expect.poll(() => log).toContain(isServed)
   const places = ["running /docker-entrypoint-initdb.d/1.cql", "2.cql.gz", "3.sh", "DRAINED", isServed].map((text) =>
     log.indexOf(text),
@@ -134,9 +138,9 @@ test("scripts run once, in order, before clients are served; cqlsh and nodetool 
   for (const command of probes)
     expect({ command, ...(await run(container, ...command)) }).toMatchObject({ exitCode: 0 })
   expect((await run(container, "id", "-u")).output.trim()).toBe("999")
-  // Without a time to stop in, it would be killed.
+  // Without a stop timeout the container would be killed instead of drained.
   await container.restart({ timeout: 30_000 })
-  // The first stream of the log ended with the container.
+  // The first log stream ended when the container stopped.
   log = ""
   ;(await container.logs()).on("data", (piece) => (log += String(piece)))
   await expect.poll(() => log.split(isServed).length - 1, { timeout: 60_000 }).toBe(2)
@@ -146,7 +150,7 @@ test("scripts run once, in order, before clients are served; cqlsh and nodetool 
   expect((await run(container, "cqlsh", "-e", "SELECT v FROM ks.t WHERE k = 2")).output).toContain("by a script")
 })
 
-test("a script that fails is told, and clients are not served", async () => {
+test("a failing init script is reported, and clients are not served", async () => {
   const lines: string[] = []
   const starting = new GenericContainer(IMAGE)
     .withExposedPorts(9042, ...OTHER_PORTS)
@@ -187,7 +191,7 @@ test("several nodes in one container", async () => {
   expect((await run(container, "node", "/opt/belvedere/docker/ready.mjs")).exitCode).toBe(0)
 })
 
-test("256 MB are enough for one node", async () => {
+test("one node runs in 256 MB", async () => {
   const container = await new GenericContainer(IMAGE)
     .withExposedPorts(9042, ...OTHER_PORTS)
     .withResourcesQuota({ memory: 0.25 })
@@ -198,7 +202,7 @@ test("256 MB are enough for one node", async () => {
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
   await client.execute("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
   const text = "x".repeat(4000)
-  // Many times what the node may keep in memory.
+  // Write many times more data than the node may keep in memory.
   for (let from = 0; from < 30_000; from += 500) {
     await Promise.all(
       [...Array(500).keys()].map((k) =>

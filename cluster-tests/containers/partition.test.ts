@@ -1,6 +1,6 @@
-// Three nodes as users of the image run them, with the settings of docker/compose.yaml, on a private network; nothing in the nodes
-// knows of the test. A node is cut off below TCP: on both sides the neighbour entry of the other leads to a hardware address that
-// nobody has, so that frames vanish without any answer, while the tests' own connections through the host go on.
+// Three containers on a private network, with the settings of docker/compose.yaml and no test hooks in the nodes. A
+// node is partitioned below TCP: on both sides, the ARP entry for the peer points to an unused MAC address. Frames then
+// vanish silently, while the test's own connections through the host keep working.
 import { readFileSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { Client, policies, types } from "cassandra-driver"
@@ -25,7 +25,7 @@ const { all, one, quorum } = types.consistencies
 
 let network: StartedNetwork
 let containers: readonly StartedTestContainer[] = []
-/** What each node printed, by service. */
+/** The output of each node, by service name. */
 const logs = new Map<string, string>()
 const clients: Client[] = []
 
@@ -42,14 +42,14 @@ beforeAll(async () => {
         .withNetwork(network)
         .withNetworkAliases(name)
         .withEnvironment(environment)
-        // All that the image exposes: podman lists each of them as one to bind.
+        // These are all the ports that the image exposes. Podman lists each of them as a port to bind.
         .withExposedPorts(7000, 9042)
         .withAddedCapabilities("NET_ADMIN")
         .withLogConsumer((stream) =>
           stream.on("data", (piece) => logs.set(name, (logs.get(name) ?? "") + String(piece))),
         )
         .withWaitStrategy(Wait.forSuccessfulCommand("node /opt/belvedere/docker/ready.mjs"))
-        // The name service of a new network may not answer for half a minute.
+        // The DNS service of a new network may not respond for half a minute.
         .withStartupTimeout(180_000)
         .start(),
     ),
@@ -62,7 +62,7 @@ afterEach(({ task }) => {
   return closeClients()
 })
 
-// Also containers that never became ready: nothing else removes them.
+// Remove containers by network, to include those that never became ready. Nothing else would remove them.
 afterAll(async () => {
   if (network === undefined) return
   if (containers.length === 0) printLogs()
@@ -108,7 +108,7 @@ function addressOf(node: number): string {
   return started(node).getIpAddress(network.getName())
 }
 
-/** Changes what `node` knows of how to reach `peer` on their network. */
+/** Blackholes ("replace") or restores ("del") the ARP entry that `node` has for `peer`. */
 async function neighbour(node: number, verb: "replace" | "del", peer: number): Promise<void> {
   const device = `$(ip -o -4 addr show to ${addressOf(node)} | awk '{ print $2 }')`
   const entry = verb === "replace" ? `lladdr ${NOBODY} nud permanent` : ""
@@ -119,13 +119,13 @@ async function neighbour(node: number, verb: "replace" | "del", peer: number): P
   if (exitCode !== 0) throw new Error(`ip neigh on node ${node}: ${output}`)
 }
 
-/** Cuts a node off from the two others, or joins it to them again. */
+/** Partitions a node from the other two ("replace"), or heals the partition ("del"). */
 async function links(node: number, verb: "replace" | "del"): Promise<void> {
   const others = NODES.filter((other) => other !== node)
   await Promise.all(others.flatMap((other) => [neighbour(node, verb, other), neighbour(other, verb, node)]))
 }
 
-/** The error of a coordinator that knows of too few replicas and does not even try. */
+/** The fields of an Unavailable error: the coordinator sees too few live replicas to attempt the request. */
 function refusal(required: number, alive: number): Record<string, number> {
   return { code: types.responseErrorCodes.unavailableException, required, alive }
 }
@@ -134,7 +134,7 @@ async function baseRows(client: Client): Promise<Rows> {
   return readAll(client, "SELECT id, a, b FROM ks.t", ["id"])
 }
 
-/** Resolves with the base's rows at ALL, once all nodes answer with the same and the view is what the base says. */
+/** Waits until every node returns the same base rows at ALL and the view matches the base table. Returns those rows. */
 async function agreed(): Promise<Rows> {
   let first: Rows | null = null
   for (const node of NODES) {
@@ -149,7 +149,7 @@ async function agreed(): Promise<Rows> {
   return first as Rows
 }
 
-test("the image has the binary package that compresses", async () => {
+test("the image includes the native compression package", async () => {
   const program =
     'import { lz4Compress } from "/opt/belvedere/dist/runtime/pure.js"; process.stdout.write(lz4Compress(Buffer.alloc(1000)).length < 100 ? "smaller" : "larger")'
   expect(await started(0).exec(["node", "--input-type=module", "--eval", program])).toMatchObject({
@@ -158,7 +158,7 @@ test("the image has the binary package that compresses", async () => {
   })
 })
 
-test("a node that is cut off refuses QUORUM, the others go on, and after healing ALL agrees and the view is right", async () => {
+test("a partitioned node rejects QUORUM while the others serve it; after healing, reads at ALL agree and the view is correct", async () => {
   const majority = await connect(0)
   const minority = await connect(2)
   await majority.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
@@ -170,7 +170,7 @@ test("a node that is cut off refuses QUORUM, the others go on, and after healing
     await majority.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, ?)", [id, id % 5, `v${id}`], { consistency: all })
 
   await links(2, "replace")
-  // Not one of these fails: two of three replicas are a quorum from the first moment on.
+  // None of these writes may fail: the other two replicas form a quorum even before the partition is detected.
   for (let id = 10; id < 60; id++)
     await majority.execute("UPDATE ks.t SET a = ?, b = 'moved' WHERE id = ?", [id % 7, id])
   for (let id = 50; id < 60; id++) await majority.execute("DELETE FROM ks.t WHERE id = ?", [id])
@@ -184,7 +184,7 @@ test("a node that is cut off refuses QUORUM, the others go on, and after healing
       ),
     PATIENCE,
   )
-  // Both sides have moved the same view keys.
+  // Change view keys on the minority side that the majority side has changed too.
   for (let id = 0; id < 25; id++)
     await minority.execute("UPDATE ks.t SET a = 100 WHERE id = ?", [id], { consistency: one })
 
@@ -205,7 +205,7 @@ test("a node that is cut off refuses QUORUM, the others go on, and after healing
   expect(rows.has(JSON.stringify(["55"]))).toBe(false)
 })
 
-test("containers killed and restarted, the seed alone and then all at once, keep their data at whatever address they get", async () => {
+test("containers keep their data when killed and restarted (the seed, then all at once), even at new addresses", async () => {
   const client = await connect(1)
   for (let id = 2000; id < 2100; id++)
     await client.execute("INSERT INTO ks.t (id, a, b) VALUES (?, ?, 'kept')", [id, id % 11])

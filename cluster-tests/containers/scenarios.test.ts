@@ -1,4 +1,4 @@
-// The scenarios in which containers can do what processes cannot.
+// Runs the scenarios in which containers can inject faults that plain processes cannot.
 import { readFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { parseScenario } from "../../simulation/scenario/parse-scenario.ts"

@@ -1,4 +1,5 @@
-// COMPAT.md and the golden files speak of the same differences, and the tests that it names are there.
+// Checks that COMPAT.md and the golden files name the same differences from Cassandra, and that the tests it cites
+// exist.
 import { existsSync, readFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
@@ -6,7 +7,7 @@ import { goldenFiles } from "./golden-file.ts"
 
 const ROOT = join(import.meta.dirname, "../..")
 const [features = "", differences = ""] = readFileSync(join(ROOT, "COMPAT.md"), "utf8").split("\n## Differences\n")
-/** Warnings that the oracle leaves out everywhere; no golden shows them. */
+/** Warnings that the oracle omits from every result, so that no golden file shows them. */
 const EVERYWHERE = ["no-use-warning", "no-view-warning"]
 
 function rows(table: string): string[][] {
@@ -27,7 +28,7 @@ const used = new Set(
   ),
 )
 
-test("every difference in a golden is listed, and every one that is listed is in a golden", () => {
+test("COMPAT.md lists exactly the differences that the golden files use", () => {
   expect([...used, ...EVERYWHERE].toSorted()).toEqual(listed.toSorted())
 })
 
@@ -52,7 +53,7 @@ test("the tests that features name exist", () => {
   expect(paths.filter((path) => !exists(path))).toEqual([])
 })
 
-test("a feature is there, partly there, or not", () => {
+test("every feature is marked yes, partly or no", () => {
   const answers = rows(features)
     .filter(([name = ""]) => !name.startsWith("**"))
     .map((cells) => cells[1])

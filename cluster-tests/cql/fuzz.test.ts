@@ -1,7 +1,9 @@
-// Damaged statements. The parser alone takes many; a whole node takes fewer, between the intact statements of a golden
-// file, so that there are tables to damage. What is asked: an answer to each, no error that means a bug, and a node that
-// still serves. CQL_FUZZ_SEED (1), CQL_FUZZ_PARSES (20,000) and CQL_FUZZ_STATEMENTS (3,000) by environment; the long tier
-// does a million.
+// Fuzzes with mutated statements. Many go through the parser alone. Fewer go through a whole node, interleaved with the
+// intact statements of a golden file so that the tables they refer to exist. Each must get a response that does not
+// indicate a bug, and the node must keep serving.
+//
+// Environment variables: CQL_FUZZ_SEED (1), CQL_FUZZ_PARSES (20,000) and CQL_FUZZ_STATEMENTS (3,000). The long tier
+// runs a million.
 import { expect, test } from "vitest"
 import { CONSISTENCY, ERROR_CODE, RequestError } from "../../cql/errors.ts"
 import { parseStatement } from "../../cql/language/parse.ts"
@@ -18,7 +20,7 @@ import { StatementFuzzer } from "./statement-fuzzer.ts"
 const SEED = Number(process.env["CQL_FUZZ_SEED"] ?? 1)
 const PARSES = Number(process.env["CQL_FUZZ_PARSES"] ?? 20_000)
 const STATEMENTS = Number(process.env["CQL_FUZZ_STATEMENTS"] ?? 3000)
-/** Damaged statements behind each intact one. */
+/** The number of mutated statements sent after each intact one. */
 const DAMAGED_EACH = 4
 const FUZZER = new StatementFuzzer(goldenFiles())
 
@@ -35,7 +37,7 @@ test(`${PARSES} damaged statements through the parser`, () => {
       seen.refused++
     }
   }
-  // The damage must neither spare everything nor drown it.
+  // The mutations must be neither so mild that everything parses nor so heavy that nothing does.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(PARSES / 20)
 })
 
@@ -83,7 +85,9 @@ test(`${STATEMENTS} damaged statements through a node`, async () => {
   expect(seen.answered).toBeGreaterThan(STATEMENTS / 20)
 })
 
-/** Asks, prepared and with values of any size every third time; resolves with whether it was refused. */
+/**
+ * Sends the statement, one time in three as a prepared statement with random values. Returns whether it was rejected.
+ */
 async function answerOf(backEnd: SimulatedBackEnd, client: CqlClient, random: Random, text: string): Promise<boolean> {
   if (random.below(3) > 0)
     return check(await backEnd.wait(client.query(text, { consistency: CONSISTENCY.one, pageSize: 10 })))
@@ -102,11 +106,11 @@ async function answerOf(backEnd: SimulatedBackEnd, client: CqlClient, random: Ra
   )
 }
 
-/** Whether it is an error; throws when that means a bug. */
+/** Returns whether the response is an error. Throws if the error indicates a bug. */
 function check(answer: Answer): boolean {
   if (answer.opcode !== OPCODE.error) return false
   const { code, message } = errorOf(answer)
-  // Where Cassandra lets an exception of Java out, so do we.
+  // Server errors that begin with "java.lang." are deliberate: they imitate exceptions that Cassandra leaks.
   if ((code === ERROR_CODE.server && !message.startsWith("java.lang.")) || code === ERROR_CODE.protocol)
     throw new Error(`error ${code}: ${message}`)
   return true

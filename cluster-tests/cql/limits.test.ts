@@ -1,11 +1,11 @@
-// Statements that are all right and ask for too much: refused or cut, and the next one is served.
+// Valid statements that exceed a limit are rejected or truncated, and the node serves the next statement.
 import { expect, test } from "vitest"
 import { CONSISTENCY } from "../../cql/errors.ts"
 import { Buffer } from "../../runtime/pure.ts"
 import { answerText } from "../../simulation/client/answer-text.ts"
 import { SimulatedBackEnd } from "./simulated-back-end.ts"
 
-test("answers, names, markers and numbers that are too large", async () => {
+test("results, column names, bind marker counts and numbers that are too large", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 1, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string): Promise<string> =>
@@ -16,7 +16,7 @@ test("answers, names, markers and numbers that are too large", async () => {
     "ok",
   )
 
-  // A frame's length has 31 bits.
+  // The length field of a frame has 31 bits.
   expect(await ask(`SELECT ${"t,".repeat(3_000)}t FROM ks.t`)).toMatch(
     /^error invalid: An answer may have 536870912 bytes at most/,
   )
@@ -30,12 +30,12 @@ test("answers, names, markers and numbers that are too large", async () => {
   expect(prepared.lines).toEqual([
     "error invalid: Too many markers(?). 70000 markers exceed the allowed maximum of 65535",
   ])
-  // Took minutes, in which nobody else was served, while bytes were taken one by one.
+  // Encoding a varint this large byte by byte would block the event loop for minutes.
   expect(await ask("SELECT n * n * n FROM ks.t")).toMatch(/^n \* n \* n varint\n9{49999}7/)
   expect(await ask("SELECT k FROM ks.t")).toBe("k int\n1")
 })
 
-test("statements of more tokens than a turn may take", async () => {
+test("statements with too many tokens to parse in one event loop iteration are rejected", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 2, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string): Promise<string> =>
@@ -49,7 +49,7 @@ test("statements of more tokens than a turn may take", async () => {
   expect(await ask(`${list(65_535)} /* ${"1,".repeat(600_000)} */`)).toMatch(/^\(list<int>\)/)
 })
 
-test("numbers of very many digits are kept, and neither read from a text nor calculated with nor written out", async () => {
+test("huge numbers can be stored, but not parsed, used in arithmetic or converted to text", async () => {
   const backEnd = await SimulatedBackEnd.start({ seed: 3, nodes: 1, replicationFactor: 1, flushAfterWrites: false })
   const client = await backEnd.client(1)
   const ask = async (statement: string, values: readonly Buffer[] = []): Promise<string> =>

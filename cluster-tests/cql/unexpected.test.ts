@@ -1,4 +1,5 @@
-// A bug in each layer that a request passes: who is told, and that everybody is served afterwards (runtime/bugs.ts).
+// Injects a bug into each layer that a request passes through. Checks where the error is reported, and that all nodes
+// keep serving afterwards (see runtime/bugs.ts).
 import { afterEach, expect, test, vi } from "vitest"
 import { BodyReader } from "../../cql/protocol/primitives.ts"
 import { ColumnsCache } from "../../cql/protocol/result-rows.ts"
@@ -52,7 +53,7 @@ class Setting {
     return answer.lines.join("\n")
   }
 
-  /** Every node does what it did. */
+  /** Removes the injected bug and asserts that every node still serves writes, reads and scans. */
   async isServed(): Promise<void> {
     vi.restoreAllMocks()
     const { cluster, nodes } = this.backEnd as SimulatedBackEnd
@@ -74,7 +75,7 @@ afterEach(() => void vi.restoreAllMocks())
 const breakEncoding = (): unknown => vi.spyOn(DURATION, "encode").mockImplementation(broken)
 const breakDecoding = (): unknown => vi.spyOn(DURATION, "decode").mockImplementation(broken)
 
-/** Where something breaks, by what, and a statement that meets it. */
+/** Each case has the layer's name, a function that injects the bug, and a statement that triggers it. */
 const LAYERS: readonly (readonly [string, () => unknown, string])[] = [
   [
     "decoding the request",
@@ -126,7 +127,7 @@ for (const nodes of [1, 3]) {
       breakIt()
       expect(await setting.ask(statement)).toBe("error server: TypeError: a bug")
       expect(setting.reported.at(-1)?.error).toBe("TypeError: a bug")
-      // What was not decoded has no text yet.
+      // A request that could not be decoded has no statement text to log.
       expect(setting.reported.at(-1)?.doing).toBe(
         layer === "decoding the request" ? "a request of 127.0.0.1:50000" : statement,
       )
@@ -136,7 +137,7 @@ for (const nodes of [1, 3]) {
   )
 }
 
-test("too little stack, or memory for one value, is a request's too", async () => {
+test("a stack overflow or the failed allocation of one value fails only that request", async () => {
   const setting = await Setting.start(1)
   const recurse = (): never => recurse()
   for (const [cause, text] of [
@@ -150,11 +151,11 @@ test("too little stack, or memory for one value, is a request's too", async () =
   await setting.isServed()
 })
 
-test("a replica at which a read breaks says so; others answer, and where all are needed the client gets a ReadFailure", async () => {
+test("a replica that throws during a read reports the failure: QUORUM succeeds, and ALL gets a ReadFailure", async () => {
   const setting = await Setting.start(3)
   const { cluster } = setting.backEnd as SimulatedBackEnd
   vi.spyOn(cluster.node(2).store, "read").mockImplementation(broken)
-  // One failure is enough to end it, however many have answered by then.
+  // One failure ends the read, regardless of how many replicas have responded by then.
   expect(await setting.ask("SELECT v FROM ks.t WHERE k = 1", 1, CONSISTENCY.all)).toMatch(
     /^error readFailure: .*received [12] responses and 1 failures/,
   )
@@ -164,7 +165,7 @@ test("a replica at which a read breaks says so; others answer, and where all are
   await setting.isServed()
 })
 
-test("a write that breaks before anything is kept is refused; others have it", async () => {
+test("a replica that throws before storing a write rejects it, and the other replicas store it", async () => {
   const setting = await Setting.start(3)
   const { cluster } = setting.backEnd as SimulatedBackEnd
   const apply = vi.spyOn(cluster.node(2).store, "apply").mockImplementation(broken)
@@ -180,7 +181,7 @@ test("a write that breaks before anything is kept is refused; others have it", a
   await setting.isServed()
 })
 
-test("an answer of another node at which this one breaks is as good as lost", async () => {
+test("a replica's response that makes the coordinator throw is treated as lost", async () => {
   const setting = await Setting.start(3)
   const original = ReadExchange.prototype.answer
   let isBroken = false
@@ -198,7 +199,7 @@ test("an answer of another node at which this one breaks is as good as lost", as
   await setting.isServed()
 })
 
-test("a request that breaks when its time is up does not keep the others from ending", async () => {
+test("a request that throws when it times out does not prevent other requests from timing out", async () => {
   const setting = await Setting.start(3)
   const { cluster } = setting.backEnd as SimulatedBackEnd
   cluster.partition([1], [2, 3])
@@ -217,7 +218,7 @@ test("a request that breaks when its time is up does not keep the others from en
   await setting.isServed()
 })
 
-test("where the log and the memtables may be half changed the process ends", async () => {
+test("a bug that may leave the commit log and memtables half changed ends the process", async () => {
   const setting = await Setting.start(1)
   vi.spyOn(Memtable.prototype, "putRow").mockImplementation(broken)
   await expect(setting.ask("INSERT INTO ks.t (k, c, v) VALUES (1, 1, 1)")).rejects.toThrow(

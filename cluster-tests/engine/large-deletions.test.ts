@@ -1,6 +1,6 @@
-// Deletions that are told to views in shares (storage/apply/large-deletions.ts) against those that are told at once: the same random
-// histories, with writes, flushes, compactions and restarts between the shares, must leave equal bases and equal views; and a
-// crash at any disk operation a view that is the query of its base.
+// Compares deletions whose view updates are derived in chunks (storage/apply/large-deletions.ts) with deletions derived
+// in one step. The same random history, with writes, flushes, compactions and restarts between the chunks, must produce
+// the same base table and view. After a crash at any disk operation, the view must equal its query over the base table.
 import { expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -21,9 +21,9 @@ const SHAPES: readonly ViewDefinition[] = [
 ]
 const VALUES = { a: ["x", "y", "z"], b: ["1", "2"], c: ["3"], f: ["on", "off"] } as const
 const CLUSTERINGS = 9
-/** Of the crashes: every so many operations, or every one. */
+/** The crash test crashes at every fifth disk operation, or at every one when CRASH_SEEDS is set. */
 const STRIDE = process.env["CRASH_SEEDS"] === undefined ? 5 : 1
-/** A deletion of so many rows is told in shares of so many; the last: all at once. */
+/** The chunk sizes to compare, in rows. The last one processes every deletion in one step. */
 const SHARES = [1, 3, 1_000_000]
 const SEEDS = Number(process.env["SIMULATION_SEEDS"] ?? 60)
 const FIRST_SEED = Number(process.env["SIMULATION_FIRST_SEED"] ?? 1)
@@ -44,7 +44,7 @@ const bound = (clustering: number): Buffer => encodeClustering([Buffer.from(`q${
 function history(random: Random, steps: number): Step[] {
   let now = 10
   const pick = <T>(from: readonly T[]): T => from[random.below(from.length)] as T
-  /** Mostly rising, sometimes of long ago. */
+  /** Returns a write timestamp: mostly increasing, sometimes from the past. */
   const stamp = (): number => (now += random.below(3)) - (random.below(4) === 0 ? random.below(10) : 0)
   const row = (): Row => {
     const set = (["a", "b", "c", "f"] as const)
@@ -111,7 +111,7 @@ function mutationOf(
   return writer.end()
 }
 
-/** False when the process dies meanwhile. */
+/** Runs one step of a history. Returns false if the simulated process dies during it. */
 async function play(engine: ViewEngine, step: Step): Promise<boolean> {
   const { simulation } = engine
   if (step.kind === "restart") await engine.restart()
@@ -135,7 +135,7 @@ async function start(engine: ViewEngine, step: Exclude<Step, { kind: "restart" }
   const { simulation, store } = engine
   switch (step.kind) {
     case "write":
-      // Nobody waits for the shares: what comes next comes between them.
+      // The write is not awaited, so that the following steps run between its chunks.
       void engine.startMutation(mutationOf(engine, step))
       return
     case "pass":
@@ -148,13 +148,16 @@ async function start(engine: ViewEngine, step: Exclude<Step, { kind: "restart" }
     case "deliver":
       return engine.deliverAll()
     case "truncate":
-      // What was built before a truncation is refused after it.
+      // Drop the pending obligations: view updates created before a truncation are rejected after it.
       engine.obligations = []
       await Promise.all([store.truncate(engine.base.id), store.truncate(engine.view.id)])
   }
 }
 
-/** Everything told and delivered: what the view shows is the query of the base, now and later. */
+/**
+ * Waits for deferred deletions and delivers all view updates. Asserts that the view equals its query over the base
+ * table, before and after the TTLs expire, and returns the view's rows.
+ */
 async function shownAfterAll(engine: ViewEngine, definition: ViewDefinition, what: string): Promise<readonly string[]> {
   const { simulation } = engine
   await simulation.run(() => engine.store.untoldDeletions() === 0, { maxMs: 10_000 })
@@ -169,7 +172,7 @@ async function shownAfterAll(engine: ViewEngine, definition: ViewDefinition, wha
 }
 
 test.each(Array.from({ length: SEEDS }, (_, index) => FIRST_SEED + index))(
-  "shares of any size come to the same, seed %s",
+  "every chunk size gives the same result, seed %s",
   async (seed) => {
     const random = new SimulatedRandom(`large deletions ${seed}`)
     const definition = SHAPES[random.below(SHAPES.length)] as ViewDefinition
@@ -224,7 +227,7 @@ test.each([
 })
 
 test.each([true, false])(
-  "a row that was told and is written again before the last share (own entries: %s)",
+  "a row is rewritten after its own chunk and before the last chunk (own entries: %s)",
   async (isOwner) => {
     const definition = { keys: ["a"], select: ["b"] } as const
     const engine = await ViewEngine.open(1, definition, isOwner, { deletedRowsPerShare: 1 })
@@ -237,7 +240,8 @@ test.each([true, false])(
     engine.deliverAll()
     expect(engine.entries(0).length, "some are told, some are not").toBeGreaterThan(1)
     expect(engine.entries(0).length).toBeLessThan(CLUSTERINGS)
-    // The first row is told already, the last one is not: of both the old cell is deleted, and the old key must hear of it.
+    // The first row has been processed, and the last has not. In both, the old cell is deleted, so the old view key
+    // needs an update.
     write([baseRow("q0", 7, { a: "y" }), baseRow("q8", 7, { a: "y" })])
     expect(await shownAfterAll(engine, definition, "written again")).toEqual([
       "y/p1/q0 | b=null",

@@ -1,5 +1,5 @@
-// Deletions that cover many rows: every row of the partition leaves the view with the one record of the deletion, if that may be so
-// large. Otherwise: large-deletions.test.ts.
+// Deletions that cover many rows but fit in one chunk: the deletion's single commit log record removes all the rows
+// from the view. See large-deletions.test.ts for deletions that take several chunks.
 import { expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -37,7 +37,7 @@ async function filled(own: boolean, rows: number): Promise<ViewEngine> {
   return engine
 }
 
-test("a partition, with a record far above the largest mutation, and a restart after it", async () => {
+test("a partition deletion whose record far exceeds the maximum mutation size survives a restart", async () => {
   const engine = await filled(true, 3000)
   await engine.flush()
   engine.applyMutation(deletion(engine, (writer) => writer.partitionDeletion(deletionAt(5))))
@@ -47,7 +47,7 @@ test("a partition, with a record far above the largest mutation, and a restart a
 })
 
 test.each([true, false])(
-  "ranges, with rows of the same mutation and rows that are newer (entries in the record: %s)",
+  "a range deletion spares newer rows, including those in the same mutation (entries in the record: %s)",
   async (own) => {
     const engine = await filled(own, 20)
     engine.apply("p", [baseRow(name(7), 9, { a: "x", b: "newer" })])
@@ -70,7 +70,7 @@ test.each([true, false])(
     const shown = engine.entries(0).map(({ key }) => key.join("/"))
     const kept = [0, 1, 2, 3, 4, 7, 15, 16, 17, 18, 19].map((index) => `x/p/${name(index)}`)
     expect(shown.toSorted()).toEqual([...kept, `y/p/${name(10)}`].toSorted())
-    // What comes late, and is older than the range's deletion, is seen nowhere.
+    // A late write that is older than the range deletion that covers it stays invisible.
     engine.apply("p", [baseRow(name(6), 3, { a: "late" }), baseRow(name(100), 3, { a: "late" })])
     engine.deliverAll()
     expect(engine.entries(0)).toHaveLength(13)

@@ -1,6 +1,7 @@
-// The 65 golden vectors of views through the real storage: every order of mutations (sampled where there are more than 120),
-// with entries in the write's own record and with obligations delivered late, in memory, after flushes and compactions, and
-// after a restart in any place. The shapes that CQL refuses so far (filters, several new key columns) are among them.
+// Runs the 65 golden test vectors for views through the real storage engine, in every order of their mutations (a
+// sample when there are more than 120). View entries are either part of the write's commit log record or delivered
+// later from obligations. Both modes run in memory, with flushes and compactions, and with restarts at any point. The
+// vectors include views with filters and with several new key columns.
 import { describe, expect, test } from "vitest"
 import { encodeClustering } from "../../data/row-format.ts"
 import { VECTORS, type Vector, vectorRow } from "../../data/testdata/view-vectors.ts"
@@ -15,9 +16,9 @@ const MAX_ORDERS = 120
 
 interface Mode {
   readonly name: string
-  /** Entries are in the records of the writes; else obligations are delivered. */
+  /** True if view entries are part of each write's commit log record; false if they are delivered from obligations. */
   readonly own: boolean
-  /** What happens to the store now and then between two rounds of mutations. */
+  /** Runs between two rounds of mutations, and may flush or restart the store. */
   readonly disturb: (engine: ViewEngine, random: Random) => Promise<void>
 }
 
@@ -67,7 +68,7 @@ function shuffled<T>(items: readonly T[], random: Random): T[] {
     .map(({ item }) => item)
 }
 
-/** The expectation as the oracle prints what readers see. */
+/** Formats the expected view rows in the same way as the oracle formats the rows that a read returns. */
 function expectedOf({ definition }: Vector, shown: Vector["expected"][number][1], partition: string): string[] {
   return Object.entries(shown)
     .map(([key, values]) => {
@@ -84,7 +85,7 @@ async function run(vector: Vector, mode: Mode): Promise<void> {
   for (let step = 0; step < vector.mutations.length; step++) {
     all.forEach((order, index) => engine.apply(`p${index}`, [vectorRow(vector.mutations[order[step]!]!, CLUSTERING)]))
     if (!mode.own && random.below(2) === 0) {
-      // Some are told now, some twice, the others later.
+      // Deliver some obligations now, some later, and some both now and later.
       const [now, later] = [
         engine.obligations.filter(() => random.below(3) > 0),
         engine.obligations.filter(() => random.below(2) > 0),
@@ -108,7 +109,7 @@ function check(engine: ViewEngine, vector: Vector, all: readonly (readonly numbe
     const found = showEntries(engine.view, vector.definition, engine.entries(now), now)
     const wanted = all.flatMap((_, index) => expectedOf(vector, shown, `p${index}`)).toSorted()
     if (JSON.stringify(found) === JSON.stringify(wanted)) continue
-    // Said for the first order that went wrong.
+    // Report the first order of mutations that gave a wrong result.
     all.forEach((order, index) => {
       const isOwn = (line: string): boolean => line.split(" | ")[0]!.split("/").includes(`p${index}`)
       expect(found.filter(isOwn), `order ${order.join()} at ${now}`).toEqual(wanted.filter(isOwn))

@@ -1,6 +1,8 @@
-// Nodes are killed, paused, slowed down and cut off under load; after each round everything that was promised is there.
-// One round with each fault by default. FAULT_ROUNDS, SEED, FAULT_NODES and FAULT_LOADS (names, comma separated) by environment;
-// `npm run test:long -- --only faults` does many. A failing round leaves its data behind and prints the command to look at it.
+// Kills, pauses, slows down and partitions nodes under load, and checks each workload's guarantees after every round.
+// By default, one round runs with every kind of fault; `npm run test:long -- --only faults` runs many. A failing round
+// keeps its data and prints the command to inspect it.
+//
+// Environment variables: FAULT_ROUNDS, SEED, FAULT_NODES and FAULT_LOADS (comma-separated workload names).
 import { test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { startCluster } from "../processes/cluster.ts"
@@ -24,9 +26,9 @@ const WORKLOADS: Readonly<Record<string, () => Workload>> = {
 const ROUNDS = process.env["FAULT_ROUNDS"] === undefined ? null : Number(process.env["FAULT_ROUNDS"])
 const SEED = Number(process.env["SEED"] ?? 1)
 const LOADS = process.env["FAULT_LOADS"]?.split(",") ?? Object.keys(WORKLOADS)
-/** How long a fault lasts: in the long tier long enough that nodes are taken for down. */
+/** The maximum duration of a fault. In the long tier it is long enough for nodes to be marked as down. */
 const MOST_MS = ROUNDS === null ? 1000 : 4500
-/** Small memtables and log files, so that flushes, compactions and log files that are used again are hit as well. */
+/** Small memtables and commit log segments, so that faults also hit flushes, compactions and recycled segments. */
 const NODE_ARGUMENTS = [
   "--memtable-space",
   "1",
@@ -38,7 +40,7 @@ const NODE_ARGUMENTS = [
 ]
 
 test(
-  "what was promised holds through faults",
+  "the workloads' guarantees hold under faults",
   async () => {
     const random = new SimulatedRandom(SEED)
     const nodes = Number(process.env["FAULT_NODES"] ?? (ROUNDS === null ? 3 : 3 + random.below(3)))

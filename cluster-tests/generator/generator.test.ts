@@ -1,6 +1,8 @@
-// Valid statements of every production, some thousand of one seed; the long tier asks them by the million. What is
-// wrong is printed with the few steps that show it. By environment: GENERATOR_SEED (1), GENERATOR_STATEMENTS (3,000) on
-// one node, GENERATOR_CLUSTER_STATEMENTS (600) on three, GENERATOR_REPORT=1 for what was refused and why.
+// Runs a few thousand valid statements, generated from one seed and covering every grammar production. The long tier
+// runs millions. A failure is printed with the few steps that reproduce it.
+//
+// Environment variables: GENERATOR_SEED (1), GENERATOR_STATEMENTS (3,000, on one node), GENERATOR_CLUSTER_STATEMENTS
+// (600, on three nodes), and GENERATOR_REPORT=1 to print which statements were rejected and why.
 import { expect, test } from "vitest"
 import { NATIVE_TYPE_NAMES, nativeType } from "../../data/types/type-name.ts"
 import type { CqlType } from "../../data/cql-type.ts"
@@ -11,15 +13,21 @@ import { signaturesFor, uncalledFunctions } from "./signatures.ts"
 const SEED = Number(process.env["GENERATOR_SEED"] ?? 1)
 const STATEMENTS = Number(process.env["GENERATOR_STATEMENTS"] ?? 3000)
 const CLUSTER_STATEMENTS = Number(process.env["GENERATOR_CLUSTER_STATEMENTS"] ?? 600)
-/** A failure takes its time to be cut down. */
+/** Shrinking a failure takes time. */
 const LEAST_TIMEOUT_MS = 200_000
-/** In 100. Division by zero, say, is refused, and is to be tried. */
+/**
+ * The minimum percentage of accepted statements. Some, such as a division by zero, are generated on purpose although
+ * they are rejected.
+ */
 const LEAST_ACCEPTED = 85
-/** A production that was asked so often must have been accepted once. */
+/** A production that was tried this many times must have been accepted at least once. */
 const ASKED_ENOUGH = 30
-/** Of all statements: the share that a view must answer with rows, or comparing rewrite on and off shows little. */
+/**
+ * The minimum fraction of all statements that query rewrite must serve from a view with a non-empty result. Below it,
+ * comparing rewrite on and off proves little.
+ */
 const LEAST_REWRITTEN = 0.015
-/** Shorter runs have too few worlds for that share to be steady. */
+/** Runs with fewer statements generate too few schemas for MIN_REWRITTEN_FRACTION to be met reliably. */
 const ENOUGH_FOR_REWRITES = 3000
 
 test("every function of the registry is called", () => {
@@ -30,7 +38,8 @@ test("every function of the registry is called", () => {
     { kind: "map", key: int, value: int, frozen: false },
     { kind: "vector", element: nativeType("float"), dimension: 2 },
   ]
-  // These two have places of their own: token takes the table's partition key, from_json what the place asks for.
+  // These two functions are generated separately: token takes the table's partition key, and from_json returns the type
+  // that its context expects.
   expect(uncalledFunctions(signaturesFor([...natives, ...others], [])).sort()).toEqual([
     "from_json",
     "fromjson",
@@ -60,7 +69,7 @@ for (const [nodes, statements] of [
 test.each([
   [14007, "writetime() of a set in the first row of a group"],
   [32742, "an index of a key column, built while the only cell of a row was dropped"],
-])("world %i, which once failed: %s", async (seed) => {
+])("regression, seed %i: %s", async (seed) => {
   // With extensions, the same seed would draw other statements.
   const profile = { ...EVERYTHING, hasExtensions: false }
   expect((await runCampaign({ seed, statements: 400, nodes: 1, profile })).failures.map(failureText)).toEqual([])

@@ -6,7 +6,7 @@ function steps(texts: readonly string[]): Step[] {
   return texts.map((text) => ({ kind: "ask", request: literally([text]), literal: literally([text]) }))
 }
 
-test("what does not matter is taken away: other steps, then words", async () => {
+test("removes irrelevant steps first, then irrelevant tokens", async () => {
   const others = Array.from({ length: 50 }, (_, index) => `INSERT INTO t${index % 3} (k) VALUES (${index})`)
   const given = steps([
     "CREATE TABLE t1 (k int PRIMARY KEY, v int)",
@@ -31,7 +31,7 @@ test("what does not matter is taken away: other steps, then words", async () => 
   expect(runs).toBeLessThan(500)
 })
 
-test("another failure on the way is not taken for the one that is looked for", async () => {
+test("does not mistake a different failure for the one being shrunk", async () => {
   const given = steps(["a", "b"])
   const replay = (part: readonly Step[]): Promise<string | null> =>
     Promise.resolve(part.length === 2 ? "wrong" : "otherwise wrong")

@@ -1,4 +1,5 @@
-// Generated statements of every kind answer as a real Cassandra has answered them (recording.ts).
+// Replays generated statements of every kind and compares the results with those recorded from a real Cassandra (see
+// recording.ts).
 import { readFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { compareWith } from "./differential.ts"
@@ -34,12 +35,12 @@ test("the recording has statements of every kind", () => {
   }
 })
 
-test("differences that the comparison knows by name are listed in COMPAT.md", () => {
+test("every known difference that the comparison accepts is listed in COMPAT.md", () => {
   const listed = readFileSync(new URL("../../COMPAT.md", import.meta.url), "utf8")
   expect(NAMES.filter((name) => !listed.includes(`\n| \`${name}\` |`))).toEqual([])
 })
 
-test("answers are those that Cassandra gave", async () => {
+test("results match those recorded from Cassandra", async () => {
   for (const { seed, transcript } of worlds) {
     const compared = await compareWith(transcript, seed, 1)
     for (const difference of compared.flatMap(({ differences }) => differences)) {

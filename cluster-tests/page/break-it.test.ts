@@ -4,6 +4,6 @@ import { typeDocument } from "./typed-document.ts"
 
 beforeAll(async () => void (await installPython()), 300_000)
 
-test("every command says what docs/guides/break-it.md shows", async () => {
+test("every command prints what docs/guides/break-it.md shows", async () => {
   expect(await typeDocument("docs/guides/break-it.md")).toBeGreaterThan(20)
 }, 300_000)

@@ -1,5 +1,5 @@
-// The page that shows a local cluster, in a real browser, as somebody uses it who breaks things and mends them.
-// SCREENSHOTS=1 takes the pictures of the documentation anew.
+// Drives the web page of a local cluster in a real browser, injecting and healing faults as a user would. SCREENSHOTS=1
+// regenerates the screenshots in the documentation.
 import { existsSync } from "node:fs"
 import { join, resolve } from "node:path"
 import { Client } from "cassandra-driver"
@@ -66,7 +66,7 @@ describe.skipIf(executablePath === undefined)(
       directory.remove()
     })
 
-    test("a line is cut by a press and healed by another", async () => {
+    test("one click cuts a link, and another heals it", async () => {
       const line = page.locator(".pair", { has: page.locator("title", { hasText: "node1 and node2" }) })
       expect(await page.locator("#ring path[stroke-width='15']").count()).toBe(48)
       await line.locator(".hit").click()
@@ -79,7 +79,7 @@ describe.skipIf(executablePath === undefined)(
       expect(await faults()).toEqual([])
     })
 
-    test("every button of a node breaks what it says, and one heals it all", async () => {
+    test("each button injects the fault that it names, and one button heals them all", async () => {
       const node = page.locator(".node", { hasText: "node2" })
       for (const name of ["Cut off", "Clock +3s", "Disk full", "Disk slow", "Disk broken"])
         await node.getByRole("button", { name }).click()
@@ -100,14 +100,14 @@ describe.skipIf(executablePath === undefined)(
         ])
       await page.getByRole("button", { name: "Heal everything" }).click()
       await expect.poll(faults).toEqual([])
-      // If it has touched its broken disk meanwhile, it has failed, and the next tests would miss it.
+      // The node has failed if it accessed its broken disk in the meantime. Start it, because the next tests need it.
       await ask(directory.path, "POST", "/nodes/node2/start")
       await page.locator("#say").fill("partition node9")
       await page.getByRole("button", { name: "Do it" }).click()
       await page.getByText("there is no node9; the nodes are node1, node2, node3").waitFor()
     })
 
-    test("the page outlives the node that it came from", async () => {
+    test("the page keeps working when the node that served it is killed", async () => {
       const node = page.locator(".node", { hasText: "node1" })
       await node.getByRole("button", { name: "Kill" }).click()
       await node.getByText("stopped").waitFor()
@@ -116,14 +116,14 @@ describe.skipIf(executablePath === undefined)(
       await page.getByText("3 of 3 nodes answer").waitFor()
     })
 
-    test("a key's copies, and those of its row in the view", async () => {
+    test("finds the replicas of a key and of its view row", async () => {
       await page.getByRole("button", { name: "Find" }).click()
       const found = page.locator("#copies button")
       await found.nth(1).waitFor()
       expect(await found.nth(0).textContent()).toMatch(/^atlas\.cities {2}3413829on node\d, node\d$/)
       expect(await found.nth(1).textContent()).toMatch(/^atlas\.cities_by_country {2}I'S:1on node\d, node\d$/)
       expect(await page.locator(".copy").count()).toBe(2)
-      // A colon stands between columns only where there are several.
+      // A colon separates key columns only when the partition key has several.
       await page.locator("#table").fill("atlas.cities_by_country")
       await page.locator("#key").fill("I'S:1")
       await page.getByRole("button", { name: "Find" }).click()
@@ -133,7 +133,7 @@ describe.skipIf(executablePath === undefined)(
       await page.getByText("there is no table atlas.nowhere").waitFor()
     })
 
-    test("it fits on a phone, in the light and in the dark", async () => {
+    test("the page fits on a phone, in light and dark mode", async () => {
       await page.getByRole("button", { name: "Find" }).click()
       await page.locator("#copies button").first().waitFor()
       await page.locator(".node", { hasText: "node3" }).getByRole("button", { name: "Cut off" }).click()
@@ -154,7 +154,7 @@ describe.skipIf(executablePath === undefined)(
       }
     })
 
-    test("nothing that throws data away goes through the page", async () => {
+    test("destructive commands are not reachable through the page", async () => {
       const post = (path: string): Promise<number> =>
         fetch(`${URL}cluster/${path}`, { method: "POST", headers: { origin: URL.slice(0, -1) }, body: "[]" }).then(
           ({ status }) => status,
@@ -167,7 +167,7 @@ describe.skipIf(executablePath === undefined)(
       ]).toEqual([404, 404, 404, 409])
     })
 
-    test("no other page commands the cluster", async () => {
+    test("commands from other origins are rejected", async () => {
       const post = (origin: string): Promise<number> =>
         fetch(`${URL}cluster/faults`, { method: "POST", headers: { origin }, body: `["drop","100%"]` }).then(
           ({ status }) => status,

@@ -1,10 +1,10 @@
-// The activity log of real nodes, as docs/reference/activity.md turns it on and asks for it.
+// Enables and queries the activity log on real nodes, as docs/reference/activity.md describes.
 import { types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
 import { FIRST_ADDRESS, startCluster } from "./cluster.ts"
 import { belvedere } from "./launcher.ts"
 
-test("the last statements, by CQL and over the admin port, until it is turned off", async () => {
+test("recent statements are available through CQL and the admin port until the log is turned off", async () => {
   const cluster = await startCluster({ nodes: 2, nodeArguments: ["--activity-log", "2"] })
   onTestFinished(() => cluster.stop())
   const ask = (after: number | string): Promise<Response> =>

@@ -1,4 +1,5 @@
-// A backup under load is of one moment, and is restored into a cluster of another size. BACKUP_SIZES: nodes before and after.
+// Checks that a backup taken under load is a consistent point in time, and restores it into a cluster of another size.
+// BACKUP_SIZES gives the number of nodes before and after, such as "2,1".
 import { globSync, readFileSync, writeFileSync } from "node:fs"
 import type { Client } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
@@ -53,7 +54,8 @@ test("backup and restore", async () => {
     await client.execute(statement)
   await expect(takeBackup([FIRST], path)).rejects.toThrow(`must name each of the ${BEFORE} nodes`)
 
-  // Each pair is written when the one before is acknowledged, and its rows lie on any nodes: one moment has 1 to n, and -1 to -n.
+  // Each pair (n, -n) is written after the previous pair is acknowledged, and its rows may land on any nodes. A
+  // point-in-time backup therefore holds exactly 1 to n and -1 to -n.
   let written = 0
   let isDone = false
   const backup = belvedere("backup", "-h", FIRST_ADDRESS, path).finally(() => (isDone = true))
@@ -81,7 +83,7 @@ test("backup and restore", async () => {
   writeFileSync(file, whole.with(20, whole[20]! ^ 1))
   await expect(restoreBackup(FIRST, path, factor)).rejects.toThrow(file)
   writeFileSync(file, whole)
-  // As a restore that was interrupted leaves it.
+  // Create the state that an interrupted restore leaves behind.
   await askNode(FIRST, "restoretables", [["replication-factor", factor]], readFileSync(`${path}/backup.json`))
   expect(await belvedere("restore", "-h", FIRST_ADDRESS, "--replication-factor", factor, path)).toMatchObject({
     code: 0,

@@ -1,4 +1,4 @@
-// `belvedere start` outlives its nodes, and `belvedere cluster` commands them from another terminal.
+// `belvedere start` keeps running when its nodes exit, and `belvedere cluster` controls them from another terminal.
 import { readFileSync } from "node:fs"
 import { createServer } from "node:net"
 import { Client, types } from "cassandra-driver"
@@ -16,7 +16,7 @@ function cluster(...words: readonly string[]): ReturnType<typeof belvedere> {
   return belvedere("cluster", ...words, ...data)
 }
 
-/** "node1 running", and so on. */
+/** Returns the name and state of each node, such as "node1 running". */
 async function states(): Promise<string[]> {
   const { out } = await cluster("status")
   return out
@@ -48,7 +48,7 @@ afterAll(async () => {
   directory.remove()
 })
 
-test("a node that ends is reported with its last lines and the command that starts it again", async () => {
+test("a node that exits is reported with its last log lines and the command that restarts it", async () => {
   process.kill(launched.pids[1]!, "SIGKILL")
   const text = await said(/Start it again/)
   expect(text).toMatch(/^node2 ended by itself \(SIGKILL\)\. Its last lines:\n {4}INFO .*\n/)
@@ -63,7 +63,7 @@ test("a node that ends is reported with its last lines and the command that star
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
-test("an error that a running node logs is told", async () => {
+test("an error that a running node logs is printed", async () => {
   const client = new Client({ contactPoints: [`${FIRST_ADDRESS}:9042`], localDataCenter: "datacenter1" })
   try {
     await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
@@ -79,7 +79,7 @@ test("an error that a running node logs is told", async () => {
   }
 })
 
-test("the cluster goes on without any node, and all of them start again", async () => {
+test("the launcher keeps running with all nodes stopped, and they can all be restarted", async () => {
   expect(await cluster("kill", "node1", "node2")).toMatchObject({
     code: 0,
     out: expect.stringContaining("node1 is killed\n"),
@@ -91,7 +91,7 @@ test("the cluster goes on without any node, and all of them start again", async 
   expect(await states()).toEqual(["node1 running", "node2 stopped"])
 })
 
-test("what is so already is said, and what cannot be is refused", async () => {
+test("redundant commands are reported as such, and impossible ones are rejected", async () => {
   expect(await cluster("stop", "node2")).toMatchObject({ code: 0, out: "node2 is stopped already\n" })
   expect(await cluster("kill", "node2")).toMatchObject({ code: 2, error: "error: node2 is not running\n" })
   expect(await cluster("start", "node1")).toMatchObject({
@@ -112,7 +112,7 @@ test("what is so already is said, and what cannot be is refused", async () => {
   })
 })
 
-test("the cluster starts without a node that cannot, and ends with code 1 only when none can", async () => {
+test("the cluster starts although one node fails to, and exits with code 1 only when no node starts", async () => {
   const other = temporaryDirectory()
   const address = addressAfter(FIRST_ADDRESS, 100)
   const taken = createServer()
@@ -128,7 +128,7 @@ test("the cluster starts without a node that cannot, and ends with code 1 only w
         /^node1 ended by itself \(code 1\)[^]*EADDRINUSE[^]*No node could be started\. A new cluster begins at node1\.\n$/,
       ),
     })
-    // There is no cluster to start it in, and it can be put beside the one that has the port.
+    // No cluster is running, so the message must not suggest restarting the node. It suggests another address instead.
     const { error } = await belvedere("start", ...words)
     expect(error).not.toContain("again with")
     expect(error).toContain("--first-address 127.0.0.11 puts this one beside it")
@@ -152,7 +152,7 @@ test("the cluster starts without a node that cannot, and ends with code 1 only w
   }
 })
 
-test("the data set is ready on the nodes that there are, though more or fewer were asked for", async () => {
+test("the sample data set is ready when the cluster restarts with fewer or more nodes", async () => {
   const other = temporaryDirectory()
   const address = addressAfter(FIRST_ADDRESS, 100)
   const client = new Client({ contactPoints: [`${address}:9042`], localDataCenter: "datacenter1" })
@@ -179,7 +179,7 @@ test("the data set is ready on the nodes that there are, though more or fewer we
   }
 })
 
-test("commands at the same time leave one process a node", async () => {
+test("concurrent commands leave one process per node", async () => {
   const answers = await Promise.all([
     cluster("start", "node2"),
     cluster("start", "node2"),
@@ -195,7 +195,7 @@ test("commands at the same time leave one process a node", async () => {
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
-test("only who can read the data directory commands the cluster", async () => {
+test("commands require the token stored in the data directory", async () => {
   const { url } = JSON.parse(readFileSync(`${directory.path}/cluster.json`, "utf8")) as { url: string }
   const response = await fetch(`${url}/nodes/node1/kill`, {
     method: "POST",
@@ -205,7 +205,7 @@ test("only who can read the data directory commands the cluster", async () => {
   expect(await states()).toEqual(["node1 running", "node2 running"])
 })
 
-test("a cluster that is gone is said to be", async () => {
+test("commands report that the cluster has ended", async () => {
   const { out } = await cluster("status")
   const pids = [...out.matchAll(/process (\d+)/g)].map((match) => Number(match[1]))
   launched.process.kill("SIGKILL")
@@ -215,7 +215,7 @@ test("a cluster that is gone is said to be", async () => {
     code: 2,
     error: `error: the cluster in ${directory.path} has ended: process ${launched.process.pid}, which ran its nodes, does not answer\n`,
   })
-  // What it left behind does not stand in the way of the next one.
+  // The files that the killed launcher left behind do not block the next start.
   launched = await launch("belvedere start", directory.path)
   expect(await states()).toEqual(["node1 running", "node2 running"])
   launched.process.kill("SIGTERM")

@@ -1,4 +1,4 @@
-// Snapshots of a whole local cluster, a second one on such a snapshot, and a cluster that begins anew.
+// Tests snapshots of a whole local cluster, forking a second cluster from a snapshot, and resetting a cluster.
 import { spawn } from "node:child_process"
 import { join, resolve } from "node:path"
 import { Client, types } from "cassandra-driver"
@@ -39,7 +39,7 @@ afterAll(async () => {
   directory.remove()
 })
 
-test("a snapshot under load has what was acknowledged, and a fork of it is a cluster of its own", async () => {
+test("a snapshot under load contains all acknowledged writes, and its fork is an independent cluster", async () => {
   const client = connect(FIRST_ADDRESS)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   await client.execute("CREATE TABLE ks.t (id int PRIMARY KEY)")
@@ -98,7 +98,7 @@ test("a snapshot under load has what was acknowledged, and a fork of it is a clu
     const found = await ids(other)
     expect(found.length).toBeGreaterThanOrEqual(before)
     expect(found).toEqual(found.map((_, index) => index + 1))
-    // Neither hears of the other.
+    // Changes in one cluster do not reach the other.
     await other.execute("CREATE TABLE ks.only_here (id int PRIMARY KEY)")
     await other.execute("INSERT INTO ks.t (id) VALUES (-2)")
     expect(await ids(client)).toContain(-1)
@@ -106,7 +106,7 @@ test("a snapshot under load has what was acknowledged, and a fork of it is a clu
     await expect(client.execute("SELECT * FROM ks.only_here")).rejects.toThrow("only_here")
     const { rows } = await other.execute("SELECT peer FROM system.peers")
     expect(rows).toHaveLength(1)
-    // Either of them may have been asked.
+    // The driver may have queried either node of the fork.
     expect([FORK_ADDRESS, addressAfter(FORK_ADDRESS, 1)]).toContain(String(rows[0]!["peer"]))
   } finally {
     fork.kill("SIGTERM")
@@ -135,7 +135,7 @@ test("logs show what the nodes print", async () => {
   follow.kill()
 })
 
-test("reset leaves an empty cluster without faults, and the snapshots", async () => {
+test("reset empties the cluster and clears its faults, but keeps the snapshots", async () => {
   expect(await belvedere("cluster", "reset", ...data)).toMatchObject({
     code: 0,
     out: "all data are gone, and 2 nodes run\n",
@@ -154,7 +154,7 @@ test("reset leaves an empty cluster without faults, and the snapshots", async ()
   })
 })
 
-test("names of snapshots that mean something else on the way", async () => {
+test("snapshot names that are special in a URL or in the data directory", async () => {
   const first = data[1] as string
   expect
     .soft(await belvedere("cluster", "snapshot", "..", ...data))
@@ -165,7 +165,7 @@ test("names of snapshots that mean something else on the way", async () => {
   expect(nodesIn(join(directory.path, "lock.unfinished"))).toEqual([1, 2])
 })
 
-test("a node that its disk has stopped is not shown as running, or as healed", async () => {
+test("a node stopped by a disk failure is not shown as running or healed", async () => {
   const post = (path: string, words?: string[]): Promise<unknown> => ask(data[1] as string, "POST", path, words)
   const watched = async (): Promise<unknown> => (await ask(data[1] as string, "GET", "/watch"))["nodes"]
   const client = connect(FIRST_ADDRESS)

@@ -1,4 +1,5 @@
-// Nodes whose disk fills up or fails under them: what clients are told, what goes on, what the policies do to the process.
+// Fills or breaks the disk of a running node. Checks the errors that clients get, what keeps working, and what each
+// failure policy does to the process.
 import { type Client, errors, types } from "cassandra-driver"
 import { afterEach, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "./cluster.ts"
@@ -16,7 +17,7 @@ async function startNode(...nodeArguments: string[]): Promise<Client> {
 
 const LARGE = "x".repeat(50_000)
 
-/** Null: acknowledged. */
+/** Returns the write's error, or null if it was acknowledged. */
 async function write(client: Client, id: number): Promise<Error | null> {
   try {
     await client.execute("INSERT INTO ks.t (id, a) VALUES (?, ?)", [id, LARGE], {
@@ -34,7 +35,7 @@ async function ids(client: Client): Promise<number[]> {
   return rows.map((row) => row["id"] as number).toSorted((a, b) => a - b)
 }
 
-test("a full disk: writes are refused as failures of the replica, reads go on, and so do writes once there is space", async () => {
+test("on a full disk, writes get WriteFailure and reads continue; writes resume once there is space", async () => {
   const client = await startNode(
     "--commitlog-sync",
     "batch",
@@ -62,7 +63,7 @@ test("a full disk: writes are refused as failures of the replica, reads go on, a
   expect(await ids(await cluster.client(1))).toEqual([...acknowledged, 1000])
 })
 
-test("commit_failure_policy stop: service ends, the process stays and says why, and a restart has what was acknowledged", async () => {
+test("commit_failure_policy stop: the node stops serving and reports why, and a restart recovers acknowledged writes", async () => {
   const client = await startNode("--commitlog-sync", "group")
   expect(await write(client, 1)).toBeNull()
   await cluster.fault("disk-error node1 --operation sync --path commitlog")
@@ -81,7 +82,7 @@ test("commit_failure_policy stop: service ends, the process stays and says why, 
   expect(await ids(await cluster.client(1))).toContain(1)
 })
 
-test("commit_failure_policy stop_commit: writes are refused, reads go on", async () => {
+test("commit_failure_policy stop_commit: writes are rejected, reads continue", async () => {
   const client = await startNode("--commitlog-sync", "batch", "--commit-failure-policy", "stop_commit")
   expect(await write(client, 1)).toBeNull()
   await cluster.fault("disk-error node1 --operation sync --path commitlog")
@@ -93,7 +94,7 @@ test("commit_failure_policy stop_commit: writes are refused, reads go on", async
   expect((await cluster.health(1))["ready"]).toBe(true)
 })
 
-test("commit_failure_policy die: the process ends with a code of its own", async () => {
+test("commit_failure_policy die: the process exits with a dedicated code", async () => {
   const client = await startNode("--commitlog-sync", "batch", "--commit-failure-policy", "die")
   const ended = new Promise((resolve) => cluster.local.node(1).process?.once("exit", resolve))
   await cluster.fault("disk-error node1 --operation sync --path commitlog")
@@ -101,7 +102,7 @@ test("commit_failure_policy die: the process ends with a code of its own", async
   expect(await ended).toBe(100)
 })
 
-test("a change of the schema that a follower's disk refuses ends its service, and nobody else's", async () => {
+test("a follower that cannot persist a schema change stops serving, and the other node continues", async () => {
   cluster = await startCluster({ nodes: 2 })
   await cluster.fault("disk-error node2 --operation sync --path /metadata")
   const client = await cluster.client(1)
@@ -124,7 +125,7 @@ test("a change of the schema that a follower's disk refuses ends its service, an
   )
 })
 
-test("with disk_failure_policy ignore it follows once its disk takes the change", async () => {
+test("with disk_failure_policy ignore, the follower catches up once its disk accepts the change", async () => {
   cluster = await startCluster({ nodes: 2, nodeArguments: ["--disk-failure-policy", "ignore"] })
   await cluster.fault("disk-error node2 --operation sync --path /metadata")
   const { epoch: before } = await cluster.health(2)

@@ -1,4 +1,5 @@
-// `belvedere fault` from another terminal, on a cluster that users start: what clients see of each fault, and that `heal` ends it.
+// Runs `belvedere fault` against a cluster launched with `belvedere start`. Checks what clients see of each fault, and
+// that `heal` ends it.
 import { Client, errors, policies, types } from "cassandra-driver"
 import { afterAll, afterEach, beforeAll, expect, test } from "vitest"
 import { ask } from "../../cli/local/cluster-command.ts"
@@ -12,14 +13,14 @@ const data = ["--data", directory.path]
 const clients: Client[] = []
 let launched: Launched
 
-/** Each talks to its node alone. */
+/** Returns the client that talks only to the given node. */
 function client(node: number): Client {
   return clients[node - 1]!
 }
 function typed(words: string): ReturnType<typeof belvedere> {
   return belvedere("fault", ...words.split(" "), ...data)
 }
-/** What `belvedere fault` does with the words, without a process of its own for each. */
+/** Sends the request that `belvedere fault` would send for these arguments, without spawning a process. */
 function fault(words: string): Promise<unknown> {
   return ask(directory.path, "POST", "/faults", words.split(" "))
 }
@@ -67,7 +68,7 @@ afterAll(async () => {
   directory.remove()
 })
 
-test("a partition, listed and healed, also over a restart of a node", async () => {
+test("a partition is listed, survives a node restart, and is healed", async () => {
   expect(await typed("partition node1 node2,node3")).toMatchObject({
     code: 0,
     out: "fault 1: partition node1 node2,node3\n",
@@ -90,7 +91,7 @@ test("a partition, listed and healed, also over a restart of a node", async () =
   expect(await typed("list")).toMatchObject({ out: "nothing is broken\n" })
 })
 
-test("one way: who loses what it sends is down for the others, and they are up for it", async () => {
+test("one-way partition: the node whose messages are lost is marked as down, but sees the others as up", async () => {
   const up = async (node: number): Promise<number> =>
     ((await (await fetch(`http://${addressAfter(FIRST_ADDRESS, node - 1)}:7199/health`)).json()) as { up: unknown[] })
       .up.length
@@ -107,7 +108,7 @@ test("delays and losses", async () => {
   await fault("delay 150ms node1-node3")
   const startMs = performance.now()
   expect(await write(1, 1, quorum)).toBeNull()
-  // There and back.
+  // The delay applies in both directions.
   expect(performance.now() - startMs).toBeGreaterThan(290)
   await fault("heal")
   await fault("drop 100% node1-node2")
@@ -115,7 +116,7 @@ test("delays and losses", async () => {
   expect(await write(1, 1, quorum)).toBeNull()
 })
 
-test("a node that is paused goes on when all is healed", async () => {
+test("healing resumes a paused node", async () => {
   expect(await typed("pause node3")).toMatchObject({ code: 0, out: "node3 is paused\n" })
   expect((await belvedere("cluster", "status", ...data)).out).toMatch(/node3 .* paused/)
   expect(await typed("list")).toMatchObject({ out: "-  pause node3\n" })
@@ -130,7 +131,7 @@ test("a node that is paused goes on when all is healed", async () => {
   expect(await belvedere("cluster", "start", "node3", ...data)).toMatchObject({ code: 0 })
 })
 
-test("clocks: a wrong one writes wrong times, and TTLs end when an hour passes for all", async () => {
+test("a skewed clock affects only its node, and advancing all clocks by an hour expires TTLs", async () => {
   const writtenAt = async (node: number, id: number): Promise<number> => {
     await client(node).execute(`INSERT INTO ks.t (id, v) VALUES (${id}, 'x')`, [], { timestamp: null } as never)
     const { rows } = await client(node).execute(`SELECT toTimestamp(now()) AS now FROM system.local`)
@@ -148,17 +149,17 @@ test("clocks: a wrong one writes wrong times, and TTLs end when an hour passes f
   expect(await rows()).toBe(1)
   await fault("clock advance 1h")
   await until(rows, (count) => count === 0)
-  // Nobody takes the others for dead because of it for long.
+  // The clock jump must not leave nodes marked as down for long.
   await until(
     () => write(1, 5, all),
     (error) => error === null,
   )
 })
 
-test("a full disk refuses writes and answers reads", async () => {
+test("a node with a full disk rejects writes and serves reads", async () => {
   await write(1, 1, all)
   await fault("disk-full node1")
-  // The log has some room that it took before.
+  // The commit log has preallocated space, which must be used up first.
   const large = (): Promise<unknown> =>
     client(1)
       .execute("INSERT INTO ks.t (id, v) VALUES (2, ?)", ["x".repeat(100_000)], { consistency: all })
@@ -176,7 +177,7 @@ test("a full disk refuses writes and answers reads", async () => {
   )
 })
 
-test("replies by rule: an exact error, once for whichever node is asked, and delays", async () => {
+test("reply rules inject an exact error, once across all nodes, or a delay", async () => {
   await fault("reply --table ks.t --consistency QUORUM --error WriteTimeout --once")
   expect(await write(1, 1, one)).toBeNull()
   expect(await write(2, 1, quorum)).toMatchObject({
@@ -204,7 +205,7 @@ test("replies by rule: an exact error, once for whichever node is asked, and del
   expect(performance.now() - startMs).toBeGreaterThan(199)
 })
 
-test("a batch is one statement for a rule", async () => {
+test("a reply rule treats a batch as one statement", async () => {
   await fault("reply --table ks.t --error Unavailable --once")
   const batch = (): Promise<unknown> =>
     client(1)
@@ -222,7 +223,7 @@ test("a batch is one statement for a rule", async () => {
   expect((await client(1).execute("SELECT id FROM ks.t WHERE id IN (7, 8)")).rowLength).toBe(2)
 })
 
-test("wrong words change nothing, and the help says the right ones", async () => {
+test("invalid arguments change nothing, and the help shows valid ones", async () => {
   expect(await typed("partition node4")).toMatchObject({
     code: 1,
     error: "error: there is no node4; the nodes are node1, node2, node3\n",

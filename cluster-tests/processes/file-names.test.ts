@@ -1,5 +1,5 @@
-// Names that become paths, on a real disk: a bad one is refused and removes nothing, and the user's files stay.
-// Every name points into the temporary directory of this test, however it is resolved.
+// Tests names that become paths, on a real disk: an invalid name is rejected and removes nothing, and the user's files
+// are kept. Every name points into this test's temporary directory, however it is resolved.
 import { cpSync, globSync, mkdirSync, readFileSync, readdirSync, symlinkSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { afterAll, beforeAll, expect, test } from "vitest"
@@ -118,7 +118,7 @@ test("a backup's manifest cannot name files outside the backup, or folders outsi
   await expect(restoreBackup(NODE, directory, null)).rejects.toThrow("Invalid id '../other'")
 })
 
-test("a fork takes only a snapshot of its cluster, and leaves nothing behind otherwise", async () => {
+test("a fork accepts only a snapshot of its cluster, and leaves nothing behind when it fails", async () => {
   const data = `${scratch.path}/local/data`
   for (const file of ["README", ".DS_Store", "monday/.DS_Store", "monday/node1/file"]) put(`${data}/snapshots/${file}`)
   for (const name of BAD_NAMES) await expect(copySnapshot(data, name, `${data}-fork`)).rejects.toThrow("Invalid")

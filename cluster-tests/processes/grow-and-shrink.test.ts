@@ -1,5 +1,7 @@
-// A cluster grows from three nodes and shrinks to three again while a driver reads and writes at QUORUM. Its default policies hide all of it.
-// With GROW_TO the table has a view, each node's files are looked through, the first node loses its disk at the end, and times are printed.
+// A cluster grows from three nodes and shrinks back while a driver with default policies reads and writes at QUORUM
+// without errors.
+// With GROW_TO, the test also adds a view, checks each node's SSTables, replaces the first node at the end, and prints
+// timings.
 //
 //   GROW_TO=6 GROW_ROWS=200000 npx vitest run cluster-tests/processes/grow-and-shrink.test.ts
 import { Client, types } from "cassandra-driver"
@@ -12,10 +14,10 @@ const MOST = Number(process.env["GROW_TO"] ?? 4)
 const ROWS = Number(process.env["GROW_ROWS"] ?? 2000)
 const IS_WHOLE = process.env["GROW_TO"] !== undefined
 const WRITERS = 4
-/** Of a table that is written before anything moves. */
+/** The keys of a table that is written only before the first range movement. */
 const STILL_KEYS = Array.from({ length: 200 }, (_, index) => `k${index}`).sort()
 
-/** Writes rows and reads them back until it is told to end. */
+/** Writes rows and reads them back until `end()` is called. */
 class Load {
   readonly errors: string[] = []
   written = ROWS
@@ -53,9 +55,9 @@ function insert(client: Client, id: number): Promise<unknown> {
   return client.execute("INSERT INTO ks.t (id, v) VALUES (?, ?)", [id, `value ${id}`], { isIdempotent: true })
 }
 
-/** After a cleanup each node's files have the keys that the driver says it owns, and no others. */
+/** Asserts that, after a cleanup, each node's SSTables hold exactly the keys that the driver says the node owns. */
 async function expectPlaced(contactPoint: string, nodes: number): Promise<void> {
-  // A new one: this driver keeps a keyspace's replicas when the ring changes.
+  // Use a new client, because this driver does not recompute a keyspace's replicas when the ring changes.
   const client = new Client({ contactPoints: [contactPoint], localDataCenter: "datacenter1" })
   onTestFinished(() => client.shutdown())
   await client.connect()

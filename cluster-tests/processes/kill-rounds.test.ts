@@ -1,7 +1,8 @@
-// One node under load is killed with -9 again and again; after each start everything that was acknowledged is there.
-// KILL_ROUNDS (3), SEED (1) and KILL_SYNC (commitlog_sync: periodic) by environment; the long tier does hundreds.
+// Repeatedly kills one node under load with SIGKILL, and checks after each restart that no acknowledged write is lost.
+// Environment variables: KILL_ROUNDS (3), SEED (1) and KILL_SYNC (commitlog_sync, periodic by default). The long tier
+// runs hundreds of rounds.
 //
-// The clients are plain connections: a driver that loses its server as often as this throws errors of its own.
+// The clients are plain connections, because a driver that loses its server this often throws errors of its own.
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { CqlConnection } from "../../bench/cql-connection.ts"
 import { type TestCluster, startCluster } from "./cluster.ts"
@@ -19,7 +20,7 @@ function connect(): Promise<CqlConnection> {
 }
 
 beforeAll(async () => {
-  // Small memtables and log files, so that flushes, compactions and log files that are used again are hit as well.
+  // Small memtables and commit log segments, so that kills also hit flushes, compactions and recycled segments.
   const nodeArguments = [
     "--memtable-space",
     "1",
@@ -44,7 +45,7 @@ afterAll(() => cluster?.stop())
 test(
   `nothing acknowledged is missing after ${ROUNDS} rounds of kill -9`,
   async () => {
-    /** Id to the last value that was acknowledged, and those that were sent after it. */
+    /** For each id: the last acknowledged value, and (in `possible`) the unacknowledged values sent after it. */
     const acknowledged = new Map<number, number>()
     const possible = new Map<number, Set<number>>()
     let value = 0
@@ -53,7 +54,7 @@ test(
       const writer = async (number: number): Promise<void> => {
         const connection = await connect()
         for (let count = 0; !isStopping; count++) {
-          // Each writer has ids of its own: writes of one id follow each other.
+          // Each writer has its own ids, so writes to one id are sequential.
           const id = number + WRITERS * ((SEED * 7 + count * 13) % 200)
           const next = ++value
           possible.set(id, (possible.get(id) ?? new Set()).add(next))
@@ -109,9 +110,9 @@ function sorted(rows: readonly (readonly [number, number])[]): string[] {
   return rows.map(([id, a]) => `${id} ${a}`).toSorted()
 }
 
-/** The rows of a RESULT with two columns of integers. */
+/** Decodes the rows of a RESULT body that has two int columns. */
 function pairs(body: Buffer): [number, number][] {
-  // kind, flags, columns, keyspace, table, then a name and a type for each column
+  // Skip the metadata: kind, flags, column count, keyspace, table, then a name and a type for each column.
   let at = 12
   for (let left = 2; left > 0; left--) at += 2 + body.readUInt16BE(at)
   for (let left = 2; left > 0; left--) at += 2 + body.readUInt16BE(at) + 2

@@ -1,4 +1,4 @@
-// Nodes that come back without their disk, or somewhere else, while the first node is not there to tell who they are.
+// Nodes that restart with an empty disk or at a new address, while the first node is unavailable to identify them.
 import { type ChildProcess, spawn } from "node:child_process"
 import { rmSync } from "node:fs"
 import { fileURLToPath } from "node:url"
@@ -18,7 +18,7 @@ async function writeOne(cluster: TestCluster): Promise<void> {
 test.each([
   ["all nodes are seeds", []],
   ["it is the only seed", ["--seeds", `${FIRST_ADDRESS}:7000`]],
-])("the first node does not begin a second cluster on an empty disk when %s", async (_when, nodeArguments) => {
+])("the first node does not found a second cluster on an empty disk when %s", async (_when, nodeArguments) => {
   const cluster = await startCluster({ nodes: 3, nodeArguments })
   try {
     await writeOne(cluster)
@@ -36,7 +36,7 @@ test.each([
   }
 })
 
-/** Node 3 of the cluster at an address of its own. Resolves once it serves clients. */
+/** Starts node 3 of the cluster at a new address. Resolves once it serves clients. */
 async function startMoved(cluster: TestCluster, address: string): Promise<ChildProcess> {
   const { dataDirectory, listenPort } = cluster.local.node(3)
   const seeds = [1, 2].map((node) => `${cluster.local.node(node).address}:${listenPort}`).join(",")
@@ -49,7 +49,7 @@ async function startMoved(cluster: TestCluster, address: string): Promise<ChildP
   return child
 }
 
-test("a member with a new address starts and is found while the first node is down, which learns of it later", async () => {
+test("a member rejoins at a new address while the first node is down, and the first node learns the address later", async () => {
   const cluster = await startCluster({ nodes: 3 })
   let moved: ChildProcess | null = null
   try {

@@ -1,6 +1,6 @@
-// The main job at its whole size: the cities of the world on three processes, one of them killed during the load, then
-// random updates that move view keys, delete rows and set TTLs. Every view row must be the query over the base, at ALL,
-// from each node.
+// The main use case at full size. The test loads the cities of the world into three processes, killing one during the
+// load, and then runs random updates that change view keys, delete rows and set TTLs. Read at ALL from each node, every
+// view must equal its query over the base table.
 import { readFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
@@ -24,7 +24,7 @@ const SHAPES: readonly ViewShape[] = [
 
 let cluster: TestCluster
 beforeAll(async () => {
-  // A busy machine may keep a replica waiting for longer than a write usually may.
+  // On a busy machine, a replica may stall for longer than the default write timeout.
   cluster = await startCluster({ nodes: 3, nodeArguments: ["--write-timeout", "10000"] })
 })
 afterAll(() => cluster?.stop())
@@ -40,7 +40,7 @@ function generator(seed: number): (below: number) => number {
   }
 }
 
-test("load with one node killed on the way", async () => {
+test("loads all rows although one node is killed during the load", async () => {
   const client = await cluster.client(1)
   await createAtlas(client, 3)
   const cities = readCities()
@@ -57,7 +57,7 @@ test("load with one node killed on the way", async () => {
   expect(found.size).toBe(cities.length)
 })
 
-test("the README's first session gives what it shows", async () => {
+test("the README's first session returns the results that it shows", async () => {
   const client = await cluster.client(1)
   await createViews(
     client,
@@ -81,10 +81,10 @@ test("views equal the base after 20,000 random updates, from every node", async 
     () => 3,
     () => undefined,
   )
-  // From here on the replicas keep figures, which must follow the updates.
+  // This first read makes the replicas cache partial aggregates, which the updates must then keep current.
   await wrongCountries(clients[0] as Client)
   await randomUpdates(clients)
-  // While a cell expires between the two scans they differ; then they are compared again.
+  // A cell that expires between the two scans makes them differ, so the comparison is retried.
   for (const client of clients) {
     await cluster.until(
       "equal",
@@ -101,7 +101,7 @@ test("views equal the base after 20,000 random updates, from every node", async 
   )
 })
 
-/** Lines that the view `countries` has and a count over `cities_by_country` has not, or the reverse. */
+/** Returns the rows in which the view `countries` differs from the same aggregation over `cities_by_country`. */
 async function wrongCountries(client: Client): Promise<string[]> {
   const lines = async (text: string): Promise<Set<string>> =>
     new Set(

@@ -1,4 +1,4 @@
-// Nodes that come, go and are replaced, by the commands that users type.
+// Adds, replaces and decommissions nodes through the command line.
 import { Client, types } from "cassandra-driver"
 import { expect, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
@@ -7,7 +7,7 @@ import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
 const ROWS = 2000
 
-test("a node is added, one is replaced, and one leaves: every row and the view are where they belong", async () => {
+test("the table and its view stay complete when a node is added, one is replaced and one is decommissioned", async () => {
   const directory = temporaryDirectory()
   const first = addressAfter(FIRST_ADDRESS, 120)
   const launched = await launch("belvedere start", directory.path, first)

@@ -1,4 +1,5 @@
-// /metrics of running nodes, read as Prometheus would, and the dashboard's queries against it; system_views.slow_queries.
+// Scrapes /metrics from running nodes as Prometheus would, and checks the Grafana dashboard's queries against the
+// result. Also tests system_views.slow_queries.
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import type { Client } from "cassandra-driver"
@@ -65,8 +66,8 @@ async function metrics(node: number): Promise<Sample[]> {
   return samples
 }
 
-test("what was done is counted, under the exporter's names", async () => {
-  // A view is built in its own time, also one of an empty table.
+test("requests are counted under the Cassandra exporter's metric names", async () => {
+  // A view is built asynchronously, even when its base table is empty.
   const samples = await cluster.until(
     "the view built",
     () => metrics(1),
@@ -108,7 +109,7 @@ test("what was done is counted, under the exporter's names", async () => {
   ).toBe(invalid + 1)
 })
 
-/** Selectors of a query with the labels that it groups by. */
+/** Extracts the selectors of a PromQL query, each with the labels that the query groups by. */
 function selectorsOf(query: string): { name: string; matchers: [string, string, string][]; groups: string[] }[] {
   const groups = [...query.matchAll(/by \(([^)]+)\)/g)].flatMap(([, names = ""]) => names.split(", "))
   return [...query.matchAll(/([a-z_]+)\{([^}]*)\}/g)].map(([, name = "", matchers = ""]) => ({

@@ -1,4 +1,5 @@
-// What each port of a secured node answers to a stranger. DAMAGED_FRAMES says how many damaged frames come before any login.
+// Checks how each port of a secured node responds to an unauthenticated connection. DAMAGED_FRAMES sets the number of
+// corrupt frames that are sent without logging in.
 import { once } from "node:events"
 import { existsSync, readFileSync, readdirSync, readlinkSync, writeFileSync } from "node:fs"
 import { request } from "node:http"
@@ -49,7 +50,7 @@ afterAll(async () => {
   directory.remove()
 })
 
-/** The opcode of the answer to each frame. */
+/** Sends the frames on one connection, and returns the opcode of each response. */
 async function converse(frames: readonly Buffer[]): Promise<number[]> {
   const socket = connect(9042, FIRST_ADDRESS)
   const opcodes: number[] = []
@@ -115,7 +116,7 @@ test("the client port runs nothing without the password", async () => {
   ])
 })
 
-test("the internode port tells a stranger nothing, and takes little from one", async () => {
+test("the internode port sends nothing to an unauthenticated connection, and accepts only small messages from it", async () => {
   const closing = async (message: Buffer): Promise<string> => {
     const socket = new WebSocket(`ws://${FIRST_ADDRESS}:7000`)
     socket
@@ -134,11 +135,11 @@ test("the internode port tells a stranger nothing, and takes little from one", a
     port: 1,
   })
   expect(await closing(handshake)).toBe("4001 it does not know this cluster's secret")
-  // Cut off before the message is whole.
+  // The node closes the connection before the whole message has arrived.
   expect(await closing(Buffer.alloc(4_000_000))).toBe("1006 ")
 })
 
-test("damaged frames before login end nothing, and memory stays flat", async () => {
+test("corrupt frames before login do not crash the node, and memory stays flat", async () => {
   const { random } = createSimulation(Number(process.env["SEED"] ?? 1), {})
   const below = (count: number): number => random.uint32() % count
   const whole = [...REQUESTS, optionsFrame(), startupFrame(), authResponseFrame(Buffer.from("\0nobody\0guess"))]
@@ -156,7 +157,7 @@ test("damaged frames before login end nothing, and memory stays flat", async () 
         [startupFrame()],
         [startupFrame({ CQL_VERSION: "3.0.0", COMPRESSION: below(2) === 0 ? "lz4" : "snappy" })],
       ][below(3)]!
-      // A damaged header ends the connection, so only the last frame may have one.
+      // A corrupt header closes the connection, so only the last frame may have one.
       const frames = [...start, ...Array.from({ length: 49 }, () => damaged(9)), damaged(0)]
       await new Promise((resolve) =>
         connect(9042, FIRST_ADDRESS)
@@ -176,7 +177,7 @@ test("damaged frames before login end nothing, and memory stays flat", async () 
   expect(await cluster.health(1)).toMatchObject({ ready: true, unexpectedExceptions: 0 })
 })
 
-test("the admin port refuses pages whose name was made to lead here, and knows no operations by names that every object has", async () => {
+test("the admin port rejects DNS rebinding, and does not treat Object.prototype properties as operations", async () => {
   expect
     .soft(
       await status("POST", "/operations/info", { host: "rebound.example:7199", origin: "http://rebound.example:7199" }),

@@ -1,5 +1,5 @@
-// nodetool's questions to a running cluster: text as Cassandra 5.0 prints it, exit codes, and the names and types of --format json, on
-// which scripts rely.
+// Runs nodetool against a live cluster. Checks what scripts rely on: text output as Cassandra 5.0 prints it, exit
+// codes, and the names and types in --format json.
 import { execFile } from "node:child_process"
 import { readFileSync, writeFileSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -61,7 +61,7 @@ beforeAll(async () => {
   await Promise.all(
     [1, 2].map(async (node) => {
       const { address, adminPort } = cluster.local.node(node)
-      // What is on the disk is flushed before.
+      // Taking a snapshot also flushes the memtables, so the reports have SSTables to show.
       expect(
         (await fetch(`http://${address}:${adminPort}/operations/snapshot?tag=one&keyspace=ks`, { method: "POST" }))
           .status,
@@ -90,14 +90,14 @@ async function nodetool(...words: string[]): Promise<{ code: number; out: string
   }
 }
 
-/** What an answer is made of: types in the place of values, one element for a whole list. */
+/** Reduces a JSON value to its shape: types replace values, and the first element stands for a whole array. */
 function formOf(value: unknown): unknown {
   if (Array.isArray(value)) return value.length === 0 ? [] : [formOf(value[0])]
   if (value === null || typeof value !== "object") return value === null ? "null" : typeof value
   return Object.fromEntries(Object.entries(value).map(([name, part]) => [name, formOf(part)]))
 }
 
-test("the names and types of --format json stay; new ones are written down with UPDATE_GOLDENS=1", async () => {
+test("the names and types in --format json match the golden file (update it with UPDATE_GOLDENS=1)", async () => {
   const answers = await Promise.all(
     REPORTS.map(async (report) => [report, await nodetool(...report.split(" "), "--format", "json")] as const),
   )
@@ -107,13 +107,13 @@ test("the names and types of --format json stay; new ones are written down with 
   expect(forms).toEqual(JSON.parse(readFileSync(FORMS, "utf8")))
 })
 
-test("the ring and who owns a key", async () => {
+test("the ring, and the replicas of a key", async () => {
   const hostIds = (await client.execute("SELECT host_id FROM system.local")).rows.map((row) => String(row["host_id"]))
   const { out: status } = await nodetool("status", "ks")
   expect(status).toMatch(
     /^Datacenter: datacenter1\n=+\nStatus=Up\/Down\n\|\/ State=Normal\/Leaving\/Joining\/Moving\n--  Address +Load +Tokens +Owns \(effective\) +Host ID +Rack\n/,
   )
-  // Also the other node's load, which it tells with its heartbeats.
+  // The status includes the other node's load, which arrives with that node's heartbeats.
   await cluster.until(
     "loads known",
     async () => (await nodetool("status", "ks")).out,
@@ -146,7 +146,7 @@ test("the ring and who owns a key", async () => {
   expect((await nodetool("getsstables", "ks", "t", "5000")).out).toBe("")
 })
 
-test("figures of tables and requests are those of what was done", async () => {
+test("table and request statistics reflect the workload", async () => {
   const { ks } = JSON.parse((await nodetool("tablestats", "-F", "json", "ks.t")).out) as {
     ks: { tables: Record<string, Record<string, unknown>> }
   }
@@ -175,7 +175,7 @@ test("figures of tables and requests are those of what was done", async () => {
   for (const [name, { max }] of Object.entries(proxy)) expect({ name, isSeen: max > 0 }).toEqual({ name, isSeen: true })
 })
 
-test("the clients' port is closed and opened again", async () => {
+test("disablebinary closes the client port, and enablebinary reopens it", async () => {
   const { address, nativePort, adminPort } = cluster.local.node(2)
   const second = async (...words: string[]): Promise<string> =>
     (await nodetool("-h", address, "-p", String(adminPort), ...words)).out
@@ -183,14 +183,14 @@ test("the clients' port is closed and opened again", async () => {
   expect(await second("disablebinary")).toBe("")
   expect(await second("statusbinary")).toBe("not running\n")
   await expect(cluster.client(2)).rejects.toThrow()
-  // It is a replica still.
+  // The node still acts as a replica.
   await client.execute("INSERT INTO ks.t (k, c) VALUES (1, 1)", [], { consistency: 5 })
   expect(await second("enablebinary")).toBe("")
   const again = await cluster.client(2)
   expect((await again.execute("SELECT rpc_port FROM system.local")).rows[0]?.["rpc_port"]).toBe(nativePort)
 })
 
-test("a part of all requests is traced, and their clients are not told", async () => {
+test("probabilistic tracing records a request without returning a trace id to its client", async () => {
   expect((await nodetool("settraceprobability", "1")).code).toBe(0)
   expect((await nodetool("gettraceprobability")).out).toBe("Current trace probability: 1.0\n")
   const { info } = await client.execute("SELECT * FROM ks.pair WHERE a = 7 AND b = 'traced'")
@@ -227,7 +227,7 @@ test.each([
   expect({ code: answer.code, first: answer.out.split("\n")[0] }).toEqual({ code, first })
 })
 
-/** Their own tests have them: what they do to the cluster cannot be undone. */
+/** Commands whose effect on the cluster cannot be undone. They have their own tests. */
 const LASTING = ["decommission", "removenode", "assassinate", "rebuild", "drain"]
 
 test("the commands of the manual run as they are printed", async () => {
@@ -244,7 +244,7 @@ test("the commands of the manual run as they are printed", async () => {
   }
   expect(commands.length).toBeGreaterThan(8)
   for (const command of commands) {
-    // Without its comment and what may be left out.
+    // Strip the comment and the optional arguments in brackets.
     const words = command
       .replace(/ *#.*$/, "")
       .replace(/ \[[^\]]*\]/g, "")
@@ -257,7 +257,7 @@ test("the commands of the manual run as they are printed", async () => {
   }
 })
 
-test("a session with the controls", async () => {
+test("a session of control commands matches its golden file", async () => {
   const { address, dataDirectory } = cluster.local.node(1)
   let session = ""
   const spies = [process.stdout, process.stderr].map((stream) =>
@@ -266,7 +266,7 @@ test("a session with the controls", async () => {
   const golden = join(import.meta.dirname, "testdata/nodetool-controls.txt")
   for (const [line, words] of readFileSync(golden, "utf8").matchAll(/^\$ (.*)\n/gm)) {
     session += line
-    // In this process: one for each command would take ten times as long.
+    // Run in this process: spawning one for each command would take ten times as long.
     await runNodetool(["-h", address, ...words!.split(" ")])
     if (process.exitCode) session += `(exit code ${process.exitCode})\n`
     process.exitCode = 0

@@ -1,4 +1,4 @@
-// Commands for a local cluster with mistakes in them, and in orders that no tutorial has.
+// Local cluster commands that contain mistakes or are run in an unusual order.
 import { existsSync } from "node:fs"
 import { afterEach, beforeEach, expect, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
@@ -26,7 +26,7 @@ afterEach(async () => {
   directory.remove()
 })
 
-test("the next start has the nodes that were left, not one that was removed", async () => {
+test("a restart brings back the remaining nodes, not a removed one", async () => {
   await start(2)
   expect(await cluster("remove", "node1")).toMatchObject({ code: 0 })
   await stop()
@@ -34,7 +34,7 @@ test("the next start has the nodes that were left, not one that was removed", as
   expect((await cluster("status")).out).toMatch(/^node2 .* running .*\n$/)
 })
 
-test("no data is thrown away when the rest could never take a node in again", async () => {
+test("replace deletes no data when the other nodes would lack the majority to readmit a node", async () => {
   await start(3)
   expect(await cluster("replace", "node1", "node3")).toMatchObject({
     code: 2,
@@ -43,7 +43,7 @@ test("no data is thrown away when the rest could never take a node in again", as
   expect((await cluster("status")).out.match(/running/g)).toHaveLength(3)
 })
 
-test("nobody waits for a paused node to hand data over", async () => {
+test("remove and replace fail instead of waiting for a paused node to stream data", async () => {
   await start(2)
   await belvedere("fault", "pause", "node1", "--data", directory.path)
   expect(await cluster("remove", "node1")).toMatchObject({ code: 2, error: expect.stringContaining("node1 is paused") })

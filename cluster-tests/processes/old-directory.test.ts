@@ -1,11 +1,14 @@
-// A node of today on the directory that one of before the first release left: storage/testdata/node-directory-1.json.gz, by path in base64
-// or as the hard link of another file. It was the first of two nodes, and killed while the other one was away. What it had been told:
+// Starts the current version on a data directory written before the first release. The fixture,
+// storage/testdata/node-directory-1.json.gz, maps each path to its content in base64 or to the file that it is a hard
+// link of. The node was the first of two, and was killed while the other was down. The directory contains:
 //
-// - Five tables, each with another compression, of (k, c), a static, a set, a map, a frozen type and a column `gone`: rows c = 0 to 11 with
-//   k = c % 3; deletions of a row, a range, a set, a static value and a partition; a value that expires in 2045. Table lz4 lies in two SSTables,
-//   lost its column `gone` and got `later`.
-// - People with a view by city and an index by name; counters; a snapshot of it all.
-// - In the log alone: more of each, a batch among it, with hints for the other node and what its views are owed.
+// - Five tables, each with a different compression, with the key (k, c), a static column, a set, a map, a frozen type
+//   and a column `gone`. They hold rows c = 0 to 11 with k = c % 3; deletions of a row, a range, a set, a static value
+//   and a partition; and a value that expires in 2045. Table lz4 has two SSTables; its column `gone` was dropped and
+//   `later` was added.
+// - A table of people with a view by city and an index on name; counters; and a snapshot of everything.
+// - Only in the commit log: more writes of each kind, including a batch, with hints for the other node and pending view
+//   updates.
 import { mkdirSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { dirname, join } from "node:path"
@@ -101,7 +104,7 @@ async function checkAll(): Promise<void> {
   expect((await select("id FROM old.people WHERE name = 'name1'")).length).toBe(5)
 }
 
-test("it starts, and serves what was written, deleted, counted and derived; and goes on from there", async () => {
+test("the node starts, serves the old rows, deletions, counters and views, and accepts new writes", async () => {
   await checkAll()
   const hints = await (await cluster.client(1)).execute("SELECT * FROM system_views.pending_hints")
   expect(hints.rows.length).toBe(1)

@@ -1,5 +1,5 @@
-// What an operator does with the storage of a running cluster: nodetool's verbs through the command line, sstabledump, and
-// the snapshots that come before a truncation and a drop.
+// Storage operations on a running cluster: nodetool commands run from the command line, sstabledump, and the automatic
+// snapshots taken before TRUNCATE and DROP.
 import { execFile, spawnSync } from "node:child_process"
 import { openSync, readdirSync, readFileSync, writeSync } from "node:fs"
 import { join, resolve } from "node:path"
@@ -57,7 +57,7 @@ async function contents(): Promise<readonly [Rows, Rows]> {
   ]
 }
 
-/** The name of the snapshot that one node took of its own accord. */
+/** Returns the name of a node's automatic snapshot. `how` is "truncated" or "dropped". */
 async function automatic(node: number, how: string): Promise<string> {
   const { out } = await nodetool(node, "listsnapshots")
   const name = new RegExp(`^${how}-\\d+-t\\b`, "m").exec(out)?.[0]
@@ -69,7 +69,10 @@ async function importAll(how: string): Promise<void> {
   for (const node of NODES) expect((await nodetool(node, "import", "ks", "t", await automatic(node, how))).code).toBe(0)
 }
 
-/** Views hear of what was imported in their own time. */
+/**
+ * Waits for the views, which receive imported rows asynchronously, and then compares the table and the view with
+ * `expected`.
+ */
 async function untilEqual(expected: readonly [Rows, Rows]): Promise<void> {
   await cluster.until(
     "views told",
@@ -82,7 +85,7 @@ async function untilEqual(expected: readonly [Rows, Rows]): Promise<void> {
   expect([...view].sort()).toEqual([...expected[1]].sort())
 }
 
-test("a truncation is undone by the snapshot that came before it, and the view with it", async () => {
+test("importing the automatic snapshot undoes a truncation, in the view too", async () => {
   const before = await contents()
   expect(before[0].size).toBe(92)
   await client.execute("TRUNCATE ks.t")
@@ -91,7 +94,7 @@ test("a truncation is undone by the snapshot that came before it, and the view w
   await untilEqual(before)
 })
 
-test("a dropped table comes back into its successor, if that has the same columns", async () => {
+test("a dropped table's snapshot can be imported into a new table with the same columns", async () => {
   const before = await contents()
   await client.execute("DROP MATERIALIZED VIEW ks.by_v")
   await client.execute("DROP TABLE ks.t")
@@ -126,7 +129,7 @@ test("snapshots are taken, listed and cleared", async () => {
   expect((await nodetool(1, "listsnapshots")).out).toContain("There are no snapshots")
 })
 
-test("what cannot be is refused in words", async () => {
+test("invalid commands are rejected with a clear message", async () => {
   expect(await nodetool(1, "flush", "nope")).toMatchObject({
     code: 2,
     error: "error: Keyspace [nope] does not exist.\n",
@@ -149,7 +152,7 @@ test("what cannot be is refused in words", async () => {
   )
 })
 
-test("sstabledump prints what a file holds, and verify finds a byte that is not what it was", async () => {
+test("sstabledump prints a file's contents, and verify detects a corrupt byte", async () => {
   expect((await nodetool(2, "flush", "ks")).code).toBe(0)
   const folder = join(cluster.local.node(2).dataDirectory, "data/tables")
   const files = readdirSync(folder).flatMap((table) =>
@@ -185,7 +188,7 @@ test("sstabledump prints what a file holds, and verify finds a byte that is not 
   expect((await nodetool(3, "verify", "ks")).out).toMatch(/^Verified 2 SSTables, /)
   expect((await nodetool(2, "verify", "ks")).out).toMatch(/^Verified \d+ SSTables, \d+ bytes; 0 damaged\n$/)
   const { file } = ofBase[0] as (typeof ofBase)[number]
-  // As `sstabledump FILE | head` ends: whoever reads is gone.
+  // As in `sstabledump FILE | head`, the reader closes the pipe early.
   const unread = spawnSync(
     "sh",
     ["-c", '("$0" "$1" sstabledump "$2"; echo "code $?" >&2) | true', process.execPath, LAUNCHER, file],

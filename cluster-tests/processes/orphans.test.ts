@@ -1,4 +1,5 @@
-// The nodes of a local cluster end with what started them, however that ended: nothing goes on and holds its ports.
+// The nodes of a local cluster exit with the process that started them, however it ends, so that no orphan holds their
+// ports.
 import { afterEach, beforeEach, expect, test } from "vitest"
 import { isRunning, launch, survivors, temporaryDirectory } from "./launcher.ts"
 
@@ -14,18 +15,18 @@ test("a killed parent leaves no node behind", async () => {
   expect(await survivors(pids)).toEqual([])
 })
 
-// npm passes on SIGTERM and SIGINT alone, and only to the shell that it runs the script in.
+// npm forwards only SIGTERM and SIGINT, and only to the shell that runs the script.
 test.each(["SIGTERM", "SIGINT", "SIGHUP", "SIGKILL"] as const)(
-  "%s to the process that npm start gave ends the cluster",
+  "%s to the npm start process ends the cluster",
   async (signal) => {
     const { process: npm, pids, exit, errors } = await launch("npm start", directory.path)
     npm.kill(signal)
     const code = await exit
     const holding = pids.filter(isRunning)
     expect(await survivors(pids)).toEqual([])
-    // Whoever waits for npm may start the next cluster at once.
+    // The nodes must be gone when npm exits, so that a script can start the next cluster immediately.
     if (signal === "SIGTERM" || signal === "SIGINT") expect([code, holding]).toEqual([0, []])
-    // The nodes ended because they were told to, and nobody is told otherwise.
+    // The shutdown was requested, so no node is reported as having failed.
     expect(errors()).toBe("")
   },
 )

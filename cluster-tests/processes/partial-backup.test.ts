@@ -1,4 +1,5 @@
-// A backup with nodes down, and without a majority of the voters: it has everything that it does not report missing.
+// Takes backups with nodes down, and without a majority of the Raft voters. A backup must contain everything that it
+// does not report as missing.
 import { existsSync, writeFileSync } from "node:fs"
 import { type Client, types } from "cassandra-driver"
 import { afterAll, beforeAll, expect, test } from "vitest"
@@ -34,7 +35,9 @@ function isIn(ranges: readonly BackupRange[], key: number): boolean {
     .some(([start, end]) => (start < end ? token > start && token <= end : token > start || token <= end))
 }
 
-/** Into a new cluster of one node. */
+/**
+ * Restores the named backup into a new one-node cluster. Returns the restore's stderr and the keys in each keyspace.
+ */
 async function restored(name: string): Promise<{ error: string; one: number[]; three: number[] }> {
   await cluster.stop()
   cluster = await startCluster({ nodes: 1 })
@@ -56,7 +59,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop().finally(scratch.remove))
 
-test("with all nodes up it is complete, and a node that is up cannot be left out", async () => {
+test("with all nodes up the backup is complete, and a live node cannot be left out", async () => {
   expect(await backup("complete")).toMatchObject({ code: 0, error: "" })
   expect(readManifest(`${scratch.path}/complete`)).toMatchObject({ format: 1 })
   const hosts = [1, 2].map((node) => cluster.local.node(node).address).join()
@@ -67,7 +70,7 @@ test("with all nodes up it is complete, and a node that is up cannot be left out
   expect(existsSync(`${scratch.path}/refused`)).toBe(false)
 })
 
-test("without one of three replicas it has every write at QUORUM, and exits with 3", async () => {
+test("without one of three replicas the backup has every QUORUM write, and the exit code is 3", async () => {
   await cluster.kill(3)
   for (const observer of [1, 2]) await cluster.seen(observer, 3, false)
   expect(await backup("two")).toEqual({
@@ -80,10 +83,10 @@ warning: it has every write at QUORUM or LOCAL_QUORUM; writes at lower levels ma
   await cluster.seen(1, 3, true)
 })
 
-test("a lone survivor is backed up in the middle of a move that cannot end, and the exit code is 4", async () => {
+test("the only surviving node is backed up during a stuck range movement, and the exit code is 4", async () => {
   const client = await cluster.client(1)
   await createKeyspace(client, "one", 1)
-  // The new replicas on node3 cannot store what they copy.
+  // The new replicas on node3 cannot store the data that they stream.
   await cluster.fault("disk-full node3 --path tables")
   await client.execute("ALTER KEYSPACE one WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 2}")
   for (const node of [1, 2, 3]) await cluster.kill(node)
@@ -102,7 +105,7 @@ test("a restore repeats the warning, and brings back all rows outside the ranges
   const lost = gaps?.incompleteRanges.filter(({ keyspace }) => keyspace === "one") ?? []
   const { error, one, three } = await restored("lone")
   expect({ error, three }).toEqual({ error: warning, three: KEYS })
-  // The survivor may have copied some of the others before the move stopped.
+  // The survivor may have streamed some keys of the lost ranges before the range movement stopped.
   expect(one.filter((key) => !isIn(lost, key))).toEqual(KEYS.filter((key) => !isIn(lost, key)))
   expect(one.length).toBeGreaterThan(0)
   expect(one.length).toBeLessThan(KEYS.length)

@@ -28,7 +28,7 @@ async function checkFromEveryNode(): Promise<void> {
   }
 }
 
-test("a cut-off node refuses QUORUM, the majority goes on, and after healing ALL agrees and the view is right", async () => {
+test("a partitioned node rejects QUORUM while the majority serves it; after healing, reads at ALL agree and the view is correct", async () => {
   const minority = await cluster.client(1)
   const majority = await cluster.client(2)
   for (let id = 0; id < 50; id++)
@@ -42,7 +42,7 @@ test("a cut-off node refuses QUORUM, the majority goes on, and after healing ALL
   await expect(
     minority.execute("INSERT INTO ks.t (id, a) VALUES (1, 1)", [], { consistency: quorum }),
   ).rejects.toMatchObject({ code: types.responseErrorCodes.unavailableException, required: 2, alive: 1 })
-  // Both sides move the same view keys.
+  // Both sides of the partition change the view keys of the same rows.
   for (let id = 0; id < 25; id++)
     await minority.execute("UPDATE ks.t SET a = 100 WHERE id = ?", [id], { prepare: true, consistency: one })
   for (let id = 10; id < 50; id++)
@@ -100,7 +100,7 @@ test("a node killed with -9 under writes loses nothing that was acknowledged", a
   await checkFromEveryNode()
 })
 
-test("a node that was paused answers what waited for it by the schema that was made meanwhile", async () => {
+test("a resumed node serves a queued request with the schema change that it missed while paused", async () => {
   const client = await cluster.client(1)
   const paused = await cluster.client(3)
   await client.execute("CREATE TABLE ks.late (id int PRIMARY KEY, b int)")

@@ -1,4 +1,5 @@
-// `nodetool repair` on real processes: replicas that have missed writes for good, and nobody who reads.
+// Runs `nodetool repair` on real processes, for writes that a replica has missed and that neither hints nor read repair
+// will deliver.
 import { readdirSync, rmSync } from "node:fs"
 import { join } from "node:path"
 import { types } from "cassandra-driver"
@@ -20,7 +21,7 @@ function nodetool(node: number, ...words: string[]): ReturnType<typeof belvedere
   return belvedere("nodetool", "-h", address, "-p", String(adminPort), ...words)
 }
 
-test("what a replica has missed is there after a repair, in the view as well; with a replica down it fails", async () => {
+test("repair restores the writes that a replica missed, in the view too, and fails while a replica is down", async () => {
   const client = await cluster.client(1)
   await client.execute("CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 3}")
   await client.execute("CREATE KEYSPACE single WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}")
@@ -43,7 +44,7 @@ test("what a replica has missed is there after a repair, in the view as well; wi
       /^error: Repair job has failed with the error message: Repair command #1 failed with error Endpoint not alive: \/127\.[\d.]+:7000\. Check/,
     ),
   })
-  // The hints that the others keep for it are lost.
+  // Delete the hints that the other nodes keep for node 3.
   for (const node of [1, 2]) {
     await cluster.kill(node)
     const hints = join(cluster.local.node(node).dataDirectory, "hints")
@@ -87,7 +88,7 @@ test("what a replica has missed is there after a repair, in the view as well; wi
   ).toHaveLength(2)
 }, 240_000)
 
-test("a worker hashes what is large in files, and finds what others find in memory", async () => {
+test("a worker hashes large SSTables and gets the same hashes as replicas that hold the data in memory", async () => {
   const client = await cluster.client(1)
   await client.execute("CREATE TABLE ks.wide (k int, c int, v blob, PRIMARY KEY (k, c))")
   const write = (c: number): Promise<unknown> =>
@@ -101,11 +102,11 @@ test("a worker hashes what is large in files, and finds what others find in memo
   expect((await nodetool(1, "repair", "--full", "ks", "wide")).out).toContain(
     "Repair completed successfully: 0 mutations sent",
   )
-  // Flushed for the worker.
+  // The repair flushed the memtable so that the worker could read it.
   expect((await nodetool(2, "tablestats", "ks.wide")).out).toContain("SSTable count: 2")
 })
 
-test("words that make no sense are refused", async () => {
+test("invalid arguments are rejected", async () => {
   expect(await nodetool(1, "repair", "single")).toMatchObject({
     code: 0,
     out: expect.stringContaining("Replication factor is 1. No repair is needed for keyspace 'single'"),

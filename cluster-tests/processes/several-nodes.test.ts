@@ -4,7 +4,7 @@ import { FIRST_ADDRESS } from "./cluster.ts"
 import { inForeground } from "./foreground.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "./launcher.ts"
 
-test("--nodes makes a cluster on one address, which tells clients the ports that they are mapped to", async () => {
+test("--nodes starts a cluster on one address, and advertises the mapped ports to clients", async () => {
   const { path, remove } = temporaryDirectory()
   onTestFinished(remove)
   const words = ["node", "--data", path, "--address", FIRST_ADDRESS, "--admin-address", FIRST_ADDRESS]
@@ -23,7 +23,7 @@ test("--nodes makes a cluster on one address, which tells clients the ports that
   ])
   expect((await fetch(`http://${FIRST_ADDRESS}:7200/ready`)).status).toBe(200)
   expect(await machine.stop()).toBe(0)
-  // It would begin an empty cluster beside the data.
+  // Without --nodes the command is rejected, because it would start an empty cluster beside the existing data.
   expect(await belvedere(...words)).toMatchObject({
     code: 1,
     error: expect.stringContaining("has the data of more nodes") as string,

@@ -1,4 +1,4 @@
-// A node with a cassandra.yaml, asked through the small cqlsh.
+// Starts a node with a cassandra.yaml and queries it through `belvedere shell`, the built-in substitute for cqlsh.
 import { execFile } from "node:child_process"
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -40,7 +40,7 @@ async function shell(...words: string[]): Promise<{ code: number; out: string; e
   }
 }
 
-test("settings of the file are in force, and the command line wins", async () => {
+test("settings in the file take effect, and command-line options override them", async () => {
   const value = async (name: string): Promise<string | undefined> =>
     /^ *(\S+)$/m.exec(
       (await shell("-e", `SELECT value FROM system_views.settings WHERE name = '${name}'`)).out
@@ -54,7 +54,7 @@ test("settings of the file are in force, and the command line wins", async () =>
   expect((await shell("-e", "SELECT rack FROM system.local")).out).toBe("\n rack\n------\n yaml\n\n(1 rows)\n")
 })
 
-test("a script, gzipped, with a batch; errors do not end it, but are told by the exit code", async () => {
+test("runs a gzipped script with a batch; an error does not stop a script, but sets the exit code", async () => {
   const script = join(folder, "script.cql.gz")
   writeFileSync(
     script,

@@ -1,4 +1,5 @@
-// A user's function that takes long, called for many rows and many times in a batch, on a real process: others are served in between.
+// Calls a slow user-defined function for many rows, and many times in one batch, on a real process. Other clients must
+// still be served.
 import { afterAll, beforeAll, expect, test } from "vitest"
 import { type TestCluster, startCluster } from "./cluster.ts"
 
@@ -24,7 +25,7 @@ async function timed(run: () => Promise<unknown>): Promise<number> {
   return performance.now() - begunMs
 }
 
-/** So many rounds of the function's loop that a call takes LONG_MS. */
+/** Returns the number of loop iterations at which one call takes longer than LONG_MS. */
 async function longCall(): Promise<number> {
   const client = await cluster.client(1)
   for (let rounds = 10_000; ; rounds *= 2) {
@@ -32,7 +33,7 @@ async function longCall(): Promise<number> {
   }
 }
 
-test("whoever asks for little does not wait for all calls of another", async () => {
+test("a small query does not wait for all the function calls of another client's query", async () => {
   const [busy, other] = [await cluster.client(1), await cluster.client(1)]
   const rounds = await longCall()
   let isDone = false
@@ -42,7 +43,7 @@ test("whoever asks for little does not wait for all calls of another", async () 
   const waits: number[] = []
   while (!isDone) waits.push(await timed(() => other.execute("SELECT v FROM ks.t WHERE k = 1 AND c = 1")))
   expect(Math.max(...waits)).toBeLessThan((await read) / 4)
-  // Many more than it takes: the machine may be faster now than when the call was measured.
+  // Use far more calls than the time limit needs, because the machine may be faster than when the call was measured.
   const inserts = Array.from(
     { length: 5 * ROWS },
     (_, c) => `INSERT INTO ks.t (k, c, v) VALUES (1, ${c}, ks.burn(${rounds + c}))`,

@@ -1,11 +1,11 @@
-// `belvedere cluster start` on a node whose data directory the cluster refuses.
+// Runs `belvedere cluster start` for a node whose data directory the cluster rejects as stale.
 import { expect, onTestFinished, test } from "vitest"
 import { addressAfter } from "../../node/local/local-cluster.ts"
 import { askNode } from "../../node/admin/admin-client.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
-test("it prints the node's reason, and --on-stale-data holds for one start", async () => {
+test("the command prints the node's reason, and --on-stale-data applies to one start only", async () => {
   const { path, remove } = temporaryDirectory()
   const launched = await launch("belvedere start", path)
   onTestFinished(async () => {

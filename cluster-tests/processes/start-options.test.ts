@@ -14,7 +14,7 @@ async function fault(query: string): Promise<unknown> {
   return (await fetch(`${ADMIN}/fault?${query}`, { method: "POST" })).json()
 }
 
-test("POST /fault cuts a link, and a node that dies ends the cluster on request", async () => {
+test("POST /fault cuts a link, and with --exit-on-node-failure a node that dies ends the cluster", async () => {
   const data = temporaryDirectory()
   const options = ["--empty", "--nodes", "2", "--testing", "--exit-on-node-failure"]
   const cluster = await launch("belvedere start", data.path, FIRST_ADDRESS, options)
@@ -31,7 +31,7 @@ test("POST /fault cuts a link, and a node that dies ends the cluster on request"
   expect(await fault("cut=two")).toEqual({ error: "not a node number: two" })
   expect((await fetch(`${ADMIN}/fault?cut=2`)).status).toBe(405)
 
-  // A node that a command kills has not failed.
+  // A node killed by `cluster kill` does not count as a failure.
   expect(await belvedere("cluster", "kill", "node2", "--data", data.path)).toMatchObject({ code: 0 })
   expect(await belvedere("cluster", "start", "node2", "--data", data.path)).toMatchObject({ code: 0 })
   expect(isRunning(cluster.pids[0]!)).toBe(true)

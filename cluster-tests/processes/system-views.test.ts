@@ -1,4 +1,4 @@
-// system_views on a running cluster: every figure is seen to change when what it counts has happened.
+// Queries system_views on a running cluster, and checks that each metric changes when the event that it counts happens.
 import { execFile } from "node:child_process"
 import { resolve } from "node:path"
 import { promisify } from "node:util"
@@ -23,7 +23,7 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-/** Numbers instead of Longs. */
+/** Reads a table of system_views, converting Longs to numbers. */
 async function rows(table: string, where = ""): Promise<Row[]> {
   const { rows: found } = await client.execute(`SELECT * FROM system_views.${table} ${where}`)
   return found.map((row) => Object.fromEntries(row.keys().map((name: string) => [name, plain(row.get(name))])))
@@ -68,7 +68,7 @@ test("statements are counted by kind", async () => {
   await write(0, 20)
   expect(await figure("prepared_statements_count")).toBe(prepared + 1)
   expect(await figure("prepared_statements_executed")).toBe(executed + 20)
-  // Those that asked for the figures.
+  // The three are the test's own queries of these metrics.
   expect(await figure("regular_statements_executed")).toBe(regular + 3)
   expect(await figure("prepared_statements_evicted")).toBe(0)
   expect(await figure("prepared_statements_ratio")).toBeGreaterThan(0)
@@ -115,7 +115,7 @@ test("requests are timed by table and kind", async () => {
   )
 })
 
-test("what a node does with its own tables", async () => {
+test("local read and write statistics are kept by table", async () => {
   const counts = async (): Promise<number[]> =>
     (await Promise.all(["read", "scan", "write"].map((kind) => ofTable(`local_${kind}_latency`)))).map(
       (row) => row["count"] as number,
@@ -137,12 +137,12 @@ test("what a node does with its own tables", async () => {
   expect(await own("local_read_latency")).toMatchObject({ count: 3 })
   expect((await own("local_read_latency"))["p99th_ms"]).toBeGreaterThan(0)
   expect(await own("local_scan_latency")).toMatchObject({ count: 1 })
-  // Of the first read and of the scan.
+  // Only the first read and the scan are sampled.
   expect(await own("rows_per_read")).toMatchObject({ count: 2, max: 30, p50th: 30 })
   expect(await own("tombstones_per_read")).toMatchObject({ count: 2, max: 10, p50th: 10 })
 })
 
-test("flushes, SSTables and the cache of their blocks", async () => {
+test("flushes, SSTables and the block cache", async () => {
   const flushesBefore = (await named("thread_pools", "MemtableFlushWriter"))["completed_tasks"] as number
   expect(await ofTable("max_sstable_size")).toMatchObject({ mebibytes: 0 })
   await nodetool("flush", "ks")
@@ -162,7 +162,7 @@ test("flushes, SSTables and the cache of their blocks", async () => {
   expect((await named("thread_pools", "CompactionExecutor"))["completed_tasks"]).toBeGreaterThan(0)
 })
 
-test("snapshots, and what they keep from being freed", async () => {
+test("snapshots, and the disk space that only they hold", async () => {
   expect(await rows("snapshots")).toEqual([])
   await nodetool("snapshot", "-t", "before", "ks")
   const snapshot = async (): Promise<Row> =>
@@ -200,7 +200,7 @@ test("messages to and from every other node", async () => {
   expect(sum(inAfter, "received_bytes")).toBeGreaterThan(sum(inBefore, "received_bytes"))
 })
 
-test("what waits for a node that is away: hints and view updates", async () => {
+test("pending hints and view updates for a node that is down", async () => {
   const owed = async (): Promise<Row> => (await rows("view_updates"))[0] ?? {}
   await cluster.until("told", owed, (row) => row["pending_updates"] === 0 && row["build_status"] === "SUCCESS")
   expect(await owed()).toEqual({

@@ -3,7 +3,7 @@ import { CqlConnection } from "../../bench/cql-connection.ts"
 import { FIRST_ADDRESS } from "./cluster.ts"
 import { belvedere, launch, temporaryDirectory } from "./launcher.ts"
 
-test("belvedere view verify prints the rows that differ, and ends with 1 if there are any", async () => {
+test("belvedere view verify prints the rows that differ, and exits with 1 if there are any", async () => {
   const directory = temporaryDirectory()
   const data = ["--data", directory.path]
   const launched = await launch("belvedere start", directory.path)

@@ -1,7 +1,8 @@
-// Conflicting updates and deletes under two views while real nodes are killed, paused and cut off. After healing the views equal the
-// table at ALL within 30 s, and every replica does after a scrub.
+// Runs conflicting updates and deletes on a table with two views while real nodes are killed, paused and partitioned.
+// Within 30 s of healing, the views must match the table at ALL. After a view scrub, they must match on every replica.
 //
-// Only the long tier runs it: VIEW_UPDATES says how many writes there are, over a fortieth as many keys; SEED chooses them and the faults.
+// Only the long tier runs this test. VIEW_UPDATES is the number of writes, spread over a fortieth as many keys. SEED
+// determines the writes and the faults.
 import { setTimeout as sleep } from "node:timers/promises"
 import { types } from "cassandra-driver"
 import { expect, onTestFinished, test } from "vitest"
@@ -20,7 +21,7 @@ const VIEWS = [
   { name: "ks.by_b", column: "b", selected: ["a", "c"] },
 ]
 
-/** Timestamps overlap, so that writes lose against earlier ones, and tie. */
+/** Returns a random write. Timestamps overlap, so a write may lose to an earlier one or tie with it. */
 function statement(random: Random, count: number): string {
   const [using, where] = [
     `USING TIMESTAMP ${Math.floor(count / KEYS) + random.below(4)}`,
@@ -32,7 +33,7 @@ function statement(random: Random, count: number): string {
   return `UPDATE ks.t ${using} SET ${column} = ${random.below(20)} ${where}`
 }
 
-/** Resolves with what ends the fault. */
+/** Kills (kind 0), partitions (1) or pauses (2) a node. Returns a function that ends the fault. */
 async function breakNode(cluster: TestCluster, node: number, kind: number): Promise<() => unknown> {
   if (kind === 0) return cluster.kill(node).then(() => () => cluster.restart(node))
   if (kind === 1) return cluster.fault(`partition node${node}`).then(() => () => cluster.heal())

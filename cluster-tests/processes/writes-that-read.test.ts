@@ -14,7 +14,10 @@ beforeAll(async () => {
 })
 afterAll(() => cluster?.stop())
 
-/** Updates that were refused by some replicas and accepted by others: they may have been applied. */
+/**
+ * The number of conditional updates that timed out. Some replicas may have accepted them, so they may have been
+ * applied.
+ */
 let uncertain = 0
 
 async function increment(node: number, times: number): Promise<void> {
@@ -36,7 +39,7 @@ async function increment(node: number, times: number): Promise<void> {
   }
 }
 
-test("increments by IF from two nodes lose nothing, before and after the third is killed", async () => {
+test("conditional increments from two nodes are not lost, before or after the third node is killed", async () => {
   const client = await cluster.client(1)
   expect((await client.execute("INSERT INTO ks.t (k, v) VALUES (1, 0) IF NOT EXISTS")).wasApplied()).toBe(true)
   expect((await client.execute("INSERT INTO ks.t (k, v) VALUES (1, 5) IF NOT EXISTS")).first()).toMatchObject({
@@ -58,7 +61,7 @@ test("increments by IF from two nodes lose nothing, before and after the third i
   expect(await read()).toBeLessThanOrEqual(60 + uncertain)
 }, 60_000)
 
-test("counters count right with one node killed and back", async () => {
+test("counters stay correct when one node is killed and restarted", async () => {
   const add = async (node: number, times: number): Promise<void> => {
     const client = await cluster.client(node)
     for (let done = 0; done < times; done++)
@@ -82,11 +85,11 @@ test("counters count right with one node killed and back", async () => {
   )
   const client = await cluster.client(1)
   const result = await client.execute("SELECT n FROM ks.c WHERE k = 1", [], { consistency: types.consistencies.quorum })
-  // An update of the wait that failed may count too.
+  // An increment that failed while the test waited for node 2 may have been applied too.
   expect(Number(result.first()?.["n"])).toBeGreaterThanOrEqual(101)
 }, 60_000)
 
-test("a logged batch is written and leaves the log", async () => {
+test("a logged batch is applied and then removed from the batchlog", async () => {
   const client = await cluster.client(1)
   await client.batch(
     [2, 3, 4, 5].map((k) => ({ query: "INSERT INTO ks.t (k, v) VALUES (?, 7)", params: [k] })),

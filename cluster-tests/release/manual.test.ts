@@ -1,7 +1,8 @@
-// The `sh` and `js` blocks of these pages, typed as they are printed, in a directory that looks like a checkout.
-// REQUIRES: the usual ports of 127.0.0.1 to .3 are free.
+// Runs the `sh` and `js` blocks of these documentation pages verbatim, in a directory that looks like a checkout.
+// REQUIRES: the default ports of 127.0.0.1 to .3 are free.
 //
-// A command that starts nodes stays in the foreground until the next one does. "# shows TEXT" is looked for in what a command prints.
+// A command that starts nodes keeps running until the next such command. If a command ends in "# shows TEXT", its
+// output must contain TEXT.
 import { exec } from "node:child_process"
 import { readFileSync, symlinkSync, writeFileSync } from "node:fs"
 import { resolve } from "node:path"
@@ -34,7 +35,7 @@ test.each(PAGES)(
     let nodes: Foreground | null = null
     for (const [, language, block = ""] of blocks) {
       if (language === "js") writeFileSync(`${cwd}/example.mjs`, block)
-      // This checkout is installed already.
+      // Skip `npm ci`, because this checkout is already installed.
       for (const command of language === "js"
         ? ["node example.mjs"]
         : block.replace("npm ci && ", "").split(/(?<!\\)\n/)) {

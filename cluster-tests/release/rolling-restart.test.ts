@@ -1,4 +1,5 @@
-// Three nodes with passwords and TLS on every link are restarted in turn, under the load of a driver with its default policies.
+// A rolling restart of three nodes with passwords and TLS on every link, under load from a driver with default
+// policies.
 import { onTestFinished, test } from "vitest"
 import { makeCertificates } from "../../runtime/testdata/certificates.ts"
 import { FIRST_ADDRESS, startCluster } from "../processes/cluster.ts"

@@ -1,4 +1,4 @@
-// Three nodes of an earlier commit become nodes of this one, one after the other, under a driver's load. Needs the repository's history.
+// A rolling upgrade of three nodes from an earlier commit to this one, under load. Needs the git history.
 //
 //   RELEASE_TESTS=1 UPGRADE_FROM=COMMIT npx vitest run cluster-tests/release/rolling-upgrade.test.ts
 import { type ChildProcess, execFileSync, spawn } from "node:child_process"
@@ -10,11 +10,11 @@ import { addressAfter } from "../../node/local/local-cluster.ts"
 import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { LAUNCHER, belvedere, temporaryDirectory } from "../processes/launcher.ts"
 
-/** The latest release. */
+/** The commit to upgrade from. The default is the latest release. */
 const EARLIER = process.env["UPGRADE_FROM"] ?? "2aff1fc"
 const PATIENT = { timeout: 120_000, interval: 200 }
 
-/** Returns its launcher. */
+/** Installs the earlier commit into `directory`, and returns the path of its launcher. */
 function installEarlier(directory: string): string {
   execFileSync("git", ["archive", "--prefix=earlier/", "--output", join(directory, "earlier.tar"), EARLIER])
   execFileSync("tar", ["xf", "earlier.tar"], { cwd: directory })
@@ -22,7 +22,7 @@ function installEarlier(directory: string): string {
   return join(directory, "earlier/node/launch.mjs")
 }
 
-test("no request fails; schema changes, conditions, repairs and moves work among nodes of both", async () => {
+test("no request fails; DDL, conditional updates, repair and range movements work in a mixed-version cluster", async () => {
   const directory = temporaryDirectory()
   const nodes: ChildProcess[] = []
   const client = new Client({

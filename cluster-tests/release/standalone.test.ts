@@ -6,7 +6,7 @@ import { FIRST_ADDRESS } from "../processes/cluster.ts"
 import { inForeground } from "../processes/foreground.ts"
 import { temporaryDirectory } from "../processes/launcher.ts"
 
-test("it starts a cluster, says so in one line, and has workers, functions and tools", async () => {
+test("the executable starts a cluster, reports it in one line, and includes workers, functions and tools", async () => {
   const { path, remove } = temporaryDirectory()
   onTestFinished(remove)
   const file = `${path}/belvedere`

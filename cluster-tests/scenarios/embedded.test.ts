@@ -47,7 +47,7 @@ test("the activity log names replicas, hints, views and errors, and writes no tr
   expect(await ask("SELECT * FROM system_traces.events")).toEqual([])
 })
 
-test("a paused node answers when it goes on", async () => {
+test("a paused node responds once it is resumed", async () => {
   await cluster.pause("node1")
   const answered = vi.fn()
   const writing = ask(INSERT, [1, 1], quorum).then(answered)
@@ -57,7 +57,7 @@ test("a paused node answers when it goes on", async () => {
   await writing
 })
 
-test("time that has passed ends a TTL, and a later write wins over a conditional one", async () => {
+test("advancing the clock expires a TTL, and a later write wins over a conditional one", async () => {
   await ask(`${INSERT} USING TTL 86400`, [1, 1])
   await cluster.advance("2d")
   expect(await ask("SELECT v FROM ks.by_v")).toEqual([])
@@ -66,7 +66,7 @@ test("time that has passed ends a TTL, and a later write wins over a conditional
   expect(await ask("SELECT v FROM ks.t")).toMatchObject([{ v: 3 }])
 })
 
-test("reset empties tables and views whatever was broken", async () => {
+test("reset empties tables and views regardless of active faults", async () => {
   await ask(INSERT, [1, 1])
   await cluster.partition("node2")
   await cluster.kill("node3")
@@ -76,7 +76,7 @@ test("reset empties tables and views whatever was broken", async () => {
   await cluster.execute(SCHEMA)
 })
 
-test("mistakes are told, and a cluster that is stopped frees its port", async () => {
+test("invalid calls are rejected, and a stopped cluster frees its port", async () => {
   await expect(cluster.kill("node9")).rejects.toThrow("there is no node9")
   await expect(cluster.advance(-1)).rejects.toThrow("expected a time")
   await expect(startCluster({ nodes: 0 })).rejects.toThrow(RangeError)

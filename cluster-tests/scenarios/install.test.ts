@@ -46,7 +46,9 @@ function newProject(): string {
   return project
 }
 
-/** Starts a cluster through the command, reads a view, and ends the command by `signal`. Resolves with its exit code. */
+/**
+ * Starts a cluster through the command, reads a view, and ends the command by `signal`. Resolves with its exit code.
+ */
 async function useCluster(command: string, project: string, signal: NodeJS.Signals): Promise<number | null> {
   const args = ["start", "--nodes", "1", "--empty", "--json", "--first-address", FIRST_ADDRESS]
   const cluster = spawn(command, args, { cwd: project, env: MACHINE_ENV, stdio: ["ignore", "pipe", "inherit"] })

@@ -1,4 +1,4 @@
-// The operator workload passes, replays, and finds each fault that is planted for it.
+// Checks that the operator workload passes, that its failures can be replayed, and that its planted bugs still apply.
 import { readFileSync } from "node:fs"
 import { join } from "node:path"
 import { expect, test } from "vitest"
@@ -23,7 +23,7 @@ test("a failure lists the operations, and the command that is printed replays it
   expect(output.endsWith(again.output), again.output).toBe(true)
 })
 
-test.each(OPERATOR_BUGS)("$name still has its place in the code and in the table", (bug) => {
+test.each(OPERATOR_BUGS)("$name still matches its source and is listed in testing.md", (bug) => {
   for (const file of filesOf(bug)) expect(planted(bug, read(file), file)).not.toBe(read(file))
   expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
 })
@@ -32,6 +32,6 @@ test.each([
   ["operator,bank", "cannot be combined"],
   ["operator --knobs copies=3", "--knobs does not apply"],
   ["operator --minimise least.txt", "--minimise does not apply"],
-])("--workload %s is wrong usage", async (words, message) => {
+])("--workload %s is a usage error", async (words, message) => {
   expect(await belvedere(`simulate --workload ${words}`)).toEqual({ code: 2, output: expect.stringContaining(message) })
 })

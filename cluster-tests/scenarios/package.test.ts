@@ -1,5 +1,5 @@
-// What `npm pack` makes, as a user gets it: installed in an empty folder by the machine's own npm and Node.js, started through its
-// bin, asked through the native protocol.
+// Tests the tarball from `npm pack` as a user gets it: installed in an empty folder by the machine's own npm and
+// Node.js, started through its bin, and queried through the native protocol.
 import { type ChildProcess, execFile, spawn } from "node:child_process"
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
@@ -15,7 +15,7 @@ const data = join(folder, "data")
 const processes: ChildProcess[] = []
 let packedFiles: readonly string[]
 
-/** As npx and npm scripts run it: the folder's node_modules/.bin first on the path. */
+/** Runs the installed command as npx and npm scripts do, with the folder's node_modules/.bin first on the path. */
 function belvedere(...words: readonly string[]): ChildProcess {
   const path = join(folder, "node_modules/.bin") + delimiter + MACHINE_PATH
   const child = spawn("belvedere", words, {
@@ -29,7 +29,7 @@ function belvedere(...words: readonly string[]): ChildProcess {
 
 beforeAll(async () => {
   const report = JSON.parse(await npm(ROOT, "pack", "--json", "--silent", "--pack-destination", folder)) as unknown
-  // A list in npm up to 11, an object by package name after it.
+  // The report is an array up to npm 11, and an object keyed by package name in later versions.
   const [packed] = Object.values(report as Record<string, { filename: string; files: { path: string }[] }>)
   packedFiles = packed!.files.map((file) => file.path)
   await npm(folder, "install", "--prefer-offline", "--no-audit", "--no-fund", join(folder, packed!.filename))
@@ -58,7 +58,7 @@ test("the tarball holds the program and nothing that only tests use", () => {
   ).toEqual([])
 })
 
-test("installed it takes at most 25 MB beside Node.js", () => {
+test("the installation takes at most 25 MB, excluding Node.js", () => {
   const files = readdirSync(join(folder, "node_modules"), { recursive: true, withFileTypes: true }).filter(
     (entry) => entry.isFile() && !/belvedere\/\.node\//.test(entry.parentPath),
   )
@@ -66,7 +66,7 @@ test("installed it takes at most 25 MB beside Node.js", () => {
   expect(bytes).toBeLessThanOrEqual(25e6)
 })
 
-test("belvedere/cdc is there to import", async () => {
+test("belvedere/cdc can be imported", async () => {
   const { stdout } = await promisify(execFile)(
     process.execPath,
     ["-p", 'typeof require("belvedere/cdc").readChanges'],
@@ -76,7 +76,7 @@ test("belvedere/cdc is there to import", async () => {
 })
 
 test("npx runs the bin under the Node.js that came with the package", async () => {
-  // The command line answers only under Node.js 24.
+  // The command prints its help only when it runs under Node.js 24.
   expect(await npm(folder, "exec", "--offline", "--", "belvedere", "--help")).toContain("Usage: belvedere")
 })
 
@@ -92,7 +92,7 @@ test("startCluster works under the machine's own Node.js, and leaves nothing run
   expect(output).toMatch(/Undefined column name nothing.*\n2 true\nthe cluster is stopped\n$/)
 })
 
-test("the examples run as a user's own files, and the declarations fit them", async () => {
+test("the examples run from a user's folder, and pass a type check against the declarations", async () => {
   cpSync(join(folder, "node_modules/belvedere/examples"), folder, { recursive: true })
   symlinkSync(join(ROOT, "node_modules/vitest"), join(folder, "node_modules/vitest"))
   const node = async (...words: string[]): Promise<string> =>
@@ -173,7 +173,7 @@ test("an installed node flushes in its worker, and an installed cluster finds th
   cluster.kill("SIGTERM")
   expect(await exitOf(cluster)).toBe(0)
 
-  // npx runs it in a shell, which takes the signal and ends alone.
+  // npx runs the command in a shell, which exits on the signal without forwarding it. The nodes must still exit.
   const npx = spawn(
     "npx",
     [

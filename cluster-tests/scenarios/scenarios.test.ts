@@ -1,4 +1,5 @@
-// Every file of scenarios/ holds, and the one that is there for a bug fails when that is planted.
+// Checks that every scenario in scenarios/ passes, and that the scenario written for a planted bug fails when that bug
+// is planted.
 import { mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from "node:fs"
 import { tmpdir } from "node:os"
 import { join } from "node:path"
@@ -12,10 +13,10 @@ import { ROOT, belvedere } from "./command.ts"
 
 const read = (file: string): string => readFileSync(join(ROOT, file), "utf8")
 const FILES = readdirSync(join(ROOT, "scenarios")).map((name) => `scenarios/${name}`)
-/** Those that containers run are left to them. */
+/** The scenarios to run on processes. The container tests run the excluded ones. */
 const ON_PROCESSES = FILES.filter((file) => !/blackhole|disconnect|rolling-restart|replace/.test(file))
 
-test("all on the simulator", async () => {
+test("all scenarios pass on the simulator", async () => {
   const { code, output } = await belvedere(`scenario ${FILES.join(" ")}`)
   expect(code, output).toBe(0)
 })
@@ -24,13 +25,13 @@ test.concurrent.each(ON_PROCESSES)("on processes: %s", async (file) => {
   expect((await runForReal(parseScenario(read(file)), 1)).failure).toBeNull()
 })
 
-test.each(STORE_BUGS)("planted: $name turns $scenario red", async ({ name, scenario, symptom }) => {
+test.each(STORE_BUGS)("planted bug $name makes $scenario fail", async ({ name, scenario, symptom }) => {
   const { code, output } = await belvedere(`scenario scenarios/${scenario}.txt --seeds 500`, name)
   expect(code, output).toBe(1)
   expect(output.split("FAILED")[1], output).toMatch(symptom)
 })
 
-test.each([...STORE_BUGS, ...VIEW_FLAWS])("$name still has its place in the code and in the table", (bug) => {
+test.each([...STORE_BUGS, ...VIEW_FLAWS])("$name still matches its source and is listed in testing.md", (bug) => {
   expect(planted(bug, read(bug.file))).not.toBe(read(bug.file))
   expect(read("docs/internals/testing.md")).toContain(`\`${bug.name}\``)
 })

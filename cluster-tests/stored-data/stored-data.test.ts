@@ -1,7 +1,9 @@
-// Data that earlier releases wrote opens. Each archive in testdata/ has the directories of two nodes, written by the
-// commit in its name through write-stored-data.ts, which says what they hold. Never regenerate one to make this pass.
+// Checks that data written by earlier releases still opens. Each archive in testdata/ holds the directories of two
+// nodes. The commit in its name wrote them through write-stored-data.ts, which describes their contents. Never
+// regenerate an archive to make this test pass.
 //
-// The nodes run in the simulator, where the clock can be set to the time of the archive: hints and TTLs do not age.
+// The nodes run in the simulator, where the clock can be set to the time of the archive, so that hints and TTLs do not
+// expire.
 import { mkdirSync, writeFileSync } from "node:fs"
 import { dirname } from "node:path"
 import { describe, expect, onTestFinished, test } from "vitest"
@@ -17,7 +19,7 @@ import { OUTDATED_ANSWERS, UNAFFECTED_VIEWS } from "./outdated-views.ts"
 import { MANY_PARTITIONS, UNSORTED_VECTOR, storedDataOf } from "./stored-data.ts"
 
 const DAY_MS = 86_400_000
-/** As k, c, v. */
+/** The expected rows of ks.t, as "k c v". */
 const ROWS = ["1 1 1", "1 2 2", "3 1 1", "4 1 4", "5 1 5"]
 
 /** Starts both nodes on the archive's files, `afterMs` after it was written. */
@@ -64,7 +66,10 @@ async function startBoth(cluster: SimulatedCluster): Promise<void> {
   await cluster.sleep(15_000)
 }
 
-/** At ONE, which repairs nothing: node 2 has the last writes only if the hints and view updates were delivered. */
+/**
+ * Checks the rows on each node. Reads at ONE do no read repair, so node 2 has the last writes only if the hints and
+ * view updates were delivered.
+ */
 async function expectRows(cluster: SimulatedCluster, rows: readonly string[]): Promise<void> {
   for (const node of [2, 1]) {
     const select = (text: string): Promise<string[]> => run(cluster, node, `SELECT ${text}`, CONSISTENCY.one)
@@ -91,7 +96,7 @@ describe.each([
     }).toEqual({ ...versions, commitLog: 2, hints: 1 })
   })
 
-  test("open, deliver their hints and view updates, and take changes", async () => {
+  test("open, deliver their hints and view updates, and accept changes", async () => {
     const cluster = await open(commit, 60_000)
     await expectRows(cluster, ROWS)
     expect(await run(cluster, 2, "UPDATE ks.locks SET v = 9 WHERE k = 1 IF v = 2")).toEqual(["0 1"])
@@ -177,7 +182,7 @@ test("a row that 9a3a0e9 stored under an unsorted set in a vector is read, chang
   expect(await ask(1, "SELECT v FROM ks.t")).toEqual([])
 })
 
-test("such a table keeps sorting if a release that sorted has run on the directory since", async () => {
+test("such a table keeps sorting its vectors if a release that sorts them has since run on the directory", async () => {
   const cluster = install("9a3a0e9-vectors", 60_000)
   const { disk } = cluster.simulation.start(1)
   disk.appendFile("node1/metadata.log").close()
@@ -186,7 +191,7 @@ test("such a table keeps sorting if a release that sorted has run on the directo
   expect(tables?.map(({ keepsVectors }) => keepsVectors)).toEqual([undefined, undefined])
 })
 
-describe("what only 2aff1fc writes", () => {
+describe("formats that only the 2aff1fc archive contains", () => {
   test("an SSTable with filter blocks is read by range and by key", async () => {
     const cluster = await open("2aff1fc", 60_000)
     const keys = await run(cluster, 1, "SELECT k FROM thin.many")

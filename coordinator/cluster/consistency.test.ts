@@ -29,7 +29,7 @@ describe("acknowledgements needed", () => {
   })
 })
 
-test("which levels count only the own data centre, and which count each", () => {
+test("which levels count only the local data centre, and which count each one separately", () => {
   const names = Object.keys(CONSISTENCY) as (keyof typeof CONSISTENCY)[]
   expect(names.filter((name) => isDataCenterLocal(CONSISTENCY[name]))).toEqual([
     "localQuorum",
@@ -40,7 +40,7 @@ test("which levels count only the own data centre, and which count each", () => 
   expect(isEachQuorum(CONSISTENCY.eachQuorum, simple(3))).toBe(false)
 })
 
-test("levels that make no sense are refused in Cassandra's words", () => {
+test("levels that are invalid for a read or a write are rejected with Cassandra's messages", () => {
   expect(() => validateForRead(CONSISTENCY.any)).toThrow("ANY ConsistencyLevel is only supported for writes")
   expect(() => validateForWrite(CONSISTENCY.serial)).toThrow("You must use conditional updates for serializable writes")
   expect(() => validateForWrite(CONSISTENCY.localSerial)).toThrow(

@@ -44,7 +44,7 @@ describe("SimpleStrategy", () => {
     expect(placed.placement("ks", 0, 101).read).toEqual([3, 1])
     expect(placed.placement("ks", 0, 500).read).toEqual([3, 1])
   })
-  test("beyond the last token the ring starts again, and negative tokens come first", () => {
+  test("the ring wraps around after the last token, and negative tokens come first", () => {
     const placed = ring(nodes, simple(1))
     expect(placed.placement("ks", 0, 501).read).toEqual([1])
     expect(placed.placement("ks", 0x7fffffff, 0xffffffff).read).toEqual([1])
@@ -53,7 +53,7 @@ describe("SimpleStrategy", () => {
   test("a small cluster has fewer replicas than the factor", () => {
     expect(ring([node(1, [5])], simple(3)).placement("ks", 0, 1).read).toEqual([1])
   })
-  test("a placement is the same object every time", () => {
+  test("tokens in the same range get the same placement object", () => {
     const placed = ring(nodes, simple(2))
     expect(placed.placement("ks", 0, 1)).toBe(placed.placement("ks", 0, 2))
   })
@@ -72,7 +72,7 @@ describe("SimpleStrategy", () => {
 })
 
 describe("NetworkTopologyStrategy", () => {
-  test("each data centre has its own number, and racks not seen come first", () => {
+  test("each data centre has its own replication factor, and unused racks are preferred", () => {
     const nodes = [
       node(1, [0], { rack: "a" }),
       node(2, [10], { rack: "a" }),
@@ -81,7 +81,7 @@ describe("NetworkTopologyStrategy", () => {
       node(5, [15], { dataCenter: "dc2" }),
     ]
     const placed = ring(nodes, network({ dc1: "2", dc2: "1" }))
-    // 2 is on 1's rack, and there is another rack.
+    // Node 2 is skipped because it is on node 1's rack and another rack is available.
     expect(placed.placement("ks", 0, 0).read).toEqual([1, 4, 3])
     expect(placed.placement("ks", 0, 1).read).toEqual([4, 2, 3])
   })
@@ -96,13 +96,13 @@ describe("NetworkTopologyStrategy", () => {
   })
 })
 
-describe("nodes that come and go", () => {
-  test("a joining node is pending where it will own", () => {
+describe("joining and leaving nodes", () => {
+  test("a joining node is pending for the ranges that it will own", () => {
     const placed = ring([node(1, [0]), node(2, [100]), node(3, [50], { state: "joining" })], simple(1))
     expect(placed.placement("ks", 0, 40)).toEqual({ read: [2], write: [2, 3], pending: [3], next: [3], since: 7 })
     expect(placed.placement("ks", 0, 60)).toEqual({ read: [2], write: [2], pending: [], next: [2], since: 7 })
   })
-  test("the heir of a leaving node is pending, the leaving node is still read", () => {
+  test("the successor of a leaving node is pending, and the leaving node still serves reads", () => {
     const placed = ring([node(1, [0]), node(2, [100], { state: "leaving" }), node(3, [200])], simple(2))
     expect(placed.placement("ks", 0, 40)).toEqual({
       read: [2, 3],
@@ -123,7 +123,7 @@ test("local and unknown keyspaces", () => {
   expect(ring([], simple(1)).placement("ks", 0, 0)).toBe(NO_PLACEMENT)
 })
 
-test("every token has min(factor, nodes) distinct replicas, and lies in the range that says so", () => {
+test("every token has min(factor, nodes) distinct replicas, starting with the owner of its range", () => {
   const token = fc.bigInt(-(1n << 63n) + 1n, (1n << 63n) - 1n)
   fc.assert(
     fc.property(

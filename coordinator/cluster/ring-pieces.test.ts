@@ -60,10 +60,10 @@ describe("pieces of a range", () => {
       [300, 0xffffffff, [1]],
     ])
   })
-  test("one in all when everybody has everything, in whatever order", () => {
+  test("a single piece when every node replicates every range, in any replica order", () => {
     expect(ringPieces(command(FULL_RANGE), ring(nodes, 3).ranges("ks"), everyone)).toHaveLength(1)
   })
-  test("neighbours are joined by who is up", () => {
+  test("adjacent pieces are merged when their live replicas are the same", () => {
     expect(ringPieces(command(FULL_RANGE), ring(nodes, 2).ranges("ks"), everyone)).toHaveLength(4)
     expect(
       ringPieces(command(FULL_RANGE), ring(nodes, 2).ranges("ks"), (number) => number === 1).map(
@@ -71,7 +71,7 @@ describe("pieces of a range", () => {
       ),
     ).toEqual([100, 200, 0xffffffff])
   })
-  test("only what the command asks for, and nothing before the position", () => {
+  test("only the requested range, and nothing before the paging position", () => {
     const placed = ring(nodes, 1).ranges("ks")
     expect(
       ringPieces(command({ start: at(150), end: at(250) }), placed, everyone).map(({ range }) => [
@@ -91,7 +91,7 @@ describe("pieces of a range", () => {
   })
 })
 
-test("every token that is wanted lies in exactly one piece, whose replicas own it", () => {
+test("every requested token lies in exactly one piece, whose replicas own it", () => {
   const token = fc.bigInt(-(1n << 63n) + 1n, (1n << 63n) - 1n)
   const halves = (value: bigint): Token => ({ high: Number(value >> 32n), low: Number(value & 0xffffffffn) })
   fc.assert(

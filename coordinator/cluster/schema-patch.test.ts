@@ -17,7 +17,7 @@ const schema: fc.Arbitrary<SchemaDescriptor> = fc.record({
   nextTableId: fc.nat(),
 })
 
-test("a patch makes of the schema before it the one after it", () => {
+test("applying a patch to the old schema gives the new schema", () => {
   fc.assert(
     fc.property(schema, schema, (before, after) => {
       const patch = JSON.parse(JSON.stringify(schemaPatch(before, after))) as ReturnType<typeof schemaPatch>
@@ -26,7 +26,7 @@ test("a patch makes of the schema before it the one after it", () => {
   )
 })
 
-test("a patch holds what is new, and names the rest", () => {
+test("a patch contains changed objects in full, and only the names or ids of unchanged ones", () => {
   const [a, b] = [
     { id: 1000, name: "a" },
     { id: 1001, name: "b" },

@@ -84,13 +84,13 @@ describe("schema changes", () => {
     schema: schema([table(1000, "a"), table(1001, "b")]),
   })
 
-  test("stamp the tables that changed, and only those", () => {
+  test("set the epoch of the tables that changed, and only of those", () => {
     const changed = { ...tableOf(first, 1000), options: { ...DEFAULT_TABLE_OPTIONS, comment: "new" } }
     const second = applyChange(first, { kind: "schema", expected: 1, schema: schema([changed, tableOf(first, 1001)]) })
     expect([second.epoch, second.schemaEpoch]).toEqual([2, 2])
     expect([tableOf(second, 1000).epoch, tableOf(second, 1001).epoch]).toEqual([2, 1])
   })
-  test("do not trust the stamps they are given", () => {
+  test("ignore the table epochs that they are given", () => {
     const second = applyChange(first, {
       kind: "schema",
       expected: 1,
@@ -98,10 +98,10 @@ describe("schema changes", () => {
     })
     expect([tableOf(second, 1000).epoch, tableOf(second, 1000).truncationEpoch]).toEqual([1, 1])
   })
-  test("are refused when somebody else was faster", () => {
+  test("are rejected when another change was applied first", () => {
     expect(() => applyChange(first, { kind: "schema", expected: 0, schema: schema([]) })).toThrow(StaleSchemaError)
   })
-  test("a view that comes or goes stamps its base table, so that no replica derives without knowing", () => {
+  test("creating or dropping a view raises its base table's epoch, so that no replica derives updates from an old schema", () => {
     const withView = applyChange(first, {
       kind: "schema",
       expected: 1,
@@ -115,7 +115,7 @@ describe("schema changes", () => {
     })
     expect([1000, 1001].map((id) => tableOf(without, id).epoch)).toEqual([3, 1])
   })
-  test("forget the builds of views that are gone", () => {
+  test("remove the build states of dropped views", () => {
     const withView = applyChange(first, {
       kind: "schema",
       expected: 1,
@@ -143,13 +143,13 @@ describe("truncation", () => {
     expect([1000, 1001, 1002].map((id) => tableOf(second, id).truncationEpoch)).toEqual([2, 1, 2])
     expect(second.schemaEpoch).toBe(1)
   })
-  test("of a system table is kept beside the schema", () => {
+  test("of a system table is recorded outside the schema", () => {
     const snapshot = buildSnapshot(applyChange(first, { kind: "truncate", table: 110 }), [], null)
     expect([snapshot.truncationEpoch(110), snapshot.truncationEpoch(111), snapshot.truncationEpoch(1000)]).toEqual([
       2, 0, 1,
     ])
   })
-  test("voids data, also in a state that came from another node as JSON", () => {
+  test("discards data, also in a state received from another node as JSON", () => {
     const far = (state: MetadataState): MetadataState => JSON.parse(JSON.stringify(state)) as MetadataState
     const system = applyChange(first, { kind: "truncate", table: 110 })
     const user = applyChange(first, { kind: "truncate", table: 1000 })
@@ -160,7 +160,7 @@ describe("truncation", () => {
     ])
     expect(voidsData(system, far(applyChange(system, { kind: "node", node: node(1) })))).toBe(false)
   })
-  test("survives a later change of the schema that was derived before it", () => {
+  test("survives a later schema change that was computed before it", () => {
     const truncated = applyChange(first, { kind: "truncate", table: 1000 })
     const third = applyChange(truncated, {
       kind: "schema",
@@ -172,7 +172,7 @@ describe("truncation", () => {
 })
 
 describe("nodes", () => {
-  test("a change of address moves no ownership, a change of tokens or state does", () => {
+  test("the ring epoch changes with tokens or state, but not with the address", () => {
     let state = applyChange(emptyState("c"), { kind: "node", node: node(1) })
     expect(state.ringEpoch).toBe(1)
     state = applyChange(state, { kind: "node", node: node(1, { listenAddress: "10.0.0.9" }) })
@@ -182,7 +182,7 @@ describe("nodes", () => {
     state = applyChange(state, { kind: "remove", node: 1 })
     expect([state.ringEpoch, state.nodes]).toEqual([4, []])
   })
-  test("placement follows ring and keyspace: `since` is the later of both", () => {
+  test("placement follows the ring and the keyspace, and `since` is the later of their epochs", () => {
     let state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a")]) })
     for (const number of [1, 2]) state = applyChange(state, { kind: "node", node: node(number) })
     expect(buildSnapshot(state, [], null).placement("ks", 0, 50)).toEqual({
@@ -199,7 +199,7 @@ describe("nodes", () => {
   })
 })
 
-test("an epoch without a change of the schema takes the resolved schema over", () => {
+test("an epoch without a schema change reuses the resolved schema", () => {
   const state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a")]) })
   const before = buildSnapshot(state, [], null)
   const after = buildSnapshot(applyChange(state, { kind: "node", node: node(1) }), [], before)
@@ -207,11 +207,11 @@ test("an epoch without a change of the schema takes the resolved schema over", (
   expect(after.epoch).toBe(2)
 })
 
-test("the state is JSON", () => {
+test("the state survives a round trip through JSON", () => {
   const state = applyChange(emptyState("c"), { kind: "schema", expected: 0, schema: schema([table(1000, "a")]) })
   expect(JSON.parse(JSON.stringify(state))).toEqual(state)
 })
 
-test("a change of a newer release is refused by name", () => {
+test("an unknown kind of change from a newer release is rejected by name", () => {
   expect(() => applyChange(emptyState("c"), { kind: "split" } as never)).toThrow('"split" is of a newer release')
 })

@@ -3,7 +3,7 @@ import type { Random } from "../../runtime/random.ts"
 import type { NodeDescriptor } from "../../data/topology.ts"
 import { allocateTokens } from "./token-allocation.ts"
 
-/** A small generator of the test's own: the allocation uses only these two. */
+/** A minimal random generator with the only two methods that token allocation uses. */
 function random(seed: number): Random {
   let state = seed
   const uint32 = (): number => {
@@ -37,7 +37,7 @@ function cluster(count: number, seed: number): NodeDescriptor[] {
   return nodes
 }
 
-test("every node owns about the same, however many there are", () => {
+test("every node owns about the same fraction of the ring, at any cluster size", () => {
   for (const count of [1, 2, 3, 4, 7, 12]) {
     for (const share of shares(cluster(count, count * 100))) expect(share * count).toBeGreaterThan(0.8)
     for (const share of shares(cluster(count, count * 100))) expect(share * count).toBeLessThan(1.25)
@@ -55,7 +55,7 @@ test("16 tokens each, ascending, all different, within 64 bits", () => {
   }
 })
 
-test("the same for the same seed, different for another", () => {
+test("the tokens depend only on the seed", () => {
   expect(cluster(3, 1)).toEqual(cluster(3, 1))
   expect(cluster(1, 1)).not.toEqual(cluster(1, 2))
 })

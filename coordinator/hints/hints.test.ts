@@ -46,7 +46,10 @@ function metadata(): { readonly source: ClusterMetadata; change(change: Change):
   }
 }
 
-/** Hints of node 1, a peer that takes what it is given while `isUp` and `takes`, and what it got. */
+/**
+ * The fixture: node 1's hints and a fake peer. The peer accepts mutations while `isUp` and `takes` are true, and
+ * records them in `delivered`.
+ */
 class Setting {
   readonly simulation: Simulation
   readonly cluster = metadata()
@@ -55,7 +58,7 @@ class Setting {
   readonly diskFailures: string[] = []
   isUp = false
   takes = true
-  /** Of mutations that hold such a text, and why. */
+  /** The peer rejects a mutation that contains one of these texts, with the given error. */
   readonly refused = new Map<string, RequestError>()
   process: SimulatedProcess
   hints: Hints
@@ -154,7 +157,7 @@ describe("hints", () => {
     expect(setting.delivered).toEqual([text(insert("k", 1, "v", 1))])
   })
 
-  test("survive a loss of power once they are stored, where acknowledgements wait for the disk", async () => {
+  test("survive a power loss once stored, when acknowledgements wait for a sync", async () => {
     for (let seed = 0; seed < 20; seed++) {
       const setting = new Setting({ syncsBeforeAck: true })
       let stored = 0
@@ -177,7 +180,7 @@ describe("hints", () => {
     }
   })
 
-  test("that the disk does not take are not said to be stored", async () => {
+  test("are not reported as stored when the disk fails", async () => {
     for (const syncsBeforeAck of [false, true]) {
       const setting = new Setting({ syncsBeforeAck })
       for (const kind of syncsBeforeAck ? (["write", "sync", "syncDirectory"] as const) : (["write"] as const)) {
@@ -198,7 +201,7 @@ describe("hints", () => {
     }
   })
 
-  test("that the peer does not take are tried again", async () => {
+  test("are retried when delivery times out", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "v", 1))
     setting.isUp = true
@@ -210,7 +213,7 @@ describe("hints", () => {
     expect([setting.delivered.length, setting.files().length]).toEqual([1, 0])
   })
 
-  test("that the peer never will take are set aside, counted and told; the others reach it", async () => {
+  test("that the peer rejects permanently are quarantined, counted and logged; the others are delivered", async () => {
     const setting = new Setting()
     setting.refused.set("poison", new UndeliverableError(CONSISTENCY.one, 0, 1, [], "SIMPLE"))
     for (let index = 0; index < 200; index++) setting.add(insert("k", index, index === 3 ? "poison" : "good", 1))
@@ -222,20 +225,20 @@ describe("hints", () => {
     expect(setting.lines).toEqual(["node 2 refuses a hint for good; it is left aside in hints/2.refused"])
     const aside = contents(setting, "hints/2.refused")
     expect(decodeHint(aside, 24)?.mutation).toEqual(insert("k", 3, "poison", 1))
-    // No start takes it for a file of hints to be delivered.
+    // A restart must not deliver the quarantined file.
     setting.restart()
     await setting.pass(2000)
     expect([setting.delivered.length, setting.hints.pendingBytes(2)]).toEqual([199, 0])
   })
 
-  test("that the peer does not take now hold up nobody, and are tried again", async () => {
+  test("that the peer rejects temporarily are retried, and do not block other hints", async () => {
     const setting = new Setting({ maxWindowMs: 60_000 })
     setting.refused.set("later", new WriteFailureError(CONSISTENCY.one, 0, 1, [], "SIMPLE"))
     for (let index = 0; index < 200; index++) setting.add(insert("k", index, index % 100 === 3 ? "later" : "good", 1))
     setting.isUp = true
     await setting.pass(2000)
     expect(setting.delivered).toHaveLength(198)
-    // The peer is there: however old these are, it has not been away.
+    // The peer is up, so the hint window must not close, however old the rejected hints are.
     await setting.pass(200_000)
     expect(setting.add(insert("k", 1000, "new", 1))).toBe(true)
     await setting.pass(70_000)
@@ -245,7 +248,7 @@ describe("hints", () => {
     expect([setting.delivered.length, setting.files()]).toEqual([201, []])
   })
 
-  test("that follow one of which a full disk took a part are whole", async () => {
+  test("written after a partial write to a full disk are intact", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "v", 1))
     await setting.pass(10)
@@ -260,8 +263,8 @@ describe("hints", () => {
     expect([setting.lines.length, setting.files()]).toEqual([1, []])
   })
 
-  test("that a full disk refuses for long are told once, and leave neither files nor open ones behind", async () => {
-    // Room for nothing, for a part of the header, for the header, and for the header with a part of the hint.
+  test("lost to a disk that stays full are logged once, and leave no files or open handles", async () => {
+    // Free space for nothing, for part of the header, for the header, and for the header plus part of the hint.
     for (const room of [0, 10, 24, 50]) {
       const setting = new Setting()
       const { disk } = setting.process
@@ -292,7 +295,7 @@ describe("hints", () => {
     }
   })
 
-  test("whatever operation the disk refuses once, and when: it is told, nobody is held up, and nothing is lost but what it says", async () => {
+  test("survive any single failed disk operation: delivery continues, and every lost hint is logged", async () => {
     const run = async (refusedAt: number): Promise<{ operations: number; setting: Setting }> => {
       const setting = new Setting()
       const { disk } = setting.process
@@ -321,7 +324,7 @@ describe("hints", () => {
     }
   })
 
-  test("that come while older ones are delivered are delivered too", async () => {
+  test("added while older ones are being delivered are delivered too", async () => {
     const setting = new Setting()
     setting.isUp = true
     for (let index = 0; index < 100; index++) {
@@ -342,7 +345,7 @@ describe("hints", () => {
     expect(setting.add(insert("k", 2, "v", 1), 3)).toBe(true)
   })
 
-  test("of a table truncated since are void; later ones are not", async () => {
+  test("written before their table was truncated are discarded; later ones are not", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "before", 1))
     await setting.pass(10)
@@ -354,7 +357,7 @@ describe("hints", () => {
     expect(setting.files()).toEqual([])
   })
 
-  test("of a table dropped since are void", async () => {
+  test("of a dropped table are discarded", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "v", 1))
     setting.cluster.change({ kind: "schema", expected: 1, schema: { keyspaces: [], nextTableId: TABLE_ID + 1 } })
@@ -363,7 +366,7 @@ describe("hints", () => {
     expect([setting.delivered, setting.files()]).toEqual([[], []])
   })
 
-  test("older than gc_grace_seconds are void: the tombstone that beats them may be gone", async () => {
+  test("older than gc_grace_seconds are discarded, because a tombstone that shadows them may be purged", async () => {
     const setting = new Setting()
     setting.cluster.change({ kind: "schema", expected: 1, schema: testSchema(3, { gcGraceSeconds: 60 }) })
     setting.add(deleteRow("k", 1, 1, 1))
@@ -373,7 +376,7 @@ describe("hints", () => {
     expect([setting.delivered, setting.files()]).toEqual([[], []])
   })
 
-  test("for a node that left the cluster are delivered all the same", async () => {
+  test("for a node that left the cluster are still delivered", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "v", 1))
     await setting.pass(10)
@@ -382,7 +385,7 @@ describe("hints", () => {
     expect([setting.delivered.length, setting.files()]).toEqual([1, []])
   })
 
-  test("a torn tail ends a file; damage is reported and left aside", async () => {
+  test("a torn tail ends a file; a corrupt file is reported and quarantined", async () => {
     const setting = new Setting()
     setting.add(insert("k", 1, "first", 1))
     setting.add(insert("k", 2, "second", 1))
@@ -424,7 +427,7 @@ describe("the hint file", () => {
     encodeHint(mutation, 7, 1_735_689_600),
   ])
 
-  test("is laid out as its golden dump says", () => {
+  test("matches its golden dump", () => {
     const golden = readFileSync(new URL("testdata/hint-file.hex", import.meta.url), "utf8")
     const bytes = golden
       .split("\n")
@@ -442,7 +445,7 @@ describe("the hint file", () => {
       const damaged = Buffer.from(file)
       damaged[bit >> 3] = (damaged[bit >> 3] as number) ^ (1 << (bit & 7))
       const read = (): unknown => [decodeHintHeader(damaged), decodeHint(damaged, 24)]
-      // A larger record size looks like a torn tail; anything else is damage, but for the reserved bytes' CRC.
+      // A flip that enlarges the record size looks like a torn tail. Any other flip must be reported as corruption.
       try {
         expect((read() as unknown[])[1]).toBe(null)
       } catch (error) {

@@ -1,4 +1,5 @@
-// The builder alone: a build that cannot be announced is announced later, and is not made again; one that fails is.
+// Tests the index builder alone. If a finished build cannot be recorded in the metadata log, only that step is retried.
+// If the build itself fails, it is repeated.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import type { LocalStore, RowCursor } from "../../data/local-store.ts"
@@ -42,7 +43,10 @@ const SCHEMA: SchemaDescriptor = {
   ],
 }
 
-/** Metadata that refuses the first `refusals` changes, and a store of one row that fails the first `failures` walks. */
+/**
+ * Creates fake metadata that rejects the first `refusals` changes, and a one-row store whose first `failures` scans
+ * fail.
+ */
 function parts(
   refusals: number,
   failures: number,
@@ -120,19 +124,19 @@ async function build(refusals: number, failures: number): Promise<ReturnType<typ
   return made
 }
 
-test("a build writes the entries of every row and is announced", async () => {
+test("a build writes the entries of every row and is recorded in the metadata", async () => {
   const { proposed, walks, written } = await build(0, 0)
   expect(walks()).toBe(1)
   expect(written.map((mutation) => mutation.includes(Buffer.from([0, 0, 0, 4, 0, 0, 0, 7])))).toEqual([true])
   expect(proposed).toEqual([{ kind: "viewBuild", view: 1001, node: 1, status: "SUCCESS" }])
 })
 
-test("one that cannot be announced is announced later, without another walk", async () => {
+test("a build that cannot be recorded is recorded later, without another scan", async () => {
   const { proposed, walks } = await build(3, 0)
   expect([walks(), proposed.length]).toEqual([1, 4])
 })
 
-test("one that fails is made again", async () => {
+test("a failed build is repeated", async () => {
   const { proposed, walks } = await build(0, 2)
   expect([walks(), proposed.length]).toEqual([3, 1])
 })

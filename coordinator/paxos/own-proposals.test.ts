@@ -20,7 +20,7 @@ test.each([
   ["too many others", followed(OURS, 32), "overtaken", true],
   ["the first update after a TRUNCATE", after(null, 20, 2), "overtaken", true],
   ["a commit of an earlier build", { ...after(OURS, 20), lineage: [] }, "overtaken", true],
-])("the fate of a proposal, seeing %s", (_name, committed, fate, isOpen) => {
+])("the outcome of a proposal, after seeing %s", (_name, committed, fate, isOpen) => {
   const own = new OwnProposals()
   own.add(OURS, 1)
   expect([own.fate(committed), own.areOpen]).toEqual([fate, isOpen])

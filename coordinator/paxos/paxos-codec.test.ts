@@ -27,7 +27,9 @@ const proposal = fc.record({
   lineage: fc.array(fc.integer({ min: 0, max: 2 ** 52 })),
 })
 
-/** What `read` makes of what `write` wrote; every cut of it is refused. */
+/**
+ * Encodes with `write` and decodes with `read`. Also asserts that every truncation of the bytes is rejected as corrupt.
+ */
 function roundTrip<T>(write: (out: ByteWriter) => void, read: (reader: ByteReader) => T): T {
   const out = new ByteWriter()
   write(out)
@@ -40,7 +42,7 @@ function roundTrip<T>(write: (out: ByteWriter) => void, read: (reader: ByteReade
   return value
 }
 
-test("every message is read as it was written, and never when it is cut", () => {
+test("every message survives a round trip, and a truncated one is rejected", () => {
   fc.assert(
     fc.property(fc.nat(), fc.nat(), bytes, proposal, (requiredEpoch, table, key, given) => {
       const head = { requiredEpoch, table, ballot: given.ballot, key }

@@ -1,8 +1,9 @@
-// Acceptors and proposers without a cluster: messages in a bag, taken out in any order, lost, or delivered twice.
+// Tests Paxos acceptors and proposers without a cluster. Proposers add names to a replicated set, and messages are
+// reordered, lost or delivered twice.
 //
-// Law 1: no two values are decided under one ballot, and whoever proposes has read everything that was decided before: proposers add
-//        names to a set, and each name is decided once, however often its proposer tried again.
-// Law 2: a name that was told as applied is in the set, one that was told as not applied never is.
+// - Law 1: no two values are decided under one ballot, a proposer has read everything that was decided before its
+//   value, and each name is decided once, however often its proposer retried.
+// - Law 2: a name that was reported as applied is in the set, and one that was reported as not applied never is.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
@@ -32,7 +33,10 @@ const proposal = (micros: number, node: number, text: string): Proposal => ({
   lineage: [micros, 0],
 })
 
-/** What the mutation of a commit makes of the state's row: cluster-tests/simulated/paxos-state.test.ts compares the two. */
+/**
+ * Models the effect of a commit's mutation on the acceptor's state row. cluster-tests/simulated/paxos-state.test.ts
+ * checks the real mutation.
+ */
 function commit(state: AcceptorState, proposal: Proposal): AcceptorState {
   const { accepted, committed } = state
   return {
@@ -44,7 +48,7 @@ function commit(state: AcceptorState, proposal: Proposal): AcceptorState {
 }
 
 describe("an acceptor", () => {
-  test("promises later ballots only, and the same one again", () => {
+  test("promises only later ballots, or the same one again", () => {
     const first = prepare(NO_STATE, { micros: 5, node: 1 })
     expect(first.answer.promised).toBe(true)
     expect(prepare(first.state, { micros: 4, node: 9 }).answer).toMatchObject({
@@ -57,7 +61,7 @@ describe("an acceptor", () => {
     expect(again.state).toBe(first.state)
   })
 
-  test("accepts what it promised or later, and tells it to the next proposer", () => {
+  test("accepts the promised ballot or a later one, and reports the value to the next proposer", () => {
     const promised = prepare(NO_STATE, { micros: 5, node: 1 }).state
     expect(propose(promised, proposal(4, 1, "old")).answer).toEqual({
       accepted: false,
@@ -70,7 +74,7 @@ describe("an acceptor", () => {
     expect(propose(NO_STATE, proposal(7, 1, "unasked")).answer.accepted).toBe(true)
   })
 
-  test("refuses what it accepted before something later as perhaps accepted, and what it never did as that", () => {
+  test("marks a rejection as superseded only if it may have accepted the proposal earlier", () => {
     const once = propose(NO_STATE, proposal(5, 1, "a")).state
     const promisedLater = prepare(once, { micros: 8, node: 2 }).state
     expect(propose(promisedLater, proposal(5, 1, "a")).answer).toMatchObject({ accepted: true })
@@ -83,7 +87,7 @@ describe("an acceptor", () => {
     })
   })
 
-  test("accepts an offer when it knows just the same, and declines it for good otherwise", () => {
+  test("accepts a fast-path request if its state matches the proposer's, and otherwise rejects it permanently", () => {
     const last = proposal(3, 2, "last")
     const offer: Offer = { proposal: proposal(5, 1, "a"), committed: last.ballot, digest: value("rows") }
     const answerOf = (state: AcceptorState, digest: Buffer | null = offer.digest): ProposeAnswer =>
@@ -133,7 +137,7 @@ describe("a proposer", () => {
     expect(at.prepared(2, free)).toEqual({ kind: "ready" })
   })
 
-  test("finishes what another left accepted", () => {
+  test("finishes a proposal that another proposer left in progress", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "theirs") })
     expect(at.prepared(2, free)).toEqual({
@@ -144,7 +148,7 @@ describe("a proposer", () => {
     expect(at.proposed(3, yes)).toMatchObject({ kind: "finished", proposal: { update: value("theirs") } })
   })
 
-  test("does not finish what is committed or empty, and tells who missed the commit", () => {
+  test("does not finish a committed or empty proposal, and repairs replicas that missed the commit", () => {
     const at = round()
     at.prepared(1, { ...free, accepted: proposal(5, 2, "old"), committed: proposal(6, 2, "new") })
     expect(at.prepared(2, { ...free, committed: proposal(4, 2, "older") })).toEqual({
@@ -160,7 +164,7 @@ describe("a proposer", () => {
     expect(empty.prepared(2, { ...free, accepted: proposal(5, 3, "superseded") })).toEqual({ kind: "ready" })
   })
 
-  test("a refusal by all is contention, by some uncertainty; an empty proposal is never uncertain", () => {
+  test("rejection by all is contention, rejection by some is uncertain, and an empty proposal is never uncertain", () => {
     const refused: ProposeAnswer = { accepted: false, superseded: false, ballot: { micros: 20, node: 3 } }
     const ready = (): ProposerRound => {
       const at = round()
@@ -196,7 +200,7 @@ describe("a proposer", () => {
   })
 })
 
-test("ballots are kept in time UUIDs", () => {
+test("ballots are encoded as time UUIDs", () => {
   fc.assert(
     fc.property(fc.integer({ min: 0, max: 2 ** 52 }), fc.integer({ min: 0, max: 0xffffffff }), (micros, node) => {
       expect(ballotOfUuid(ballotUuid({ micros, node }))).toEqual({ micros, node })
@@ -231,32 +235,32 @@ type Packet =
       readonly answer: ProposeAnswer
     }
 
-/** One proposer's wish to add its name: tried again, under the same name, until it is told something. */
+/** One proposer's attempt to add a name. It is retried under the same name until its outcome is reported. */
 interface Wish {
   readonly name: string
   readonly own: OwnProposals
   round: ProposerRound | null
   proposed: Proposal | null
   offered: OfferRound | null
-  /** The ballot of an offer of which it knew no acceptance. */
+  /** The ballot of a fast-path proposal that no acceptor is known to have accepted. */
   unconfirmed: Ballot | null
 }
 
 interface Contents {
   readonly state: AcceptorState
-  /** Names of commits. */
+  /** The names that have been committed on this node. */
   readonly names: ReadonlySet<string>
 }
 
-/** Three acceptors that keep a set of names each, and three proposers that add to it. */
+/** The model: three acceptors that each keep a set of names, and three proposers that add names to it. */
 class World {
   #micros = 0
   readonly #lastMicros = NODES.map(() => 0)
   #name = 0
-  /** In memory, and what a loss of power leaves of it. */
+  /** Each acceptor's state in memory. `durable` holds the part that survives a power loss. */
   readonly contents: Contents[] = NODES.map(() => ({ state: NO_STATE, names: new Set() }))
   readonly durable: Contents[] = [...this.contents]
-  /** What had been read when a value was proposed first. */
+  /** For each value, the names that its proposer had read when it first proposed it. */
   readonly read = new Map<string, ReadonlySet<string>>()
   readonly wishes: Wish[] = NODES.map(() => this.#wish())
   packets: Packet[] = []
@@ -276,7 +280,7 @@ class World {
     }
   }
 
-  /** Tries once more, or begins a new wish. */
+  /** Retries the proposer's current attempt, or gives it up and begins a new one. */
   begin(proposer: number, givesUp: boolean, offers: boolean, ties: boolean): void {
     const old = this.wishes[proposer] as Wish
     const open = old.offered ?? old.round
@@ -317,14 +321,14 @@ class World {
     for (const to of waiting) this.packets.push({ kind: "prepare", to, proposer, ballot })
   }
 
-  /** Whoever has not answered the proposal. */
+  /** Resends the current proposal to the acceptors that have not responded. */
   askAgain(proposer: number): void {
     const { round, proposed } = this.wishes[proposer] as Wish
     if (round !== null && proposed !== null)
       for (const to of round.waiting) this.packets.push({ kind: "propose", to, proposer, proposal: proposed })
   }
 
-  /** Null: nobody knows. */
+  /** Records the outcome of the proposer's attempt, where null means unknown, and begins a new attempt. */
   #tell(proposer: number, outcome: Set<string> | null): void {
     if (outcome === null) this.unknown++
     else outcome.add((this.wishes[proposer] as Wish).name)
@@ -335,7 +339,7 @@ class World {
     this.contents[node] = this.durable[node] as Contents
   }
 
-  /** No answer leaves before everything is on the disk. */
+  /** Makes the node's whole state durable. An acceptor does this before it responds. */
   #sync(node: number, state: AcceptorState): void {
     const { names } = this.contents[node] as Contents
     this.contents[node] = { state, names }
@@ -393,7 +397,7 @@ class World {
           unconfirmed !== null &&
           [round.committed, round.unfinished].some((told) => told?.lineage.includes(unconfirmed.micros))
         if (fate === "overtaken" && isNamed) return this.#tell(packet.to, null)
-        // Lineages are longer than these histories: whoever else asks is always told.
+        // Lineages are longer than these histories, so in every other case the proposer can determine its outcome.
         expect(fate).not.toBe("overtaken")
         if (fate !== "not decided") this.#tell(packet.to, this.applied)
         else this.#run(packet.to, effect)
@@ -401,7 +405,7 @@ class World {
     }
   }
 
-  /** In memory only: an acknowledgement of an ordinary write need not wait for the disk. */
+  /** Commits in memory only: like an ordinary write, a commit is acknowledged without waiting for a sync. */
   #commit(node: number, given: Proposal): void {
     const { state, names } = this.contents[node] as Contents
     this.contents[node] = { state: commit(state, given), names: new Set([...names, nameOf(given)]) }
@@ -474,13 +478,15 @@ function digestOf({ names }: Contents): Buffer {
   return value([...names].toSorted().join())
 }
 
-/** Behind the name stands the first ballot, as in the timestamps of a real update. */
+/**
+ * Extracts the name from a value "name@micros". The suffix is the first ballot, like the timestamps of a real update.
+ */
 function nameOf({ update }: Proposal): string {
   return update.toString().split("@")[0] as string
 }
 
 test.each([false, true])(
-  "laws 1 and 2: lost, repeated and reordered messages; with offers, and ballots of one microsecond: %s",
+  "laws 1 and 2 hold with lost, repeated and reordered messages (fast path and tied ballots: %s)",
   (offers) => {
     const told = { decisions: 0, applied: 0, notApplied: 0, unknown: 0 }
     fc.assert(
@@ -496,7 +502,7 @@ test.each([false, true])(
             else {
               const at = index % world.packets.length
               const packet = world.packets[at] as Packet
-              // One in ten is lost, one in ten stays in the bag.
+              // About one message in ten is lost, and one in ten stays queued to be delivered again.
               if (choice >= 18) world.packets.splice(at, 1)
               if (choice < 90) world.deliver(packet)
             }

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { RecentBallots } from "./recent-ballots.ts"
 
-test("unused are ballots that were promised lately and under which nothing was accepted", async () => {
+test("a ballot is unused if it was promised recently and nothing was accepted under it", async () => {
   const simulation = createSimulation(1)
   const recent = new RecentBallots(simulation.clock)
   const [one, two, never] = [

@@ -1,4 +1,4 @@
-// Reads for copies leave the node to those who are in a hurry, and send no more than is allowed.
+// Streaming reads yield to client requests and stay within the throughput limit.
 import { expect, test } from "vitest"
 import type { Clock, Timer } from "../../runtime/clock.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -11,12 +11,12 @@ const READ_MS = 10
 class BulkBench {
   /** When each read was served. */
   readonly servedMs: number[] = []
-  /** What others ask of this node for each millisecond. */
+  /** The number of other requests that this node serves per millisecond. */
   perMs = 0
-  /** A read ends with it; absent: at once. */
+  /** A read finishes when this promise resolves, or immediately if it is undefined. */
   disk: Promise<void> | undefined
   #nowMs = 0
-  /** What they ask for is done when the event loop is free. */
+  /** The count of other requests served. It advances only while the event loop is free. */
   #done = 0
   #due: { readonly atMs: number; readonly fn: () => void }[] = []
   readonly #turns: BulkTurns
@@ -64,18 +64,18 @@ class BulkBench {
   }
 }
 
-test("one follows the other while nobody else asks for anything", () => {
+test("streaming reads run back to back while there are no other requests", () => {
   expect(new BulkBench().serve(4)).toEqual([0, 10, 20, 30])
 })
 
-test("they have a twentieth of the time when others do", () => {
+test("streaming reads get a twentieth of the time while there are other requests", () => {
   const bench = new BulkBench()
   bench.perMs = 1
-  // That there are others is known from the second one on.
+  // The throttle notices the other requests only from the second read on.
   expect(bench.serve(5)).toEqual([0, 10, 210, 410, 610])
 })
 
-test("a few requests a second are noticed, too", () => {
+test("a low rate of other requests is noticed too", () => {
   const bench = new BulkBench()
   bench.perMs = 0.05
   const served = bench.serve(30)
@@ -83,7 +83,7 @@ test("a few requests a second are noticed, too", () => {
   expect(served.slice(21, 24)).toEqual([400, 600, 800])
 })
 
-test("one that waits for the disk keeps its turn", async () => {
+test("a read that waits for the disk blocks the next one", async () => {
   const bench = new BulkBench()
   bench.disk = Promise.resolve()
   expect(bench.serve(3)).toEqual([0])
@@ -91,10 +91,10 @@ test("one that waits for the disk keeps its turn", async () => {
   expect(bench.serve(0)).toEqual([0, 10])
 })
 
-test("they send no more than is allowed", () => {
+test("streaming reads stay within the throughput limit", () => {
   expect(new BulkBench(10_000).serve(4)).toEqual([0, 110, 220, 330])
 })
 
-test("one that nobody waits for any more costs nothing", () => {
+test("a read whose requester has timed out is skipped", () => {
   expect(new BulkBench(10_000).serve(4, 100)).toEqual([0])
 })

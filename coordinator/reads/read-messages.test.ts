@@ -1,4 +1,4 @@
-// The payloads of read messages: commands go there and back, responses replay as they were written.
+// Tests the payloads of read messages: commands survive a round trip, and responses replay as they were written.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { ByteReader, ByteWriter, CorruptionError } from "../../data/bytes.ts"
@@ -45,7 +45,7 @@ function encoded(given: ReadCommand, epoch: number): Buffer {
 }
 
 describe("read commands", () => {
-  test("come back as they were", () => {
+  test("survive a round trip", () => {
     fc.assert(
       fc.property(command, fc.integer({ min: 0, max: 2 ** 32 - 1 }), (given, epoch) => {
         const reader = new ByteReader(encoded(given, epoch))
@@ -54,7 +54,7 @@ describe("read commands", () => {
       }),
     )
   })
-  test("cut off anywhere they are corrupt, never something else", () => {
+  test("are rejected as corrupt when truncated anywhere", () => {
     fc.assert(
       fc.property(command, fc.nat(), (given, cut) => {
         const whole = encoded(given, 1)
@@ -149,7 +149,7 @@ describe("read responses", () => {
     expect(replayResponse(response(), sink)).toBe(false)
     expect(sink.calls).toHaveLength(3)
   })
-  test("cut off within an entry they are corrupt", () => {
+  test("are rejected as corrupt when truncated within an entry", () => {
     const whole = response()
     let corrupt = 0
     for (let cut = 1; cut < whole.length; cut++) {
@@ -170,7 +170,7 @@ describe("digests", () => {
   test("of tables cover every byte", () => {
     expect(digestResponse(response(), TABLE)).toEqual(md5(response()))
   })
-  test("do not tell equal clusterings apart, nor the bounds of deletions", () => {
+  test("are equal for equal clusterings in different encodings, in rows and in range tombstone bounds", () => {
     const table = resolveTable(baseDescriptor("decimal"))
     const digest = (text: string, scale: number): string => {
       const clustering = encodeClustering([DECIMAL.encode({ unscaled: BigInt(text), scale })])
@@ -191,7 +191,7 @@ describe("digests", () => {
     expect(digest("150", 2)).toBe(digest("15", 1))
     expect(digest("151", 2)).not.toBe(digest("15", 1))
   })
-  test("of views leave out what nobody sees", () => {
+  test("of views leave out invisible entries", () => {
     const visible = new ResponseWriter()
     visible.partition({ high: 3, low: 4 }, Buffer.from("b"), null)
     visible.row(rowOf(3), 0, rowOf(3).length, true)

@@ -1,4 +1,5 @@
-// Reads of one chunk from the network that take long: the rest waits for the next turn of the event loop, in order.
+// When the reads that arrive in one network chunk take long, the remaining ones wait, in order, for the next event loop
+// iteration.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import type { Clock } from "../../runtime/clock.ts"
@@ -32,7 +33,7 @@ class TurnsBench {
     })
   }
 
-  /** All of them lie in the same memory, which is used again. */
+  /** Delivers `count` reads. All use the same buffer, which is overwritten afterwards, as the network does. */
   receive(first: number, count: number, patienceMs = 0): void {
     const bytes = Buffer.alloc(1)
     for (let index = 0; index < count; index++) {
@@ -55,7 +56,7 @@ class TurnsBench {
   }
 }
 
-test("a turn ends when its reads took long, and nothing overtakes what waits", () => {
+test("slow reads end the event loop iteration, and new reads do not overtake queued ones", () => {
   const bench = new TurnsBench()
   bench.receive(0, 7)
   expect(bench.served).toEqual([0, 1, 2])
@@ -70,7 +71,7 @@ test("a turn ends when its reads took long, and nothing overtakes what waits", (
   expect(bench.served.length).toBe(9)
 })
 
-test("what nobody waits for any more is dropped when its turn comes", () => {
+test("a queued read whose requester has timed out is dropped", () => {
   const bench = new TurnsBench()
   bench.receive(0, 8, 10)
   bench.readMs = 11
@@ -80,7 +81,7 @@ test("what nobody waits for any more is dropped when its turn comes", () => {
   expect(bench.waiting.count).toBe(0)
 })
 
-test("so many wait, and the next ones are refused", () => {
+test("reads are rejected when the queue is full", () => {
   const bench = new TurnsBench(8 * 1100)
   bench.receive(0, 10)
   expect(bench.refused).toEqual([8, 9])

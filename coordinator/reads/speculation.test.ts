@@ -17,10 +17,10 @@ test.each([
   expect(speculativeDelayMs(option, 100)).toBeCloseTo(delayMs)
 })
 
-test("a replica that answers at once is given a few milliseconds all the same", () => {
+test("the delay is at least a few milliseconds, even for a very fast replica", () => {
   expect(speculativeDelayMs("99p", 0.1)).toBe(4)
 })
 
-test("delays are rounded up to few different ones", () => {
+test("delays are rounded up to a few distinct values", () => {
   expect([0, 1, 3, 4, 5, 100].map(roundedDelayMs)).toEqual([1, 1, 4, 4, 8, 128])
 })

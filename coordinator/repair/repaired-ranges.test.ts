@@ -11,8 +11,8 @@ function range(start: number, end: number): TokenRange {
   return { start: token(start), end: token(end) }
 }
 
-describe("what was repaired when", () => {
-  test("is known as the oldest repair of any part", () => {
+describe("the repair time of a range", () => {
+  test("is the oldest repair time of any part of it", () => {
     const repaired = new RepairedRanges()
     expect(repaired.oldest(range(0, 10))).toBe(0)
     repaired.add(range(0, 10), 100)
@@ -24,7 +24,7 @@ describe("what was repaired when", () => {
     expect([repaired.oldest(range(5, 10)), repaired.oldest(range(10, 15))]).toEqual([150, 200])
     expect(new RepairedRanges(repaired.parts).parts).toEqual(repaired.parts)
   })
-  test("never says later than it was, however many parts there are", () => {
+  test("is never later than the true time, however many parts there are", () => {
     const adds = fc.array(fc.tuple(fc.nat(400), fc.integer({ min: 1, max: 80 }), fc.integer({ min: 1, max: 1000 })), {
       maxLength: 30,
     })

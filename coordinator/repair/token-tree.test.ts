@@ -18,7 +18,7 @@ function leaf(index: number, text: string, rows = 1): LeafDigest {
 }
 
 describe("a range that is split", () => {
-  test("is covered by its parts, each of them once", () => {
+  test("is covered exactly once by its parts", () => {
     const anyToken = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n })
     fc.assert(
       fc.property(anyToken, anyToken, fc.integer({ min: 1, max: 300 }), (a, b, parts) => {
@@ -43,7 +43,7 @@ describe("a range that is split", () => {
   })
 })
 
-test("leaves differ when a digest does, and when a replica has nothing there", () => {
+test("a leaf differs when its digests differ or one replica has no data in it", () => {
   const leaves = splitRange(range(0, 40), 4)
   const found = differences(leaves, [
     [leaf(0, "a"), leaf(1, "b", 5), leaf(3, "d")],
@@ -56,7 +56,7 @@ test("leaves differ when a digest does, and when a replica has nothing there", (
   expect(differences(leaves, [[], []])).toEqual([])
 })
 
-test("neighbours are joined as long as they are few rows", () => {
+test("adjacent ranges are joined up to a row limit", () => {
   const part = (start: number, end: number, rows: number) => ({ range: range(start, end), rows, bytes: rows })
   expect(joinNeighbours([part(0, 1, 3), part(1, 2, 4), part(2, 3, 4), part(5, 6, 1)], 8)).toEqual([
     part(0, 2, 7),

@@ -29,14 +29,14 @@ test("law: percentiles are those of the sorted values, to within a sixteenth", (
   )
 })
 
-test("one value many times, fractions, values beyond all buckets", () => {
+test("repeated values, fractional values, and values beyond the last bucket", () => {
   const histogram = new LatencyHistogram()
   histogram.record(3.9, 99)
   histogram.record(1e12, 1)
   expect(histogram.distribution()).toMatchObject({ count: 100, median: 3, percentile99: 3, max: 0x7fffffff })
 })
 
-test("old values are forgotten after two windows, but counted", () => {
+test("values leave the percentiles after two windows, but stay in the count", () => {
   const histogram = new LatencyHistogram()
   histogram.record(1000, 1)
   histogram.tick(300)
@@ -48,7 +48,7 @@ test("old values are forgotten after two windows, but counted", () => {
   expect(histogram.distribution()).toMatchObject({ count: 2, median: 0, percentile99: 0, max: 0 })
 })
 
-test("the rate is of about the last minute", () => {
+test("the rate is an average over about the last minute", () => {
   const histogram = new LatencyHistogram()
   for (let seconds = 0; seconds < 600; seconds += 5) {
     histogram.record(1, 50)

@@ -17,7 +17,7 @@ function setUp(): { simulation: ReturnType<typeof createSimulation>; table: Requ
 }
 
 describe("requests in flight", () => {
-  test("are found by number until they are removed, and numbers are not used again", () => {
+  test("are found by id until they are removed, and ids are not reused", () => {
     const { table } = setUp()
     const seen = new Set<number>()
     for (let round = 0; round < 5000; round++) {
@@ -37,13 +37,13 @@ describe("requests in flight", () => {
     const ids = requests.map((request) => table.add(request, 1000))
     expect(table.size).toBe(5000)
     ids.forEach((id, index) => expect(table.get(id)).toBe(requests[index]))
-    // Every other one goes; new ones fill slots without disturbing the rest.
+    // Remove every second request. New ones then fill the free slots without disturbing the others.
     requests.forEach((request, index) => index % 2 === 0 && table.remove(request))
     for (let index = 0; index < 2000; index++) table.add(new Request(), 1000)
     ids.forEach((id, index) => expect(table.get(id)).toBe(index % 2 === 0 ? null : requests[index]))
   })
 
-  test("expire at their deadline and no earlier, each timeout in its own order", async () => {
+  test("expire at their deadline and no earlier, also with different timeouts", async () => {
     const { simulation, table } = setUp()
     const [late, early] = [new Request(), new Request()]
     table.add(late, 5000)
@@ -56,7 +56,7 @@ describe("requests in flight", () => {
     expect([late.expired, early.expired, table.size]).toEqual([1, 1, 0])
   })
 
-  test("that are done do not expire, and the timer goes on to those that are not", async () => {
+  test("do not expire once removed, and later ones still do", async () => {
     const { simulation, table } = setUp()
     const [done, open] = [new Request(), new Request()]
     table.add(done, 2000)

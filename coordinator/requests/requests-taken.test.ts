@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { RequestsTaken } from "./requests-taken.ts"
 
-test("a request is taken once within ten seconds, and forgotten after twenty", async () => {
+test("a duplicate is detected for at least ten seconds, and the request is forgotten after twenty", async () => {
   const simulation = createSimulation(1)
   const taken = new RequestsTaken(simulation.clock)
   for (let second = 0; second < 50; second++) {

@@ -5,7 +5,7 @@ import { TimeUuids } from "./time-uuids.ts"
 import { WriteTimestamps } from "./write-timestamps.ts"
 import { toNumber } from "../../data/timestamp.ts"
 
-test("time UUIDs are version 1, of now, and all different while the clock stands still", () => {
+test("time UUIDs are version 1, carry the current time, and are unique while the clock stands still", () => {
   const { clock, random } = createSimulation(1)
   const uuids = new TimeUuids(clock, random)
   const made = Array.from({ length: 100 }, () => uuids.next())
@@ -16,7 +16,7 @@ test("time UUIDs are version 1, of now, and all different while the clock stands
   }
 })
 
-test("time UUIDs follow a corrected clock, and differ when a time comes again", () => {
+test("time UUIDs follow a corrected clock, and stay unique when a time repeats", () => {
   const start = 1_735_689_600_000_000
   let nowMicros = start
   const uuids = new TimeUuids({ nowMicros: () => nowMicros } as never, createSimulation(1).random)

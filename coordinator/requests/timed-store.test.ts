@@ -10,7 +10,7 @@ const POSITION = { segment: 1, offset: 0 }
 const NO_SINK: RowSink = { partition() {}, rangeTombstone() {}, row: () => true, partitionEnd() {} }
 const BYTES = Buffer.alloc(0)
 
-/** A store and a clock of which every operation takes 3 ms. */
+/** Wraps a fake store in which every operation takes 3 ms. */
 function slow(over: Partial<LocalStore>): TimedStore {
   let nowMs = 0
   const clock = { monotonicMs: () => nowMs } as Clock
@@ -46,7 +46,7 @@ test("every write counts for each of its tables, one in sixteen is timed", () =>
   expect(store.of(9)).toBeNull()
 })
 
-test("what failed does not count; a promise counts when it has resolved", async () => {
+test("a failed write is not counted, and an asynchronous one is counted when it resolves", async () => {
   let fail = true
   const waiting = Promise.withResolvers<typeof POSITION>()
   const store = slow({
@@ -65,7 +65,7 @@ test("what failed does not count; a promise counts when it has resolved", async 
   expect(store.of(5)?.latencies[OPERATION.write].count).toBe(1)
 })
 
-test("the first read of 64 goes the long way and has its rows counted", () => {
+test("the first of every 64 reads skips the direct path, so that its rows can be counted", () => {
   const store = slow({
     read: (_command, sink) => {
       sink.partition({ high: 0, low: 0 }, BYTES, null)
@@ -86,7 +86,7 @@ test("the first read of 64 goes the long way and has its rows counted", () => {
   expect(store.of(7)?.tombstones.distribution()).toMatchObject({ count: 3, max: 1 })
 })
 
-test("scans are none of the reads, and dropped tables are forgotten", () => {
+test("scans are counted separately from reads, and dropped tables are forgotten", () => {
   const store = slow({})
   void store.read(command("range"), NO_SINK)
   expect(store.of(7)?.latencies.map(({ count }) => count)).toEqual([0, 1, 0])

@@ -10,7 +10,7 @@ function request(verb: number, size: number, patienceMs = 2000): Message {
   return { from: 2, verb, flags: 0, requestId: 1, epoch: 1, patienceMs, bytes: Buffer.alloc(size), at: 14, trace: null }
 }
 
-test("reads may take half of the room, writes all of it, each with a kilobyte beside its message", () => {
+test("reads may use half of the memory and writes all of it, each charged an extra kilobyte", () => {
   const all = new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() }), 10_000)
   const refused = expect.objectContaining({ code: FAILURE.overloaded })
   const begun = [0, 1, 2].map(() => all.begin(request(VERB.read, 976)))
@@ -27,7 +27,7 @@ test("reads may take half of the room, writes all of it, each with a kilobyte be
   expect([all.bytes, all.count]).toEqual([0, 0])
 })
 
-test("what has waited longer than its sender is late, and counted; without patience nothing is", async () => {
+test("a request that outwaits its sender's timeout is counted as expired; one without a timeout never expires", async () => {
   const clock = new SimulatedClock({ scheduler: new Scheduler() })
   const all = new WaitingRequests(clock)
   const [short, long, endless] = [1000, 3000, 0].map((patienceMs) => all.begin(request(VERB.hint, 100, patienceMs)))
@@ -37,7 +37,7 @@ test("what has waited longer than its sender is late, and counted; without patie
   expect(all.droppedOf(2)).toEqual({ expired: 1, expiredBytes: 100, refused: 0 })
 })
 
-test("a node that has taken all the room does not shut another out", () => {
+test("a node that has used all the memory does not lock out another", () => {
   const all = new WaitingRequests(new SimulatedClock({ scheduler: new Scheduler() }), 128_000)
   const other = { ...request(VERB.read, 976), from: 3 }
   all.begin(request(VERB.write, 128_000))

@@ -9,7 +9,7 @@ function statement(text: string, tokenCount = 1): Prepared {
   return { text, tokenCount, resultMetadata: { columns: [], id: Buffer.from(text) } } as unknown as Prepared
 }
 
-test("holds as many as it may, and drops those that were not used", () => {
+test("holds at most its capacity, and evicts unused statements", () => {
   const cache = new PreparedCache(3, NO_LIMIT)
   for (const name of ["a", "b", "c"]) cache.set(name, statement(name))
   expect(cache.get("a")?.prepared.text).toBe("a")
@@ -18,7 +18,7 @@ test("holds as many as it may, and drops those that were not used", () => {
   expect(cache.size).toBe(3)
 })
 
-test("is bounded when everything is used", () => {
+test("stays bounded when every statement is in use", () => {
   const cache = new PreparedCache(3, NO_LIMIT)
   for (let index = 0; index < 100; index++) {
     cache.set(String(index), statement(String(index)))
@@ -27,20 +27,20 @@ test("is bounded when everything is used", () => {
   }
 })
 
-test("a statement compiled anew takes the place of the old one", () => {
+test("a recompiled statement replaces the old one", () => {
   const cache = new PreparedCache(3, NO_LIMIT)
   const entry = cache.set("a", statement("old"))
   expect(cache.set("a", statement("new"))).toBe(entry)
   expect([entry.prepared.text, entry.resultMetadataId, cache.size]).toEqual(["new", "new", 1])
 })
 
-test("holds no more bytes than it may, whoever gives them back", () => {
+test("stays within its byte limit across evictions, replacements and deletions", () => {
   const size = sizeOf(statement("0", 1000))
   const cache = new PreparedCache(1000, size * 4)
   for (let round = 0; round < 3; round++) {
     for (let index = 0; index < 10; index++) cache.set(String(index), statement(String(index), 1000))
     expect(cache.size).toBe(4)
-    // One that is compiled anew may have grown: the next one makes room.
+    // A recompiled statement may have grown. The next insertion evicts enough to make up for it.
     cache.set("9", statement("9", 3000))
     cache.set("x", statement("x", 1000))
     expect(cache.size).toBeLessThan(4)

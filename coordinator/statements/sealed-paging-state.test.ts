@@ -1,7 +1,10 @@
 import { expect, test } from "vitest"
 import { isSealed, unseal } from "./sealed-paging-state.ts"
 
-/** "position" under the secret "secret", with a salt of sevens. Clients keep such states across upgrades. */
+/**
+ * The text "position", sealed with the secret "secret" and a salt of sevens. Clients keep paging states across
+ * upgrades, so this must stay readable.
+ */
 const SEALED = Buffer.from(
   [
     "gAcHBwcHBwcHBwcHBwcHBwclg9FC03cV/twMnxtZdlkGTrnmXMLyfVuLGq5kMU51RMzGt7SnNz7q8TRQVDQTB5v6SvQxCmTwUPmS",
@@ -18,7 +21,7 @@ test("a stored state opens with its secret only", () => {
   expect(() => unseal(SEALED, "another")).toThrow("Invalid value for the paging state")
 })
 
-test("a state that is cut or changed anywhere after its version is refused", () => {
+test("a state that is truncated or changed anywhere after its version is rejected", () => {
   for (let at = 1; at < SEALED.length; at++) {
     const changed = Buffer.from(SEALED).fill(SEALED[at]! ^ 1, at, at + 1)
     for (const state of [changed, SEALED.subarray(0, at)]) {

@@ -40,7 +40,7 @@ class Setting {
   readonly store = new FakeStore()
   readonly metadata = new TestMetadata()
   readonly sent: number[] = []
-  /** In order: what happened to log segments. */
+  /** The calls that affected commit log segments, in order. */
   readonly holds: string[] = []
   readonly manager: ViewManager
   #subscribers: ((next: Snapshot, previous: Snapshot) => void)[] = []
@@ -100,7 +100,7 @@ class Setting {
   }
 }
 
-test("what is found in the log waits until the store is open; its segments are held before the store may let them go", async () => {
+test("replayed obligations wait until the store is open, and their segments are held before the store may release them", async () => {
   const setting = new Setting()
   setting.manager.obligation(obligation("x"), { segment: 4, offset: 1 })
   setting.manager.obligation(obligation("y"), { segment: 5, offset: 1 })
@@ -115,7 +115,7 @@ test("what is found in the log waits until the store is open; its segments are h
   expect(setting.manager.pending).toBe(2)
 })
 
-test("more than there is room for is not kept, only its segments, which are held too and read later", async () => {
+test("replayed obligations over the memory limit are not kept, but their segments are held and reread later", async () => {
   const setting = new Setting(1)
   const read: number[] = []
   setting.store.obligationsIn = (segment, visit) => {
@@ -143,13 +143,13 @@ test("more than there is room for is not kept, only its segments, which are held
   expect([read, setting.manager.pending]).toEqual([[4, 5], 0])
 })
 
-test("with nothing in the log the store is told all the same", () => {
+test("the store is notified even when the commit log has no obligations", () => {
   const setting = new Setting()
   setting.manager.start()
   expect(setting.holds).toEqual(["taken"])
 })
 
-test("a dropped view is owed nothing as soon as the drop is known; a stopped manager hears of nothing", async () => {
+test("dropping a view ends its obligations immediately; a stopped manager unsubscribes", async () => {
   const setting = new Setting()
   setting.manager.start()
   setting.manager.obligation(obligation("x"), setting.store.append())

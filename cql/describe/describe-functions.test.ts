@@ -1,4 +1,5 @@
-// DESCRIBE of functions, aggregates and whatever else is not in the law of describe.test.ts: run again, it makes the same.
+// Tests DESCRIBE of functions, aggregates and other objects that the property test in describe.test.ts does not cover.
+// Executing the output must recreate the same schema.
 import { beforeEach, describe, expect, test } from "vitest"
 import { loadJavaParser } from "../../runtime/real/java-parser.ts"
 import { loadQuickJs } from "../../runtime/real/quickjs-module.ts"
@@ -86,9 +87,9 @@ beforeEach(() => {
   sandbox.run("CREATE MATERIALIZED VIEW m AS SELECT * FROM t WHERE k IN (1, 2) AND c IS NOT NULL PRIMARY KEY (c, k)")
 })
 
-test("run again, the output makes the same output, and the same functions", () => {
+test("executing the output gives the same output and the same functions", () => {
   const again = newSandbox()
-  // Each row is a statement or several, of which only bodies of functions have semicolons inside.
+  // A row holds one or more statements. Only function bodies contain semicolons of their own.
   for (const text of texts(sandbox))
     for (const one of text.startsWith("CREATE FUNCTION") ? [text] : text.split(/;\n/)) again.run(one.replace(/;$/, ""))
   expect(texts(again)).toEqual(texts(sandbox))
@@ -119,10 +120,10 @@ test("types first, then functions, aggregates, tables; sorted", () => {
   )
 })
 
-describe("switched off", () => {
+describe("with user-defined functions disabled", () => {
   const DISABLED =
     "User-defined functions are disabled in cassandra.yaml - set user_defined_functions_enabled=true to enable"
-  test("functions cannot be made, but dropped", () => {
+  test("functions cannot be created, but can be dropped", () => {
     sandbox.functions = { nowMicros: () => 0, randomBytes: (count) => Buffer.alloc(count) }
     expect(() =>
       sandbox.run("CREATE FUNCTION f () CALLED ON NULL INPUT RETURNS int LANGUAGE javascript AS 'return 1'"),
@@ -137,7 +138,7 @@ describe("switched off", () => {
   })
 })
 
-test("a changed type reaches the functions and aggregates that take it", () => {
+test("altering a type updates the functions and aggregates that use it", () => {
   sandbox.run("ALTER TYPE u ADD z int")
   const keyspace = sandbox.descriptor.keyspaces[0]
   const quoted = keyspace?.functions?.find(({ name }) => name === "Quoted")

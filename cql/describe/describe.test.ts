@@ -110,7 +110,7 @@ test("the text of a schema", async () => {
   expect(statements(describe(replay(statements(answer)), "DESCRIBE SCHEMA"))).toBe(statements(answer))
 })
 
-test("WITH INTERNALS gives ids and the history of columns, and runs again", () => {
+test("WITH INTERNALS includes ids and dropped columns, and can be executed", () => {
   const sandbox = example()
   sandbox.run("ALTER TABLE wide ADD gone int")
   sandbox.run("DROP MATERIALIZED VIEW by_value")
@@ -172,7 +172,7 @@ test.each<[string, string | null, string]>([
   expect(() => describe(example(), text, keyspace)).toThrow(message)
 })
 
-test("CLUSTER says who owns what only where a user's keyspace is in use", () => {
+test("CLUSTER shows range ownership only when a user keyspace is in use", () => {
   const sandbox = example()
   expect(describe(sandbox, "DESCRIBE CLUSTER")).toMatchObject({
     columns: ["cluster", "partitioner", "snitch"],
@@ -188,7 +188,7 @@ test("CLUSTER says who owns what only where a user's keyspace is in use", () => 
   expect(describe(sandbox, "DESCRIBE CLUSTER", "system_auth").columns).toHaveLength(3)
 })
 
-test("pages put together are the whole, and a schema change between them is noticed", () => {
+test("the pages add up to the whole result, and a schema change between pages is detected", () => {
   const sandbox = example()
   const whole = describe(sandbox, "DESCRIBE KEYSPACE ks").rows
   for (let pageSize = 1; pageSize <= whole.length + 1; pageSize++) {
@@ -248,7 +248,7 @@ const table = fc.record({
   options: fc.uniqueArray(option, { maxLength: 4, selector: (text) => text.split(" ")[0] }),
 })
 
-test("law: the output of DESCRIBE, run again, makes a schema with the same output", () => {
+test("law: executing the output of DESCRIBE creates a schema with the same output", () => {
   fc.assert(
     fc.property(table, ({ keys, partitionKeys, others, descending, options }) => {
       const partition = keys.slice(0, partitionKeys).map(([name]) => name)

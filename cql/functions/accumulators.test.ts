@@ -20,7 +20,7 @@ const CASES: [string, () => Accumulator, fc.Arbitrary<Uint8Array>][] = [
 ]
 
 test.each(CASES)(
-  "%s is the same in any order, in parts that were sent, and with a part taken out",
+  "%s gives the same result in any order, from serialized parts, and after subtracting a part",
   (_name, make, value) => {
     const of = (values: readonly (Uint8Array | null)[]): Accumulator => {
       const state = make()

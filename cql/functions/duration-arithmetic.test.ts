@@ -2,7 +2,7 @@ import fc from "fast-check"
 import { expect, test } from "vitest"
 import { addDuration, floorTime } from "./duration-arithmetic.ts"
 
-test("the floor by months and days is the last multiple that is not later, however many there are", () => {
+test("flooring by months and days gives the last multiple that is not later, however large the multiple", () => {
   const between = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max })
   fc.assert(
     fc.property(between(1, 3), between(1, 40), between(1, 500_000_000), (months, days, count) => {

@@ -1,5 +1,5 @@
-// Law: a function, a cast or an operator answers any value of its types with a value of its result's type, or refuses it
-// with a RequestError. Anything else would end the node, for clients may send any bytes that a type allows.
+// Law: for any valid input, a function, cast or operator either returns a valid value of its result type or throws a
+// RequestError. Clients may send any bytes that a type allows, so any other outcome is a bug that a client can trigger.
 import { Buffer } from "node:buffer"
 import { expect, test } from "vitest"
 import type { CqlType, NativeTypeName } from "../../data/cql-type.ts"
@@ -92,7 +92,7 @@ const valid = new Map(
 )
 const context = { nowMicros: () => 1_700_000_000_000_000, randomBytes: (count: number) => Buffer.alloc(count, 0xff) }
 
-/** Runs it; says what went wrong, or null. */
+/** Calls `run`. Returns a description of how it broke the law, or null. */
 function problem(what: string, type: CqlType, run: () => Uint8Array | null): string | null {
   try {
     const result = run()
@@ -119,7 +119,7 @@ function ofFunction(candidate: CqlFunction): (string | null)[] {
         candidate.execute(row, context),
       ),
     )
-  // Each value alone, and all together one after the other.
+  // Aggregate each value alone, and then all values together.
   const state = candidate.newState()
   const of = (some: readonly Buffer[][]): string | null =>
     problem(`${name} of ${some.length} values`, candidate.returnType, () => {
@@ -141,7 +141,8 @@ test.each<[string, [string, readonly Overload[]][]]>([
 ])("functions: %s", (_name, overloads) => {
   const all = named(overloads)
   expect(all.length).toBeGreaterThan(5)
-  // Of times that a timeuuid cannot hold these give Cassandra's bytes, which are of another version.
+  // For times outside the range of a timeuuid, these functions return the same bytes as Cassandra, which have another
+  // UUID version.
   const isBeyond = (text: string): boolean => /^(?:min|max)_?timeuuid\(.*Invalid version/.test(text)
   expect(all.flatMap(ofFunction).filter((text) => text !== null && !isBeyond(text))).toEqual([])
 })
@@ -188,7 +189,7 @@ test("operators", () => {
   expect(problems.filter((text) => text !== null)).toEqual([])
 })
 
-test("points in time moved by durations", () => {
+test("timestamps and dates plus or minus durations", () => {
   const problems: (string | null)[] = []
   for (const type of ["timestamp", "date"] as const) {
     for (const operator of ["+", "-"] as const) {

@@ -26,7 +26,7 @@ test("a timeuuid's time is exact, also where 60 bits do not fit a double", () =>
   for (const ms of [-12_219_292_800_000, -1, 0, 1, 1_700_000_000_123, 103_072_857_660_683]) {
     const uuid = Buffer.alloc(16)
     writeTimeUuidTime(uuid, 0, ms, 9_999)
-    // Parts of a millisecond are cut towards 1970.
+    // Fractions of a millisecond are truncated towards 1970.
     expect(timeUuidMs(uuid)).toBe(ms < 0 ? ms + 1 : ms)
     const steps =
       (BigInt(uuid.readUInt16BE(6) & 0xfff) << 48n) |
@@ -54,7 +54,7 @@ test("conversions agree with the documented values", () => {
   expect(call("max_timeuuid", ["timestamp"], encodeMs(ms))?.subarray(8).toString("hex")).toBe("7f7f7f7f7f7f7f7f")
 })
 
-test("calls that fit no function are refused in Cassandra's words", () => {
+test("calls that match no signature are rejected with Cassandra's messages", () => {
   expect(resolveFunction({ keyspace: null, name: "nosuch" }, [], site)).toBe(null)
   expect(() => call("todate", ["int"])).toThrow(
     "Invalid call to function todate, none of its type signatures match (known type signatures: system.todate : (timestamp) -> date, system.todate : (timeuuid) -> date)",

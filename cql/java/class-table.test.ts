@@ -1,11 +1,11 @@
 import { expect, test } from "vitest"
 import { classes } from "./values.ts"
 
-test("what a member's template gives stands by itself, whatever it is put between", () => {
+test("every member's template is a self-contained expression that is safe next to any operator", () => {
   const wrong: string[] = []
   for (const name of classes().subclassesOf("java.lang.Object")) {
     for (const member of classes().find(name)?.members ?? []) {
-      // Without texts and what is in brackets of any kind, an operator has spaces around it.
+      // Strip string literals and everything in brackets. Any remaining space indicates a top-level operator.
       let bare = member.template.replaceAll(/"(?:\\.|[^"\\])*"|'[^']*'/g, "text").replace(/^(?:new|-)\s?/, "")
       for (let before = ""; before !== bare;) [before, bare] = [bare, bare.replaceAll(/\([^()]*\)|\[[^[\]]*\]/g, "")]
       if (/\s/.test(bare)) wrong.push(`${name}.${member.name}: ${member.template}`)

@@ -1,5 +1,5 @@
-// Functions in Java where no Cassandra is asked: what is refused, and the sandbox's limits. What they compute is in the golden
-// file java-functions.txt.
+// Tests the parts of Java functions that are not compared with Cassandra: rejected constructs and the sandbox's limits.
+// The golden file java-functions.txt covers what functions compute.
 import { describe, expect, test } from "vitest"
 import { parseType } from "../../data/types/type-name.ts"
 import { encodeValue } from "../../data/types/type-operations.ts"
@@ -15,7 +15,7 @@ function newSandbox(failTimeoutMs: number): ScriptSandbox {
 }
 const strict = newSandbox(20)
 
-/** An int made of an int, or what went wrong. */
+/** Runs `body` as a function from int to int. Returns its result or the error message. */
 function run(body: string, value = 1, sandbox = strict): number | string | undefined {
   try {
     const script = sandbox.compile({
@@ -33,7 +33,7 @@ function run(body: string, value = 1, sandbox = strict): number | string | undef
   }
 }
 
-describe("what functions do not have is refused by name, with its line", () => {
+describe("unsupported constructs are rejected by name, with their line", () => {
   test.each([
     ["return Math.abs(\nx -> x);", "Line 2: A lambda expression is not available in functions\n"],
     ["Object o = String::valueOf;\nreturn 1;", "Line 1: A method reference is not available in functions\n"],
@@ -74,12 +74,12 @@ test.each([
     'String s = "ab"; while (true) { s += s + x; }',
     /^InternalError: (?:out of memory|string too long)$/,
   ],
-])("a body cannot %s, and the next call is as good as ever", (_what, body, message) => {
+])("a body cannot %s, and the next call still works", (_what, body, message) => {
   expect(run(body)).toEqual(typeof message === "string" ? message : expect.stringMatching(message))
   expect(run("return x + 1;", 2_147_483_647)).toBe(-2_147_483_648)
 })
 
-test("constants that double are not worked out here, but where memory is bounded", () => {
+test("constants that keep doubling are not folded by the translator, but evaluated in the memory-limited sandbox", () => {
   const doubled = Array.from({ length: 31 }, (_, index) => `final String s${index + 1} = s${index} + s${index};`).join(
     " ",
   )
@@ -89,7 +89,7 @@ test("constants that double are not worked out here, but where memory is bounded
   expect(run('final String a = "ab"; final String b = a + a; return (b == "abab") ? b.length() : 0;')).toBe(4)
 })
 
-test("names and texts of a body reach the sandbox as data only", () => {
+test("identifiers and strings in a body cannot inject code into the sandbox", () => {
   expect(
     run(
       "int J = 1, v0 = 2, p0 = 3, undefined = 4, arguments = 5, let = 6; return J + v0 + p0 + undefined + arguments + let + x;",
@@ -101,7 +101,7 @@ test("names and texts of a body reach the sandbox as data only", () => {
     expect(run(`${label}: for (int i = 0; ; i++) { if (i > x) break ${label}; }\nreturn x;`)).toBe(1)
 })
 
-test("brackets that close two lists of types are no shift, and shifts stay shifts", () => {
+test(">> that closes two type argument lists is not a shift, and shifts stay shifts", () => {
   expect(
     run(
       'Map<String,List<Integer>> m = new HashMap<>(); Map<String,Map<String,List<Integer>>> n = null; m.put(">>", Arrays.asList(x >> 1, x >>> 1)); return m.get(">>").size() + (n == null ? 64 >> 2 : 0);',
@@ -109,7 +109,7 @@ test("brackets that close two lists of types are no shift, and shifts stay shift
   ).toBe(18)
 })
 
-test("CALLED ON NULL INPUT makes arguments and the result boxes, which may be null", () => {
+test("CALLED ON NULL INPUT boxes the arguments and the result, which may be null", () => {
   const call = (calledOnNullInput: boolean, body: string): Buffer | null =>
     strict.compile({
       language: "java",
@@ -125,7 +125,7 @@ test("CALLED ON NULL INPUT makes arguments and the result boxes, which may be nu
   expect(() => call(false, "return null;")).toThrow("Type mismatch: cannot convert from null to int")
 })
 
-describe("a body that is no Java is refused at once, however long it is", () => {
+describe("invalid Java is rejected quickly, however long it is", () => {
   test.each([
     ["strings that never end", '"\\'.repeat(30_000)],
     ["comments that never end", "/* ".repeat(30_000)],
@@ -133,12 +133,12 @@ describe("a body that is no Java is refused at once, however long it is", () => 
   ])("%s", (_, text) => {
     const begun = process.cpuUsage()
     expect(run(`int a = 1 >> 1; ${text}`)).toMatch(/^Line 1: /)
-    // It takes some 100 ms, and took minutes.
+    // This takes about 100 ms. A scan in quadratic time would take minutes.
     expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
   })
 })
 
-test("numbers whose digits would take seconds are refused", () => {
+test("numbers that would take seconds to print are rejected", () => {
   const begun = process.cpuUsage()
   const sandbox = newSandbox(1000)
   for (const number of [
@@ -153,7 +153,7 @@ test("numbers whose digits would take seconds are refused", () => {
   expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(3000)
 })
 
-test("a body has a greatest length", () => {
+test("the length of a body is limited", () => {
   expect(run(`return 1; ${" ".repeat(100_000)}`)).toBe("Line 1: The body is longer than 100000 characters\n")
 })
 
@@ -163,7 +163,7 @@ test.each([
   ["[a&&b]", "&&"],
   ["a(?i)b", "(?i"],
   ["(?>a)", "(?>"],
-])("the pattern %s is refused, not read otherwise", (pattern, piece) => {
+])("the pattern %s is rejected, not misinterpreted", (pattern, piece) => {
   expect(run(`return "a".split("${pattern}").length;`)).toContain(
     `PatternSyntaxException: ${piece} is not available in patterns`,
   )

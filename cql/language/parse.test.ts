@@ -1,5 +1,6 @@
-// Golden files: statements and their trees, in testdata/. A case is the statement, ----, and the tree; lines with # before
-// a case say why it is there. UPDATE_GOLDENS=1 rewrites the trees: commit only what you can explain.
+// Golden files in testdata/ hold statements and their syntax trees. A case is the statement, a line "----", and the
+// tree. Lines that begin with # before a case explain why it is there. UPDATE_GOLDENS=1 rewrites the trees; commit only
+// changes that you can explain.
 import { readFileSync, writeFileSync } from "node:fs"
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
@@ -8,7 +9,7 @@ import { parseStatement } from "./parse.ts"
 
 const TESTDATA = new URL("testdata/", import.meta.url)
 
-/** A tree as text: `kind(member=value, ...)`; what is null, false or empty is left out. */
+/** Formats a syntax tree as `kind(member=value, ...)`, omitting members that are null, false or empty. */
 function treeText(node: unknown): string {
   if (Array.isArray(node)) return `[${node.map(treeText).join(", ")}]`
   if (typeof node !== "object" || node === null) return JSON.stringify(node)
@@ -19,7 +20,7 @@ function treeText(node: unknown): string {
   return `${typeof kind === "string" ? kind : ""}(${shown.map(([name, value]) => `${name}=${treeText(value)}`).join(", ")})`
 }
 
-/** The statement's members on a line each. */
+/** Parses a statement and formats it with one member per line. Returns the message of a syntax error instead. */
 function statementText(input: string): string {
   try {
     const { kind, ...members } = parseStatement(input)
@@ -31,7 +32,7 @@ function statementText(input: string): string {
   }
 }
 
-/** Cuts at the commas that stand in no bracket and no string. */
+/** Splits at the commas that are outside all brackets and strings. */
 function splitMembers(text: string): string[] {
   const parts: string[] = []
   let depth = 0
@@ -83,7 +84,7 @@ describe.each(["literals", "select", "modifications", "schema", "roles", "errors
   })
 })
 
-/** Parses; anything but a tree or a SyntaxError is a failure. */
+/** Returns whether the text parses. Any error other than a SyntaxError is rethrown and fails the test. */
 function parses(text: string): boolean {
   try {
     parseStatement(text)
@@ -108,7 +109,7 @@ test("any text is a statement or a SyntaxError", () => {
   )
 })
 
-test("any words and signs of CQL are a statement or a SyntaxError", () => {
+test("any sequence of CQL tokens is a statement or a SyntaxError", () => {
   fc.assert(
     fc.property(fc.array(fc.constantFrom(...PIECES), { maxLength: 30 }), (pieces) => {
       parses(pieces.join(" "))
@@ -128,7 +129,7 @@ test("a damaged statement is a statement or a SyntaxError", () => {
   )
 })
 
-test("long chains of operators are refused, not a broken stack", () => {
+test("long operator chains are rejected instead of overflowing the stack", () => {
   const chains: ((links: number) => string)[] = [
     (links) => `INSERT INTO t (a) VALUES (1${"+1".repeat(links)})`,
     (links) => `INSERT INTO t (a) VALUES (1${"*1".repeat(links)})`,
@@ -142,13 +143,13 @@ test("long chains of operators are refused, not a broken stack", () => {
     expect(parses(chain(900)), chain(2)).toBe(true)
     expect(parses(chain(1001)), chain(2)).toBe(false)
   }
-  // One behind the other they are as many as one likes.
+  // The limit applies to each chain, not to the statement.
   expect(
     parses(`INSERT INTO t (a) VALUES ([${Array.from({ length: 50 }, () => `1${"+1".repeat(500)}`).join(", ")}])`),
   ).toBe(true)
 })
 
-test("deep nesting is refused, not a broken stack", () => {
+test("deep nesting is rejected instead of overflowing the stack", () => {
   for (const [open, close] of [
     ["(", ")"],
     ["[", "]"],

@@ -54,7 +54,7 @@ test("an invalid statement keeps what precedes the password", () => {
   expect(withoutPasswords("CREATE ROLE IF NOT EXISTS u WITH PW 'a'")).toBe("CREATE ROLE IF NOT EXISTS u WITH *******")
 })
 
-test("a valid statement cannot hide behind the word", () => {
+test("the word password does not cause the rest of a valid statement to be redacted", () => {
   const role = "CREATE ROLE 'password' WITH PASSWORD = 'a''b' AND SUPERUSER = true"
   expect(withoutPasswords(role)).toBe("CREATE ROLE 'password' WITH PASSWORD = ******* AND SUPERUSER = true")
   expect(withoutPasswords("/* password */ DROP TABLE t")).toBe("/* ******* */ DROP TABLE t")
@@ -63,7 +63,7 @@ test("a valid statement cannot hide behind the word", () => {
   }
 })
 
-test("what follows a role's options stays, as do columns named login or options and audited logins", () => {
+test("clauses after a role's options, columns named login or options, and audited logins are not redacted", () => {
   expect(withoutPasswords("ALTER ROLE u WITH OPTIONS = {'a': 1} AND ACCESS TO DATACENTERS {'dc1'}")).toContain("'dc1'")
   const texts = ["SELECT\nlogin FORM t WHERE k = 'a'", "UPDATE t SET options = {'a': 'b'} WHERE k = 1", "LOGIN FAILURE"]
   for (const text of texts) expect(withoutPasswords(text)).toBe(text)

@@ -4,7 +4,7 @@ import { BatchDecoder } from "./batch.ts"
 import { BodyReader } from "./primitives.ts"
 import { PooledQueryOptions } from "./query-options.ts"
 
-/** Decodes a logged batch of so many statements "q", each with the value 0x07. Returns its frame. */
+/** Decodes a logged batch of `count` statements "q", each with the value 0x07. Returns its frame. */
 function decode(decoder: BatchDecoder, count: number): Buffer {
   const statement = "00" + "0000000171" + "0001" + "0000000107"
   const frame = Buffer.from(`0000${count.toString(16).padStart(2, "0")}${statement.repeat(count)}000100`, "hex")

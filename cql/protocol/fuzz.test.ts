@@ -1,13 +1,13 @@
-// Clients that send nonsense. Every input is a conversation of valid frames that is then damaged: bits, lengths, pieces
-// missing, doubled or swapped, before or after it is put into segments.
+// Fuzzes the native protocol server. Each input is a sequence of valid frames that is then corrupted, before or after
+// it is put into v5 segments: bits are flipped, lengths changed, and pieces removed, repeated or inserted.
 //
 // Laws:
-//   1. Nothing throws, whatever arrives.
-//   2. What the server sends is well-formed; if it ended the connection, the last thing it said was a protocol error.
-//   3. How the bytes are cut into reads makes no difference, nor does how fast the client reads.
-//   4. Another connection is served as ever.
+// 1. Nothing throws, whatever arrives.
+// 2. The server's output is well-formed. If the server closed the connection, its last message was a protocol error.
+// 3. The outcome depends neither on how the bytes are split into reads nor on how fast the client reads.
+// 4. Other connections are served normally.
 //
-// FUZZ_COUNT inputs from seed FUZZ_SEED on; a failure names the seed that repeats it alone.
+// The test runs FUZZ_COUNT inputs, starting at seed FUZZ_SEED. A failure prints the seed that reproduces it.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { ERROR_CODE } from "../errors.ts"
@@ -129,7 +129,7 @@ function damage(dice: Dice, bytes: Buffer): Buffer {
   }
 }
 
-// The body only, in a frame that fits it: this reaches further into the decoders.
+// Corrupts only the body and corrects the frame length, so that the input gets further into the decoders.
 function damageBody(dice: Dice, frame: Buffer): Buffer {
   const intact = frame.subarray(FRAME_HEADER_SIZE)
   const body = dice.roll(2) === 0 ? intact.subarray(0, -1 - dice.roll(30)) : damage(dice, intact)
@@ -175,7 +175,9 @@ interface Outcome {
   ended: boolean
 }
 
-/** One conversation; `cut` decides the size of the next read, `slow` whether the client reads only after the next one. */
+/**
+ * Runs one connection. `cut` gives the size of the next read, and `slow` whether the client stops reading during it.
+ */
 function converse(input: Input, cut: () => number, slow: () => boolean): Outcome {
   const { handler, connect, server, start } = setup({ maxFrameSize: MAX_FRAME_SIZE, earlyFlushBytes: 40 })
   const client = connect()
@@ -244,6 +246,6 @@ test(`${COUNT} damaged conversations`, () => {
       )
     }
   }
-  // The damage must neither spare everything nor drown it.
+  // Every kind of outcome must occur often, or the corruption is too mild or too heavy.
   for (const count of Object.values(seen)) expect(count).toBeGreaterThan(COUNT > 1 ? COUNT / 10 : -1)
 })

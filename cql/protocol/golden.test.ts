@@ -1,5 +1,5 @@
-// Golden files: every message there is, as annotated hexdumps in testdata/. UPDATE_GOLDENS=1 rewrites them; commit only
-// what you can explain from the specification: clients of others depend on each byte.
+// Golden files for every protocol message, as annotated hexdumps in testdata/. UPDATE_GOLDENS=1 rewrites them. Commit
+// only changes that the protocol specification explains, because third-party clients depend on every byte.
 import { readFileSync, writeFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
@@ -46,7 +46,7 @@ interface Case {
   title: string
   bytes: Buffer
   lines?: string[]
-  /** What the handler was given. */
+  /** The arguments that the request handler received, as text. */
   decoded?: string
 }
 
@@ -62,7 +62,7 @@ function compare(name: string, cases: readonly Case[]): void {
   expect(text).toBe(readFileSync(file, "utf8"))
 }
 
-/** Sends the request and tells what the handler was called with. */
+/** Sends the request and returns the arguments that the handler received, as text. */
 function decoded(version: number, frame: Buffer): string {
   const { handler, start } = setup()
   start(version).send(version === 5 ? segmentBytes(frame) : frame)
@@ -75,7 +75,7 @@ function decoded(version: number, frame: Buffer): string {
   return `${call.kind} ${JSON.stringify(call.text)} ${options.sort().join(" ")}`
 }
 
-/** What a server answers in this version, as one frame. */
+/** Returns the frame that the server sends in this protocol version when the handler responds with `answer`. */
 function answered(version: number, answer: (reply: Reply) => void, flags = 0): Buffer {
   const { handler, start } = setup()
   handler.answer = ({ reply }) => answer(reply)
@@ -246,7 +246,7 @@ describe("requests", () => {
   })
 })
 
-describe("answers", () => {
+describe("responses", () => {
   test("READY and SUPPORTED", () => {
     const cases = VERSIONS.flatMap((version) => {
       const client = setup().connect()

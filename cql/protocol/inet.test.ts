@@ -30,11 +30,11 @@ test.each([
   "127.0.0.1:9042",
   ":1",
   "1:",
-])("%j is no address", (text) => {
+])("%j is not an address", (text) => {
   expect(parseInetAddress(text)).toBeNull()
 })
 
-test("every address of either kind reads as its bytes", () => {
+test("every IPv4 and IPv6 address is parsed", () => {
   fc.assert(fc.property(fc.ipV4(), (text) => parseInetAddress(text)?.join(".") === text))
   fc.assert(fc.property(fc.ipV6(), (text) => parseInetAddress(text)?.length === 16))
 })

@@ -1,4 +1,5 @@
-// Logging in: what a connection understands before, and what it is told. Messages are Cassandra 5.0.6's.
+// Tests authentication: which messages a connection accepts before login, and how it responds. The error messages are
+// those of Cassandra 5.0.6.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { ERROR_CODE } from "../errors.ts"
@@ -67,7 +68,7 @@ test.each([
   [queryFrame("SELECT"), "QUERY"],
   [optionsFrame(), "OPTIONS"],
   [startupFrame(), "STARTUP"],
-])("before that nothing else is understood: %#", async (frame, name) => {
+])("other messages are rejected before login: %#", async (frame, name) => {
   const { say, parts } = begin()
   expect(errorOf(await say(frame))).toMatchObject({
     code: ERROR_CODE.protocol,
@@ -77,7 +78,7 @@ test.each([
   expect((await say(token("\0u\0right"))).opcode).toBe(OPCODE.authSuccess)
 })
 
-test("requests sent behind the password, not waiting for the answer, are refused", async () => {
+test("requests pipelined behind the password are rejected", async () => {
   const { client, parts } = begin()
   client.send(Buffer.concat([token("\0u\0right"), queryFrame("DROP KEYSPACE ks")]))
   await new Promise(setImmediate)
@@ -91,7 +92,7 @@ test("requests sent behind the password, not waiting for the answer, are refused
   expect(parts.handler.calls).toEqual([])
 })
 
-test("a client that goes while its password is checked hurts nobody", async () => {
+test("a client may disconnect while its password is being checked", async () => {
   const { client, parts } = begin()
   client.send(token("\0u\0right"))
   client.disconnect()
@@ -113,11 +114,11 @@ test.each([
   expect(errorOf(await begin().say(token(text)))).toMatchObject({ code: ERROR_CODE.badCredentials, message })
 })
 
-test("who acts is not who logs in: the first part is ignored", async () => {
+test("the authorization id, the first part of the token, is ignored", async () => {
   expect((await begin().say(token("somebody\0u\0right"))).opcode).toBe(OPCODE.authSuccess)
 })
 
-test("whoever does not log in is let go after a while; others stay", async () => {
+test("a connection that does not log in is closed after a while; authenticated ones stay", async () => {
   const { client, parts } = begin()
   const other = begin()
   await other.say(token("\0u\0right"))
@@ -129,7 +130,7 @@ test("whoever does not log in is let go after a while; others stay", async () =>
   expect(other.client.destroyed).toBe(false)
 })
 
-test("connections in all and of one address have their limits, and room is made by those that end", () => {
+test("total and per-address connection limits apply, and closed connections free their slots", () => {
   const told: string[] = []
   for (const limits of [{ maxConnections: 2 }, { maxConnectionsPerAddress: 2 }]) {
     const { connect, server } = setup({ ...limits, overLimit: (line) => told.push(line) })

@@ -10,7 +10,7 @@ function put(output: OutputBuffer, size: number, fill: number): Buffer {
   return Buffer.alloc(size, fill)
 }
 
-test("what the socket still has is not written over", () => {
+test("bytes that the socket still holds are not overwritten", () => {
   const output = new OutputBuffer()
   const sent: { readonly given: Buffer; readonly expected: Buffer }[] = []
   for (let write = 0; write < 40; write++) {
@@ -21,7 +21,7 @@ test("what the socket still has is not written over", () => {
   for (const { given, expected } of sent) expect(given.equals(expected)).toBe(true)
 })
 
-test("what was sent makes room for what comes next, in the same memory", () => {
+test("memory is reused once its bytes have been sent", () => {
   const output = new OutputBuffer()
   put(output, 20 * KIBIBYTE, 1)
   const first = output.take()
@@ -34,7 +34,7 @@ test("what was sent makes room for what comes next, in the same memory", () => {
   expect(first[0]).toBe(2)
 })
 
-test("bytes on their way keep what comes behind them out, and all of it is free when they have left", () => {
+test("new bytes go after those in flight, and the memory is free once all are sent", () => {
   const output = new OutputBuffer()
   put(output, KIBIBYTE, 1)
   const first = output.take()
@@ -47,7 +47,7 @@ test("bytes on their way keep what comes behind them out, and all of it is free 
   expect(output.take()[0]).toBe(3)
 })
 
-test("a slab that one large answer made is given back after many small ones", () => {
+test("a slab grown for one large response is released after many small ones", () => {
   const output = new OutputBuffer()
   put(output, 100 * KIBIBYTE, 1)
   output.take()

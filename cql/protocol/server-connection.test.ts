@@ -1,4 +1,4 @@
-// How bytes flow: compression, segments, back pressure, events, shutdown.
+// Tests the transport side of a client connection: compression, v5 segments, back-pressure, events and shutdown.
 import { describe, expect, test } from "vitest"
 import { Buffer, snappyCompress } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -59,7 +59,7 @@ describe("compression", () => {
     expect(answers[1]?.opcode).toBe(OPCODE.supported)
   })
 
-  test("an answer that does not shrink is sent as it is", () => {
+  test("a response that does not shrink is sent uncompressed", () => {
     const { handler, start } = setup()
     const noise = Buffer.from(Array.from({ length: 700 }, (_, i) => (i * i * 7 + (i >> 3) * 13) & 0xff))
     handler.answer = ({ reply }) => reply.rows(METADATA, false, false, null, 1, noise.subarray(0, 400))
@@ -181,7 +181,7 @@ describe("segments of v5", () => {
     expect(client.ended).toBe(true)
   })
 
-  test("a too large envelope is read over, in one segment or several", () => {
+  test("an oversized envelope is skipped, in one segment or several", () => {
     const { handler, start } = setup({ maxFrameSize: 1000 })
     const client = start(5)
     const large = queryFrame("x".repeat(2000), {}, { ...v5, stream: 2 })
@@ -250,7 +250,7 @@ describe("back pressure", () => {
     expect(client.takeAnswers()).toHaveLength(40)
   })
 
-  test("answers that a client does not read: large ones are refused when too many wait, for it or for all", () => {
+  test("large responses are rejected when too many bytes are unsent, on one connection or in total", () => {
     const { handler, start, endTurn } = setup({ maxUnsentBytes: 100_000 })
     handler.answer = () => {}
     const answerAll = (): void => {
@@ -302,7 +302,7 @@ describe("back pressure", () => {
     reader.send(...texts.map((text) => queryFrame(text)))
     answerAll()
     expect(outcomes(reader)).toEqual(["rows", "rows", "rows", "rows", "void", "rows", "rows"])
-    // What waited is forgotten when it was read, or when its connection has gone.
+    // Unsent bytes stop counting once the client reads them or disconnects.
     for (const client of clients.slice(1)) client.disconnect()
     const again = clients[0] as (typeof clients)[0]
     expect(states.map(({ takesAnswers }) => takesAnswers)).toEqual(clients.map(() => false))
@@ -314,7 +314,7 @@ describe("back pressure", () => {
     expect(outcomes(again)).toEqual(["rows", "rows", "rows", "rows", "void", overloaded, overloaded])
   })
 
-  test.each([4, 5])("requests of version %i that never end take so much memory together, and no more", (version) => {
+  test.each([4, 5])("incomplete requests of version %i share a memory limit", (version) => {
     const { handler, start, connect } = setup({ maxGatheredBytes: 100_000 })
     const large = queryFrame("x".repeat(50_000), {}, { version })
     const bytes = version === 5 ? segmentBytes(large, { selfContained: false }) : large
@@ -323,7 +323,7 @@ describe("back pressure", () => {
       for (const client of clients) if (!client.destroyed) client.send(bytes.subarray(at, at + 5000))
     const left = clients.filter((client) => !client.destroyed)
     expect(left.length).toBe(2)
-    // Those that are left may end their requests, and then there is room again.
+    // The surviving connections may complete their requests, which frees the memory.
     for (const client of left) client.send(bytes.subarray(45_000))
     expect(handler.calls.length).toBe(2)
     for (let round = 0; round < 10; round++) {
@@ -356,7 +356,7 @@ describe("back pressure", () => {
   })
 })
 
-test("when the requests of all connections take too much, new ones are refused and drivers' heartbeats answered", () => {
+test("over the total memory limit, new requests are rejected but driver heartbeats are answered", () => {
   const { handler, start, endTurn } = setup({ maxTotalBytes: 10_000 })
   handler.answer = () => {}
   const [first, second, last] = [start(), start(), start()]
@@ -375,7 +375,7 @@ test("when the requests of all connections take too much, new ones are refused a
   expect(handler.calls).toHaveLength(3)
 })
 
-test("a client that asks for little is served while another one's flood is refused", () => {
+test("a client with few requests is served while another client's flood is rejected", () => {
   const { start, handler, endTurn } = setup({ maxTotalBytes: 1_000_000 })
   handler.answer = () => {}
   const [greedy, modest] = [start(), start()]
@@ -387,7 +387,7 @@ test("a client that asks for little is served while another one's flood is refus
 })
 
 describe("events and shutdown", () => {
-  test("events go to those who registered for their type, at the end of the turn", () => {
+  test("events are sent to the clients registered for their type, at the end of the event loop iteration", () => {
     const { start, server, endTurn } = setup()
     const [schema, all, none] = [start(), start(3), start()]
     schema.send(registerFrame(["SCHEMA_CHANGE"]))
@@ -409,7 +409,7 @@ describe("events and shutdown", () => {
     ])
   })
 
-  test("drain answers what is in flight, then ends", async () => {
+  test("drain completes the requests in flight, then closes the connections", async () => {
     const { handler, start, server, endTurn, connect } = setup()
     handler.answer = () => {}
     const [busy, idle] = [start(), start()]

@@ -1,4 +1,4 @@
-// What a client says and what it is told: negotiation, requests, answers.
+// Tests the messages between a client and the server: version negotiation, requests and responses.
 import { describe, expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -111,7 +111,7 @@ describe("negotiation", () => {
 })
 
 describe("requests", () => {
-  test.each([3, 4, 5])("QUERY of version %i brings every option", (version) => {
+  test.each([3, 4, 5])("QUERY of version %i passes every option to the handler", (version) => {
     const { handler, start } = setup()
     const client = start(version)
     const parameters = {
@@ -179,7 +179,7 @@ describe("requests", () => {
     })
   })
 
-  test("unset values: v4 has them, to v3 they are null", () => {
+  test("unset values exist in v4, and are null in v3", () => {
     const { handler, start } = setup()
     start(4).send(queryFrame("a", { values: [undefined] }, { version: 4 }))
     start(3).send(queryFrame("a", { values: [undefined] }, { version: 3 }))
@@ -291,7 +291,7 @@ describe("requests", () => {
       Buffer.from("GET / HTTP/1.1\r\n\r\n"),
       "Invalid or unsupported protocol version (71); supported versions are (3/v3, 4/v4, 5/v5)",
     ],
-  ])("what cannot be trusted ends the connection, and no other %#", (garbage, message) => {
+  ])("an invalid frame header closes only that connection %#", (garbage, message) => {
     const { handler, start } = setup()
     const client = start()
     const other = start()
@@ -305,7 +305,7 @@ describe("requests", () => {
     expect(handler.calls.map((call) => call.text)).toEqual(["first", "other"])
   })
 
-  test("a frame over the maximum size is read over and refused", () => {
+  test("a frame over the maximum size is skipped and rejected", () => {
     const { handler, start } = setup({ maxFrameSize: 1000 })
     const client = start()
     const large = queryFrame("x".repeat(5000), {}, { stream: 3 })
@@ -357,8 +357,8 @@ describe("requests", () => {
   })
 })
 
-describe("answers", () => {
-  test("one write for all answers of a read, after beforeWrite", () => {
+describe("responses", () => {
+  test("all responses to one socket read are sent in one write, after beforeWrite", () => {
     const { start, trace, turn } = setup()
     const client = start()
     trace.length = 0
@@ -369,7 +369,7 @@ describe("answers", () => {
     expect(client.takeAnswers()).toHaveLength(3)
   })
 
-  test("answers wait for the end of the turn when something must be written out first, and share that", () => {
+  test("responses wait for the end of the event loop iteration when the log must be written first, and share that write", () => {
     let unwritten = false
     const written: string[] = []
     const { start, endTurn, turn } = setup({
@@ -392,7 +392,7 @@ describe("answers", () => {
     expect(turn).toHaveLength(0)
   })
 
-  test("when beforeWrite fails no answer leaves, and the connection ends; a bug is not hidden", () => {
+  test("when beforeWrite fails, no response is sent and the connection closes; a bug is rethrown", () => {
     let failure: Error | null = null
     const { start } = setup({
       beforeWrite: () => {
@@ -409,7 +409,7 @@ describe("answers", () => {
     expect(() => other.send(queryFrame("a"))).toThrow("a bug")
   })
 
-  test("the handler is told where a read begins and ends, also when a frame in it is broken", () => {
+  test("the handler is notified when a socket read begins and ends, even if a frame in it is invalid", () => {
     const { handler, start } = setup()
     const trace: string[] = []
     Object.assign(handler, { readBegins: () => trace.push("begins"), readEnds: () => trace.push("ends") })
@@ -424,7 +424,7 @@ describe("answers", () => {
     expect(trace).toEqual(["begins", "a", "b", "ends", "begins", "c", "ends"])
   })
 
-  test("later answers: any order, one write at the end of the turn", () => {
+  test("asynchronous responses come in any order, and share one write at the end of the event loop iteration", () => {
     const { handler, start, endTurn, turn } = setup()
     handler.answer = () => {}
     const client = start()
@@ -440,7 +440,7 @@ describe("answers", () => {
     expect(answers.map((answer) => answer.body.toString("latin1", 6))).toEqual(["ks2", "ks0", "ks1"])
   })
 
-  test("an answer to a connection that has gone is dropped", () => {
+  test("a response to a closed connection is dropped", () => {
     const { handler, start, endTurn, server } = setup()
     handler.answer = () => {}
     const client = start()
@@ -458,7 +458,7 @@ describe("answers", () => {
     expect(() => handler.calls[0]?.reply.void()).toThrow("a request is answered once")
   })
 
-  test("a RequestError that is thrown is the answer; another error is told as one of the server, and reported", () => {
+  test("a thrown RequestError becomes the response; any other error becomes a ServerError and is reported", () => {
     const reported: string[] = []
     const { handler, start } = setup({ reportBug: (error, doing) => reported.push(`${doing}: ${String(error)}`) })
     handler.answer = () => {
@@ -502,7 +502,7 @@ describe("answers", () => {
     }
   })
 
-  test("a custom payload is read over; v3 must not send one", () => {
+  test("a custom payload is skipped; v3 must not send one", () => {
     const payload = Buffer.from("0001" + "00016b" + "0000000176", "hex")
     const body = Buffer.concat([payload, queryFrame("a").subarray(9)])
     const { handler, start } = setup()
@@ -534,7 +534,7 @@ describe("answers", () => {
     }
   })
 
-  test("a large answer grows the buffer and goes out early", () => {
+  test("a large response grows the buffer and is sent early", () => {
     const { handler, start } = setup()
     const rows = Buffer.alloc(300_000, 7)
     handler.answer = ({ reply }) => reply.rows(METADATA, false, false, null, 1, rows)

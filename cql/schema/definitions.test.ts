@@ -17,7 +17,7 @@ function described({ schema }: SchemaSandbox): string[] {
   return keyspaceElements(schema.keyspaces.get("ks")!).map((element) => element.text(false))
 }
 
-/** Everything about the views but the numbers that tables got. */
+/** Returns the definitions of all views, with table ids replaced by names so that two schemas can be compared. */
 function viewsOf({ descriptor, schema }: SchemaSandbox): unknown {
   const views = descriptor.keyspaces[0]!.tables.filter(({ view }) => view !== null).map(({ name, columns, view }) => ({
     name,
@@ -32,7 +32,7 @@ function viewsOf({ descriptor, schema }: SchemaSandbox): unknown {
   )
 }
 
-test("what DESCRIBE prints makes the same views again, in an order that works", () => {
+test("the output of DESCRIBE recreates the same views, in dependency order", () => {
   const view = "CREATE MATERIALIZED VIEW"
   const first = schemaOf([
     "CREATE KEYSPACE ks WITH replication = {'class': 'SimpleStrategy', 'replication_factor': 1}",
@@ -75,7 +75,7 @@ test.each([
   "system.token(a, 0xff)",
   "CAST(a / 1e3 AS text)",
   "(a, NULL, -Infinity)",
-])("%s is printed as it is read", (text) => {
+])("%s survives printing and parsing", (text) => {
   expect(parseExpression(expressionCql(parseExpression(text)))).toEqual(parseExpression(text))
 })
 

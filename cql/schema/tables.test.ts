@@ -36,7 +36,7 @@ test("column ids: keys, then statics and regulars by name", () => {
   expect(sandbox.descriptor.nextTableId).toBe(1001)
 })
 
-test("a table has no more columns than rows can name", () => {
+test("tables, types and tuples are limited to 65535 columns or fields", () => {
   const list = (count: number): string => Array.from({ length: count }, (_, index) => `c${index} int`).join()
   expect(messageOf(() => sandbox.run(`CREATE TABLE t (k int PRIMARY KEY, ${list(65_535)})`))).toBe(
     "Table 't' cannot have more than 65535 columns, dropped ones included",
@@ -49,8 +49,8 @@ test("a table has no more columns than rows can name", () => {
   ).toBe("A tuple cannot have more than 65535 fields (got 65536)")
 })
 
-// What Cassandra 5.0.6 does by default: it looks at its switch everywhere but at ADD.
-test("masks where they are switched off", () => {
+// This matches Cassandra 5.0.6's default: it checks dynamic_data_masking_enabled everywhere except in ALTER TABLE ADD.
+test("column masks while dynamic data masking is disabled", () => {
   const off =
     "Cannot mask columns because dynamic data masking is not enabled. You can enable it with the dynamic_data_masking_enabled property on cassandra.yaml"
   sandbox.run("CREATE TABLE t (k int PRIMARY KEY, v text)")
@@ -76,8 +76,8 @@ test("masks where they are switched off", () => {
   )
 })
 
-// Cassandra shows the old name, in a text that cannot be run.
-test("arguments of masks follow their types", () => {
+// Cassandra keeps showing the old field name, in a statement that can no longer be executed.
+test("renaming a field of a user type updates the arguments of column masks", () => {
   sandbox.run("CREATE TYPE pair (a int)")
   sandbox.run("CREATE TABLE t (k int PRIMARY KEY)")
   sandbox.run("ALTER TABLE t ADD x frozen<pair> MASKED WITH mask_replace({a: 1})")
@@ -188,7 +188,7 @@ test("an existing table is AlreadyExists", () => {
   )
 })
 
-test("a column that is dropped and added again has its id again, others get new ones", () => {
+test("a column that is dropped and added again keeps its id, and other columns get new ones", () => {
   sandbox.run("CREATE TABLE t (a int PRIMARY KEY, b int)")
   sandbox.run("ALTER TABLE t DROP b")
   sandbox.run("ALTER TABLE t ADD c int")
@@ -280,7 +280,7 @@ test("keyspaces: classes, factors, data centres", () => {
   )
 })
 
-test("user types reach every table that uses them", () => {
+test("changes to a user type reach every table that uses it", () => {
   sandbox.run("CREATE TYPE inner (a int)")
   sandbox.run("CREATE TYPE outer (i frozen<inner>, l list<int>)")
   sandbox.run("CREATE TABLE t (k int PRIMARY KEY, v map<text, frozen<outer>>)")

@@ -56,7 +56,7 @@ test("a view with a new key column", () => {
   expect(sandbox.schema.table("ks", "v")!.columns.map((column) => column.name)).toEqual(["a", "k", "c", "b"])
 })
 
-test("a view without a new key column watches what it does not select", () => {
+test("a view without a new key column has virtual columns for those that it does not select", () => {
   sandbox.run(
     "CREATE MATERIALIZED VIEW v AS SELECT k, c, b FROM t WHERE k IS NOT NULL AND c IS NOT NULL PRIMARY KEY (c, k)",
   )
@@ -92,7 +92,7 @@ test("conditions become filters, and their text is Cassandra's", () => {
   })
 })
 
-test("a column added to the base reaches views of all columns, and is watched by views without a key column of their own", () => {
+test("a new base column is added to SELECT * views, and as a virtual column to views without a new key column", () => {
   const where = "WHERE k IS NOT NULL AND c IS NOT NULL"
   sandbox.run(`CREATE MATERIALIZED VIEW everything AS SELECT * FROM t ${where} PRIMARY KEY (c, k)`)
   sandbox.run(`CREATE MATERIALIZED VIEW watching AS SELECT k, c FROM t ${where} PRIMARY KEY (c, k)`)
@@ -185,7 +185,7 @@ test.each<[string, string]>([
   expect(messageOf(() => sandbox.run(text))).toBe(message)
 })
 
-test("once there is a view", () => {
+test("restrictions on a view and its base table", () => {
   sandbox.run(`CREATE MATERIALIZED VIEW v AS SELECT * FROM t ${BASE} PRIMARY KEY (a, k, c)`)
   const refused = (text: string, message: string): void => expect(messageOf(() => sandbox.run(text))).toBe(message)
   refused(`CREATE MATERIALIZED VIEW w AS SELECT * FROM v ${BASE} PRIMARY KEY (a, k, c)`, "Base table 'v' doesn't exist")
@@ -219,7 +219,7 @@ test("once there is a view", () => {
   sandbox.run("DROP TABLE t")
 })
 
-test("static columns are not for views", () => {
+test("views cannot include static columns", () => {
   sandbox.run("CREATE TABLE s (k int, c int, x int static, PRIMARY KEY (k, c))")
   expect(() =>
     sandbox.run(

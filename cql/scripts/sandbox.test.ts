@@ -27,7 +27,7 @@ const type = (text: string): CqlType =>
     ],
   }))
 
-/** What the body makes of the value. */
+/** Compiles `body` as a function from type `takes` to type `gives`, and calls it with `value`. */
 function run(takes: string, gives: string, body: string, value: CqlValue | null): CqlValue | null {
   const script = sandbox.compile({
     ...SCRIPT,
@@ -95,7 +95,7 @@ const VALUES: readonly [string, Values][] = [
   ["vector<float, 3>", fc.array<CqlValue>(fc.float(), { minLength: 3, maxLength: 3 })],
 ]
 
-test.each(VALUES)("%s goes in and comes out as it was", (name, values) => {
+test.each(VALUES)("%s survives a round trip through a function", (name, values) => {
   const script = sandbox.compile({
     ...SCRIPT,
     argumentNames: ["x"],
@@ -112,7 +112,7 @@ test.each(VALUES)("%s goes in and comes out as it was", (name, values) => {
   )
 })
 
-test("null goes in and comes out; undefined is null; the empty value of a type that has none is null", () => {
+test("null survives a round trip; undefined is null; an empty int is null", () => {
   for (const [name] of VALUES) expect(run(name, name, "return x", null)).toBeNull()
   expect(run("int", "text", "if (x > 5) return 'more'", 1)).toBeNull()
   const script = sandbox.compile({
@@ -176,7 +176,7 @@ describe("a body cannot", () => {
     ["await", "return import('node:fs')", "TypeError: expected a whole number, got an object of Promise"],
   ])("%s", (_what, body, message) => {
     expect(failure("int", body)).toBe(message)
-    // Whatever happened, the next call is as good as ever.
+    // After any failure, the next call must still work.
     expect(run("int", "int", "return x + 1", 1)).toBe(2)
   })
 })
@@ -232,7 +232,7 @@ test("a body sees nothing of the process", () => {
   expect(run("int", "text", "return String(new Date(2024, 5, 1))", 1)).toBe("Sat Jun 01 2024 00:00:00 GMT+0000")
 })
 
-test("its own objects may have names that built-ins have", () => {
+test("a body's own objects may override inherited properties of frozen built-ins", () => {
   expect(
     failure("int", "class Mine extends Error { constructor() { super('m'); this.name = 'Mine' } }; throw new Mine()"),
   ).toBe("Mine: m")
@@ -257,11 +257,11 @@ test.each([
   ["u", "return { c: 1 }", "TypeError: the type has no field c"],
   ["tuple<int>", "return [1, 2]", "TypeError: expected an array of up to 1, got an array"],
   ["vector<float, 2>", "return [1]", "TypeError: expected vector<float, 2>: expected an array of 2, got one of 1"],
-])("what is no %s is refused: %s", (gives, body, message) => {
+])("a result that is not a %s is rejected: %s", (gives, body, message) => {
   expect(failure(gives, body)).toBe(message)
 })
 
-test("what a body cannot see of a value, it is told", () => {
+test("unrepresentable arguments and misused decimals give clear errors", () => {
   expect(failure("int", "return 1", "timestamp", 2n ** 62n)).toBe("RangeError: a time that no Date can hold")
   expect(failure("text", "return x + 1", "decimal", { unscaled: 1n, scale: 0 })).toBe(
     "TypeError: use plus, minus, times and compare with decimals",
@@ -284,7 +284,7 @@ test("decimals are exact", () => {
   ).toBe("1.50 1.5 0 -0.05 5e3")
 })
 
-test("more functions than are kept: those that fell out load themselves again", () => {
+test("functions evicted from the cache are reloaded when called", () => {
   const scripts = Array.from({ length: 300 }, (_, index) =>
     sandbox.compile({
       ...SCRIPT,
@@ -298,7 +298,7 @@ test("more functions than are kept: those that fell out load themselves again", 
   expect(scripts.map((script) => script([one])?.readInt32BE(0))).toEqual(scripts.map((_, index) => index + 1))
 })
 
-test("large functions fall out of the cache long before it has many", () => {
+test("large functions are evicted by size, long before the cache reaches its count limit", () => {
   const parser = loadJavaParser<JavaParser>()
   let parses = 0
   const counting: JavaParser = {
@@ -323,7 +323,7 @@ test("large functions fall out of the cache long before it has many", () => {
   expect([isKept(), isKept()]).toEqual([false, true])
 })
 
-test("the calls of one request have the time of one call together, those of another or a later turn have their own", () => {
+test("the calls of one request share one timeout, which a new request or event loop iteration resets", () => {
   let micros = 0
   let endTurn = (): void => undefined
   const shared = new ScriptSandbox({

@@ -1,4 +1,5 @@
-// Statements with very many values, conditions or selectors: right answers, and comparisons that grow about linearly.
+// Statements with very many values, conditions or selectors must return correct results, with a roughly linear number
+// of comparisons.
 import { afterEach, expect, test, vi } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { operationsOf } from "../../data/types/type-operations.ts"
@@ -10,7 +11,10 @@ const joined = (item: (index: number) => string, separator = ", "): string => nu
 
 afterEach(() => vi.restoreAllMocks())
 
-/** The rows of the SELECT. Fails if it compares ints more than a few dozen times for each search of SIZE items. */
+/**
+ * Returns the rows of the SELECT. Fails if it needs 40 or more int comparisons per item, for each of `searches`
+ * searches over SIZE items.
+ */
 function selectCheaply(sandbox: SelectSandbox, text: string, searches = 1): readonly (readonly unknown[])[] {
   const compare = vi.spyOn(operationsOf(nativeType("int")), "compare")
   const { rows } = sandbox.select(text)
@@ -45,7 +49,7 @@ function collections(): SelectSandbox {
   return sandbox
 }
 
-test("elements of one map, each row with its own", () => {
+test("many element selections on one map, evaluated for each row", () => {
   const rows = selectCheaply(collections(), `SELECT ${joined((index) => `m[${index}]`)} FROM t`)
   expect(rows).toEqual([0, 1].map((c) => numbers(SIZE).map((key) => (key % 2 === 0 ? key / 2 + c : null))))
 })
@@ -57,7 +61,7 @@ test("slices of one map", () => {
   expect(rows).toEqual([0, 1].map((c) => numbers(SIZE).map((from) => slice(from, c))))
 })
 
-test("more selected columns than 15 bits can number", () => {
+test("more than 32,768 selected columns", () => {
   const sandbox = new SelectSandbox()
   const names = numbers(33_000).map((index) => `c${String(index).padStart(5, "0")}`)
   sandbox.run(`CREATE TABLE t (p int PRIMARY KEY, ${names.map((name) => `${name} int`).join()})`)

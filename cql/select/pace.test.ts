@@ -4,7 +4,7 @@ import type { FunctionContext } from "../functions/context.ts"
 import { Pace } from "./pace.ts"
 import { SelectSandbox } from "./testing-select.ts"
 
-/** Rows of each command while every row takes so long. */
+/** Returns the number of rows that each of `count` read commands requests, given the time that each row takes. */
 function commands(count: number, microsPerRow: (row: number) => number): number[] {
   let micros = 1
   let rows = 0
@@ -28,20 +28,20 @@ function commands(count: number, microsPerRow: (row: number) => number): number[
   })
 }
 
-test("fast rows are soon read by the thousand, slow ones one by one", () => {
+test("the batch size grows quickly for fast rows, and stays at one for slow rows", () => {
   expect(commands(8, () => 0.1)).toEqual([1, 4, 16, 64, 256, 1024, 4096, 16_384])
   expect(commands(5, () => 200_000)).toEqual([1, 1, 1, 1, 1])
 })
 
-test("rows that become slow are read in fewer at a time", () => {
+test("the batch size shrinks when rows become slow", () => {
   const sizes = commands(8, (row) => (row < 300 ? 1 : 2000))
   expect(Math.max(...sizes)).toBe(256)
   expect(sizes.at(-1)).toBeLessThan(10)
 })
 
-/** A table of 600 rows, and a function `f` that returns its argument and takes `microsOf` it. */
+/** A table of 600 rows, with an identity function `f` whose call takes `microsOf(value)` microseconds. */
 class SlowTable extends SelectSandbox {
-  /** By the number of the command: the time that its calls took. */
+  /** The time spent in function calls, indexed by the number of the read command. */
   readonly microsByCommand: number[] = []
   #micros = 1
   override readonly functions: FunctionContext

@@ -41,7 +41,7 @@ describe("cells", () => {
     )
   })
 
-  test("expired and deleted values are null, rows without life are not there", () => {
+  test("expired and deleted values are null, and rows without live data are omitted", () => {
     box.put("c", { k: 1, v: 5 }, { ttlSeconds: 10 })
     box.put("c", { k: 2, v: 5 }, { ttlSeconds: -1 })
     box.put("c", { k: 3, v: null })
@@ -58,7 +58,7 @@ describe("cells", () => {
       element("c", "m", int(-1), text("minus")),
       element("c", "m", int(5), text("five"), 100, 7),
       element("c", "m", int(6), text("gone"), -5),
-      // By bytes the first path is smaller, by time it is the later one.
+      // The first path sorts lower as bytes, but higher as a time UUID.
       element("c", "l", uuid(1, 2), int(20)),
       element("c", "l", uuid(2, 1), int(10)),
       element("c", "s", int(3), Buffer.alloc(0)),
@@ -241,7 +241,7 @@ describe("functions", () => {
     expect(one(`SELECT ${expression} FROM f`)).toEqual(expected)
   })
 
-  test("what cannot be calculated", () => {
+  test("invalid arithmetic is rejected", () => {
     expect(box.select("SELECT i + 1 FROM f").names).toEqual(["i + 1"])
     expect(() => one("SELECT i / 0 FROM f")).toThrow("the operation 'int / int' failed: / by zero")
     expect(() => one("SELECT t + 1 FROM f")).toThrow("the '+' operation is not supported between t and 1")

@@ -68,7 +68,7 @@ function like(table: TableSchema, pattern: string): LikeRestriction {
   }
 }
 
-/** Whether an entry of the value is in what is searched. */
+/** Returns whether the index slices searched for `pattern` contain an index entry of `value`. */
 function isFound(table: TableSchema, value: string, pattern: string): boolean {
   const search = likeSearch(like(table, pattern), NO_VALUES)
   if (search === undefined) return true
@@ -113,7 +113,7 @@ function isFound(table: TableSchema, value: string, pattern: string): boolean {
 const character = fc.constantFrom(..."aaabbcAB ,.é日😀")
 const text = (maxLength: number): fc.Arbitrary<string> =>
   fc.array(character, { maxLength }).map((parts) => parts.join(""))
-/** A text and some of it, so that patterns often fit. */
+/** Generates a text and, usually, a substring of it, so that patterns often match. */
 const textAndPart = fc
   .tuple(fc.oneof(text(12), text(60)), fc.nat(), fc.nat(), text(3))
   .map(([value, from, length, other]) => {
@@ -138,7 +138,7 @@ const OPTIONS: readonly SasiOptions[] = [
   },
 ]
 
-describe("whatever is like a pattern has an entry where it is looked up", () => {
+describe("every value that matches a pattern has an index entry in the searched slices", () => {
   test.each(OPTIONS.map((options) => [JSON.stringify(options), options] as const))("%s", (_, options) => {
     const table = tableWith(options)
     let likes = 0
@@ -161,7 +161,7 @@ describe("whatever is like a pattern has an entry where it is looked up", () => 
   })
 })
 
-test("without an analyzer a value is like a pattern when its text is", () => {
+test("without an analyzer, LIKE matches the plain text", () => {
   const table = tableWith({ mode: "CONTAINS" })
   const isLike = (value: string, pattern: string): boolean =>
     likeTest(like(table, pattern), NO_VALUES)(Buffer.from(value))
@@ -188,7 +188,7 @@ test("a pattern has a hundred terms and 65,535 bytes at most", () => {
   )
 })
 
-test("texts of any length are found, and make a bounded number of entries", () => {
+test("texts of any length are found, and create a bounded number of entries", () => {
   const table = tableWith({ mode: "CONTAINS" })
   const entries = (value: string): number => {
     let count = 0

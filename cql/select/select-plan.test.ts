@@ -4,7 +4,7 @@ import { NOW_SECONDS, SelectSandbox } from "./testing-select.ts"
 
 const RUNS = 20
 
-/** How many of the runs that were under way at once are used again. */
+/** Executes the query RUNS times concurrently, and returns how many of those `Select` objects the plan then reuses. */
 function reusedRuns(query: string, valueBytes: number): number {
   const sandbox = new SelectSandbox()
   sandbox.run("CREATE TABLE ks.t (k int PRIMARY KEY, v text)")
@@ -17,7 +17,10 @@ function reusedRuns(query: string, valueBytes: number): number {
   return start().filter((run) => first.includes(run)).length
 }
 
-test.each(["SELECT v FROM ks.t", "SELECT count(v) FROM ks.t"])("idle runs of %s are bounded in bytes", (query) => {
-  expect(reusedRuns(query, 100)).toBe(RUNS)
-  expect(reusedRuns(query, 1 << 20)).toBeLessThanOrEqual(4)
-})
+test.each(["SELECT v FROM ks.t", "SELECT count(v) FROM ks.t"])(
+  "the pool of idle runs of %s is bounded in bytes",
+  (query) => {
+    expect(reusedRuns(query, 100)).toBe(RUNS)
+    expect(reusedRuns(query, 1 << 20)).toBeLessThanOrEqual(4)
+  },
+)

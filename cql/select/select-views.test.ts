@@ -1,4 +1,5 @@
-// A view's rows are entries: readers see those whose evidence holds, and never the hidden columns.
+// A view is stored as entries. A read returns only the entries whose context (the base row's key cells) still matches
+// their view key, and never the hidden columns.
 import { beforeEach, expect, test } from "vitest"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
 import { encodeClustering } from "../../data/row-format.ts"
@@ -20,7 +21,10 @@ beforeEach(() => {
   )
 })
 
-/** The entry of a base row under the key v: what the base row is now may be another v. */
+/**
+ * Stores the entry of base row `k` under view key `v`. The row's current `values` may have another v, which makes the
+ * entry a retraction.
+ */
 function putEntry(k: number, v: number, values: Readonly<Record<string, number>>, ttlSeconds = 0): void {
   const base = box.tableSchema("base")
   const view = box.tableSchema("by_v")
@@ -65,7 +69,7 @@ test("entries are shown while they match their key", () => {
   expect(box.select("SELECT count(*) FROM by_v WHERE v = 10").rows).toEqual([[2n]])
 })
 
-test("limits and pages count what is shown", () => {
+test("limits and pages count only visible entries", () => {
   for (let k = 0; k < 40; k++) putEntry(k, 10, { v: k % 3 === 0 ? 10 : 12, w: k })
   const shown = Array.from({ length: 14 }, (_, index) => [index * 3])
   expect(box.select("SELECT k FROM by_v WHERE v = 10").rows).toEqual(shown)
@@ -76,7 +80,7 @@ test("limits and pages count what is shown", () => {
   for (const pageSize of [1, 2, 7, 14, 15]) expect(box.selectPaged("SELECT k FROM by_v", [], pageSize)).toEqual(shown)
 })
 
-test("hidden columns have no name", () => {
+test("hidden columns cannot be selected", () => {
   putEntry(1, 10, { v: 10, w: 100 })
   const hidden = box.tableSchema("by_v").hidden
   expect(hidden.length).toBeGreaterThan(0)

@@ -1,5 +1,5 @@
-// Texts that are nearly a value, and long: a pattern that looks at each character again from each of them takes minutes, and the whole
-// node with it.
+// Texts that are nearly a value, and long: a pattern that looks at each character again from each of them takes
+// minutes, and the whole node with it.
 import { expect, test } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"

@@ -1,5 +1,5 @@
-// Golden file of writes: a statement, `bind` and its values (separated by |), ----, and the mutations it makes, decoded;
-// or the error. UPDATE_GOLDENS=1 rewrites them: commit only what you can explain.
+// Golden file of writes: a statement, `bind` and its values (separated by |), ----, and the mutations it makes,
+// decoded; or the error. UPDATE_GOLDENS=1 rewrites them: commit only what you can explain.
 import { readFileSync, writeFileSync } from "node:fs"
 import fc from "fast-check"
 import { beforeAll, describe, expect, test } from "vitest"

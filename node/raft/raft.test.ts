@@ -1,5 +1,5 @@
-// Raft's own promises, checked after every step of random histories: messages are lost, repeated and late, nodes crash and lose what was not saved,
-// logs are cut short, voters change.
+// Raft's own promises, checked after every step of random histories: messages are lost, repeated and late, nodes crash
+// and lose what was not saved, logs are cut short, voters change.
 //
 // 1. A term has one leader.
 // 2. What is committed anywhere is committed everywhere, the same, for good.

@@ -1,4 +1,5 @@
-// The decisions alone; that a store reports failures is tested in storage/, that service ends in cluster-tests/processes.
+// The decisions alone; that a store reports failures is tested in storage/, that service ends in
+// cluster-tests/processes.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { CommitLogError, CorruptFileError, DiskFullError, MemtablesFullError } from "../../storage/directory/errors.ts"

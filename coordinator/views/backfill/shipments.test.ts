@@ -35,7 +35,7 @@ class Build extends Setting {
     super.transmit(batch, bytes)
   }
 
-  /** Over one partition of two rows. */
+  /** Feeds one partition of two rows to the view build. */
   async walk(p = "p", b = "1"): Promise<void> {
     const { sink } = this.work
     const { deletion = null, tombstones = [] } = this.store.partition(p)
@@ -61,7 +61,7 @@ class Build extends Setting {
   }
 }
 
-test("entries leave when their rows are durable, are done with the last owner's answer, and cost no second read", async () => {
+test("entries are sent once their rows are durable, complete with the last replica's response, and need no second read", async () => {
   const build = new Build()
   build.store.append()
   await build.walk()
@@ -85,7 +85,7 @@ test.each<[string, (build: Build) => Promise<void>]>([
       return build.answer([3])
     },
   ],
-])("after %s the outbox sends the same bytes, and the rest of the walk", async (_, happen) => {
+])("after %s the outbox sends the same bytes, and handles the rest of the scan", async (_, happen) => {
   const build = new Build()
   await build.walk()
   await build.answer([1, 2])
@@ -123,7 +123,7 @@ test.each<[string, (build: Build) => unknown]>([
   expect(build.outbox.size).toBe(2)
 })
 
-test("large rows make several shipments", async () => {
+test("large rows are split into several backfill batches", async () => {
   const build = new Build()
   await build.walk("p", "b".repeat(300_000))
   expect([build.batches, build.outbox.size]).toEqual([[1, 1, 1, 1, 1, 1], 0])

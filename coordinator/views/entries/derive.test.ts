@@ -1,4 +1,5 @@
-// What a write leaves in its own log record: entries for the keys this node owns, obligations for the other owners'.
+// Tests what a write adds to its own commit log record: view entries for the keys that this node owns, and obligations
+// (pending view updates) for the other view replicas.
 import { describe, expect, test } from "vitest"
 import { ByteReader } from "../../../data/bytes.ts"
 import { mutationKey, visitMutation } from "../../../data/mutation.ts"
@@ -13,7 +14,7 @@ import { type ObligationRecord, decodeObligation } from "./obligation.ts"
 import { TestMetadata, VIEW_ID, baseRow, rowView } from "../testing.ts"
 
 interface Derived {
-  /** "view key: witnessed or mask". */
+  /** One line for each entry: the view key, then "witnessed" for a visible row or "mask" for a retraction. */
   readonly entries: string[]
   readonly obligations: ObligationRecord[]
 }
@@ -53,7 +54,7 @@ function derive(
 const keys = (derived: Derived): string[] => derived.obligations.map(({ viewKey }) => viewKey.map(String).join("/"))
 
 describe("a key this node owns", () => {
-  test("gets its entry in the record; the others are owed it", () => {
+  test("gets its entry in the record, and an obligation for the other replicas", () => {
     const { entries, obligations } = derive(1, new TestMetadata(), null, baseRow("q", 5, { a: "x", b: "1" }))
     expect(entries).toEqual(["x/p/q: witnessed"])
     expect(obligations).toMatchObject([
@@ -62,7 +63,7 @@ describe("a key this node owns", () => {
     expect(obligations[0]?.viewKey.map(String)).toEqual(["x", "p", "q"])
   })
 
-  test("alone owes nobody anything", () => {
+  test("needs no obligation when there is no other replica", () => {
     const metadata = new TestMetadata({ keys: ["a"], select: ["b"] }, 1)
     const owner = [1, 2, 3].find((node) => derive(node, metadata, null, baseRow("q", 5, { a: "x" })).entries.length > 0)
     expect(owner).toBeDefined()
@@ -75,7 +76,7 @@ describe("a key this node owns", () => {
   })
 })
 
-test("every obligation has a number of its own", () => {
+test("every obligation gets a unique counter", () => {
   const counter = new ObligationCounter(9)
   const metadata = new TestMetadata()
   const first = derive(1, metadata, null, baseRow("q", 5, { a: "x" }), counter)
@@ -83,23 +84,23 @@ test("every obligation has a number of its own", () => {
   expect([...first.obligations, ...second.obligations].map((each) => each.counter)).toEqual([1, 2, 3])
 })
 
-test("R1: a key change tells the old key and the new one, a mask and a row", () => {
+test("R1: a key change retracts the old key and writes the new one", () => {
   const derived = derive(1, new TestMetadata(), baseRow("q", 5, { a: "x", b: "1" }), baseRow("q", 6, { a: "y" }))
   expect(derived.entries.toSorted()).toEqual(["x/p/q: mask", "y/p/q: witnessed"])
   expect(keys(derived).toSorted()).toEqual(["x/p/q", "y/p/q"])
 })
 
-test("rule L: a write that loses tells its own key that it lost", () => {
+test("rule L: a write that loses retracts its own key", () => {
   const derived = derive(1, new TestMetadata(), baseRow("q", 6, { a: "y" }), baseRow("q", 5, { a: "x" }))
   expect(derived.entries.toSorted()).toEqual(["x/p/q: mask", "y/p/q: witnessed"])
 })
 
-test("R3: a write that changes nothing is told all the same", () => {
+test("R3: a write that changes nothing still updates its view key", () => {
   const row = baseRow("q", 5, { a: "x" })
   expect(keys(derive(1, new TestMetadata(), row, row))).toEqual(["x/p/q"])
 })
 
-test("a row without key tells nobody, one outside the filter neither", () => {
+test("a row without a view key, or outside the filter, causes no view update", () => {
   const definition: ViewDefinition = {
     keys: ["a"],
     select: ["b"],

@@ -55,7 +55,7 @@ function named(view: number, viewKey: readonly Buffer[]): Buffer {
 }
 
 describe("obligations in the log", () => {
-  test("come back as they were written", () => {
+  test("survive a round trip", () => {
     fc.assert(
       fc.property(obligation, (fields) => {
         expect(decodeObligation(encode(fields))).toEqual(fields)
@@ -63,7 +63,7 @@ describe("obligations in the log", () => {
     )
   })
 
-  test("are read where they lie", () => {
+  test("can be read in place, without decoding", () => {
     fc.assert(
       fc.property(obligation, obligation, (fields, other) => {
         const whole = encode(fields)
@@ -85,7 +85,7 @@ describe("obligations in the log", () => {
     )
   })
 
-  test("with a view key longer than any of its columns may be", () => {
+  test("may have a view key that exceeds the size limit of one column", () => {
     const part = Buffer.alloc(65_535, 7)
     const fields = {
       selfWritten: true,
@@ -101,12 +101,12 @@ describe("obligations in the log", () => {
     expect(decodeObligation(encode(fields))).toEqual(fields)
   })
 
-  test("cut off anywhere, or with more behind them, are corrupt and never something else", () => {
+  test("are rejected as corrupt when truncated or followed by extra bytes", () => {
     fc.assert(
       fc.property(obligation, fc.nat(), (fields, cut) => {
         const whole = encode(fields)
         checkObligation(whole)
-        // Behind whole values of the view key nothing says that one is missing: the log's record does.
+        // A cut between two values of the view key cannot be detected here. The commit log record's framing detects it.
         const from = whole.length - encodeClustering(fields.viewKey).length
         const ends = new Set([whole.length])
         for (let at = from, index = 0; index < fields.viewKey.length; index++) {
@@ -125,7 +125,7 @@ describe("obligations in the log", () => {
     )
   })
 
-  test("of another version are not guessed at", () => {
+  test("of another version are rejected", () => {
     const whole = encode({
       selfWritten: false,
       view: 1,
@@ -142,7 +142,7 @@ describe("obligations in the log", () => {
     expect(() => checkObligation(whole)).toThrow("expected obligation version 2, found 1")
   })
 
-  test("have one name for one view row, whatever bytes its key has", () => {
+  test("have equal names exactly when they refer to the same view row", () => {
     const key = fc.tuple(
       fc.constantFrom(1, 11),
       fc.array(

@@ -1,4 +1,5 @@
-// What an entry is made from: a row with the strongest of all deletions that cover it, and nothing below that.
+// Tests the read from which a view entry is built: it returns a base row with the strongest deletion that covers it,
+// and without the cells that this deletion shadows.
 import { expect, test } from "vitest"
 import type { RowView } from "../../../data/local-store.ts"
 import { encodeClustering } from "../../../data/row-format.ts"
@@ -22,7 +23,7 @@ function described(store: FakeStore, q: string): string | null {
   return `${deletion === null ? "" : `deleted@${deletion.timestampLow} `}${cells.map(({ column, timestampLow }) => `${column}@${timestampLow}`).join(" ")}`.trim()
 }
 
-test("a row and nothing else", () => {
+test("returns only the requested row", () => {
   const store = new FakeStore()
   store.put("p", baseRow("q", 5, { a: "x" }))
   store.put("p", baseRow("other", 5, { b: "x" }))
@@ -32,7 +33,7 @@ test("a row and nothing else", () => {
 
 test("no partition", () => expect(described(new FakeStore(), "q")).toBeNull())
 
-test("a partition deletion covers, also where there is no row", () => {
+test("a partition deletion applies, even where there is no row", () => {
   const store = new FakeStore()
   store.put("p", baseRow("q", 5, { a: "x" }))
   store.put("p", baseRow("newer", 9, { a: "x" }, deletionAt(7)))
@@ -44,7 +45,7 @@ test("a partition deletion covers, also where there is no row", () => {
   ])
 })
 
-test("so do range tombstones, the strongest of all counts, bounds are kept", () => {
+test("range tombstones apply within their bounds, and the strongest deletion wins", () => {
   const store = new FakeStore()
   for (const q of ["a", "b", "c"]) store.put("p", baseRow(q, 9, { a: "x" }))
   const partition = store.partition("p")
@@ -61,7 +62,7 @@ test("so do range tombstones, the strongest of all counts, bounds are kept", () 
   ])
 })
 
-test("a read that waits", async () => {
+test("an asynchronous read", async () => {
   const store = new FakeStore()
   store.put("p", baseRow("q", 5, { a: "x" }))
   store.reading = Promise.resolve()

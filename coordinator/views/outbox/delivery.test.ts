@@ -1,4 +1,5 @@
-// View messages between two nodes over a wire that the test holds in its hand.
+// Tests view messages between two nodes over a network that the test controls. Rule and section numbers refer to
+// docs/internals/views.md.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { describe, expect, test } from "vitest"
 import { CorruptionError } from "../../../data/bytes.ts"
@@ -27,7 +28,7 @@ class Peer {
   readonly store = new FakeStore()
   readonly metadata = new TestMetadata()
   readonly clock: SimulatedClock
-  /** "target:batch", with the entries that were refused. */
+  /** The responses received, as "target:batch", followed by the indexes of any rejected entries. */
   readonly answered: string[] = []
   readonly lines: string[] = []
   wire: { readonly to: number; readonly bytes: Buffer }[] = []
@@ -67,7 +68,7 @@ class Peer {
     })
     router.start()
   }
-  /** A batch built now, of one entry for each row. */
+  /** Builds a batch at the current time and epoch, with one entry for each row. */
   batch(to: number, number: number, rows: readonly Row[] = [baseRow("q", 5, { a: "x", b: "1" })]): OutboxBatch {
     const { base, view } = this.metadata
     const batch = new OutboxBatch(to, number, this.clock.nowMicros(), this.metadata.snapshot.epoch, new ByteWriter())
@@ -89,7 +90,7 @@ class Peer {
   send(to: number, number: number, rows?: readonly Row[]): void {
     this.transmit(this.batch(to, number, rows))
   }
-  /** As the network does: the bytes are gone afterwards. */
+  /** Delivers a message and then overwrites its buffer, as the network does. */
   receive(from: number, bytes: Buffer): void {
     const own = Buffer.from(bytes)
     this.#handlers?.message(from, 1, own)
@@ -138,7 +139,7 @@ describe("a message", () => {
     expect(setting.one.answered).toEqual(["2:11"])
   })
 
-  test("says when and knowing what its first entry was built, not when it left", async () => {
+  test("carries the time and epoch at which its first entry was built, not those at which it was sent", async () => {
     const setting = new Setting()
     const { epoch } = setting.one.metadata.snapshot
     const builtAt = setting.clock.nowMicros()
@@ -151,7 +152,7 @@ describe("a message", () => {
     expect(Number(bytes.readBigInt64BE(ENVELOPE_SIZE + 12))).toBe(builtAt)
   })
 
-  test("with bytes that are none is corruption", () => {
+  test("with invalid bytes is rejected as corrupt", () => {
     const setting = new Setting()
     const bytes = Buffer.concat([Buffer.from([VERB.view, 0]), Buffer.alloc(ENVELOPE_SIZE - 2), Buffer.from([9])])
     expect(() => setting.two.receive(1, bytes)).toThrow(CorruptionError)
@@ -163,8 +164,8 @@ describe("a message", () => {
   })
 })
 
-describe("an answer", () => {
-  test("to an earlier start of the node counts for nothing", async () => {
+describe("a response", () => {
+  test("to an earlier incarnation of the node is ignored", async () => {
     const setting = new Setting()
     setting.one.send(2, 11)
     await setting.pass()
@@ -178,7 +179,7 @@ describe("an answer", () => {
     expect(setting.one.answered).toEqual(["2:11"])
   })
 
-  test("refuses what the store cannot take; the rest of the batch counts", async () => {
+  test("rejects the entries that the store cannot apply, and acknowledges the others", async () => {
     const setting = new Setting()
     const { store } = setting.two
     const apply = store.apply.bind(store)
@@ -195,7 +196,7 @@ describe("an answer", () => {
     ])
   })
 
-  test("waits for entries that the store takes later, and for the sync after them", async () => {
+  test("waits for entries that the store applies asynchronously, and for the sync after them", async () => {
     const setting = new Setting()
     const { store } = setting.two
     const room = [Promise.withResolvers<void>(), Promise.withResolvers<void>()]
@@ -216,13 +217,13 @@ describe("an answer", () => {
   })
 })
 
-describe("a receiver refuses, without applying", () => {
+describe("a receiver rejects, without applying,", () => {
   async function expectRefused(setting: Setting): Promise<void> {
     await setting.exchange()
     expect([setting.two.store.applied.length, setting.one.answered]).toEqual([0, ["2:11 but 0"]])
   }
 
-  test("F1: what is older than the longest life of a message", async () => {
+  test("F1: a message older than the maximum age", async () => {
     const setting = new Setting()
     setting.one.send(2, 11)
     await setting.pass()
@@ -230,7 +231,7 @@ describe("a receiver refuses, without applying", () => {
     await expectRefused(setting)
   })
 
-  test("what is just young enough it takes", async () => {
+  test("but not a message just below the maximum age", async () => {
     const setting = new Setting()
     setting.one.send(2, 11)
     await setting.pass(VIEW_MESSAGE_MAX_AGE_MS - 10)
@@ -238,7 +239,7 @@ describe("a receiver refuses, without applying", () => {
     expect(setting.one.answered).toEqual(["2:11"])
   })
 
-  test("section 8: what was built before the base was truncated, also when it was sent after", async () => {
+  test("section 8: a batch built before the base table was truncated, even if sent after", async () => {
     const setting = new Setting()
     const batch = setting.one.batch(2, 11)
     for (const { metadata } of [setting.one, setting.two]) metadata.change({ kind: "truncate", table: 1000 })
@@ -246,7 +247,7 @@ describe("a receiver refuses, without applying", () => {
     await expectRefused(setting)
   })
 
-  test("section 8: what was built under an older ownership of the range", async () => {
+  test("section 8: a batch built under an older ownership of the range", async () => {
     const setting = new Setting()
     setting.one.send(2, 11)
     await setting.pass()
@@ -254,7 +255,7 @@ describe("a receiver refuses, without applying", () => {
     await expectRefused(setting)
   })
 
-  test("but not what an unrelated change has overtaken", async () => {
+  test("but not a batch built before an unrelated metadata change", async () => {
     const setting = new Setting()
     setting.one.send(2, 11)
     await setting.pass()
@@ -264,7 +265,7 @@ describe("a receiver refuses, without applying", () => {
   })
 })
 
-test("what is for a view that is dropped is acknowledged and thrown away", async () => {
+test("entries for a dropped view are acknowledged and discarded", async () => {
   const setting = new Setting()
   setting.one.send(2, 11)
   await setting.pass()
@@ -277,7 +278,7 @@ test("what is for a view that is dropped is acknowledged and thrown away", async
   expect([setting.two.store.applied, setting.one.answered]).toEqual([[], ["2:11"]])
 })
 
-test("a receiver that knows less than the sender catches up first", async () => {
+test("a receiver with older metadata than the sender catches up first", async () => {
   const setting = new Setting()
   setting.one.metadata.change({ kind: "viewBuild", view: VIEW_ID, node: 1, status: "SUCCESS" })
   setting.one.send(2, 11)
@@ -290,7 +291,7 @@ test("a receiver that knows less than the sender catches up first", async () => 
   expect([setting.two.store.applied.length, setting.one.answered]).toEqual([1, ["2:11"]])
 })
 
-test("a receiver that cannot catch up says nothing", async () => {
+test("a receiver that cannot catch up does not respond", async () => {
   const setting = new Setting()
   setting.one.metadata.change({ kind: "viewBuild", view: VIEW_ID, node: 1, status: "SUCCESS" })
   setting.one.send(2, 11)
@@ -301,7 +302,7 @@ test("a receiver that cannot catch up says nothing", async () => {
   expect([setting.two.store.applied, setting.one.answered]).toEqual([[], []])
 })
 
-test("a batch for this node itself is applied here, and answered when it is durable", async () => {
+test("a batch for this node is applied locally, and acknowledged when it is durable", async () => {
   const setting = new Setting()
   setting.one.send(1, 11, TWO_ROWS)
   await setting.pass()
@@ -314,7 +315,7 @@ test("a batch for this node itself is applied here, and answered when it is dura
   expect([setting.one.answered, setting.one.lines.length]).toEqual([["1:11", "1:12 but 0"], 1])
 })
 
-test("a batch for this node itself is refused like another's: too old, or built before a truncation", async () => {
+test("a batch for this node is rejected like a remote one: when too old, or built before a truncation", async () => {
   const setting = new Setting()
   const [before, old] = [setting.one.batch(1, 11), setting.one.batch(1, 12)]
   setting.one.metadata.change({ kind: "truncate", table: 1000 })

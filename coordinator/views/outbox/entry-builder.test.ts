@@ -1,4 +1,5 @@
-// Entries built the short way and the long way: they must be the same bytes.
+// A view entry must have the same bytes whether its base row is read through the store's direct path or its general
+// path.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { ByteWriter } from "../../../data/bytes.ts"
@@ -112,7 +113,7 @@ describe("an entry", () => {
     )
   })
 
-  test("is made of a row that is read once for all its keys in a round, and again in the next", () => {
+  test("reuses one read of its row for all keys in a round, and rereads it in the next round", () => {
     const metadata = new TestMetadata()
     const store = new FakeStore()
     store.put("p", baseRow(Q, 5, { a: "x", b: "1" }))
@@ -127,7 +128,7 @@ describe("an entry", () => {
     expect(store.reads).toBe(2)
   })
 
-  test("of a row that covers nothing but a deletion is a mask, of a row nobody knows there is none", () => {
+  test("is a retraction for a row that has only a deletion, and absent for an unknown row", () => {
     const metadata = new TestMetadata()
     const store = new FakeStore()
     expect(built(store, metadata, obligationFor(["x", "p", Q]))).toBeNull()
@@ -135,7 +136,7 @@ describe("an entry", () => {
     expect(built(store, metadata, obligationFor(["x", "p", Q]))).not.toBeNull()
   })
 
-  test("has bytes of its own when its row comes from the disk", async () => {
+  test("gets its own buffer when its row is read from disk", async () => {
     const metadata = new TestMetadata()
     const store = new FakeStore()
     store.reading = Promise.resolve()

@@ -1,4 +1,5 @@
-// The outbox with a store, a network and owners that do only what the test says. Rule numbers are those of docs/internals/views.md.
+// Tests the outbox against a fake store, network and view replicas, all driven by the test. Rule numbers refer to
+// docs/internals/views.md.
 import { describe, expect, test } from "vitest"
 import { tokenOf } from "../../../data/token.ts"
 import { Buffer } from "../../../runtime/pure.ts"
@@ -6,7 +7,7 @@ import { start } from "./testing-outbox.ts"
 import { VIEW_ID, baseRow, nodeChange, schemaWith } from "../testing.ts"
 
 describe("sending", () => {
-  test("4.2: nothing leaves before the record is durable, then each owner is told once", async () => {
+  test("4.2: nothing is sent before the record is durable, then each view replica gets the entry once", async () => {
     const setting = start()
     setting.add("x")
     await setting.pass(10)
@@ -18,7 +19,7 @@ describe("sending", () => {
     expect(setting.take()).toEqual([])
   })
 
-  test("4.1: obligations with one name are one, whose payload is the row as it is when sent", async () => {
+  test("4.1: obligations for the same view row are merged, and carry the base row's state at send time", async () => {
     const setting = start()
     for (let count = 0; count < 5; count++) setting.add("x")
     setting.add("y")
@@ -26,12 +27,12 @@ describe("sending", () => {
     setting.store.put("p", baseRow("q", 6, { a: "x", b: "2" }))
     setting.store.sync()
     await setting.pass(10)
-    // The row is not at y: a mask.
+    // The row's view key is not y, so y gets a retraction.
     expect(setting.take().toSorted()).toEqual(["2 x=2", "2 y=null", "3 x=2", "3 y=null"])
     expect(setting.store.reads, "one row is read once for all its keys").toBe(1)
   })
 
-  test("one whose newer record is not durable waits for it, whatever becomes of what was sent before", async () => {
+  test("a renewed obligation waits for its newer record to be durable, even if the earlier send is acknowledged", async () => {
     const setting = start()
     setting.add("x")
     await setting.pass()
@@ -48,11 +49,11 @@ describe("sending", () => {
     expect(setting.take()).toEqual(["2 x=2", "3 x=2"])
   })
 
-  test("nothing leaves before everything that the row was read with is durable", async () => {
+  test("nothing is sent before all writes that the row was read from are durable", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
-    // Another write of the row, in the same turn.
+    // Another write to the row, in the same event loop iteration.
     setting.store.append()
     await setting.pass(10)
     expect(setting.take()).toEqual([])
@@ -60,7 +61,7 @@ describe("sending", () => {
     expect(setting.take()).toEqual(["2 x=1", "3 x=1"])
   })
 
-  test("what changes while a sync is waited for is told once", async () => {
+  test("changes made while waiting for a sync are sent once", async () => {
     const setting = start()
     setting.add("x")
     await setting.pass()
@@ -76,7 +77,7 @@ describe("sending", () => {
     expect(setting.take()).toEqual(["2 x=1", "3 x=1", "2 x=9", "3 x=9"])
   })
 
-  test("batches are not larger than they should be", async () => {
+  test("batches are limited in entries and in bytes", async () => {
     const setting = start()
     for (let count = 0; count < 1001; count++) {
       setting.store.put("p", baseRow(`q${count}`, 5, { a: "x" }))
@@ -95,7 +96,7 @@ describe("sending", () => {
     expect(large.batches.toSorted((a, b) => b - a)).toEqual([2, 2, 1, 1])
   })
 
-  test("this node's own entry is in the record; when it is not, it is applied like another's", async () => {
+  test("an own entry that is not in the record is delivered like one for another node", async () => {
     const setting = start()
     setting.add("x", { selfWritten: false })
     setting.store.sync()
@@ -106,7 +107,7 @@ describe("sending", () => {
     expect(setting.outbox.size).toBe(0)
   })
 
-  test("a row of which nothing is known any more has nothing to tell", async () => {
+  test("an obligation for a row that no longer exists ends without sending anything", async () => {
     const setting = start()
     setting.add("x")
     setting.store.partitions.clear()
@@ -115,7 +116,7 @@ describe("sending", () => {
     expect([setting.take(), setting.outbox.size, setting.store.heldSegments]).toEqual([[], 0, []])
   })
 
-  test("a read that waits, and one that fails, do not lose it", async () => {
+  test("an obligation survives a failed read and an asynchronous read", async () => {
     const setting = start()
     setting.store.reading = Promise.reject(new Error("the disk"))
     setting.store.reading.catch(() => undefined)
@@ -128,7 +129,7 @@ describe("sending", () => {
     expect(setting.take().toSorted()).toEqual(["2 x=1", "3 x=1"])
   })
 
-  test("no more than a window is under way to one owner", async () => {
+  test("at most one window of entries is in flight to each view replica", async () => {
     const setting = start()
     for (let count = 0; count < 9000; count++) {
       setting.store.put("p", baseRow(`q${count}`, 5, { a: "x" }))
@@ -151,7 +152,7 @@ describe("sending", () => {
 })
 
 describe("acknowledgements", () => {
-  test("of all owners end it; a repeated one does nothing", async () => {
+  test("from all view replicas complete the obligation; a repeated one does nothing", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
@@ -197,7 +198,7 @@ describe("acknowledgements", () => {
     expect([setting.sent.length, setting.outbox.size]).toEqual([4, 0])
   })
 
-  test("that do not come: the row as it is then is sent again, to whom is missing", async () => {
+  test("that are missing cause the row's current state to be resent, only to those replicas", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
@@ -212,7 +213,7 @@ describe("acknowledgements", () => {
     expect(setting.outbox.size).toBe(0)
   })
 
-  test("a refused entry is made anew, but not at once", async () => {
+  test("a rejected entry is rebuilt after a delay", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
@@ -227,7 +228,7 @@ describe("acknowledgements", () => {
     expect(setting.take().toSorted()).toEqual(["2 x=1", "3 x=1"])
   })
 
-  test("an owner that is down is told when it is up; the others need not wait for it", async () => {
+  test("a replica that is down gets the entry when it is up, and does not delay the others", async () => {
     const setting = start()
     setting.alive.delete(3)
     setting.add("x")
@@ -249,7 +250,7 @@ describe("acknowledgements", () => {
 })
 
 describe("log segments", () => {
-  test("are held until all their obligations are discharged", async () => {
+  test("are held until all their obligations are complete", async () => {
     const setting = start()
     setting.add("x", { position: setting.store.append(1) })
     setting.add("y", { position: setting.store.append(2) })
@@ -264,7 +265,7 @@ describe("log segments", () => {
     expect(setting.store.heldSegments).toEqual([])
   })
 
-  test("an older record's is let go only when the newer record is durable", async () => {
+  test("of an older record are released only when the newer record is durable", async () => {
     const setting = start()
     setting.alive.clear()
     setting.add("x", { position: setting.store.append(1) })
@@ -277,7 +278,7 @@ describe("log segments", () => {
     expect(setting.store.heldSegments).toEqual([2])
   })
 
-  test("of an obligation that ended before its record was durable are let go", async () => {
+  test("of an obligation that ended before its record was durable are released", async () => {
     const setting = start()
     setting.add("x", { position: setting.store.append(1) })
     await setting.pass()
@@ -295,7 +296,7 @@ describe("log segments", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("F2: partitions about which something is owed are named until nothing is", async () => {
+  test("F2: partitions are reported as long as they have pending obligations", async () => {
     const setting = start()
     setting.add("x")
     setting.add("y")
@@ -308,8 +309,8 @@ describe("log segments", () => {
   })
 })
 
-describe("the metadata changes", () => {
-  test("what is owed to a view that is dropped is owed no more, also while its owners are down", async () => {
+describe("metadata changes", () => {
+  test("dropping a view ends its obligations, even while its replicas are down", async () => {
     const setting = start()
     setting.alive.clear()
     setting.add("x")
@@ -324,7 +325,7 @@ describe("the metadata changes", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("section 8: new owners are owed what is open, also when the old ones acknowledge first", async () => {
+  test("section 8: new replicas get the open obligations, even if the old ones acknowledge first", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
@@ -350,7 +351,7 @@ describe("the metadata changes", () => {
     expect(setting.outbox.size).toBe(0)
   })
 
-  test("who owns the key no more is owed nothing", async () => {
+  test("nothing stays pending for a node that no longer owns the key", async () => {
     const setting = start()
     setting.alive.delete(3)
     setting.add("x")
@@ -363,7 +364,7 @@ describe("the metadata changes", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("a change that moves nothing sends nothing again", async () => {
+  test("a change that moves no range resends nothing", async () => {
     const setting = start()
     setting.add("x")
     setting.store.sync()
@@ -376,8 +377,8 @@ describe("the metadata changes", () => {
   })
 })
 
-describe("the builder's obligations", () => {
-  test("need no record, hold no log, and tell when they are discharged", async () => {
+describe("the view builder's obligations", () => {
+  test("need no record, hold no log segment, and notify the builder when complete", async () => {
     const setting = start()
     let done = 0
     setting.addBuilt("x", () => done++)
@@ -388,7 +389,7 @@ describe("the builder's obligations", () => {
     expect(done).toBe(1)
   })
 
-  test("are discharged together with a write's of the same name, each builder being told", async () => {
+  test("complete together with a write's obligation for the same view row, notifying each builder", async () => {
     const setting = start()
     let done = 0
     setting.addBuilt("x", () => done++)

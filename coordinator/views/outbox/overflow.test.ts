@@ -1,15 +1,15 @@
-// What the outbox does not keep in memory.
+// Tests obligations that exceed the outbox's memory limit and are kept only in the commit log.
 import { describe, expect, test } from "vitest"
 import { start } from "./testing-outbox.ts"
 import { baseRow } from "../testing.ts"
 
-describe("more than there is room for", () => {
-  test("stays in the log, whose segments are held, and is told when there is room", async () => {
+describe("overflow", () => {
+  test("stays in the commit log, whose segments are held, and is sent when there is room", async () => {
     const setting = start("1", 3)
     setting.alive.clear()
     for (const [index, a] of ["x", "u", "v", "w", "y", "z", "w"].entries())
       setting.add(a, { position: setting.store.append(1 + (index >> 1)) })
-    // Known: its newer record is taken.
+    // This obligation is already in memory, so it is renewed with the newer record.
     setting.add("x", { position: setting.store.append(4) })
     setting.store.sync()
     await setting.pass(10_000)
@@ -30,7 +30,7 @@ describe("more than there is room for", () => {
     expect([setting.outbox.size, setting.outbox.owedOf(1000), setting.store.heldSegments]).toEqual([0, [], []])
   })
 
-  test("an owner that is down for long takes no room, and nobody waits for it; it is told all when it is up", async () => {
+  test("a replica that is down for long neither fills the memory nor delays others, and gets everything when it is up", async () => {
     const setting = start("1", 8)
     setting.alive.delete(3)
     const told: string[] = []
@@ -51,7 +51,7 @@ describe("more than there is room for", () => {
     await exchange(3)
     const keys = Array.from({ length: 20 }, (_, count) => `x${count}=null`)
     expect(told.toSorted(), "once each").toEqual(keys.map((key) => `2 ${key}`).toSorted())
-    // Two in memory, a quarter; the others in the log.
+    // Two obligations, a quarter of the limit, stay in memory. The others are in the commit log.
     expect([setting.outbox.size, setting.outbox.kept, setting.store.heldSegments]).toEqual([20, 2, [1, 2, 3]])
     await exchange(100)
     expect(told).toHaveLength(20)
@@ -62,7 +62,7 @@ describe("more than there is room for", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("two owners are down, and one comes back", async () => {
+  test("two replicas are down, and one comes back", async () => {
     const setting = start("1", 8)
     setting.alive.clear()
     for (let count = 0; count < 20; count++) {
@@ -82,7 +82,7 @@ describe("more than there is room for", () => {
     }
     expect(told).toEqual(new Set(Array.from({ length: 20 }, (_, count) => `3 x${count}=null`)))
     expect([setting.outbox.size, setting.outbox.kept, setting.store.heldSegments]).toEqual([20, 2, [1, 2, 3]])
-    // Gone for good: nobody owns for it any more.
+    // Node 2 is removed permanently, so nothing stays pending for it.
     const previous = setting.metadata.change({ kind: "remove", node: 2 })
     setting.outbox.metadataChanged(setting.metadata.snapshot, previous)
     for (let round = 0; round < 30; round++) {
@@ -95,7 +95,7 @@ describe("more than there is room for", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("what a builder waits for is kept, also when a write owes it too", async () => {
+  test("an obligation that a builder waits for stays in memory, even when a write renews it", async () => {
     const setting = start("1", 1)
     setting.alive.clear()
     let done = 0
@@ -140,7 +140,7 @@ describe("more than there is room for", () => {
     expect([setting.outbox.size, setting.store.heldSegments]).toEqual([0, []])
   })
 
-  test("an older record that is read again changes nothing of a newer one", async () => {
+  test("rereading an older record does not overwrite a newer one", async () => {
     const setting = start("1", 1)
     setting.alive.clear()
     setting.add("y")
@@ -153,7 +153,7 @@ describe("more than there is room for", () => {
     await setting.pass(10)
     setting.acknowledge(setting.sent)
     setting.take()
-    // There is room now, and this comes before the log is read.
+    // There is room now, and this obligation arrives before the commit log is reread.
     setting.alive.clear()
     setting.add("x", { position: setting.store.append(2), selfWritten: false })
     setting.store.sync()
@@ -161,7 +161,7 @@ describe("more than there is room for", () => {
     setting.alive.add(2)
     setting.alive.add(3)
     await setting.pass(1000)
-    // Node 1 itself is told because the newer record says so.
+    // Node 1 sends to itself, because the newer record does not contain its own entry.
     expect(setting.take()).toContain("1 x=1")
   })
 })

@@ -6,7 +6,7 @@ import { TargetQueue } from "./target-queue.ts"
 
 const obligation = (version: number): Obligation => new Obligation(String(version), Buffer.alloc(0), version)
 
-/** A batch of so many entries, sealed. */
+/** Creates and seals a batch with the given number of entries. */
 function seal(queue: TargetQueue, entries: number, nowMs: number): OutboxBatch {
   const batch = new OutboxBatch(queue.target, queue.nextNumber(), 0, 1, new ByteWriter(8))
   for (let version = 1; version <= entries; version++) {
@@ -18,7 +18,7 @@ function seal(queue: TargetQueue, entries: number, nowMs: number): OutboxBatch {
   return batch
 }
 
-test("gives out what waits in the order in which it came, each once", () => {
+test("returns waiting obligations in FIFO order, each once", () => {
   const queue = new TargetQueue(2, 10)
   const [one, two, three] = [obligation(1), obligation(2), obligation(3)]
   for (const each of [one, two, one, three]) queue.wait(each)
@@ -37,7 +37,7 @@ test("gives out what waits in the order in which it came, each once", () => {
   expect([queue.take(), queue.take()]).toEqual([one, null])
 })
 
-test("does not slow down with how many it has given out", () => {
+test("stays correct after many obligations have been taken", () => {
   const queue = new TargetQueue(2, 10)
   const all = Array.from({ length: 25_000 }, (_, index) => obligation(index))
   for (const each of all) queue.wait(each)
@@ -47,7 +47,7 @@ test("does not slow down with how many it has given out", () => {
   expect(queue.take()).toBeNull()
 })
 
-test("has room for a window of entries that are under way", () => {
+test("limits the entries in flight to one window", () => {
   const queue = new TargetQueue(2, 3)
   const first = seal(queue, 2, 0)
   expect([queue.hasRoom, queue.inFlight]).toEqual([true, 2])
@@ -59,7 +59,7 @@ test("has room for a window of entries that are under way", () => {
   expect(queue.inFlight).toBe(0)
 })
 
-test("gives up batches sealed before a time, once; a late answer finds them all the same, a very late one does not", () => {
+test("expires old batches once; a late response still finds its batch, and a very late one does not", () => {
   const queue = new TargetQueue(2, 10)
   const [one, two, three] = [seal(queue, 1, 100), seal(queue, 2, 200), seal(queue, 3, 300)]
   expect(queue.expire(100, 0)).toEqual([])
@@ -70,7 +70,7 @@ test("gives up batches sealed before a time, once; a late answer finds them all 
   expect([queue.answered(two.number), queue.answered(three.number), queue.inFlight]).toEqual([null, three, 0])
 })
 
-test("what was refused waits from the next time on", () => {
+test("rejected obligations wait until they are readmitted", () => {
   const queue = new TargetQueue(2, 3)
   const [one, two] = [obligation(1), obligation(2)]
   queue.waitLonger(one)
@@ -83,7 +83,7 @@ test("what was refused waits from the next time on", () => {
   expect(queue.take()).toBeNull()
 })
 
-test("says of each obligation in which of its places it will be heard of, as it is now", () => {
+test("lists the obligations whose current version is waiting, rejected, being read or in flight", () => {
   const queue = new TargetQueue(2, 10)
   const [waiting, refused, read, sealed, renewed, expired] = [1, 2, 3, 4, 5, 6].map(obligation) as [
     Obligation,
