@@ -1,8 +1,12 @@
-// A scripted history on the simulated disk, ended by a crash at every one of its disk operations in turn, in each mode
-// of commitlog_sync. After each crash the store must open and hold a prefix of the history: after a kill at least
-// everything that was written out, after a power loss at least everything that was synced, which in the modes batch and
-// group is everything that was acknowledged; mutations of several tables wholly or not at all. Then the same history
-// under disks that cannot be read and bits that flip.
+// Runs a scripted history on the simulated disk, and crashes it at each disk operation in turn, in every commitlog_sync
+// mode. After each crash, the store must open and contain a prefix of the history:
+//
+// - After a kill, the prefix includes everything that was handed to the operating system.
+// - After a power loss, it includes everything that was synced. In batch and group mode, that is every acknowledged
+//   write.
+// - A mutation of several tables is applied completely or not at all.
+//
+// The last tests run the same history with read errors and flipped bits.
 import { expect, test } from "vitest"
 import { DiskError } from "../runtime/disk.ts"
 import type { SimulatedDisk } from "../runtime/simulated/simulated-disk.ts"
@@ -20,7 +24,7 @@ import { COLUMN, TextSink, commandOf, rowOf, testTable } from "./testing.ts"
 
 const TABLES = [testTable({ id: 1000 }), testTable({ id: 1001, compressed: false })] as const
 
-/** The same row to both tables in one mutation; every third write to the second one alone. */
+/** Returns a mutation that writes the same row to both tables. Every third one writes only to the second table. */
 function mutation(number: number): Buffer {
   const writer = new MutationWriter()
   const key = Buffer.from(`key${number % 5}`)
@@ -44,7 +48,7 @@ type Step =
   | { readonly kind: "write"; readonly number: number }
   | { readonly kind: "writeOut" | "sync" | "flush" | "flush one" | "truncate" | "pause" }
 
-/** Writes in small turns, with everything that touches files in between, several times over. */
+/** Builds the history: small batches of writes, interleaved with syncs, flushes, a truncation and compactions. */
 function script(): Step[] {
   const steps: Step[] = []
   let number = 0
@@ -63,7 +67,7 @@ function script(): Step[] {
     writes(3)
     steps.push({ kind: "pause" })
   }
-  // Several segments between two syncs: a loss of power may take any of them.
+  // Fill several segments between two syncs, so that a power loss may lose any of them.
   for (let turn = 0; turn < 4; turn++) writes(8)
   // Enough flushes for a compaction.
   for (let round = 0; round < 7; round++) {
@@ -77,7 +81,7 @@ function script(): Step[] {
 
 const SCRIPT = script()
 
-/** What both tables hold after the first `count` steps. */
+/** Returns the expected contents of both tables after the first `count` steps. */
 function modelAfter(count: number): string[] {
   const tables = [new Map<string, string>(), new Map<string, string>()] as const
   for (const step of SCRIPT.slice(0, count)) {
@@ -150,13 +154,13 @@ function open({ disk, clock, jobs }: SimulatedProcess, commitlogSync: CommitLogS
 }
 
 interface Outcome {
-  /** Steps begun, those whose writes were written out, and those that were synced. */
+  /** Step counts: started, handed to the operating system, and synced. */
   begun: number
   writtenOut: number
   synced: number
 }
 
-/** Runs the script until it is done or the process is dead. */
+/** Runs the script until it ends or the process crashes. */
 async function play(
   simulation: Simulation,
   process: SimulatedProcess,
@@ -198,7 +202,7 @@ async function playStep(
   }
 }
 
-/** The longest prefix that the contents are the outcome of, -1 when they are of none. */
+/** Returns the length of the longest prefix of the script that produces these contents, or -1 if none does. */
 function prefixOf(found: string): number {
   return MODELS.lastIndexOf(found)
 }
@@ -226,7 +230,7 @@ async function crashAt(
     kind === "kill" ? outcome.writtenOut : outcome.synced,
   )
   expect(MODELS.indexOf(found), `${where}: nothing that was never asked for`).toBeLessThanOrEqual(outcome.begun)
-  // And the store that came up goes on as any other: it takes writes, and a second crash loses none of them.
+  // The recovered store must work normally: it accepts a write, and a second crash does not lose it.
   const acknowledged = Promise.resolve(store.apply(mutation(1000), "client", null))
   store.writeOut()
   const more = contents(store)
@@ -239,13 +243,14 @@ async function crashAt(
 
 const MODES = ["periodic", "batch", "group"] as const
 const KINDS = ["kill", "powerLoss"] as const
-// A sample in every run; each operation in each mode by both kinds, under many seeds, in the long one.
+// A normal run tests a sample of the operations. The long run sets CRASH_SEEDS, and tests every operation in every
+// mode, with both kinds of crash and many seeds.
 const SEEDS = Number(process.env["CRASH_SEEDS"] ?? 0)
 const FIRST_SEED = Number(process.env["CRASH_SEED"] ?? 1)
 const STRIDE = SEEDS > 0 ? 1 : 2 * MODES.length * KINDS.length
 
 test.each(MODES.flatMap((mode) => KINDS.map((kind) => [mode, kind] as const)))(
-  "%s: a crash by %s at every disk operation leaves what was promised",
+  "%s: a crash by %s at any disk operation preserves the durability guarantee",
   async (mode, kind) => {
     const whole = createSimulation(1, { bodies: { flush, compact } })
     const outcome: Outcome = { begun: 0, writtenOut: 0, synced: 0 }
@@ -261,7 +266,7 @@ test.each(MODES.flatMap((mode) => KINDS.map((kind) => [mode, kind] as const)))(
   },
 )
 
-/** The history played to its end and killed, and what it must hold. */
+/** Runs the whole history, and then kills the process. */
 async function ended(seed: number): Promise<Simulation> {
   const simulation = createSimulation(seed, { bodies: { flush, compact } })
   await play(simulation, simulation.start(1), "periodic", { begun: 0, writtenOut: 0, synced: 0 })
@@ -269,7 +274,7 @@ async function ended(seed: number): Promise<Simulation> {
   return simulation
 }
 
-test("a start that cannot read its disk says so, at every read, and the next one finds everything", async () => {
+test("a read error at any point of startup is reported, and the next start recovers everything", async () => {
   const simulation = await ended(FIRST_SEED)
   for (let reads = 1; ; reads++) {
     const process = simulation.start(1)
@@ -292,7 +297,7 @@ test("a start that cannot read its disk says so, at every read, and the next one
   expect(contents(store)).toBe(MODELS.at(-1))
 })
 
-test("a flipped bit is told with its file, or was in nothing that counts: never another answer", async () => {
+test("a flipped bit is either reported with its file or harmless, and never yields wrong data", async () => {
   let told = 0
   const counts = { log: 0, manifest: 0, tables: 0 }
   for (let seed = FIRST_SEED; seed < FIRST_SEED + 30 * Math.max(SEEDS, 1); seed++) {
@@ -305,7 +310,7 @@ test("a flipped bit is told with its file, or was in nothing that counts: never 
     counts[path.includes("commitlog") ? "log" : path.includes("tables") ? "tables" : "manifest"]++
     try {
       const found = contents((await settle(simulation, open(simulation.start(1), "periodic"))) as Store)
-      // Of the log's last chunks no later one says that they were synced: they pass for a torn end.
+      // No later chunk records that the log's last chunks were synced, so damage in them is treated as a torn tail.
       expect(prefixOf(found), `seed ${seed}, ${path}`).toBeGreaterThanOrEqual(0)
     } catch (error) {
       if (!(error instanceof CorruptFileError || error instanceof DataDirectoryError)) throw error

@@ -1,5 +1,5 @@
-// Columns that are dropped and added again: readers see the same wherever the cells lie, whatever was flushed,
-// compacted and replayed in between; and what a drop removed leaves the disk.
+// Tests columns that are dropped and added again. Flushes, compactions and replays must not change what readers see,
+// and compaction must remove the dropped cells from disk.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -10,7 +10,7 @@ import { type Item, StoreRig, itemMutation, strategyOf, tableWith } from "./test
 const START = testTable().descriptor
 const MANUAL = { compaction: { ...strategyOf("SizeTiered"), enabled: "false" } }
 
-/** The table of which `drops` columns were dropped in turn; `missing` are not added again. */
+/** Returns the table after the given column drops. The columns in `missing` have not been added again. */
 function tableAfter(
   drops: readonly { readonly column: number; readonly at: number }[],
   missing: ReadonlySet<number>,
@@ -65,7 +65,7 @@ const step = fc.oneof(
   { weight: 1, arbitrary: fc.constant({ kind: "restart" as const }) },
 )
 
-test("readers see the same whatever was flushed, compacted or replayed", async () => {
+test("flushes, compactions and replays do not change what readers see", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 30 }), async (steps) => {
       const drops: { column: number; at: number }[] = []
@@ -74,7 +74,7 @@ test("readers see the same whatever was flushed, compacted or replayed", async (
         await new StoreRig([tableWith(MANUAL)]).open(),
         await new StoreRig([tableWith(MANUAL)]).open(),
       ] as const
-      // The other one keeps everything in memory.
+      // The second store is the reference. It keeps everything in its memtable.
       const [rig] = rigs
       for (const one of steps) {
         if (one.kind === "write") for (const each of rigs) each.write(itemMutation(one.key, one.timestamp, one.item))
@@ -102,7 +102,7 @@ test("readers see the same whatever was flushed, compacted or replayed", async (
   )
 }, 60_000)
 
-test("a compaction takes what was dropped from the disk, and leaves what may come back", async () => {
+test("compaction removes cells older than the drop, and keeps newer ones that may reappear", async () => {
   const rig = await new StoreRig([tableWith(MANUAL)]).open()
   const put = (key: string, at: number): void =>
     rig.write(
@@ -118,7 +118,7 @@ test("a compaction takes what was dropped from the disk, and leaves what may com
   rig.store.setTables(rig.tables)
   expect(rig.raw()).toEqual([])
   await rig.settle(rig.store.compact(1000))
-  // As if the drop had never been: what the files still hold.
+  // Read with the original schema, to see which cells the SSTables still contain.
   rig.store.setTables([tableWith(MANUAL)])
   expect(rig.raw(tableWith(MANUAL)).map((line) => line.slice(0, 10))).toEqual(["new", "  1 3=vvvv", "  ."])
   rig.tables = [resolveTable(tableAfter([{ column: COLUMN.a, at: 10 }], new Set()))]
@@ -126,7 +126,7 @@ test("a compaction takes what was dropped from the disk, and leaves what may com
   expect(rig.raw()).toHaveLength(3)
 })
 
-test("also from many small partitions", async () => {
+test("compaction also removes dropped cells from many small partitions", async () => {
   const rig = await new StoreRig([tableWith(MANUAL)]).open()
   for (let key = 0; key < 30; key++)
     rig.write(

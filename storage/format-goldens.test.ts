@@ -1,5 +1,5 @@
-// Golden annotated hexdumps of the commit log, the SSTable and the manifest. UPDATE_GOLDENS=1 rewrites them; commit
-// only what you can explain.
+// Golden annotated hexdumps of the commit log, the SSTable and the manifest. UPDATE_GOLDENS=1 rewrites them. Commit
+// only differences that you can explain.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { createSimulation } from "../runtime/simulated/simulation.ts"
@@ -21,8 +21,8 @@ function expectGolden(name: string, dump: string): void {
 }
 
 /**
- * The files of a node that took three writes in two turns, the second with an obligation and an entry, and flushed
- * them.
+ * Returns the files of a store that logged three writes in two chunks and flushed them. The last write has an
+ * obligation and a view entry.
  */
 async function files(): Promise<{ log: Buffer; sstable: Buffer; manifest: Buffer }> {
   const simulation = createSimulation(1, { bodies: { flush, compact } })
@@ -119,7 +119,7 @@ test("commit-log.hex", () => {
       reader.uint32(what)
     while (reader.at < end) record(reader)
   }
-  // Made larger ahead of the writes.
+  // The rest of the segment is zero-filled, because it is extended ahead of the writes.
   expect(log.subarray(reader.at).equals(Buffer.alloc(reader.remaining))).toBe(true)
   expectGolden("commit-log.hex", reader.dump)
 })

@@ -1,4 +1,4 @@
-// The store against a model that keeps every write it was given and works each read out from scratch, cell by cell.
+// Compares the store with a model that keeps every write and computes each read from scratch, cell by cell.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { createSimulation } from "../runtime/simulated/simulation.ts"
@@ -46,10 +46,10 @@ type Step =
   | { readonly kind: "write"; readonly write: Write }
   | { readonly kind: "read"; readonly read: Read }
   | { readonly kind: "flush" | "restart" | "kill" | "truncate" | "cursor" }
-  /** The same without waiting for the end, so that what follows happens at the same time. */
+  /** These steps do not wait for the operation to finish, so that the following steps run concurrently with it. */
   | { readonly kind: "begin flush" | "begin truncate" | "pass time" }
 
-// What fast-check draws
+// The fast-check generators
 
 const timestamp = fc.integer({ min: 1, max: 12 })
 const value = fc.constantFrom("", "x", "y", "zz", "a longer value than the others have")
@@ -139,7 +139,7 @@ const step: fc.Arbitrary<Step> = fc.oneof(
   { weight: 1, arbitrary: fc.constantFrom<Step>({ kind: "cursor" }, { kind: "truncate" }, { kind: "begin truncate" }) },
 )
 
-/** Mostly whole rows without anything deleted. */
+/** An insert of one whole row, without deletions. */
 const insert: fc.Arbitrary<Write> = fc.record({
   key: fc.constantFrom(...KEYS),
   ranges: fc.constant([]),
@@ -182,7 +182,7 @@ function specOf({ key, deletion, ranges, rows }: Write, table: TableSchema): Mut
 
 // The store under test
 
-/** Collects range tombstones apart from the rest. */
+/** A sink that collects range tombstones separately, and stops after a maximum number of rows. */
 class ModelSink extends TextSink {
   readonly tombstones: { readonly key: string; readonly tombstone: RangeTombstone }[] = []
   #rows = 0
@@ -205,7 +205,7 @@ class ModelSink extends TextSink {
   }
 }
 
-/** Columns a and b of the rows of a direct read. */
+/** Collects columns a and b of the rows of a direct read. */
 class DirectLines implements DirectSink {
   lines: string[] = []
   after: Buffer | null = null
@@ -249,7 +249,7 @@ function shownLine(
   return `${clustering} ${shown.join(" ")}`
 }
 
-/** What a reader of columns a and b sees. */
+/** Returns the rows that the model expects for a read of columns a and b. */
 function shown(model: Model, key: string, { slices, reversed, nowSeconds }: Read): string[] {
   const all = [...Array(CLUSTERINGS).keys()].filter(
     (clustering) => slices?.some(([start, end]) => clustering >= start && clustering <= end) ?? true,
@@ -262,7 +262,10 @@ function shown(model: Model, key: string, { slices, reversed, nowSeconds }: Read
   })
 }
 
-/** Direct reads that the store took, by how many rows they gave: so that a test that checks none fails. */
+/**
+ * Counts the direct reads that the store served: first the empty ones, then those with rows. The last test fails if too
+ * few were checked.
+ */
 const directReads = [0, 0]
 
 class Subject {
@@ -271,7 +274,7 @@ class Subject {
   readonly #alwaysWait: boolean
   readonly #memtableSpaceBytes: number
   #store: Store | null = null
-  /** Truncations that were begun. */
+  /** Truncations that have been started. */
   #open: Promise<void>[] = []
 
   constructor(seed: number, table: TableSchema, alwaysWait: boolean, memtableSpaceBytes: number) {
@@ -316,7 +319,7 @@ class Subject {
   }
   begin(what: "flush" | "truncate"): void {
     if (what === "truncate") this.#open.push(this.store.truncate(this.#table.id))
-    // A flush may be cut off by what comes.
+    // A later step may abort the flush.
     else this.store.flush().catch(() => undefined)
   }
   passTime(): Promise<void> {
@@ -348,7 +351,10 @@ class Subject {
     return this.#pages(base, spec.page, all)
   }
 
-  /** Reads a few rows at a time; partitions that go on over pages are told again, which the result leaves out. */
+  /**
+   * Reads `page` rows at a time. A partition that spans pages repeats its header and static row, and the result omits
+   * the repeats.
+   */
   async #pages(base: ReturnType<typeof commandOf>, page: number, all: ModelSink): Promise<ModelSink> {
     for (let after = base.after, first = true; first || after !== null; first = false) {
       const sink = new ModelSink(page)
@@ -366,7 +372,7 @@ class Subject {
     return all
   }
 
-  /** The same by direct reads, page by page; null when the store takes the long way. */
+  /** Reads the partition page by page with direct reads. Returns null if the store declines the fast path. */
   readDirect(key: string, spec: Read): string[] | null {
     const lines: string[] = []
     const bytes = Buffer.from(key)
@@ -394,7 +400,10 @@ class Subject {
     }
   }
 
-  /** One row with everything that is known of it, as TextSink has it; null: the store does not take the read. */
+  /**
+   * Reads one row with all its timestamps and deletions, in TextSink's format. Returns null if the store declines the
+   * fast path.
+   */
   readWholeRow(key: string, clustering: number, nowSeconds: number): string[] | null {
     const lines: string[] = []
     const bytes = Buffer.from(key)
@@ -495,7 +504,10 @@ async function check(
   await subject.settle(subject.store.close())
 }
 
-/** Entries of views are made of such rows: each timestamp must be right, and a deletion must not be left out. */
+/**
+ * Checks an exact single-row read. View entries are derived from such reads, so every timestamp must be right and no
+ * deletion may be missing.
+ */
 function checkWholeRow(subject: Subject, model: Model, key: string, clustering: number, nowSeconds: number): void {
   const [line] = subject.readWholeRow(key, clustering, nowSeconds) ?? []
   if (line === undefined) return
@@ -504,7 +516,7 @@ function checkWholeRow(subject: Subject, model: Model, key: string, clustering: 
   expect([model.partitionDeletion(key), model.rangeDeletion(key, clustering)]).toEqual([null, null])
 }
 
-/** At every clustering that was asked for, the tombstones told cover as the model says. */
+/** Checks that the returned range tombstones cover every requested clustering as the model expects. */
 function checkTombstones(sink: ModelSink, model: Model, spec: Read): void {
   for (const key of new Set(
     sink.lines.filter((line) => !line.startsWith(" ")).map((line) => line.split(" ")[0] as string),
@@ -530,7 +542,7 @@ function checkTombstones(sink: ModelSink, model: Model, spec: Read): void {
 async function checkHistories(steps: fc.Arbitrary<Step>, alwaysWait: boolean): Promise<void> {
   const history = fc.array(steps, { minLength: 5, maxLength: 60, size: "max" })
   await fc.assert(
-    // With little memory every write flushes the one before, and waits for flushes.
+    // With the small memtable limits, every write triggers a flush of the previous one and has to wait for flushes.
     fc.asyncProperty(
       history,
       fc.integer({ min: 0, max: 1_000_000 }),
@@ -544,9 +556,9 @@ async function checkHistories(steps: fc.Arbitrary<Step>, alwaysWait: boolean): P
 test.each([
   ["blocking", false],
   ["waiting", true],
-] as const)("any history reads as the model does, %s reads", (_name, alwaysWait) => checkHistories(step, alwaysWait))
+] as const)("any history matches the model, with %s reads", (_name, alwaysWait) => checkHistories(step, alwaysWait))
 
-test("histories of inserts, which are read directly, too", async () => {
+test("histories of inserts match the model, including direct reads", async () => {
   directReads.fill(0)
   await checkHistories(insertStep, false)
   expect(Math.min(...directReads)).toBeGreaterThan(100)

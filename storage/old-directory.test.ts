@@ -1,8 +1,9 @@
-// A directory of format 1, as nodes wrote it before the first release, opens and holds what it held.
-// testdata/node-directory-1.json.gz has its files by path, in base64 or as the hard link of another;
-// node-directory-1.txt what the store of that time read from them.
-// What was written, and what a whole node makes of it: cluster-tests/processes/old-directory.test.ts.
-// A change that fails here needs a new format version, and code that still reads this one.
+// Tests that a data directory of format 1, written before the first release, still opens with the same contents.
+// testdata/node-directory-1.json.gz maps each path to the file's bytes in base64, or to another path for a hard link.
+// node-directory-1.txt holds what the store of that time read from the files.
+//
+// cluster-tests/processes/old-directory.test.ts describes the data, and opens it with a whole node. A change that fails
+// here needs a new format version, and code that still reads this one.
 import { existsSync, readFileSync, writeFileSync } from "node:fs"
 import { gunzipSync } from "node:zlib"
 import { expect, test } from "vitest"
@@ -26,14 +27,17 @@ function contentOf(path: string): Buffer {
   return typeof file === "string" ? Buffer.from(file, "base64") : contentOf(file.sameAs)
 }
 
-/** The node's metadata: JSON behind a header of 16 bytes. */
+/** The schema from the node's metadata file, which is JSON after a 16-byte header. */
 const SCHEMA = (JSON.parse(contentOf("metadata").subarray(16).toString()) as { state: { schema: SchemaDescriptor } })
   .state.schema
 const TABLES = SCHEMA.keyspaces
   .flatMap(({ name }) => [...(resolveSchema(SCHEMA, []).keyspaces.get(name)?.tables.values() ?? [])])
   .flatMap((table) => [table, ...table.indexes.map((index) => index.table)])
 
-/** What is not nothing, bytes as latin1 with what is not printable in hexadecimal. */
+/**
+ * Formats a value as JSON without its null, zero, false and empty fields. Bytes appear as Latin-1, with unprintable
+ * ones in hexadecimal.
+ */
 function textOf(value: unknown): string {
   return (
     JSON.stringify(value, (_key, each: unknown) => {
@@ -91,21 +95,21 @@ async function opened(obligations: string[] = []): Promise<{ machine: Machine; s
   return { machine, store }
 }
 
-test("a directory of format 1 opens and holds what it held, its log and its obligations included", async () => {
+test("a directory of format 1 opens with its original data, including its log and obligations", async () => {
   const obligations: string[] = []
   const { machine, store } = await opened(obligations)
   const found = `${[...TABLES.map((table) => dump(store, table)), "owed", ...obligations.map((each) => `  ${each}`)].join("\n")}\n`
   if (process.env["UPDATE_GOLDENS"] === "1") writeFileSync(GOLDEN, found)
   expect(existsSync(GOLDEN)).toBe(true)
   expect(found).toBe(readFileSync(GOLDEN, "utf8"))
-  // The same from files of today.
+  // The contents must be the same after they are rewritten in the current format.
   const before = TABLES.map((table) => dump(store, table))
   await machine.settle(store.flush())
   for (const { id } of TABLES) await machine.settle(store.compact(id))
   expect(TABLES.map((table) => dump(store, table))).toEqual(before)
 })
 
-test("its snapshots can be imported", async () => {
+test("snapshots of format 1 can be imported", async () => {
   const { machine, store } = await opened()
   const plain = TABLES.find(({ name }) => name === "plain") as TableSchema
   expect(store.operations.listSnapshots().length).toBe(8)

@@ -1,8 +1,9 @@
-// A scripted history on the simulated disk with everything that touches files, in which one disk operation is refused:
-// every one of them in turn, with every error that a disk has, a write also half-way. Then the store goes on: it takes
-// writes and flushes, unless its log has failed, which it says. After that the process is killed, loses power or is
-// restarted, and after each of it the store opens, with everything that was acknowledged, nothing that was deleted, and
-// every obligation that is still owed.
+// Runs a scripted history of everything that touches files, and fails one of its disk operations. Each operation is
+// failed in turn, with each kind of disk error, including short writes.
+//
+// The store must then keep accepting writes and flushes, unless it reports that its commit log has failed. Finally, the
+// process is killed, loses power or restarts. The store must reopen with every acknowledged write, no deleted row, and
+// every pending obligation.
 import { expect, test } from "vitest"
 import type { LogPosition, SegmentHold } from "../data/local-store.ts"
 import { resolveTable } from "../data/resolve-schema.ts"
@@ -15,27 +16,33 @@ import type { Store } from "./store.ts"
 import { Machine } from "./testing-machine.ts"
 import { COLUMN, TextSink, commandOf, mutationOf, testTable } from "./testing.ts"
 
-/** Purges after a second: what is dead goes for good, and what it hid must not be there any more. */
+/**
+ * Returns a table with gc_grace_seconds = 1. Its tombstones are purged quickly, so any shadowed data that survives
+ * would reappear.
+ */
 function tableOf(id: number, views: readonly TableSchema[] = []): TableSchema {
   const { descriptor } = testTable({ id })
   return resolveTable({ ...descriptor, options: { ...descriptor.options, gcGraceSeconds: 1 } }, views)
 }
 
 const VIEW = tableOf(1100)
-/** Each write of it owes something. */
+/** A table with a view. Each write to it creates an obligation. */
 const VIEWED = tableOf(1000, [VIEW])
 const PLAIN = tableOf(1001)
 const DROPPED = tableOf(1002)
 const CREATED = tableOf(1003)
-/** Gets what a snapshot holds. */
+/** The table into which a snapshot is restored. */
 const RESTORED = tableOf(1004)
 const BEFORE = [VIEW, VIEWED, PLAIN, DROPPED, RESTORED]
 const AFTER = [VIEW, VIEWED, PLAIN, CREATED, RESTORED]
 
-/** What a key may hold, null for nothing: one thing, unless nobody knows what became of its last write. */
+/**
+ * The values that a key may have, with null for absent. There is only one, unless the outcome of the last write is
+ * unknown.
+ */
 type Possible = ReadonlySet<string | null>
 
-/** What a store may reject with. Anything else is a bug. */
+/** The errors that the store may throw after a disk error. Any other error is a bug. */
 const REFUSALS = new Set(["DiskError", "DiskFullError", "CommitLogError", "CorruptFileError"])
 
 function checkError(error: Error | null): undefined {
@@ -44,13 +51,13 @@ function checkError(error: Error | null): undefined {
 
 class History {
   readonly machine = new Machine(5)
-  /** By table. */
+  /** The possible values of each key, by table id. */
   readonly model = new Map<number, Map<string, Possible>>()
   store!: Store
   tables = BEFORE
   logHasFailed = false
   #stamp = 10
-  /** Obligations that nobody has discharged, with what keeps them. */
+  /** The pending obligations, each with the hold on its log segment. */
   readonly #owed = new Map<string, SegmentHold>()
   #found: { readonly text: string; readonly position: LogPosition }[] = []
 
@@ -58,7 +65,10 @@ class History {
     for (const { id } of [...BEFORE, CREATED]) this.model.set(id, new Map())
   }
 
-  /** What it resolves to; undefined when the disk refused, or when it takes longer than half a minute. */
+  /**
+   * Waits for the promise and returns its value. Returns undefined if it fails with a disk error or takes over 30
+   * seconds.
+   */
   async within<T>(promise: Promise<T>): Promise<T | undefined> {
     let result: T | undefined
     let isDone = false
@@ -88,7 +98,7 @@ class History {
     )
     const store = await opening.catch(checkError)
     if (store === undefined) {
-      // A start that was refused says so, and the next one succeeds.
+      // The start failed with an expected error, and the next one must succeed.
       this.machine.kill()
       return this.open()
     }
@@ -123,12 +133,12 @@ class History {
       if (hold !== null) this.#owed.set(text, hold)
     } catch (error) {
       checkError(error as Error)
-      // All other errors come before anything has changed.
+      // Only a CommitLogError leaves the outcome unknown. All other errors occur before anything has changed.
       if (error instanceof CommitLogError) rows.set(key, new Set([...(rows.get(key) ?? [null]), value]))
     }
   }
 
-  /** All but the newest ones. */
+  /** Completes all obligations except the five newest. */
   discharge(): void {
     for (const [text, hold] of [...this.#owed].slice(0, -5)) {
       hold.release()
@@ -140,13 +150,12 @@ class History {
     const rows = this.model.get(table.id) as Map<string, Possible>
     const isDone = (await this.within(this.store.truncate(table.id).then(() => true))) === true
     for (const [key, possible] of rows) rows.set(key, isDone ? new Set([null]) : new Set([...possible, null]))
-    // Only a log that has failed keeps a truncation from coming to its end.
+    // Only a failed commit log may keep a truncation from finishing.
     expect(isDone || this.logHasFailed, "a truncation ends").toBe(true)
   }
 
   /**
-   * Takes a snapshot, clears another one, and restores the first into a table of its own; what is refused is done
-   * again.
+   * Takes and clears one snapshot, then takes another and restores it into a separate table. Failed steps are retried.
    */
   async snapshots(): Promise<void> {
     const { operations } = this.store
@@ -211,10 +220,11 @@ async function play(history: History): Promise<void> {
     history.write(round % 2 === 0 ? VIEWED : PLAIN, `only${round}`, "once")
     if (round > 1) history.write(round % 2 === 0 ? VIEWED : PLAIN, `only${round - 2}`, null)
     history.write(history.tables === BEFORE ? DROPPED : CREATED, "k", `v${round}`)
-    // All of them now and then, or no log segment is ever let go.
+    // Flush all tables occasionally, or no log segment would ever be released.
     store.flush(round % 4 === 2 ? undefined : (round % 2 === 0 ? VIEWED : PLAIN).id).catch(() => undefined)
     await history.machine.pass(round % 3 === 0 ? 5 : 1500)
-    // What is dead goes with what killed it: a file that should not count any more would bring the row back.
+    // Compaction purges tombstones with the data that they shadow, so an obsolete SSTable left live would resurrect the
+    // row.
     if (round > 2) for (const { id } of [VIEWED, PLAIN]) store.compact(id).catch(() => undefined)
     history.discharge()
     if (round === 3) {
@@ -233,7 +243,7 @@ async function play(history: History): Promise<void> {
   await history.machine.pass(1500)
 }
 
-/** Whatever was refused is long over. */
+/** Checks that the store has the right contents and still accepts writes and flushes, well after the disk error. */
 async function goesOn(history: History, where: string): Promise<void> {
   const { store } = history
   await history.machine.pass(2500)
@@ -258,13 +268,13 @@ async function restart(history: History, ending: (typeof ENDINGS)[number]): Prom
 }
 
 interface Refusal {
-  /** Counted from the history's first operation on. */
+  /** The number of the operation that fails, counted from the start of the history. */
   readonly operation: number
   readonly code: string
   readonly ending: (typeof ENDINGS)[number]
 }
 
-/** `seen` is told of each operation, by its number. */
+/** Runs the history with one failing operation. `seen` is called with each operation and its number. */
 async function run(
   { operation, code, ending }: Refusal,
   seen: (each: DiskOperation, number: number) => void = () => undefined,
@@ -315,13 +325,13 @@ const WANTED_KINDS = [
   "lock",
 ]
 
-// In every run each kind of operation on each kind of file, the first time and some later ones; each operation in the
-// long one.
+// A normal run fails each kind of operation on each kind of file, at its first occurrence and a few later ones. The
+// long run fails every operation.
 const SWEEPS = Number(process.env["REFUSAL_SWEEPS"] ?? 0)
 const FIRST = Number(process.env["REFUSAL_SWEEP"] ?? 1)
 const TIMES = 4
 
-test("a refused disk operation loses nothing, brings nothing back and stops nothing but a log", async () => {
+test("a failed disk operation loses no data, resurrects none, and stops at most the commit log", async () => {
   const places = new Map<string, number[]>()
   const { count } = await run({ operation: 0, code: "EIO", ending: "kill" }, ({ kind, path }, number) => {
     const place = `${kind} ${path.replaceAll(/\d+/g, "N")}`
@@ -343,7 +353,7 @@ test("a refused disk operation loses nothing, brings nothing back and stops noth
       for (let at = 0; at < numbers.length; at += step) await refuse(numbers[at] as number, index + at)
     }
   }
-  // A sweep: every operation with one of the errors, one of the endings.
+  // Each sweep fails every operation once, and varies the error and the ending.
   for (let sweep = FIRST; sweep < FIRST + SWEEPS; sweep++)
     for (let operation = 1; operation <= count; operation++) await refuse(operation, sweep)
 }, 300_000)

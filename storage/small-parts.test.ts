@@ -1,4 +1,4 @@
-// Bloom filter, data directory, cursors: parts small enough to be tested on their own.
+// Unit tests of small components: the Bloom filter, the data directory and cursors.
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../runtime/simulated/simulated-disk.ts"
@@ -12,18 +12,21 @@ import { DataDirectoryError, StoreClosedError, WriteRefusedError } from "./direc
 import { Machine, TABLE } from "./testing-machine.ts"
 import { TextSink, simplePut } from "./testing.ts"
 
-test.each([0.1, 0.01, 0.001])("a Bloom filter misses nothing and errs about as often as it was told: %s", (wanted) => {
-  const filter = BloomFilter.create(5000, wanted)
-  const tokens = Array.from({ length: 55_000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
-  for (const { high, low } of tokens.slice(0, 5000)) filter.add(high, low)
-  const copy = new BloomFilter(filter.encode())
-  for (const { high, low } of tokens.slice(0, 5000)) expect(copy.mayContain(high, low)).toBe(true)
-  const wrong = tokens.slice(5000).filter(({ high, low }) => copy.mayContain(high, low)).length / 50_000
-  expect(wrong).toBeLessThan(wanted * 1.5 + 0.0003)
-  expect(wrong).toBeGreaterThan(wanted / 3)
-})
+test.each([0.1, 0.01, 0.001])(
+  "a Bloom filter has no false negatives, and about the configured false positive rate: %s",
+  (wanted) => {
+    const filter = BloomFilter.create(5000, wanted)
+    const tokens = Array.from({ length: 55_000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
+    for (const { high, low } of tokens.slice(0, 5000)) filter.add(high, low)
+    const copy = new BloomFilter(filter.encode())
+    for (const { high, low } of tokens.slice(0, 5000)) expect(copy.mayContain(high, low)).toBe(true)
+    const wrong = tokens.slice(5000).filter(({ high, low }) => copy.mayContain(high, low)).length / 50_000
+    expect(wrong).toBeLessThan(wanted * 1.5 + 0.0003)
+    expect(wrong).toBeGreaterThan(wanted / 3)
+  },
+)
 
-test("a Bloom filter of a narrow range of tokens errs no more often", () => {
+test("a Bloom filter keeps its false positive rate for a narrow token range", () => {
   const filter = BloomFilter.create(5000, 0.01)
   const tokens = Array.from({ length: 55_000 }, (_, index) => ({
     high: 0x12345678,
@@ -33,13 +36,13 @@ test("a Bloom filter of a narrow range of tokens errs no more often", () => {
   expect(tokens.slice(5000).filter(({ high, low }) => filter.mayContain(high, low)).length / 50_000).toBeLessThan(0.015)
 })
 
-test("a false positive chance of 1 is no filter at all", () => {
+test("a false positive chance of 1 gives an empty filter that matches everything", () => {
   const filter = BloomFilter.create(1000, 1)
   expect(filter.byteLength).toBe(0)
   expect(new BloomFilter(filter.encode()).mayContain(1, 2)).toBe(true)
 })
 
-test("a Bloom filter is read where it lies among other bytes", () => {
+test("a Bloom filter can be read in place from a larger buffer", () => {
   const filter = BloomFilter.create(100, 0.01)
   const tokens = Array.from({ length: 2000 }, (_, index) => tokenOf(Buffer.from(`key ${index}`)))
   for (const { high, low } of tokens.slice(0, 100)) filter.add(high, low)
@@ -58,14 +61,14 @@ test.each([
   ["all of the ring", 2 ** 32],
   ["a corner of it", 2 ** 20],
   ["one upper half of tokens", 1],
-])("the filter block of a token is found in a file that has %s", (_, span) => {
+])("the filter block of a token is found in a file that spans %s", (_, span) => {
   const tokenAt = (name: string) => {
     const { high, low } = tokenOf(Buffer.from(name))
     return { high: ((high >>> 0) % span) | 0, low }
   }
   const order = (a: Token, b: Token): number => a.high - b.high || a.low - b.low
   for (const count of [0, 1, 2, 3, 4, 7, 40]) {
-    // Each block ends with the eighth token.
+    // Each block covers eight tokens.
     const tokens = Array.from({ length: 8 * count }, (__, index) => tokenAt(`key ${index}`)).toSorted(order)
     const ends = tokens.filter((__, index) => index % 8 === 7)
     const entries = Buffer.alloc(count * FILTER_ENTRY_BYTES)
@@ -79,7 +82,7 @@ test.each([
   }
 })
 
-test("a directory opens only for its node, its cluster and its format, once at a time", async () => {
+test("a data directory opens only for its node, cluster and format, and only once at a time", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   const open = async (host: string, cluster: string): Promise<DataDirectory> => {
@@ -113,7 +116,7 @@ test("a directory opens only for its node, its cluster and its format, once at a
   expect(await reasonOf("host", "cluster")).toBe("damaged")
 })
 
-test("a cursor from the least token on sees everything", async () => {
+test("a cursor that starts at the minimum token sees every row", async () => {
   const machine = new Machine()
   const store = await machine.open()
   for (let number = 0; number < 20; number++) store.apply(simplePut(`k${number}`, 1, 1, "v"), "client", null)
@@ -123,14 +126,14 @@ test("a cursor from the least token on sees everything", async () => {
   expect(sink.lines.filter((line) => line.includes("=")).length).toBe(20)
 })
 
-test("a write that comes when the store is closed is refused, and is no bug", async () => {
+test("a write to a closed store fails with an expected error", async () => {
   const machine = new Machine()
   const store = await machine.open()
   await machine.settle(store.close())
   expect(() => store.apply(simplePut("k", 1, 1, "v"), "replica", null)).toThrow(WriteRefusedError)
 })
 
-test("a walk that goes on when the files are closed fails, and is no bug", async () => {
+test("a cursor that continues after the store is closed fails with an expected error", async () => {
   const machine = new Machine()
   const store = await machine.open()
   await machine.settle(Promise.resolve(store.apply(simplePut("k", 1, 1, "v"), "replica", null)))

@@ -1,7 +1,9 @@
-// Purging and views (section 7 of docs/internals/views.md), on the real rules for rows and entries: two base replicas,
-// two view replicas, messages that are late, doubled and out of order, and purges wherever the fences F2, F3 and F4
-// allow them. In the end the views show what the base table says, now and later. With a fence taken away some history
-// must go wrong, or the test could not see it.
+// A randomized model of purging with views (see docs/internals/views.md), using the real rules for rows and entries. It
+// has two base replicas and two view replicas. Messages are delayed, duplicated and reordered, and the replicas purge
+// whenever the fences F2, F3 and F4 allow it. At the end, the views must match the base table, both then and at later
+// read times.
+//
+// To show that the test can detect errors, it also checks that some history fails when a fence is removed.
 import { expect, test } from "vitest"
 import { isLive, isLiveCell, mergeRows } from "../../data/reconcile.ts"
 import { CELL_KIND, type Cell, type Row } from "../../data/row.ts"
@@ -15,7 +17,7 @@ import { type PurgeRules, purgeEntry, purgeRow } from "../../data/purge-row.ts"
 const P = Buffer.from("p")
 const CLUSTERING = encodeClustering([Buffer.from("q")])
 const LATER = 1000
-/** For each view; more of them in the long run. */
+/** The number of histories per view definition. The long run raises it. */
 const HISTORIES = Number(process.env["PURGE_HISTORIES"] ?? 1500)
 
 const VIEWS: Readonly<Record<string, ViewDefinition>> = {
@@ -26,7 +28,7 @@ const VIEWS: Readonly<Record<string, ViewDefinition>> = {
 }
 type Fence = "none" | "F2" | "F3"
 
-/** A small generator with a seed. */
+/** A small seeded random generator (xorshift). */
 function generator(seed: number): (below: number) => number {
   let state = (seed * 2654435761) >>> 0 || 1
   return (below) => {
@@ -64,7 +66,7 @@ class History {
   ]
   readonly #views: Map<string, { key: readonly Buffer[]; entry: Row }>[] = [new Map(), new Map()]
   #messages: Message[] = []
-  /** Writes that a base replica has not had. */
+  /** Writes that have not yet reached a base replica. */
   #undelivered: { readonly base: number; readonly row: Row }[] = []
   #epoch = 0
   #version = 0
@@ -77,7 +79,7 @@ class History {
     this.#missing = missing
   }
 
-  /** Null when the views are right in the end, else what they show. */
+  /** Runs a random history. Returns null if the views end up correct, and a description of the mismatch otherwise. */
   run(steps: number): string | null {
     for (let left = steps; left > 0; left--) this.#step()
     this.#calm()
@@ -91,7 +93,7 @@ class History {
     return null
   }
 
-  /** Everything arrives that is on its way or owed; and some of it twice. */
+  /** Delivers all outstanding writes, obligations and messages, some messages twice. */
   #calm(): void {
     while (this.#undelivered.length > 0) this.#deliverWrite(0)
     for (const index of [0, 1]) for (const name of this.#base(index).owed.keys()) this.#send(index, name)
@@ -111,7 +113,7 @@ class History {
       this.#deliver(this.#messages[this.#random(this.#messages.length)] as Message)
     else if (kind === 13) {
       if (this.#random(3) === 0) this.#calm()
-      // What was delivered is too old to come again (F1).
+      // F1: delivered messages expire, and can no longer be duplicated.
       if (this.#random(3) === 0) this.#messages = this.#messages.filter(({ delivered }) => !delivered)
     } else if (kind === 14) for (const index of [0, 1]) this.#purgeBase(index)
     else if (kind < 17) this.#purgeView(this.#random(2))
@@ -120,7 +122,7 @@ class History {
 
   #write(): void {
     if (this.#undelivered.length > 2) return
-    // F4 and F6: nothing is written at or below what may have been purged.
+    // F4 and F6: every write is newer than anything that may have been purged.
     const stamp = { timestampHigh: 0, timestampLow: 10 * this.#epoch + 1 + this.#random(9) }
     const names: BaseColumn[] = ["a", "b", "c", "f", "u"]
     const cells = names
@@ -210,7 +212,7 @@ class History {
 
   #purgeBase(index: number): void {
     const replica = this.#base(index)
-    // F4: every base replica has had every write.
+    // F4: purge only when every base replica has received every write.
     if (replica.row === null || this.#undelivered.length > 0) return
     if (this.#missing !== "F2" && replica.owed.size > 0) return
     const left = purgeRow(replica.row, this.#rules())
@@ -223,7 +225,8 @@ class History {
   #purgeView(index: number): void {
     const entries = this.#views[index] as Map<string, { key: readonly Buffer[]; entry: Row }>
     for (const [name, { key, entry }] of entries) {
-      // F3: every message that left before is gone. And F4 for what the base replicas may still send.
+      // F3: purge only when all earlier messages for the entry have expired. F4: and when the base replicas have
+      // received every write.
       if (this.#missing !== "F3" && this.#messages.some((message) => message.target === index && message.name === name))
         continue
       if (this.#undelivered.length > 0) continue
@@ -268,7 +271,7 @@ function nameOf(key: readonly Buffer[]): string {
   return key.map((value) => value.toString("hex")).join("/")
 }
 
-/** The first history that goes wrong, and how many purges there were. */
+/** Runs the histories, and returns the first failure and the number of purges. */
 function search(
   definition: ViewDefinition,
   missing: Fence,
@@ -285,7 +288,7 @@ function search(
 }
 
 test.each(Object.entries(VIEWS))(
-  "with %s, fenced purges change nothing that readers see",
+  "with %s, fenced purges do not change what readers see",
   (_, definition) => {
     const { wrong, purges } = search(definition, "none", HISTORIES)
     expect(wrong).toBeNull()
@@ -294,11 +297,11 @@ test.each(Object.entries(VIEWS))(
   600_000,
 )
 
-test.each(["F2", "F3"] as const)("without %s some history goes wrong", (missing) => {
+test.each(["F2", "F3"] as const)("without %s, some history produces a wrong view", (missing) => {
   expect(Object.values(VIEWS).some((definition) => search(definition, missing, 6000).wrong !== null)).toBe(true)
 })
 
-test("an entry that something outside may need goes whole or not at all", () => {
+test("a hidden entry that data outside the compaction may need is purged whole or not at all", () => {
   const view = makeView({ keys: ["a"], select: ["b"] })
   const stamp = (timestampLow: number): { timestampHigh: number; timestampLow: number } => ({
     timestampHigh: 0,

@@ -1,5 +1,6 @@
-// Purging: readers see the same before and after any compaction, and what can go does go. A store that purges is
-// compared with one that never does; then one thing after the other that a purge must wait for.
+// Tests tombstone purging: no compaction may change what readers see, and everything that is purgeable must be purged.
+// The first test compares a store that purges with one that never does. The others each test a condition that a purge
+// must wait for.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { COLUMN } from "../testing.ts"
@@ -8,8 +9,8 @@ import { type Item, StoreRig, itemMutation, strategyOf, tableWith } from "../tes
 const START = 1_735_689_600
 const GRACE = 100
 /**
- * Windows of a minute, timestamps in seconds: tables of different windows are never merged, so that each is outside for
- * the others.
+ * One-minute windows, with timestamps in seconds. SSTables of different windows are never merged, so a compaction must
+ * allow for older data outside its inputs.
  */
 const WINDOWS = {
   compaction_window_unit: "MINUTES",
@@ -55,7 +56,7 @@ const step = fc.oneof(
 )
 
 test.each(STRATEGIES)(
-  "readers see the same whatever was purged: $class",
+  "purging does not change what readers see: $class",
   async (compaction) => {
     let purged = 0
     await fc.assert(
@@ -72,7 +73,8 @@ test.each(STRATEGIES)(
             ),
           )
           const [rig, other] = rigs as [StoreRig, StoreRig]
-          // Everything is written before the first purge: what comes later than gc_grace_seconds is another matter.
+          // Apply all writes before the first purge. This test does not cover writes that arrive after
+          // gc_grace_seconds.
           for (const { write, flush } of steps.map((one) =>
             one.kind === "write" ? { write: one, flush: false } : { write: null, flush: true },
           )) {
@@ -136,7 +138,7 @@ async function compacted(rig: StoreRig): Promise<string[]> {
 }
 
 describe.each(DEAD)("%s", (_, dead) => {
-  test("goes when gc_grace_seconds have passed, not a second before", async () => {
+  test("is purged after gc_grace_seconds, and not a second earlier", async () => {
     const rig = await rigWith()
     rig.write(itemMutation("k", 5, dead))
     await rig.flush()
@@ -147,7 +149,7 @@ describe.each(DEAD)("%s", (_, dead) => {
     expect(rig.store.stats(1000)).toMatchObject({ sstables: 0, diskBytes: 0 })
   })
 
-  test("stays while something that it shadows may be in another table, or in memory", async () => {
+  test("is kept while data that it shadows may be in another SSTable or a memtable", async () => {
     const shadowed =
       dead.kind === "set" || dead.kind === "expiring marker"
         ? { ...dead, second: START - 1 }
@@ -161,14 +163,14 @@ describe.each(DEAD)("%s", (_, dead) => {
     const before = rig.visible(rig.nowSeconds)
     await rig.flush()
     expect(rig.visible(rig.nowSeconds)).toEqual(before)
-    // Both together: nothing outside is left.
+    // Once both are inputs of the same compaction, both are purged.
     expect(await compacted(rig)).toEqual([])
   })
 
   test.each([
     ["the partition has something newer in memory", "k", 6],
     ["another partition has something older in memory", "other", 1],
-  ])("goes although %s", async (_name, key, timestamp) => {
+  ])("is purged although %s", async (_name, key, timestamp) => {
     const rig = await rigWith()
     await rig.pass(2 * GRACE)
     rig.write(itemMutation("k", 5, dead))
@@ -179,7 +181,7 @@ describe.each(DEAD)("%s", (_, dead) => {
   })
 })
 
-test("only_purge_repaired_tombstones: what died before the last repair is purged, and nothing else", async () => {
+test("only_purge_repaired_tombstones purges only tombstones from before the last repair", async () => {
   const table = tableWith({
     gcGraceSeconds: 0,
     compaction: strategyOf("SizeTiered", { only_purge_repaired_tombstones: "true" }),
@@ -194,7 +196,7 @@ test("only_purge_repaired_tombstones: what died before the last repair is purged
   expect(left.map((count) => count / (left[0] as number))).toEqual([1, 1, 0.5, 0])
 })
 
-test("tables of nothing but expired data are dropped without being read, in time windows", async () => {
+test("time window compaction drops fully expired SSTables without reading them", async () => {
   const table = tableWith({
     gcGraceSeconds: GRACE,
     compaction: strategyOf("TimeWindow", { ...WINDOWS, expired_sstable_check_frequency_seconds: "60" }),
@@ -222,7 +224,7 @@ test("tables of nothing but expired data are dropped without being read, in time
   expect(rig.visible(rig.nowSeconds)).toEqual(["k 2 3=lasting@130"])
 })
 
-test("a write as old as what is being purged, while the job runs: the result is thrown away, the next one purges nothing", async () => {
+test("an old write that arrives during a purge discards its output and suspends purging", async () => {
   const records: number[] = []
   const rig = await rigWith({ events: { compacted: ({ bytesOut }) => records.push(bytesOut) } })
   await rig.pass(2 * GRACE)

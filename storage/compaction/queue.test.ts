@@ -1,5 +1,6 @@
-// A view whose rows move all the time leaves a mask at every key that they had. Readers get the live rows whatever the
-// number of masks; and once gc_grace_seconds and the age of messages are over, compaction leaves the live rows alone.
+// Tests a queue-like workload, in which view rows keep changing their key and leave a retraction at every old key.
+// Readers must get the live rows regardless of the number of retractions. Once gc_grace_seconds and the maximum message
+// age have passed, compaction must leave only the live rows.
 import { expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -56,7 +57,10 @@ function scan(rig: StoreRig, limit: number): Counter {
   return counter
 }
 
-/** What the base row, as it is after the move, says to a key that it has or had. */
+/**
+ * Returns the entry that base row `number`, after its key change `move`, sends to the view key that it had after change
+ * `keyMove`.
+ */
 function entry(number: number, move: number, keyMove: number): Buffer {
   const p = Buffer.from(`row ${number}`)
   const q = Buffer.from("q")
@@ -85,7 +89,7 @@ function entry(number: number, move: number, keyMove: number): Buffer {
   return Buffer.from(writer.end())
 }
 
-test("masks do not count for limits, and go when nobody needs them", async () => {
+test("retractions do not count towards limits, and are purged when no longer needed", async () => {
   const rig = await new StoreRig([view]).open()
   for (let move = 0; move < MOVES; move++) {
     for (let number = 0; number < ROWS; number++) {
@@ -96,13 +100,13 @@ test("masks do not count for limits, and go when nobody needs them", async () =>
   }
   await rig.quiet()
   expect(scan(rig, NO_LIMIT)).toMatchObject({ rows: ROWS * MOVES, live: ROWS })
-  // A page ends with its last live row, wherever that is among the masks.
+  // A page ends at its last live row, without reading the remaining retractions.
   const page = scan(rig, 20)
   expect(page.live).toBe(20)
   expect(page.rows).toBeLessThan(ROWS * MOVES)
   await rig.settle(rig.store.compact(view.id))
   expect(scan(rig, NO_LIMIT)).toMatchObject({ rows: ROWS * MOVES, live: ROWS })
-  // By itself: the table is rewritten once when all of it is old enough.
+  // A background compaction rewrites the SSTable once all its data is old enough.
   await rig.pass(GRACE + 130)
   expect(scan(rig, NO_LIMIT)).toMatchObject({ rows: ROWS, live: ROWS })
   expect(rig.failures).toEqual([])

@@ -1,5 +1,5 @@
-// Laws of the strategies, over random tables and random histories of flushes and compactions in which data are not
-// merged but counted: a compaction's output has the bytes of its inputs, cut as the choice says.
+// Property tests of the compaction strategies, over random SSTables and random histories of flushes and compactions.
+// Only sizes are modelled: a compaction's output has as many bytes as its inputs, split as the choice specifies.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { type Choice, type CompactionTable, overlap, totalBytes } from "./choice.ts"
@@ -71,7 +71,7 @@ function tablesFrom(
   })
 }
 
-/** What a compaction leaves: nothing is lost and nothing merged. */
+/** Models the outputs of a compaction, assuming that merging removes no data. */
 function outputsOf(choice: Choice, inputs: readonly CompactionTable[], nextNumber: number): CompactionTable[] {
   if (choice.kind === "drop") return []
   if (choice.kind === "move") return inputs.map((table) => ({ ...table, level: choice.level }))
@@ -107,7 +107,10 @@ function outputsOf(choice: Choice, inputs: readonly CompactionTable[], nextNumbe
   })
 }
 
-/** Compacts until there is nothing to do; the number of compactions, which is bounded. */
+/**
+ * Compacts until the strategy chooses nothing, which must happen within 1,000 rounds. Returns the resulting SSTables
+ * and the bytes rewritten.
+ */
 function settle(
   tables: CompactionTable[],
   options: CompactionOptions,
@@ -130,7 +133,7 @@ function settle(
 }
 
 describe.each(STRATEGIES)("%s", (name, options) => {
-  test("a choice names tables that are there and not busy, each once, and no table is in two", () => {
+  test("a choice lists only existing, idle SSTables, and no SSTable is chosen twice", () => {
     fc.assert(
       fc.property(fc.array(anyTable, { maxLength: 25 }), (specs) => {
         let tables = tablesFrom(specs)
@@ -149,7 +152,7 @@ describe.each(STRATEGIES)("%s", (name, options) => {
     )
   })
 
-  test("compaction comes to an end, and a pure choice is the same twice", () => {
+  test("compaction terminates, and the choice is deterministic", () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -172,7 +175,7 @@ describe.each(STRATEGIES)("%s", (name, options) => {
     )
   })
 
-  test("flush after flush, the number of tables over a token and the bytes written stay bounded", () => {
+  test("read and write amplification stay bounded over many flushes", () => {
     let tables: CompactionTable[] = []
     let number = 0
     let rewritten = 0
@@ -187,11 +190,12 @@ describe.each(STRATEGIES)("%s", (name, options) => {
     const deepest = Math.max(...overlapSets(tables).map((set) => set.length))
     expect(totalBytes(tables)).toBeGreaterThan(flushes * MIB * 0.99)
     expect(deepest, name).toBeLessThanOrEqual(24)
-    // Write amplification: about the logarithm of 150 to the fan-out, times the fan-out where levels are rewritten.
+    // Write amplification is about log(150) to the base of the fan-out, multiplied by the fan-out for strategies that
+    // rewrite levels.
     expect(rewritten / (flushes * MIB), name).toBeLessThan(40)
   })
 
-  test("switched off, nothing is chosen", () => {
+  test("nothing is chosen when compaction is disabled", () => {
     fc.assert(
       fc.property(fc.array(anyTable, { maxLength: 20 }), (specs) => {
         expect(chooseCompaction(tablesFrom(specs), { ...options, enabled: false }, CONTEXT)).toBeNull()
@@ -200,7 +204,7 @@ describe.each(STRATEGIES)("%s", (name, options) => {
     )
   })
 
-  test("a major compaction takes every free table once", () => {
+  test("a major compaction includes every idle SSTable once", () => {
     fc.assert(
       fc.property(fc.array(anyTable, { maxLength: 20 }), (specs) => {
         const tables = tablesFrom(specs)
@@ -216,7 +220,7 @@ describe("leveled", () => {
   const options = optionsOf("Leveled", { sstable_size_in_mb: "1", fanout_size: "4" })
   if (options.strategy !== "LeveledCompactionStrategy") throw new Error("leveled")
 
-  test("tables of a level above 0 are disjoint, however many compactions run at once", () => {
+  test("the SSTables of a level above 0 stay disjoint under concurrent compactions", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(token, token, fc.integer({ min: 1, max: 4 * MIB }), fc.nat(5)), { maxLength: 30 }),
@@ -263,7 +267,7 @@ describe("leveled", () => {
     )
   })
 
-  test("settled, no level is over its size and level 0 is short", () => {
+  test("once compaction settles, no level exceeds its size and level 0 has few SSTables", () => {
     fc.assert(
       fc.property(
         fc.array(
@@ -281,7 +285,7 @@ describe("leveled", () => {
     )
   })
 
-  test("tables that overlap in a level count as of level 0", () => {
+  test("SSTables that overlap within a level are treated as level 0", () => {
     const tables = [1, 2, 3].map((number) => tableOf(number, { level: 2 }))
     expect(
       levelsOf(tables)
@@ -290,7 +294,7 @@ describe("leveled", () => {
     ).toEqual([2, 0, 1])
   })
 
-  test("a level 0 that has fallen behind is merged by size", () => {
+  test("a level 0 that has fallen behind is compacted by size tiers", () => {
     const tables = Array.from({ length: LEVEL_0_LIMIT + 1 }, (_, index) => tableOf(index + 1, { bytes: 2 * MIB }))
     expect(chooseCompaction(tables, options, CONTEXT)).toMatchObject({
       reason: "level 0 is behind",
@@ -299,7 +303,7 @@ describe("leveled", () => {
     })
   })
 
-  test("a table that overlaps nothing moves without being rewritten, unless single_sstable_uplevel says otherwise", () => {
+  test("an SSTable without overlaps moves up without a rewrite, unless single_sstable_uplevel is false", () => {
     const tables = Array.from({ length: 9 }, (_, index) =>
       tableOf(index + 1, { level: 1, firstToken: BigInt(index) * 10n, lastToken: BigInt(index) * 10n + 5n }),
     )
@@ -319,7 +323,7 @@ describe("time windows", () => {
   if (options.strategy !== "TimeWindowCompactionStrategy") throw new Error("time windows")
   const HOUR = 3_600_000n
 
-  test("windows are kept apart, and an old one ends as one table", () => {
+  test("windows are never merged, and an old window ends as one SSTable", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.bigInt({ min: -50n, max: 50n }), fc.integer({ min: 1, max: 8 * MIB })), { maxLength: 60 }),
@@ -355,7 +359,7 @@ describe("time windows", () => {
 })
 
 describe("unified", () => {
-  test("shards double with the data, outputs stay near the target", () => {
+  test("the shard count doubles with the data, so outputs stay near the target size", () => {
     const options = optionsOf("Unified", {
       target_sstable_size: "1GiB",
       min_sstable_size: "100MiB",
@@ -373,12 +377,12 @@ describe("unified", () => {
     expect(shardBoundaries(4)).toEqual([-(2n ** 62n), 0n, 2n ** 62n])
   })
 
-  test("density takes account of the tokens covered, and not of what is too small to tell", () => {
+  test("density accounts for the token span, unless the span is too small to be meaningful", () => {
     expect(densityOf([tableOf(1, { bytes: 100, firstToken: 0n, lastToken: 2n ** 62n })])).toBeCloseTo(400)
     expect(densityOf([tableOf(1, { bytes: 100, firstToken: 5n, lastToken: 5n })])).toBe(100)
   })
 
-  test("overlap sets are all maximal sets of tables over one token", () => {
+  test("overlap sets are the maximal sets of SSTables that share a token", () => {
     fc.assert(
       fc.property(
         fc.array(fc.tuple(fc.integer({ min: 0, max: 20 }), fc.integer({ min: 0, max: 8 })), { maxLength: 12 }),
@@ -406,7 +410,7 @@ describe("tombstones", () => {
   const options = optionsOf("SizeTiered")
   const dead = { lasting: 0, tombstones: 10, minLocalDeletionTime: 1, maxLocalDeletionTime: 899_999 }
 
-  test("a table of nothing but what is dead is dropped, unless it shadows something", () => {
+  test("a fully expired SSTable is dropped, unless it shadows other data", () => {
     const old = tableOf(1, dead)
     expect(chooseCompaction([old, tableOf(2)], options, CONTEXT)).toMatchObject({ kind: "drop", inputs: [1] })
     expect(
@@ -434,7 +438,7 @@ describe("tombstones", () => {
     ).toBeNull()
   })
 
-  test("a table with many droppable tombstones is rewritten alone, once it is old enough", () => {
+  test("an SSTable with many droppable tombstones is rewritten alone, once it is old enough", () => {
     const half = tableOf(1, {
       tombstones: 500,
       lasting: 500,
@@ -459,13 +463,13 @@ describe("tombstones", () => {
     })
   })
 
-  test("the droppable share is estimated from when things died", () => {
+  test("the droppable ratio is estimated from the range of deletion times", () => {
     const table = tableOf(1, { tombstones: 50, lasting: 50, minLocalDeletionTime: 0, maxLocalDeletionTime: 99 })
     expect([0, 25, 50, 100, 1000].map((second) => droppableRatio(table, second))).toEqual([0, 0.125, 0.25, 0.5, 0.5])
     expect(droppableRatio(tableOf(1), 1000)).toBe(0)
   })
 
-  test("a view's table is rewritten once when all of it is so old that masks can go", () => {
+  test("a view's SSTable is rewritten once, when all its retractions become purgeable", () => {
     const context = { ...CONTEXT, masksBefore: 900_000 }
     expect(chooseCompaction([tableOf(1, { arrivedBy: 899_999 })], options, context)).toMatchObject({
       reason: "tombstones",

@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { DataDirectory } from "./data-directory.ts"
 
-test("a directory that is open outlives a loss of power, with the directories above it", async () => {
+test("an opened data directory and its parents survive a power loss", async () => {
   for (let seed = 0; seed < 20; seed++) {
     const simulation = createSimulation(seed)
     const { disk } = simulation.start(1)

@@ -1,4 +1,4 @@
-// The manifest of many tables, which has a base.
+// Tests a manifest with many tables, which is stored as a base file plus the differences from it.
 import { expect, test } from "vitest"
 import { withoutTable } from "../tables/table-files.ts"
 import { Machine } from "../testing-machine.ts"
@@ -40,7 +40,7 @@ const CHANGES = [
   drop(150),
 ]
 
-test("a change to one of thousands of tables writes little, and a lost base is noticed", async () => {
+test("a change to one of thousands of tables writes little, and a missing base file is detected", async () => {
   const machine = new Machine()
   const manifest = await opened(machine)
   for (const change of [flushes(0, 2000), flushes(7, 8)]) await machine.settle(manifest.commit(change))
@@ -51,7 +51,7 @@ test("a change to one of thousands of tables writes little, and a lost base is n
 })
 
 test.each(["write", "sync", "rename", "syncDirectory"] as const)(
-  "a refused %s and a loss of power leave the state before or after",
+  "a failed %s and a power loss leave either the old or the new state",
   async (kind) => {
     for (const [refused] of CHANGES.entries()) {
       for (const more of [0, 1]) {

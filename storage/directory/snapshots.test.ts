@@ -1,5 +1,6 @@
-// Snapshots on the simulated disk, with a crash at every operation of it: one that was taken is there and whole until
-// it is cleared, one that was not is not, and none holds anything but what its table held at that moment.
+// Tests snapshots on the simulated disk, with crashes at its operations. A completed snapshot must stay intact until it
+// is cleared, and an incomplete one must not be listed. Each must contain exactly what its table held when it was
+// taken.
 import { expect, test } from "vitest"
 import { type Simulation, type SimulatedProcess, createSimulation } from "../../runtime/simulated/simulation.ts"
 import { run as compact } from "../jobs/compact.ts"
@@ -56,7 +57,7 @@ function putAll(store: Store, timestamp: number): void {
   store.writeOut()
 }
 
-/** Everything a snapshot can hold: rows, and deletions of rows, ranges and partitions. */
+/** Deletes a range, a partition and a row, so that the snapshot contains every kind of deletion. */
 function deleteSome(store: Store, timestamp: number): void {
   const range = { ...slice(2, 4), deletion: deletionAt(timestamp) }
   void store.apply(mutationOf({ key: "k1", table: TABLE, tombstones: [range] }), "client", null)
@@ -72,7 +73,7 @@ function deleteSome(store: Store, timestamp: number): void {
 const NAMES = ["one", "two"] as const
 type Step = (store: Store, told: Told) => Promise<unknown>
 interface Told {
-  /** What the table held when the snapshot was asked for. */
+  /** The contents of the table when each snapshot was requested, by snapshot name. */
   readonly held: Map<string, string>
   readonly taken: Set<string>
   readonly clearing: Set<string>
@@ -114,7 +115,7 @@ function nothingTold(): Told {
   return { held: new Map(), taken: new Set(), clearing: new Set() }
 }
 
-/** What a snapshot holds, by way of a store that has nothing else. */
+/** Returns the contents of a snapshot, by restoring it into the truncated table. */
 async function restored(simulation: Simulation, name: string): Promise<string> {
   const process = simulation.start(1)
   const store = (await settle(simulation, open(process))) as Store
@@ -128,7 +129,7 @@ async function restored(simulation: Simulation, name: string): Promise<string> {
   return found
 }
 
-test("a snapshot brings back rows and deletions as they were, and true sizes tell what it alone keeps", async () => {
+test("a snapshot restores rows and deletions, and its true size counts only unshared files", async () => {
   const simulation = simulate()
   const told = nothingTold()
   const store = (await play(simulation, told)) as Store
@@ -147,7 +148,7 @@ test("a snapshot brings back rows and deletions as they were, and true sizes tel
 })
 
 test.each(["kill", "powerLoss"] as const)(
-  "a crash by %s at every disk operation leaves whole snapshots or none",
+  "a crash by %s at any disk operation leaves each snapshot complete or absent",
   async (kind) => {
     const whole = simulate()
     await play(whole, nothingTold())
@@ -174,7 +175,7 @@ test.each(["kill", "powerLoss"] as const)(
   },
 )
 
-test("what makes no sense is refused and changes nothing", async () => {
+test("invalid snapshot requests are rejected and change nothing", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   putAll(store, 1)
@@ -202,7 +203,7 @@ test("what makes no sense is refused and changes nothing", async () => {
   expect(contents(store, OTHER)).toBe(contents(store))
 })
 
-test("dropped columns of one table are no columns of another", async () => {
+test("a dropped column's cells are not imported into another table", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   const row = (clustering: number, cells: readonly number[]): Buffer =>
@@ -228,7 +229,7 @@ test("dropped columns of one table are no columns of another", async () => {
   expect(contents(store, OTHER)).not.toContain("3=v")
 })
 
-test("a row that grew beyond what one mutation may hold comes back, whatever else it says", async () => {
+test("a row larger than the mutation size limit is restored, with its deletions", async () => {
   const simulation = simulate()
   const options = { tables: [TABLE, OTHER], commitlogSegmentBytes: 64 << 10 }
   const { disk, clock, jobs } = simulation.start(1)
@@ -300,7 +301,7 @@ test("a row that grew beyond what one mutation may hold comes back, whatever els
   expect(contents(store)).toBe(held)
 })
 
-test("a snapshot of several tables that is refused half-way leaves nothing, and can be taken again", async () => {
+test("a snapshot of several tables that fails half-way leaves nothing, and can be retried", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   putAll(store, 1)
@@ -320,7 +321,7 @@ test("a snapshot of several tables that is refused half-way leaves nothing, and 
   expect(store.operations.listSnapshots().length).toBe(2)
 })
 
-test("verify finds no damage where a compaction has just ended, or a table was dropped", async () => {
+test("verify reports no damage when a compaction or a drop runs concurrently", async () => {
   const simulation = simulate(3)
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   const problems: (string | null)[] = []
@@ -340,7 +341,7 @@ test("verify finds no damage where a compaction has just ended, or a table was d
   expect(simulation.disk(1).list("data/tables")).toEqual([])
 })
 
-test("verify names the file and where its damage is", async () => {
+test("verify reports the file and offset of the damage", async () => {
   const simulation = simulate()
   const store = (await settle(simulation, open(simulation.start(1)))) as Store
   putAll(store, 1)

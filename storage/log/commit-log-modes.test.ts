@@ -1,4 +1,5 @@
-// When writes are acknowledged, what a full or failing disk does to them, and files that are used again.
+// Tests when each commitlog_sync mode acknowledges writes, how a full or failing disk affects them, and how segments
+// are recycled.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import type { Buffer } from "../../runtime/pure.ts"
@@ -16,7 +17,7 @@ function countSyncs(machine: Machine): number[] {
   return atMs
 }
 
-/** Applies a write; the result tells what became of its acknowledgement. */
+/** Applies a write, and returns an object that tracks the state of its acknowledgement. */
 function put(store: Store, mutation: Buffer): { state: "waiting" | "acknowledged" | Error } {
   const outcome: { state: "waiting" | "acknowledged" | Error } = { state: "waiting" }
   try {
@@ -48,13 +49,13 @@ test("periodic acknowledges at once", async () => {
   await machine.settle(store.close())
 })
 
-test("batch acknowledges after a sync, which all writes share that came before it began", async () => {
+test("batch acknowledges after a sync, which covers all writes that arrived before it began", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitlogSync: "batch" })
   const syncs = countSyncs(machine)
   const first = Array.from({ length: 10 }, (_, number) => put(store, simplePut("k", number, 1, "v")))
   expect(first.every(({ state }) => state === "waiting")).toBe(true)
-  // The sync takes some 0.2 ms; what comes meanwhile waits for the next one.
+  // A sync takes about 0.2 ms. Writes that arrive meanwhile wait for the next one.
   await machine.pass(0.1)
   expect(syncs.length).toBe(1)
   const second = Array.from({ length: 10 }, (_, number) => put(store, simplePut("k", 100 + number, 1, "v")))
@@ -66,7 +67,7 @@ test("batch acknowledges after a sync, which all writes share that came before i
   expect(values(await machine.open()).length).toBe(20)
 })
 
-test("group acknowledges after a sync, and leaves the window between syncs", async () => {
+test("group acknowledges after a sync, and waits for the group window between syncs", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitlogSync: "group", commitlogSyncGroupWindowMs: 50 })
   const syncs = countSyncs(machine)
@@ -83,7 +84,7 @@ test("group acknowledges after a sync, and leaves the window between syncs", asy
 })
 
 test.each(["batch", "group"] as const)(
-  "a write that waits for its sync is told when that fails (%s)",
+  "a write that waits for a sync fails if the sync fails (%s)",
   async (commitlogSync) => {
     const machine = new Machine()
     const told: Error[] = []
@@ -94,13 +95,13 @@ test.each(["batch", "group"] as const)(
     expect(outcome.state).toBeInstanceOf(CommitLogError)
     expect(put(store, simplePut("k", 2, 1, "v")).state).toBeInstanceOf(CommitLogError)
     expect(told.length).toBe(1)
-    // Reads go on.
+    // Reads still work.
     expect(values(store).length).toBe(1)
     await machine.settle(store.close())
   },
 )
 
-test("a full disk refuses writes before anything is written, reads go on, and writes too once there is space", async () => {
+test("a full disk rejects writes without applying them, serves reads, and recovers when space is freed", async () => {
   const machine = new Machine()
   const told: Error[] = []
   let store = await machine.open({ commitlogSegmentBytes: 4096 }, { logFailed: (error) => told.push(error) })
@@ -131,7 +132,7 @@ test("a full disk refuses writes before anything is written, reads go on, and wr
   await machine.settle(store.close())
 })
 
-test("flushes that a full disk refuses leave nothing behind, neither data nor manifest being written", async () => {
+test("a flush leaves no files behind if the disk is full for its SSTable or the manifest", async () => {
   for (const refused of ["tables", "manifest"]) {
     const machine = new Machine()
     const store = await machine.open()
@@ -151,7 +152,7 @@ test("flushes that a full disk refuses leave nothing behind, neither data nor ma
   }
 })
 
-test("segments are made of those that nobody needs, within the bound, and never bring back what they held", async () => {
+test("released segments are recycled within the size limit, and their old records are never replayed", async () => {
   const machine = new Machine()
   let store = await machine.open({ commitlogSegmentBytes: 4096, commitlogTotalBytes: 40_960 })
   const counts = { reused: 0, made: 0 }
@@ -167,7 +168,7 @@ test("segments are made of those that nobody needs, within the bound, and never 
     await machine.settle(store.flush())
     expect(machine.disk.list(LOG).length).toBeLessThanOrEqual(10)
     if (round % 10 !== 9) continue
-    // Rows that only the log has, in a segment that was another: exactly they come back.
+    // These rows exist only in a recycled segment. Replay must restore them and nothing else.
     for (let number = 100; number < 105; number++) {
       put(store, simplePut("k", number, round + 1, `${round}`))
       store.writeOut()
@@ -180,13 +181,13 @@ test("segments are made of those that nobody needs, within the bound, and never 
     expect(store.stats(TABLE.id).memtableRows).toBe(5)
     expect(machine.disk.list(LOG).some((name) => name.endsWith(".spare"))).toBe(false)
   }
-  // A segment that is reused is opened, too.
+  // `made` also counts recycled segments, because they are opened with writeFile too.
   expect(counts.reused).toBeGreaterThan(counts.made / 2)
   machine.disk.onOperation = null
   await machine.settle(store.close())
 })
 
-test("a log that is larger than the memtables may be is replayed through SSTables", async () => {
+test("replay flushes to SSTables when the log is larger than the memtable limit", async () => {
   const machine = new Machine()
   const size = { commitlogSegmentBytes: 64 << 10, commitlogTotalBytes: 100 << 20 }
   const store = await machine.open({ ...size, memtableSpaceBytes: 64 << 20 })
@@ -205,16 +206,16 @@ test("a log that is larger than the memtables may be is replayed through SSTable
   expect(again.stats(TABLE.id).memtableBytes).toBeLessThanOrEqual(600_000)
   expect(await rowCount(again)).toBe(6000)
   machine.kill()
-  // Segments whose records were flushed meanwhile are passed over.
+  // The second replay skips the records that the first one flushed.
   const third = await machine.open({ ...size, memtableSpaceBytes: 200_000 })
   expect(await rowCount(third)).toBe(6000)
   await machine.settle(third.close())
 })
 
-test("many tables share the bound of the memtables: writes wait, none hangs, and the bound holds", async () => {
+test("many tables stay within the shared memtable limit, and waiting writes do not hang", async () => {
   const machine = new Machine()
   const tables = Array.from({ length: 60 }, (_, index) => testTable({ id: 1000 + index }))
-  // A table with one row holds 1 KiB: all of them are three times the bound.
+  // A memtable with one row takes 1 KiB, so the tables together far exceed the limit.
   const limit = 25_000
   const store = await machine.open({ tables, memtableSpaceBytes: limit, commitlogSegmentBytes: 256 << 10 })
   let largest = 0
@@ -244,7 +245,7 @@ test("many tables share the bound of the memtables: writes wait, none hangs, and
   await machine.settle(store.close())
 })
 
-test("ignore: a chunk that the disk does not take goes to a new segment, and nothing is missing", async () => {
+test("ignore: a chunk whose write fails moves to a new segment, and nothing is lost", async () => {
   const machine = new Machine()
   const told: Error[] = []
   const options = { commitFailurePolicy: "ignore" } as const
@@ -259,7 +260,7 @@ test("ignore: a chunk that the disk does not take goes to a new segment, and not
   expect(logs(machine)).toEqual([segmentName(1), segmentName(2)])
   put(store, simplePut("k", 3, 1, "v"))
   const found = values(store)
-  // What was to be kept of the old segment is in the new one: neither goes.
+  // The held record has moved to the new segment, so the hold keeps both segments.
   await machine.settle(store.flush())
   expect(logs(machine)).toEqual([segmentName(1), segmentName(2)])
   hold.release()
@@ -269,7 +270,7 @@ test("ignore: a chunk that the disk does not take goes to a new segment, and not
   await machine.settle(store.close())
 })
 
-test("ignore: when a new segment does not help, who acknowledges is told, and the next writes are tried again", async () => {
+test("ignore: if a new segment fails too, the write fails and later writes are attempted", async () => {
   const machine = new Machine()
   const options = { commitFailurePolicy: "ignore", commitlogSync: "batch" } as const
   let store = await machine.open(options)
@@ -283,11 +284,11 @@ test("ignore: when a new segment does not help, who acknowledges is told, and th
     throw new DiskError("EIO", path, kind)
   }
   expect(() => store.writeOut()).toThrow(CommitLogError)
-  // Everybody who acknowledges in this turn.
+  // Every caller of writeOut in this event loop iteration gets the error.
   expect(() => store.writeOut()).toThrow(CommitLogError)
   expect(refusals).toBe(2)
   machine.disk.onOperation = null
-  // Who only wants to know when what there is is durable waits for the next write, and nothing spins meanwhile.
+  // An onDurable callback waits for the next successful write, and the log must not retry in a busy loop meanwhile.
   let isPatientTold = false
   store.onDurable(store.lastPosition(), () => {
     isPatientTold = true
@@ -306,7 +307,7 @@ test("ignore: when a new segment does not help, who acknowledges is told, and th
   await machine.settle(store.close())
 })
 
-test("ignore: after a sync that failed the next one writes again what may be lost", async () => {
+test("ignore: after a failed sync, the next sync rewrites the data that may be lost", async () => {
   for (let seed = 0; seed < 10; seed++) {
     const machine = new Machine(seed)
     const options = { commitFailurePolicy: "ignore", commitlogSync: "batch", commitlogSyncPeriodMs: 20 } as const
@@ -330,7 +331,7 @@ test("ignore: after a sync that failed the next one writes again what may be los
   }
 })
 
-test("ignore: what is not damaged of a log is replayed, and the damage told with file and offset", async () => {
+test("ignore: the intact chunks of a log are replayed, and the damage is reported with file and offset", async () => {
   const machine = new Machine()
   let store = await machine.open()
   for (let number = 1; number <= 6; number++) {
@@ -359,7 +360,7 @@ test.each([
   ["EIO", "stop"],
   ["EIO", "best_effort"],
   ["damage", "best_effort"],
-] as const)("a data file that cannot be read is told (%s, %s)", async (fault, diskFailurePolicy) => {
+] as const)("an unreadable SSTable is reported (%s, %s)", async (fault, diskFailurePolicy) => {
   const machine = new Machine()
   const told: Error[] = []
   const store = await machine.open({ diskFailurePolicy }, { diskFailed: (error) => told.push(error) })
@@ -368,7 +369,7 @@ test.each([
   put(store, simplePut("k", 2, 1, "kept"))
   const path = `data/tables/1000/${machine.disk.list("data/tables/1000")[0] as string}`
   if (fault === "EIO") machine.disk.failNext("read", "EIO", path)
-  // Behind the header: the block of rows.
+  // Corrupt the data block, which follows the file header.
   else for (let at = 20; at < 60; at++) machine.disk.corrupt(path, at)
   const reading = (): Promise<number> => machine.settle(rowCount(store))
   await expect(reading()).rejects.toThrow(path)
@@ -379,7 +380,7 @@ test.each([
 })
 
 test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)(
-  "a data file that is damaged at start: %s",
+  "an SSTable that is damaged at startup follows the disk failure policy: %s",
   async (diskFailurePolicy) => {
     const machine = new Machine()
     const first = await machine.open()
@@ -403,13 +404,13 @@ test.each(["stop", "stop_paranoid", "die", "best_effort", "ignore"] as const)(
     await machine.settle(store.flush())
     expect(await rowCount(store)).toBe(1)
     machine.kill()
-    // The file is still live: mended, it is back.
+    // The manifest still lists the file, so its rows return once it is repaired.
     machine.disk.corrupt(path, end)
     expect(await rowCount(await machine.open())).toBe(2)
   },
 )
 
-test("urgent waiters do not make a disk that fails be asked more often", async () => {
+test("urgent waiters do not increase the sync rate on a failing disk", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitFailurePolicy: "ignore" })
   let syncs = 0

@@ -1,4 +1,4 @@
-// The files of the log alone: spares.
+// Tests the commit log's segment files in isolation, mainly their recycling as spares.
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
@@ -8,16 +8,15 @@ function header(segment: number): { segment: number; generation: number; previou
   return { segment, generation: 1, previous: 0, previousBytes: 0 }
 }
 
-// Found by crashes at every operation: the second rename came too late for the sync of names, and was taken for safe
-// with it.
-test("a spare is used once its name is durable, not with a sync of names that began before it", async () => {
+// A directory sync does not cover a rename that happens after the sync began, so it must not make that spare usable.
+test("a spare is reused only after a directory sync that began after its rename", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("log")
   const files = new SegmentFiles(disk, "log", 1000)
   const [first, second] = [files.create(header(1), null), files.create(header(2), null)]
   files.release(first, true)
-  // Its sync of names is under way.
+  // The directory sync for the first spare is now in progress.
   files.release(second, true)
   expect(disk.list("log")).toEqual(["0000000001.spare", "0000000002.spare"])
   files.create(header(3), null)
@@ -37,7 +36,7 @@ test("a spare is used once its name is durable, not with a sync of names that be
   expect(files.spareCount).toBe(0)
 })
 
-test("spares whose names cannot be made safe are removed, and a segment that cannot be made leaves nothing", async () => {
+test("a spare is removed if its directory sync fails, and a failed segment creation leaves no file", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("log")
@@ -51,7 +50,7 @@ test("spares whose names cannot be made safe are removed, and a segment that can
   expect(disk.list("log")).toEqual([])
 })
 
-test("a step that does not fit the disk is made as large as needed", () => {
+test("a segment grows by only the needed bytes if a full step does not fit on the disk", () => {
   const disk = new SimulatedDisk({ clock: new SimulatedClock() })
   disk.makeDirectory("log")
   const files = new SegmentFiles(disk, "log", 1 << 20)

@@ -7,7 +7,7 @@ import type { Store } from "../store.ts"
 import { LOG, Machine, TABLE, chunkStarts, logs, rowCount, values } from "../testing-machine.ts"
 import { mutationOf, simplePut, testTable } from "../testing.ts"
 
-/** A store with ten chunks of one record each in its log, killed. */
+/** Writes ten chunks of one record each, kills the store, and returns the bytes of the segment. */
 async function tenChunks(machine: Machine): Promise<Buffer> {
   const store = await machine.open()
   for (let number = 1; number <= 10; number++) {
@@ -18,7 +18,7 @@ async function tenChunks(machine: Machine): Promise<Buffer> {
   return Buffer.from(machine.disk.contents(`${LOG}/${segmentName(1)}`))
 }
 
-test("a log that ends anywhere is cut behind its last whole chunk, and written on", async () => {
+test("a log that ends at any byte is truncated after its last complete chunk, and can be appended to", async () => {
   const whole = await tenChunks(new Machine())
   const starts = chunkStarts(whole, 1)
   expect(starts.length).toBe(11)
@@ -38,7 +38,7 @@ test("a log that ends anywhere is cut behind its last whole chunk, and written o
   }
 })
 
-test("a damaged chunk in front of one that knows it was synced is corruption, with file and offset", async () => {
+test("a damaged chunk that a later one records as synced is corruption, reported with file and offset", async () => {
   const machine = new Machine()
   let store = await machine.open()
   for (let number = 1; number <= 6; number++) {
@@ -65,7 +65,7 @@ test("a damaged chunk in front of one that knows it was synced is corruption, wi
       expect((error as CorruptFileError).path).toBe(path)
       expect((error as CorruptFileError).offset).toBe(chunk)
     } else {
-      // Behind the last place that is known to be synced it is a torn end.
+      // Damage after the last position known to be synced is treated as a torn tail.
       store = await opening
       expect(values(store).length).toBe(starts.indexOf(chunk))
       await machine.settle(store.close())
@@ -75,7 +75,7 @@ test("a damaged chunk in front of one that knows it was synced is corruption, wi
   }
 })
 
-test("a segment that lost its end is noticed by the next one", async () => {
+test("the header of the next segment reveals that a segment lost its end", async () => {
   const machine = new Machine()
   let store = await machine.open({ commitlogSegmentBytes: 600 })
   for (let number = 1; number <= 12; number++) {
@@ -93,7 +93,7 @@ test("a segment that lost its end is noticed by the next one", async () => {
   await machine.settle(store.close())
 })
 
-test("a segment that is missing is the end of the log when it was never synced, and damage when it was", async () => {
+test("a missing segment ends the log if it was never synced, and is corruption if it was", async () => {
   for (const isSynced of [false, true]) {
     const machine = new Machine()
     let store = await machine.open({ commitlogSegmentBytes: 600 })
@@ -121,7 +121,7 @@ test("a segment that is missing is the end of the log when it was never synced, 
 test.each([
   [3, 24],
   [1, 20],
-])("version %i of the log is refused by name", async (version, crcAt) => {
+])("log version %i is rejected with an error that names it", async (version, crcAt) => {
   const machine = new Machine()
   const bytes = await tenChunks(machine)
   bytes[4] = version
@@ -130,7 +130,7 @@ test.each([
   await expect(machine.open()).rejects.toThrow(`expected commit log version 2, found ${version}`)
 })
 
-test("records of dropped tables are passed over, of unknown ones refused", async () => {
+test("replay skips records of dropped tables, and rejects those of unknown tables", async () => {
   const machine = new Machine()
   const other = testTable({ id: 1001 })
   let store = await machine.open({ tables: [TABLE, other] })
@@ -149,7 +149,7 @@ test("records of dropped tables are passed over, of unknown ones refused", async
   await machine.settle(store.close())
 })
 
-test("a table dropped while the store runs is known to have been, whatever the caller says later", async () => {
+test("the store remembers a dropped table, even if it is reopened with an older schema", async () => {
   const machine = new Machine()
   const other = testTable({ id: 1001 })
   let store = await machine.open({ tables: [TABLE, other] })
@@ -179,7 +179,7 @@ test("a table dropped while the store runs is known to have been, whatever the c
   await machine.settle(store.close())
 })
 
-test("whoever waits for durability is called in order, by syncs at least 2 ms apart, and only when it is true", async () => {
+test("durability callbacks run in order and only after a sync, and syncs are at least 2 ms apart", async () => {
   const machine = new Machine()
   const store = await machine.open()
   const called: number[] = []
@@ -207,7 +207,7 @@ test.each([
   ["periodic", 0, 2],
   ["group", 50, 52],
 ] as const)(
-  "an urgent waiter ends the pause between syncs, but no window (%s)",
+  "an urgent waiter skips the pause between syncs, but not the group window (%s)",
   async (commitlogSync, leastMs, mostMs) => {
     const machine = new Machine()
     const store = await machine.open({ commitlogSync, commitlogSyncGroupWindowMs: 50 })
@@ -230,7 +230,7 @@ test.each([
   },
 )
 
-test("without anybody waiting the log is synced once per period, and not when nothing was written", async () => {
+test("without waiters the log is synced once per period, and only if it was written to", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitlogSyncPeriodMs: 100 })
   let syncs = 0
@@ -249,7 +249,7 @@ test("without anybody waiting the log is synced once per period, and not when no
   await machine.settle(store.close())
 })
 
-test("segments go when what is in them is flushed, but not while they are held", async () => {
+test("segments are released once their data is flushed, unless they are held", async () => {
   const machine = new Machine()
   const store = await machine.open({ commitlogSegmentBytes: 300 })
   const holds = []
@@ -273,7 +273,7 @@ test("segments go when what is in them is flushed, but not while they are held",
   await machine.settle(store.close())
 })
 
-test("after a failed write nothing is acknowledged any more, and a restart finds what was", async () => {
+test("after a failed write nothing more is acknowledged, and a restart recovers the earlier writes", async () => {
   const machine = new Machine()
   let store = await machine.open()
   store.apply(simplePut("k", 1, 1, "kept"), "client", null)
@@ -289,7 +289,7 @@ test("after a failed write nothing is acknowledged any more, and a restart finds
   await machine.settle(store.close())
 })
 
-test("after a failed sync nobody is told that anything is durable", async () => {
+test("after a failed sync no durability callback runs", async () => {
   const machine = new Machine()
   const store = await machine.open()
   machine.disk.failNext("sync", "EIO", LOG)
@@ -305,7 +305,7 @@ test("after a failed sync nobody is told that anything is durable", async () => 
   await machine.settle(store.close())
 })
 
-test("a flush that fails is reported and tried again, and writes wait while memtables are overfull", async () => {
+test("a failed flush is reported and retried, and writes wait while memtables are over their limit", async () => {
   const machine = new Machine()
   const store = await machine.open({ memtableSpaceBytes: 100_000, commitlogSegmentBytes: 1 << 20 })
   for (let count = 0; count < 3; count++) machine.disk.failNext("write", "EIO", "tables")
@@ -317,7 +317,7 @@ test("a flush that fails is reported and tried again, and writes wait while memt
   await machine.settle(store.close())
 })
 
-/** Writes rows of some 100 bytes until the store asks to wait for room. */
+/** Writes rows of about 100 bytes until a write has to wait for memtable space. */
 async function writeUntilItWaits(
   machine: Machine,
   store: Store,
@@ -330,7 +330,7 @@ async function writeUntilItWaits(
   throw new Error("no write waits")
 }
 
-test("while a full disk takes no flush, writes that find no room in memory are refused, and taken again when there is space", async () => {
+test("writes are rejected while memtables are full and a full disk prevents flushing, then resume", async () => {
   const machine = new Machine()
   const told: Error[] = []
   const store = await machine.open(
@@ -354,7 +354,7 @@ test("while a full disk takes no flush, writes that find no room in memory are r
   await machine.settle(store.close())
 })
 
-test("memtables that the log filled above their bound are flushed, and writes go on", async () => {
+test("memtables that replay fills above their limit are flushed, and writes continue", async () => {
   const machine = new Machine()
   const store = await machine.open()
   for (let number = 0; number < 1000; number++)
@@ -367,7 +367,7 @@ test("memtables that the log filled above their bound are flushed, and writes go
   await machine.settle(again.close())
 })
 
-test("tables that keep the log from becoming shorter are flushed", async () => {
+test("tables that keep old segments alive are flushed when the log is too large", async () => {
   const machine = new Machine()
   const quiet = testTable({ id: 1001 })
   const store = await machine.open({ tables: [TABLE, quiet], commitlogSegmentBytes: 2000, commitlogTotalBytes: 20_000 })
@@ -387,7 +387,7 @@ test("tables that keep the log from becoming shorter are flushed", async () => {
   await machine.settle(store.close())
 })
 
-test("the records of a turn are one chunk, written at its end when nobody asked before", async () => {
+test("the records of one event loop iteration form one chunk, which is written at its end", async () => {
   const machine = new Machine()
   const store = await machine.open()
   for (let number = 0; number < 5; number++) store.apply(simplePut("k", number, 1, "v"), "client", null)

@@ -1,4 +1,4 @@
-// What the log keeps for its owner: segments with obligations, over kills and losses of power.
+// Tests that the commit log keeps segments with pending obligations, across kills and power losses.
 import { expect, test } from "vitest"
 import type { LogPosition } from "../../data/local-store.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -46,7 +46,7 @@ async function open(simulation: Simulation): Promise<Opened> {
   return { store, found }
 }
 
-/** A write that owes `text`. */
+/** Applies a write with one obligation, whose content is `text`. */
 function write(store: Store, clustering: number, text: string): LogPosition {
   return store.apply(
     simplePut("k", clustering, clustering + 1, "v"),
@@ -79,7 +79,7 @@ test("a segment whose rows are flushed stays while its obligations are held", as
   expect(segments(simulation)[0]).toBeGreaterThan(1)
 })
 
-test("what is owed is found again after any number of starts, also when nobody took it and all rows are flushed", async () => {
+test("obligations are replayed at every restart until they are taken over, even if all rows are flushed", async () => {
   const simulation = createSimulation(2, { bodies: { flush, compact } })
   let opened = await open(simulation)
   const position = write(opened.store, 1, "owed")
@@ -107,7 +107,7 @@ test("what is owed is found again after any number of starts, also when nobody t
   hold.release()
 })
 
-test("the obligations of a segment can be read while the store runs, also those that were written just now", async () => {
+test("a running store can read the obligations of a segment, including the newest ones", async () => {
   const simulation = createSimulation(5, { bodies: { flush, compact } })
   const { store } = await open(simulation)
   const written: string[] = []
@@ -145,7 +145,7 @@ test("the obligations of a segment can be read while the store runs, also those 
   expect(found).toEqual(written)
 })
 
-test("what a killed process wrote is durable once the next one is open", async () => {
+test("the writes of a killed process are durable once the store has reopened", async () => {
   for (let seed = 0; seed < 40; seed++) {
     const simulation = createSimulation(`names ${seed}`, { bodies: { flush, compact } })
     const first = await open(simulation)
@@ -161,7 +161,7 @@ test("what a killed process wrote is durable once the next one is open", async (
   }
 })
 
-test("a record with more view entries than 16 bits count is found again whole", async () => {
+test("a record with more than 65,535 view entries is replayed completely", async () => {
   const simulation = createSimulation(4, { bodies: { flush, compact } })
   const { store } = await open(simulation)
   const entries = 70_000
@@ -180,7 +180,7 @@ test("a record with more view entries than 16 bits count is found again whole", 
   expect(again.store.stats(1001).memtableRows).toBe(entries)
 })
 
-test("the newest record's position is durable when everything is", async () => {
+test("lastPosition is durable exactly when all records are", async () => {
   const simulation = createSimulation(3)
   const { store } = await open(simulation)
   let isDurable = false

@@ -1,5 +1,5 @@
-// Memory that flushed memtables give back is taken again, whatever is in it, and never more of it is kept than the
-// limit.
+// Tests that the memory of flushed memtables is reused regardless of its contents, and that the free pool stays within
+// its limit.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { tokenOf } from "../../data/token.ts"
@@ -31,7 +31,7 @@ function fill(table: TableStore): void {
   }
 }
 
-test("the memtable after the next one lies where the first one lay, and knows nothing of it", () => {
+test("a new memtable reuses the memory of a flushed one, without seeing its rows", () => {
   const space = new MemorySpace(64 << 20)
   const table = new TableStore(testTable(), space, new TombstoneSpace(0))
   fill(table)
@@ -42,13 +42,13 @@ test("the memtable after the next one lies where the first one lay, and knows no
   const all = space.bytes + space.freeBytes
   expect(table.active.find(...tokenPairOf("key 1"), Buffer.from("key 1"), 0, 5)).toBe(0)
   fill(table)
-  // No piece is new.
+  // No new memory was allocated.
   expect(space.bytes + space.freeBytes).toBe(all)
   expect(table.active.rowCount).toBe(ROWS)
   expect(space.bytes).toBe(table.active.totalBytes)
 })
 
-test("a memtable in memory that is full of something else has what is put into it", () => {
+test("a memtable works in reused memory that is full of garbage", () => {
   const space = new MemorySpace(64 << 20)
   for (let size = 64; size <= 1 << 20; size *= 2) {
     for (const bytes of [size, size * 3]) {
@@ -105,14 +105,14 @@ test("a memtable in memory that is full of something else has what is put into i
   expect(space.freeBytes).toBeLessThan(before)
 })
 
-test("no more is kept than the limit", () => {
+test("the free pool stays within the limit", () => {
   const space = new MemorySpace(10_000)
   const taken = [space.take(4096), space.take(4096), space.take(4096)]
   for (const memory of taken) space.give(memory)
   expect(space.freeBytes).toBe(8192)
 })
 
-test("memory of huge rows serves the next ones, and makes way for that of others", () => {
+test("the memory of huge rows is reused, and evicted in favour of regular slabs", () => {
   const space = new MemorySpace(64 << 20)
   for (let number = 0; number < 70; number++) {
     const arena = new SlabArena(space)
@@ -120,7 +120,7 @@ test("memory of huge rows serves the next ones, and makes way for that of others
     arena.release()
   }
   expect(space.freeBytes).toBeLessThan(2 << 20)
-  // Of all sizes: they fill it, and regular slabs are kept all the same.
+  // Buffers of many odd sizes fill the pool, but regular slabs must still be kept.
   for (let megabytes = 2; megabytes < 20; megabytes++) space.give(new SharedArrayBuffer(megabytes << 20))
   for (let count = 0; count < 64; count++) space.give(new SharedArrayBuffer(1 << 20))
   expect(space.freeBytes).toBe(64 << 20)

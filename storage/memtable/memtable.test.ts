@@ -1,4 +1,5 @@
-// What a memtable keeps of rows that are written again and again: by model.test.ts it is right, here it is little.
+// Tests how little memory a memtable uses for rows that are overwritten repeatedly. model.test.ts tests its
+// correctness.
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
 import { ByteReader } from "../../data/bytes.ts"
@@ -37,7 +38,7 @@ function cellsOf(a: string): CellSpec[] {
   ]
 }
 
-test("a row written over and over at its size takes no memory", () => {
+test("overwriting a row with one of the same size takes no more memory", () => {
   const row = new OneRow()
   row.put(1, cellsOf("value"))
   const bytes = row.memtable.totalBytes
@@ -47,7 +48,7 @@ test("a row written over and over at its size takes no memory", () => {
   expect(row.text()).toBe(rowText(rowOf({ clustering: 1, timestamp: 9_999, marker: true, cells: cellsOf("other") })))
 })
 
-test("rows that grow and shrink are whole, and so are their neighbours", () => {
+test("rows that grow and shrink stay intact, and so do their neighbours", () => {
   const memtable = new Memtable(TABLE, null)
   const keys = Array.from({ length: 50 }, (_, index) => Buffer.from(`key ${index}`))
   const partitions = keys.map((key) => memtable.findOrCreate(tokenOf(key).high, tokenOf(key).low, key, 0, key.length))
@@ -72,7 +73,7 @@ test("rows that grow and shrink are whole, and so are their neighbours", () => {
   }
 })
 
-test("what is not newer, or has other columns, replaces nothing", () => {
+test("a write that is not newer, or has other columns, does not replace the row", () => {
   const row = new OneRow()
   row.put(5, cellsOf("five"))
   row.put(5, cellsOf("five"))

@@ -1,4 +1,5 @@
-// Rows that are merged in place have the bytes that reconciliation gives them (data/reconcile.ts is held to the laws).
+// Checks that merging encoded rows in place gives the same bytes as data/reconcile.ts, whose own tests check the merge
+// laws.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { Buffer } from "../../runtime/pure.ts"
@@ -12,7 +13,7 @@ import { CellMerge, MERGED } from "./cell-merge.ts"
 import { Fragments, mergeToBytes, wholeFragment } from "./row-merge.ts"
 
 const clusterings = fc.constantFrom("1.5", "1.5", "1.5", "1.50").map((form) => Buffer.from(form))
-/** Half of them inserts as most rows are: plain cells of one timestamp. */
+/** Half of the generated rows are typical inserts: plain cells with a single timestamp. */
 const row = fc
   .tuple(arbitraryRow(clusterings), fc.constantFrom("any", "no deletion", "insert", "insert"))
   .map(([drawn, kind]): Row => {
@@ -39,15 +40,15 @@ const covering = fc.oneof(
 
 function fragmentsOf(list: readonly Row[]): Fragments {
   const fragments = new Fragments()
-  // Not at the start of their buffers: positions are of the buffer.
+  // Use a non-zero offset, because positions are relative to the buffer and not to the row.
   for (const each of list) fragments.add(Buffer.concat([Buffer.alloc(7, 0xff), rowBytes(each)]), 7)
   return fragments
 }
 
-test("any fragments merge to the bytes that reconciliation gives", () => {
+test("any fragments merge to the same bytes as with mergeRows", () => {
   const met = { [MERGED.nothing]: 0, [MERGED.row]: 0, [MERGED.elsewhere]: 0 }
   const table = testTable()
-  // One for all: what a row leaves in it must not be seen by the next.
+  // All runs share one instance, to check that no state leaks from one row to the next.
   const merge = new CellMerge()
   const out = new ByteWriter(16)
   fc.assert(
@@ -104,7 +105,7 @@ test("paths of more than 65,535 bytes, whose headers are longer, are compared by
   expect(out.view().equals(rowBytes(mergeRows(versions, null) as Row))).toBe(true)
 })
 
-test("a fragment that is said to be the whole row is the merge of all", () => {
+test("a fragment that supersedes the others equals the merge of all of them", () => {
   const table = testTable()
   let whole = 0
   const columns = fc.constantFrom([3], [3, 4])

@@ -19,7 +19,7 @@ function tombstone(start: number, end: number, timestamp: number): RangeTombston
   }
 }
 
-/** A source that counts how often everything is read. */
+/** A fake partition source that counts how often all its tombstones are read. */
 class Source {
   readonly tombstones: RangeTombstone[] = []
   era = 0
@@ -49,7 +49,7 @@ function check(cache: RangeTombstoneCache, sources: readonly Source[], deletion:
   )
 }
 
-test("the same list is not made twice, and takes on what comes", () => {
+test("a list is built once, and then extended with new tombstones", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const sources = [manyOf(1), manyOf(2)]
   for (let round = 0; round < 20; round++) {
@@ -60,7 +60,7 @@ test("the same list is not made twice, and takes on what comes", () => {
   expect(sources.map(({ wholeReads }) => wholeReads)).toEqual([1, 1])
 })
 
-test("another era, another deletion or another source: made anew", () => {
+test("a list is rebuilt when the era, the partition deletion or the sources change", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const sources = [manyOf(5)]
   check(cache, sources)
@@ -77,7 +77,7 @@ test("another era, another deletion or another source: made anew", () => {
   expect(sources[0]!.wholeReads).toBe(5)
 })
 
-test("what a new source has is added", () => {
+test("the tombstones of a new source are added without a rebuild", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const old = manyOf(5)
   check(cache, [old])
@@ -89,7 +89,7 @@ test("what a new source has is added", () => {
   expect(old.wholeReads).toBe(1)
 })
 
-test("lists have bytes of their own", () => {
+test("cached lists own copies of their bytes", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const source = manyOf(1)
   check(cache, [source])
@@ -105,7 +105,7 @@ test("lists have bytes of their own", () => {
   expect(cache.of([source] as unknown as PartitionSource[], null, TABLE)).toEqual(expected)
 })
 
-test("short lists and lists of too many partitions are not kept", () => {
+test("short lists are not cached, and only a few partitions are", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const short = new Source()
   short.tombstones.push(tombstone(1, 2, 3))
@@ -122,7 +122,7 @@ test("short lists and lists of too many partitions are not kept", () => {
   expect(first.wholeReads).toBe(3)
 })
 
-test("all tables share one budget, also with lists that grow; the list used longest ago goes", () => {
+test("all tables share one budget, even as lists grow, and the least recently used list is evicted", () => {
   const space = new TombstoneSpace(1 << 20)
   const [busy, idle] = [manyOf(1), manyOf(1)]
   const caches = Array.from({ length: 30 }, () => new RangeTombstoneCache(space))
@@ -163,7 +163,7 @@ test("many tombstones under one that covers them are read once", () => {
   expect(source.wholeReads).toBe(1)
 })
 
-test("many new tombstones that each span the list are sorted in together", () => {
+test("many new tombstones that each span the list are merged in one pass", () => {
   const cache = new RangeTombstoneCache(new TombstoneSpace(1 << 24))
   const source = manyOf(1000)
   check(cache, [source])

@@ -59,7 +59,7 @@ test("rows that a range tombstone hides count towards the byte limit", async () 
   expect([sink.rows, sink.bound]).toEqual([0, { prefix: clusteringOf(3), side: 1 }])
 })
 
-test("a step of a cursor ends after 4 MiB, however few rows that is", async () => {
+test("a cursor step ends after 4 MiB, even before its row limit", async () => {
   const machine = new Machine()
   const store = await machine.open()
   await putRows(machine, store, 1100, 4096)

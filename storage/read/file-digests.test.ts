@@ -1,4 +1,4 @@
-// A job's digests are those of a walk over the store.
+// Tests that the digests computed by a background job equal those computed with a cursor over the store.
 import { expect, test } from "vitest"
 import { digestRange } from "../../data/range-digest.ts"
 import { MAX_TOKEN, MIN_TOKEN } from "../../data/token.ts"
@@ -11,7 +11,7 @@ const MIDDLE = { high: 0, low: 0 }
 const HALF = { start: MIN_TOKEN, end: MIDDLE }
 const ORDER = { range: { start: MIN_TOKEN, end: MAX_TOKEN }, leaves: [HALF, { start: MIDDLE, end: MAX_TOKEN }], cut: 0 }
 
-/** Two files of about 250 KB and a memtable, which overlap. */
+/** Returns a store with two SSTables of about 250 KB and a memtable, all overlapping. */
 async function filled(): Promise<StoreRig> {
   const rig = await new StoreRig([TABLE], { options: { digestJobFromBytes: 400_000 } }).open()
   for (const round of [1, 2, 3]) {
@@ -29,7 +29,7 @@ async function filled(): Promise<StoreRig> {
   return rig
 }
 
-test("of files and of what was in memory", async () => {
+test("the job's digests cover SSTables and the memtable", async () => {
   const rig = await filled()
   const walked = await rig.settle(
     digestRange(rig.store.cursor(TABLE.id, ORDER.range, null), TABLE, ORDER, async () => true),
@@ -47,12 +47,12 @@ test("a small range is declined, and nothing is flushed for it", async () => {
   expect(rig.store.stats(TABLE.id).sstables).toBe(2)
 })
 
-test("a job gives up when its time is over", async () => {
+test("a job gives up when its timeout expires", async () => {
   const rig = await filled()
   expect(await rig.settle(rig.store.operations.digestFiles(TABLE.id, ORDER, 0))).toBeNull()
 })
 
-test("a store that closes meanwhile is not taken for a bug", async () => {
+test("closing the store during a job is not reported as a bug", async () => {
   const rig = await filled()
   const outcome = rig.store.operations.digestFiles(TABLE.id, ORDER, 1000).catch(kindOfError)
   await rig.settle(rig.store.close())

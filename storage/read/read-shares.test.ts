@@ -1,4 +1,5 @@
-// Long reads are done in shares: others are served in between, and what comes out is what one read would give.
+// Tests that long reads run in chunks, which yield to the event loop in between, and that the result equals that of a
+// single pass.
 import { expect, test } from "vitest"
 import { MutationWriter } from "../../data/mutation.ts"
 import { NO_LIMIT } from "../../data/read-command.ts"
@@ -30,7 +31,7 @@ const ROWS = 1000
 interface Setting {
   readonly store: Store
   settle<T>(value: T | Promise<T>): Promise<T>
-  /** Turns of the event loop that reads have waited for. */
+  /** Returns how often reads have yielded to the event loop. */
   turns(): number
 }
 
@@ -86,7 +87,7 @@ const readAll = async ({ store, settle }: Setting, read: Parameters<typeof comma
 }
 
 test.each([false, true])(
-  "rows among very many deleted ones are found share by share, reversed: %s",
+  "a live row among many deleted ones is found chunk by chunk, reversed: %s",
   async (reversed) => {
     const made = await setting()
     const { store, settle } = made
@@ -103,7 +104,7 @@ test.each([false, true])(
   },
 )
 
-test("rows that a deletion leaves nothing of are passed over share by share", async () => {
+test("rows that a range tombstone hides are skipped chunk by chunk", async () => {
   const made = await setting()
   const { store, settle } = made
   for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
@@ -134,7 +135,7 @@ test("rows that a deletion leaves nothing of are passed over share by share", as
   expect(made.turns() - before).toBeGreaterThanOrEqual(ROWS / ROWS_PER_SHARE)
 })
 
-test("a range of many small partitions, and limits over several shares", async () => {
+test("a scan of many small partitions applies its limits across chunks", async () => {
   const made = await setting()
   for (let index = 0; index < ROWS; index++) put(made.store, simplePut(`key ${index}`, index, 1, "v"))
   const all = await readAll(made, { table: TABLE })
@@ -143,7 +144,7 @@ test("a range of many small partitions, and limits over several shares", async (
   expect(await readAll(made, { table: TABLE, limit: NO_LIMIT, perPartitionLimit: 1 })).toEqual(all)
 })
 
-test("what is written and flushed between two shares is read as it is then", async () => {
+test("later chunks see data that is written and flushed during the read", async () => {
   const made = await setting()
   const { store, settle } = made
   for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
@@ -158,7 +159,7 @@ test("what is written and flushed between two shares is read as it is then", asy
   expect(sink.lines.at(-2)).toBe(`  ${ROWS - 1} marker@2 ${COLUMN.a}=new@2`)
 })
 
-test("a partition that goes away between two shares ends where it was", async () => {
+test("a partition that is truncated between two chunks still ends properly", async () => {
   const made = await setting()
   const { store, settle } = made
   for (let clustering = 0; clustering < ROWS; clustering++) put(store, simplePut("a", clustering, 1, "v"))
@@ -175,7 +176,7 @@ test("a partition that goes away between two shares ends where it was", async ()
   }
 })
 
-test("reads that are no longer than a share are one point in time", async () => {
+test("a read that fits in one chunk completes synchronously", async () => {
   const made = await setting()
   for (let clustering = 0; clustering < ROWS; clustering++) put(made.store, simplePut("a", clustering, 1, "v"))
   const sink = new TextSink()
@@ -183,8 +184,8 @@ test("reads that are no longer than a share are one point in time", async () => 
   expect(isPromise(made.store.read(commandOf({ table: TABLE, key: "a", slices: [slice(3, 50)] }), sink))).toBe(false)
 })
 
-// Found by kill rounds: the row at which a share ended came twice.
-test("a share that ends with the one row of a partition without clustering columns goes on behind it", async () => {
+// The row at which a chunk ends must not be returned twice.
+test("without clustering columns, a scan resumes after the row at which a chunk ended", async () => {
   const { descriptor } = TABLE
   const table = resolveTable(
     { ...descriptor, columns: descriptor.columns.filter(({ kind }) => kind !== "clustering" && kind !== "static") },
@@ -208,11 +209,11 @@ test("a share that ends with the one row of a partition without clustering colum
   ]).toEqual([400, 400])
 })
 
-test("a scan does not yield within a partition that is smaller than a share", async () => {
+test("a scan does not yield within a partition that is smaller than a chunk", async () => {
   const made = await setting()
   const { store } = made
   const keys = Array.from({ length: 20 }, (_, index) => `key ${index}`)
-  // Each row counts as about ten, so a share of the scan is used up in the middle of its third partition.
+  // Each row counts as about ten, so the scan reaches its chunk size in the middle of the third partition.
   const writeAll = (timestamp: number): void => {
     const cells = [{ column: COLUMN.a, value: "v".repeat(10_000) }]
     const rows = [0, 1, 2, 3].map((clustering) => ({ clustering, timestamp, marker: true, cells }))

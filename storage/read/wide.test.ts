@@ -1,6 +1,6 @@
-// Sizes that the model test does not reach: partitions of thousands of rows (chunked vectors, several blocks),
-// thousands of partitions (shards, cursors over blocks), keys that share a token, rows larger than a slab, many range
-// tombstones.
+// Tests sizes that the model test does not reach: partitions of thousands of rows (chunked vectors, several blocks),
+// thousands of partitions (shards, cursors across blocks), keys that share a token, rows larger than a slab, and many
+// range tombstones.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
@@ -64,7 +64,7 @@ function shuffled(count: number, seed: number): number[] {
   return numbers
 }
 
-/** The clusterings of the rows that a read of the partition finds. */
+/** Runs a read and returns the clustering values of its rows. */
 function clusterings(store: Store, spec: Parameters<typeof commandOf>[0]): number[] {
   const sink = new TextSink()
   void store.read(commandOf(spec), sink)
@@ -124,7 +124,7 @@ test.each([
       check()
       await settle(store.flush())
       check()
-      // Half of them again, in another SSTable, and a few on top in memory.
+      // Overwrite half of the rows in a second SSTable, and a few more in the memtable.
       for (const clustering of order.slice(0, 3000))
         store.apply(simplePut("wide", clustering, 2, "newer"), "client", null)
       await settle(store.flush())
@@ -181,7 +181,7 @@ const C1 = 0x87c37b91114253d5n
 const C2 = 0x4cf5ad432745937fn
 const rotateLeft = (value: bigint, bits: bigint): bigint => ((value << bits) | (value >> (64n - bits))) & MASK
 const rotateRight = (value: bigint, bits: bigint): bigint => rotateLeft(value, 64n - bits)
-/** Of an odd number modulo 2^64, by Newton's iteration. */
+/** Returns the multiplicative inverse of an odd number modulo 2^64, computed by Newton's iteration. */
 function inverse(value: bigint): bigint {
   let result = value
   for (let round = 0; round < 6; round++) result = (result * (2n - value * result)) & MASK
@@ -197,8 +197,8 @@ function step([h1, h2]: [bigint, bigint], [m1, m2]: [bigint, bigint]): [bigint, 
 }
 
 /**
- * A key of 32 bytes that begins as told and has the token of every other key made here: Murmur3's steps can be undone,
- * so that the second half can be chosen to fit.
+ * Returns a 32-byte key that begins with `start`. All such keys have the same token: Murmur3's steps are invertible, so
+ * the second half can be chosen to reach a fixed hash state.
  */
 function collidingKey(start: string): Buffer {
   const key = Buffer.alloc(32)
@@ -213,7 +213,7 @@ function collidingKey(start: string): Buffer {
   return key
 }
 
-test("keys that share a token are different partitions, in the order of their bytes", async () => {
+test("keys that share a token are separate partitions, ordered by their bytes", async () => {
   const table = testTable()
   await withStore(table, async (store, settle) => {
     const names = ["m", "a", "z", "ab", "c"]
@@ -255,7 +255,7 @@ test("keys that share a token are different partitions, in the order of their by
   })
 })
 
-test("rows larger than a slab and blocks larger than a block", async () => {
+test("rows larger than a slab or a block are stored and read", async () => {
   const table = testTable()
   await withStore(table, async (store, settle) => {
     const large = "x".repeat(3 << 20)
@@ -273,13 +273,14 @@ test("rows larger than a slab and blocks larger than a block", async () => {
     check()
     await settle(store.flush())
     check()
-    // More than clients may write, which coordinators see to: what is made of their writes may be larger.
+    // This exceeds the write size limit, which coordinators enforce. The store must accept it, because mutations
+    // derived from client writes may be larger.
     store.apply(simplePut("m", 4, 1, "y".repeat(17 << 20)), "client", null)
     expect(clusterings(store, { table, key: "m" })).toEqual([4])
   })
 })
 
-test("thousands of range tombstones stay what they are, over blocks and rewritings", async () => {
+test("thousands of range tombstones stay intact across blocks and rewrites", async () => {
   const table = testTable()
   await withStore(table, async (store, settle) => {
     for (let at = 0; at < 3000; at++) {

@@ -32,7 +32,7 @@ function put(cache: BlockCache, file: CachedFile<TestBlock>, index: number, cont
 const CAPACITY = 256 << 10
 const textOf = (index: number): string => String(index % 10).repeat(1000 + (index % 7) * 50)
 
-test("what is cached is what was put, however often it moves; what is used stays", async () => {
+test("cached blocks stay intact when they move, and frequently used ones are kept", async () => {
   const clock = new SimulatedClock()
   const cache = new BlockCache(CAPACITY, clock)
   const file = new CachedFile<TestBlock>()
@@ -46,7 +46,7 @@ test("what is cached is what was put, however often it moves; what is used stays
       expect(block.content).toBe(textOf(wanted))
     }
     expect(cache.bytes).toBeLessThanOrEqual(CAPACITY)
-    // Slabs are filled again from here on.
+    // End the event loop iteration, so that evicted slabs can be reused.
     if (index % 50 === 0) await clock.run(() => true)
   }
   expect(hits).toBeGreaterThan(1990 * 3)
@@ -61,7 +61,7 @@ test("what is cached is what was put, however often it moves; what is used stays
   expect(held).toBeLessThan(270)
 })
 
-test("bytes that a reader looks at stay until its turn of the event loop ends", async () => {
+test("the bytes of an evicted block stay valid until the event loop iteration ends", async () => {
   const clock = new SimulatedClock()
   const cache = new BlockCache(CAPACITY, clock)
   const file = new CachedFile<TestBlock>()
@@ -69,7 +69,7 @@ test("bytes that a reader looks at stay until its turn of the event loop ends", 
   for (let index = 1; index < 1000; index++) put(cache, file, index, textOf(index))
   expect(cache.get(file, 0)).toBe(null)
   expect(first.content).toBe("first".repeat(100))
-  // In later turns its slab has other blocks.
+  // In a later iteration, its slab is reused for other blocks.
   let turns = 0
   clock.after(1, () => turns++)
   await clock.run(() => turns > 0)
@@ -77,7 +77,7 @@ test("bytes that a reader looks at stay until its turn of the event loop ends", 
   expect(first.content).not.toBe("first".repeat(100))
 })
 
-test("without a clock no slab is filled twice", () => {
+test("without a clock, slabs are never reused", () => {
   const cache = new BlockCache(CAPACITY)
   const file = new CachedFile<TestBlock>()
   const blocks = Array.from({ length: 3000 }, (_, index) => put(cache, file, index, textOf(index)))
@@ -85,7 +85,7 @@ test("without a clock no slab is filled twice", () => {
   expect(cache.bytes).toBeLessThanOrEqual(CAPACITY)
 })
 
-test("a block larger than a slab, and one larger than the cache", () => {
+test("blocks larger than a slab or than the whole cache can be stored", () => {
   const cache = new BlockCache(CAPACITY)
   const file = new CachedFile<TestBlock>()
   put(cache, file, 0, "small")
@@ -97,7 +97,7 @@ test("a block larger than a slab, and one larger than the cache", () => {
   expect(cache.bytes).toBeLessThanOrEqual(CAPACITY)
 })
 
-test("a forgotten file leaves the others what they have, and its room", () => {
+test("forgetting a file frees its memory and keeps the blocks of other files", () => {
   const cache = new BlockCache(CAPACITY)
   const kept = new CachedFile<TestBlock>()
   const gone = new CachedFile<TestBlock>()
@@ -115,8 +115,8 @@ test("a forgotten file leaves the others what they have, and its room", () => {
 })
 
 /**
- * Reads at random, each of a data block and of one of 3,000 index blocks, all of 1 KiB. Returns the share of each that
- * was not found.
+ * Runs random reads, each of one data block and one of 3,000 index blocks, all of 1 KiB. Returns the miss rate of each
+ * kind over the last 10,000 reads.
  */
 function reads(
   cache: BlockCache,
@@ -129,7 +129,7 @@ function reads(
     const content = String(index).padEnd(1024)
     const found = from.get(file, index)
     if (found === null) put(from, file, index, content)
-    // As a read does that has waited for the disk.
+    // Get the block again, as a read does after it has waited for the disk.
     if (from.get(file, index)?.content !== content) expect.fail(`block ${index} is not what was put`)
     return found === null ? 1 : 0
   }
@@ -143,7 +143,7 @@ function reads(
   return misses
 }
 
-test("index blocks get the room of data blocks that are seldom read twice, and give it back when they are no longer read", () => {
+test("index blocks take memory from rarely reused data blocks, and return it when no longer read", () => {
   const cache = new BlockCache(4 << 20)
   expect(reads(cache, 1_000_000, new CachedFile()).index).toBe(0)
   expect(cache.figures.capacityBytes).toBeLessThan(3.2 * 2 ** 20)
@@ -151,7 +151,7 @@ test("index blocks get the room of data blocks that are seldom read twice, and g
   expect(cache.index.bytes).toBeLessThan(2.5 * 2 ** 20)
 })
 
-test("a block that only the read which brought it has asked for is not kept for a second round", () => {
+test("a block used only by the read that loaded it gets no second chance at eviction", () => {
   const cache = new BlockCache(CAPACITY)
   const file = new CachedFile<TestBlock>()
   for (let index = 0; index < 300; index++) {
@@ -164,23 +164,20 @@ test("a block that only the read which brought it has asked for is not kept for 
 test.each([
   ["gone", 5],
   ["no longer read", 300],
-])(
-  "scans win the room back from an index that is %s, though none finds a block twice in the smaller cache",
-  (fate, scans) => {
-    const cache = new BlockCache(4 << 20)
-    const indexFile = new CachedFile<TestBlock>()
-    reads(cache, 1_000_000, indexFile)
-    if (fate === "gone") cache.index.forget(indexFile)
-    const file = new CachedFile<TestBlock>()
-    let misses = 0
-    for (let scan = 0; scan < scans; scan++) {
-      misses = 0
-      for (let index = 0; index < 3600; index++) {
-        if (cache.get(file, index) !== null) continue
-        put(cache, file, index, "x".repeat(1024))
-        misses++
-      }
+])("scans regain memory from an index that is %s, even though they never hit in the smaller cache", (fate, scans) => {
+  const cache = new BlockCache(4 << 20)
+  const indexFile = new CachedFile<TestBlock>()
+  reads(cache, 1_000_000, indexFile)
+  if (fate === "gone") cache.index.forget(indexFile)
+  const file = new CachedFile<TestBlock>()
+  let misses = 0
+  for (let scan = 0; scan < scans; scan++) {
+    misses = 0
+    for (let index = 0; index < 3600; index++) {
+      if (cache.get(file, index) !== null) continue
+      put(cache, file, index, "x".repeat(1024))
+      misses++
     }
-    expect(misses).toBe(0)
-  },
-)
+  }
+  expect(misses).toBe(0)
+})

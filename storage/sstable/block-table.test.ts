@@ -2,7 +2,7 @@ import { expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { BlockTable } from "./block-table.ts"
 
-test.each([3, 40, 300])("it holds what a Map holds while it fills and empties: %i numbers", (count) => {
+test.each([3, 40, 300])("a BlockTable matches a Map as it fills and empties: %i numbers", (count) => {
   const random = new SimulatedRandom(count)
   const numbers = Array.from({ length: count }, (_, index) => (index % 2 === 0 ? index : random.below(2 ** 31)))
   const table = new BlockTable<number>()

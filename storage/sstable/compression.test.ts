@@ -1,4 +1,4 @@
-// The compression that a table says, from the schema to the bytes of its files, and after ALTER TABLE.
+// Tests that a table's compression option determines the bytes of its SSTables, including after ALTER TABLE.
 import { expect, test } from "vitest"
 import { createSimulation } from "../../runtime/simulated/simulation.ts"
 import { resolveTable } from "../../data/resolve-schema.ts"
@@ -22,7 +22,7 @@ function tableWith(compression: Readonly<Record<string, string>>): TableSchema {
 const classOf = (name: string): string => `org.apache.cassandra.io.compress.${name}`
 const FILE_HEADER_BYTES = 8
 
-test("each file keeps what it was written with; compaction writes what the table says now", async () => {
+test("each SSTable keeps its codec, and compaction uses the table's current one", async () => {
   const steps: readonly (readonly [Record<string, string>, Codec, number])[] = [
     [{ class: classOf("LZ4Compressor"), chunk_length_in_kb: "16" }, CODEC.lz4, 4096],
     [{ class: classOf("ZstdCompressor"), chunk_length_in_kb: "64", compression_level: "5" }, CODEC.zstd, 16_384],
@@ -58,7 +58,7 @@ test("each file keeps what it was written with; compaction writes what the table
   )
   const path = "data/tables/1000"
   const seen = new Set<string>()
-  /** The codec of the first block of the file that is new, and about how large its blocks are. */
+  /** Returns the codec and the uncompressed size of the first block of the newly written SSTable. */
   const newFile = (): [number, number] => {
     const added = disk.list(path).filter((name) => name.endsWith(".sst") && !seen.has(name))
     expect(added.length).toBe(1)

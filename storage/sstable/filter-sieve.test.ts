@@ -1,4 +1,4 @@
-// Which of many SSTables a read looks into.
+// Tests the filter sieve, which decides which of many SSTables a read must search.
 import { expect, test } from "vitest"
 import { tokenOf } from "../../data/token.ts"
 import { Machine, TABLE } from "../testing-machine.ts"
@@ -39,7 +39,7 @@ const dealt = (files: number) =>
   Array.from({ length: files }, (_, file) => PARTITIONS.filter((_, index) => index % files === file))
 
 test.each([5, 40])(
-  "the sieve never rules out the one of %i files that has a partition, whatever its filter",
+  "the sieve never rules out the file that has the partition, among %i files with any filters",
   async (files) => {
     const sstables = await sstablesOf(dealt(files), [0.01, 0.1, 0.3, 0.6, 1, 0.0001])
     const missed = () =>
@@ -50,7 +50,7 @@ test.each([5, 40])(
   },
 )
 
-test("it rules out most others, but reads no filter block for that", async () => {
+test("the sieve rules out most other files, and never loads a filter block", async () => {
   const cache = new BlockCache(1 << 20)
   const sstables = await sstablesOf(dealt(5), [0.01], cache)
   const sample = PARTITIONS.slice(100, 1100)
@@ -63,7 +63,7 @@ test("it rules out most others, but reads no filter block for that", async () =>
 })
 
 test.each([0.1, 1])(
-  "of the files of a level only one may have a token, at a chance of false positives of %s",
+  "only one file of a level may contain a token, with a false positive chance of %s",
   async (chance) => {
     const size = PARTITIONS.length / 20
     const sstables = await sstablesOf(

@@ -1,4 +1,5 @@
-// What grows with an SSTable: its filter, which comes in blocks, and its summary, which is read in steps.
+// Tests the parts of an SSTable that grow with its size: the Bloom filter, which is split into blocks, and the summary,
+// which is read in steps.
 import { expect, test } from "vitest"
 import { tokenOf } from "../../data/token.ts"
 import type { ReadFile } from "../../runtime/disk.ts"
@@ -36,7 +37,7 @@ function has(sstable: SSTable, { high, low, key }: ReturnType<typeof partition>)
   return sstable.filter.mayContain(high, low) && new SSTableSource(null).reset(sstable, TABLE).find(high, low, key)
 }
 
-test("a filter in blocks misses nothing and errs as often as it was told", () => {
+test("a filter split into blocks has no false negatives, and the configured false positive rate", () => {
   const { filter } = open()
   expect(filter.directory.count).toBe(4)
   expect(PARTITIONS.filter(({ high, low }) => !filter.mayContain(high, low))).toEqual([])
@@ -48,19 +49,16 @@ test("a filter in blocks misses nothing and errs as often as it was told", () =>
 test.each([
   [1, 0],
   [2, 1],
-])(
-  "filters that are larger than their cache stay within it and what data blocks leave: of %i MiB, %i",
-  (dataMiB, leftMiB) => {
-    const cache = new BlockCache(dataMiB << 20)
-    const sstables = Array.from({ length: 120 }, () => open(cache))
-    expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
-    for (const { filter } of [...sstables, ...sstables])
-      expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
-    expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
-    for (const sstable of sstables) sstable.retire()
-    expect(cache.filters.bytes).toBe(0)
-  },
-)
+])("filters stay within their cache plus the memory taken from a %i MiB data cache (%i MiB)", (dataMiB, leftMiB) => {
+  const cache = new BlockCache(dataMiB << 20)
+  const sstables = Array.from({ length: 120 }, () => open(cache))
+  expect(sstables.reduce((sum, { filter }) => sum + filter.storedBytes, 0)).toBeGreaterThan(2 << 20)
+  for (const { filter } of [...sstables, ...sstables])
+    expect(SAMPLE.every(({ high, low }) => filter.mayContain(high, low))).toBe(true)
+  expect([cache.filters.bytes, cache.figures.capacityBytes]).toEqual([(1 + leftMiB) << 20, (dataMiB - leftMiB) << 20])
+  for (const sstable of sstables) sstable.retire()
+  expect(cache.filters.bytes).toBe(0)
+})
 
 test("a cold read does not block for its filter block", async () => {
   const file = disk.readFile(PATH)
@@ -86,7 +84,7 @@ test("a cold read does not block for its filter block", async () => {
   expect(blocking).toBe(0)
 })
 
-test("later rounds of a cold read ask only the files that lacked something, and those that have taken their place", async () => {
+test("later rounds of a cold read check only the files that missed blocks, and their replacements", async () => {
   const { high, low, key } = SAMPLE[0] as (typeof SAMPLE)[number]
   const [warm, compacted, output] = [open(), open(), open()]
   expect(has(warm, SAMPLE[0] as (typeof SAMPLE)[number])).toBe(true)

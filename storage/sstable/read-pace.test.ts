@@ -2,7 +2,10 @@ import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { ReadPace } from "./read-pace.ts"
 
-/** A disk whose blocking reads take `readMs`: of so many reads, how many blocked. */
+/**
+ * Simulates a disk whose blocking reads take `readMs`. `blocking` runs a number of reads and returns how many of them
+ * blocked.
+ */
 class Reads {
   readMs = 0
   #nowMs = 0
@@ -25,7 +28,7 @@ class Reads {
   }
 }
 
-test("quick reads block, slow ones wait, and the disk is tried ever more rarely while it stays slow", () => {
+test("reads block on a fast disk and turn asynchronous on a slow one, which is probed ever less often", () => {
   const reads = new Reads(false)
   expect(reads.blocking(1000)).toBe(1000)
   reads.readMs = 8
@@ -36,14 +39,14 @@ test("quick reads block, slow ones wait, and the disk is tried ever more rarely 
   reads.readMs = 0.01
   reads.blocking(12_800)
   expect(reads.blocking(1000)).toBe(1000)
-  // One slow read later it is as careful as at first.
+  // The back-off has been reset, so the next slow read causes only the initial 200 asynchronous reads.
   reads.readMs = 8
   expect(reads.blocking(1)).toBe(1)
   reads.readMs = 0.01
   expect(reads.blocking(1000)).toBe(800)
 })
 
-test("a thread that loses its core for 3 ms now and then goes on blocking", () => {
+test("reads keep blocking when the thread is occasionally descheduled for 3 ms", () => {
   const reads = new Reads(false)
   for (let round = 0; round < 50; round++) {
     reads.readMs = 3
@@ -53,14 +56,14 @@ test("a thread that loses its core for 3 ms now and then goes on blocking", () =
   }
 })
 
-test("a disk of which every block takes 0.2 ms is waited for, but not one that takes that long to read ahead", () => {
+test("0.2 ms per block makes reads asynchronous, but 0.2 ms per read-ahead does not", () => {
   const reads = new Reads(false)
   reads.readMs = 0.2
   expect(reads.blocking(1000, true)).toBe(1000)
   expect(reads.blocking(100_000)).toBeLessThan(60)
 })
 
-test("a scan of what is cached does not hide slow reads beside it", () => {
+test("a scan of cached data does not hide concurrent slow reads", () => {
   const reads = new Reads(false)
   let slow = 0
   for (let round = 0; round < 10_000; round++) {
@@ -72,6 +75,6 @@ test("a scan of what is cached does not hide slow reads beside it", () => {
   expect(slow).toBeLessThan(30)
 })
 
-test("told to wait, it always does", () => {
+test("with alwaysWait, no read blocks", () => {
   expect(new Reads(true).blocking(10)).toBe(0)
 })

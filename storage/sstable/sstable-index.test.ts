@@ -1,5 +1,5 @@
-// The index in two levels against the plain truth: a table of some thousand blocks, with narrow partitions, wide ones
-// over many index blocks, and one that ends exactly where an index block does.
+// Checks the two-level index against a linear scan. The SSTable has over a thousand blocks, with narrow partitions,
+// wide ones that span many index blocks, and one that ends exactly at the end of an index block.
 import { expect, test } from "vitest"
 import { SimulatedClock } from "../../runtime/simulated/simulated-clock.ts"
 import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
@@ -19,7 +19,7 @@ const TABLE = testTable()
 const PATH = "tables/1.sst"
 const clock = new SimulatedClock()
 
-/** Rows of each partition, by key; about 18 rows fill a block of 1 KiB. */
+/** The row count of each partition, by key. About 18 rows fill a block of 1 KiB. */
 const SIZES = new Map(
   Array.from({ length: 400 }, (_, index): [string, number] => [`key ${index}`, index % 100 === 7 ? 6000 : index % 10]),
 )
@@ -64,7 +64,7 @@ async function written(): Promise<{ disk: SimulatedDisk; sstable: SSTable }> {
 const { disk, sstable } = await written()
 const { index } = sstable
 
-test("partitions, their last blocks and every bound are where a walk over all blocks finds them", () => {
+test("the index finds partitions, their last blocks and slice bounds where a linear scan does", () => {
   expect(index.count).toBeGreaterThan(6 * INDEX_FANOUT)
   const source = new SSTableSource(null)
   for (const [key, size] of SIZES) {
@@ -73,7 +73,7 @@ test("partitions, their last blocks and every bound are where a walk over all bl
     const partition = sstable.block(start).find(high, low, Buffer.from(key))
     expect(partition).toBeGreaterThanOrEqual(0)
     let last = start
-    // A block goes on with this partition when it ends with it.
+    // The partition can continue into the next block only if it is the last one in this block.
     const endsWithIt = (): boolean => sstable.block(last).partitionCount === (last === start ? partition + 1 : 0)
     while (last + 1 < index.count && index.continues(last + 1) && endsWithIt()) last++
     expect(index.lastBlock(start, high, low, Buffer.from(key)), key).toBe(last)
@@ -93,7 +93,7 @@ test("partitions, their last blocks and every bound are where a walk over all bl
   }
 })
 
-test("a search in an index block finds the same from any guess", () => {
+test("a search in an index block gives the same result from any initial guess", () => {
   const { summary } = index
   for (const key of SIZES.keys()) {
     const { high, low } = tokenOf(Buffer.from(key))
@@ -105,7 +105,7 @@ test("a search in an index block finds the same from any guess", () => {
   }
 })
 
-test("a cold read waits for index blocks and blocks, and then blocks on nothing", async () => {
+test("a cold read loads its index and data blocks asynchronously, and then does not block", async () => {
   for (const [key, slices, isReversed] of [
     ["key 3", [slice(null, null)], false],
     ["key 107", [slice(6000, 6000), slice(9000, 9002)], false],
@@ -135,7 +135,7 @@ test("a cold read waits for index blocks and blocks, and then blocks on nothing"
   }
 })
 
-test("what a walk will read is read before, without blocking, and errors are left to the walk", async () => {
+test("warm prefetches a scan's blocks without blocking, and leaves errors to the scan", async () => {
   const fresh = SSTable.open(disk, 2, PATH, new BlockCache(1 << 20, clock), null)
   const settle = async (promise: Promise<void>): Promise<void> => {
     let arrived = false
@@ -150,7 +150,7 @@ test("what a walk will read is read before, without blocking, and errors are lef
     if (kind === "read") reads++
   }
   await settle(warm([fresh], -0x80000000, 0, 1000))
-  // The index block and the rows; a second time only the rows.
+  // The first call reads the index block and the rows. The second reads only the rows.
   expect(reads).toBe(2)
   await settle(warm([fresh], -0x80000000, 0, 1000))
   expect(reads).toBe(3)
@@ -164,7 +164,7 @@ test("what a walk will read is read before, without blocking, and errors are lef
   await settle(warm([fresh], -0x80000000, 0, 1000))
 })
 
-test("the index of a wide partition is not in memory as a whole", () => {
+test("the index of a wide partition is not held in memory in full", () => {
   expect(index.byteLength).toBeLessThan((index.count * 40) / INDEX_FANOUT + 2000)
 })
 

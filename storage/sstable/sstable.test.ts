@@ -23,7 +23,7 @@ interface Written {
   readonly keys: string[]
 }
 
-/** An SSTable of 300 partitions with 1 to 7 rows each. */
+/** Writes an SSTable of 300 partitions with 1 to 7 rows each. */
 async function write(codec: Codec): Promise<Written> {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
@@ -60,7 +60,7 @@ async function write(codec: Codec): Promise<Written> {
   return { disk, keys }
 }
 
-/** Everything in the file, as text. */
+/** Reads the whole file, and returns a line with the row and byte counts of each partition. */
 function contents(disk: SimulatedDisk): string {
   const sstable = SSTable.open(disk, 1, PATH, new BlockCache(1 << 20), null)
   const cursor = new SSTableCursor(sstable, TABLE)
@@ -81,7 +81,7 @@ function contents(disk: SimulatedDisk): string {
 }
 
 test.each(Object.entries(CODEC).filter(([, codec]) => codec !== CODEC.lz4WithDictionary))(
-  "what is written is read, codec %s, and no damaged byte goes unnoticed",
+  "an SSTable round-trips with codec %s, and every damaged byte is detected",
   async (_name, codec) => {
     const { disk, keys } = await write(codec)
     const whole = contents(disk)
@@ -103,7 +103,7 @@ test.each(Object.entries(CODEC).filter(([, codec]) => codec !== CODEC.lz4WithDic
         }
         noticed++
       }
-      // Bytes that say nothing (reserved ones of the file header) may change; nothing else may.
+      // Only damage to unused bytes, the reserved ones in the file header, may go undetected.
       if (found !== "") expect(found, `offset ${at}`).toBe(whole)
       disk.corrupt(PATH, at, 0x10)
     }
@@ -111,7 +111,7 @@ test.each(Object.entries(CODEC).filter(([, codec]) => codec !== CODEC.lz4WithDic
   },
 )
 
-test("a file that was cut anywhere is not taken for an SSTable", async () => {
+test("a file truncated at any point is rejected as corrupt", async () => {
   const { disk } = await write(CODEC.lz4)
   const bytes = Buffer.from(disk.contents(PATH))
   for (let length = 0; length < bytes.length; length += 997) {
@@ -121,7 +121,7 @@ test("a file that was cut anywhere is not taken for an SSTable", async () => {
   }
 })
 
-test("a newer version is refused by name, and an older one", async () => {
+test("newer and older format versions are rejected with an error that names them", async () => {
   const { disk } = await write(CODEC.none)
   const bytes = Buffer.from(disk.contents(PATH))
   for (const version of [4, 1]) {
@@ -133,7 +133,7 @@ test("a newer version is refused by name, and an older one", async () => {
   }
 })
 
-test("statistics say what is in it", async () => {
+test("the statistics describe the contents", async () => {
   const { disk } = await write(CODEC.none)
   const { statistics } = SSTable.open(disk, 1, PATH, new BlockCache(1000), null)
   expect(statistics).toMatchObject({
@@ -152,7 +152,7 @@ test("statistics say what is in it", async () => {
   })
 })
 
-test("a file is asked only for rows that it may have", async () => {
+test("mayHaveRows rules out slices outside the file's clustering range", async () => {
   const { disk } = await write(CODEC.none)
   const sstable = SSTable.open(disk, 1, PATH, new BlockCache(1000), null)
   for (const [from, to, expected] of [
@@ -171,7 +171,7 @@ test("a file is asked only for rows that it may have", async () => {
   expect(sstable.mayHaveRows([slice(-3, -1), slice(2, 3)], TABLE)).toBe(true)
 })
 
-test("the histogram of tombstones keeps to its size and loses none; TTLs are remembered", () => {
+test("the tombstone histogram stays within its size and counts every tombstone, and TTLs are recorded", () => {
   const collector = new StatisticsCollector(TABLE.compareClustering)
   const out = new ByteWriter()
   for (let index = 0; index < 5000; index++) collector.deletion(deletionAt(1, 1_000_000 + index * 977))
@@ -199,7 +199,7 @@ test("the histogram of tombstones keeps to its size and loses none; TTLs are rem
   expect(Math.abs(half - 2502)).toBeLessThan(200)
 })
 
-test("the cache stays within its bytes, keeps what is used, and forgets what is retired", async () => {
+test("the cache stays within its size, keeps hot blocks, and drops those of a retired SSTable", async () => {
   const { disk } = await write(CODEC.none)
   const cache = new BlockCache(60_000)
   const sstable = SSTable.open(disk, 1, PATH, cache, null)
@@ -213,14 +213,14 @@ test("the cache stays within its bytes, keeps what is used, and forgets what is 
     sstable.block(1 + (round % (sstable.index.count - 1)))
     expect(cache.bytes).toBeLessThanOrEqual(60_000)
   }
-  // Block 0 is used all the time and is read once or twice, the others go round and are read nearly every time.
+  // Block 0 is hot and is read once or twice. The others are accessed in rotation and miss almost every time.
   expect(reads).toBeGreaterThan(15)
   expect(reads).toBeLessThan(26)
   sstable.retire()
   expect(cache.bytes).toBe(0)
 })
 
-test("a read that the disk refuses names the file and the place, blocking, ahead of a walk and waiting", async () => {
+test("a read error names the file and offset, for both blocking reads and read-ahead", async () => {
   const { disk } = await write(CODEC.lz4)
   const sstable = SSTable.open(disk, 1, PATH, new BlockCache(1 << 20), null)
   sstable.index.blockOffset(0)

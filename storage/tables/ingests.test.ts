@@ -1,5 +1,5 @@
-// Rows that come as SSTables from other nodes: whole or not at all, whatever the disk does; never behind a TRUNCATE;
-// and never past a tombstone that was purged while they were on their way.
+// Tests the ingestion of rows streamed from other nodes as SSTables. It must be atomic under any disk fault. It must
+// not resurrect rows that were truncated, or rows whose tombstone became purgeable while they were in transit.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { Buffer } from "../../runtime/pure.ts"
@@ -22,7 +22,7 @@ function chunk(
   return { memory, isVoid }
 }
 
-/** Out of order, one twice, and one older than what is there. */
+/** The streamed rows are unsorted, include a duplicate, and include one that is older than the local row. */
 const COPIED = [chunk([row("d", 5), row("a", 5), row("c", 1, "old")]), chunk([row("b", 5), row("a", 5)])]
 
 async function prepared(): Promise<StoreRig> {
@@ -43,7 +43,7 @@ function keys(rig: StoreRig): string[] {
   return lines.map((line) => line.slice(0, 1)).sort()
 }
 
-test("they are read with what was there, and the newest wins", async () => {
+test("ingested rows are merged with existing ones, and the newest wins", async () => {
   const rig = await prepared()
   await rig.settle(rig.store.operations.ingest(TABLE.id, COPIED))
   expect(keys(rig)).toEqual(AFTER)
@@ -53,7 +53,7 @@ test("they are read with what was there, and the newest wins", async () => {
 })
 
 test.each(["kill", "powerLoss"] as const)(
-  "%s at each disk operation leaves all of them or none, and no file that nobody knows",
+  "%s at any disk operation leaves all ingested rows or none, and no orphaned file",
   async (kind) => {
     const whole = await prepared()
     const start = whole.simulation.disk(1).operationCount
@@ -70,7 +70,7 @@ test.each(["kill", "powerLoss"] as const)(
       else rig.simulation.powerLoss(1)
       rig.process = rig.simulation.start(1)
       await rig.open()
-      // What was not synced yet went with the power.
+      // Ignore row e, which was never synced and may be lost with the power.
       const state = keys(rig)
         .filter((key) => key !== "e")
         .join("")
@@ -85,7 +85,7 @@ test.each(["kill", "powerLoss"] as const)(
   },
 )
 
-test("a disk that refuses any operation refuses all of them, and they can come again", async () => {
+test("a disk error at any operation fails the whole ingestion, which can be retried", async () => {
   const whole = await prepared()
   const start = whole.simulation.disk(1).operationCount
   await whole.settle(whole.store.operations.ingest(TABLE.id, COPIED))
@@ -114,7 +114,7 @@ test("a disk that refuses any operation refuses all of them, and they can come a
   expect(refused).toBeGreaterThan(3)
 })
 
-test("what was read before a TRUNCATE does not come back, whenever that comes", async () => {
+test("rows streamed before a TRUNCATE never reappear, whenever it happens", async () => {
   const rig = await prepared()
   await rig.settle(
     rig.store.operations.ingest(
@@ -131,14 +131,14 @@ test("what was read before a TRUNCATE does not come back, whenever that comes", 
     expect(rig.visible(rig.nowSeconds), `after ${delayMs / 4} ms`).toEqual([])
     if (delayMs % 5 === 0) await rig.restart()
     expect(rig.visible(rig.nowSeconds), `after ${delayMs / 4} ms and a restart`).toEqual([])
-    // One that begins while the manifest does not know of the truncation yet.
+    // This ingestion begins after the truncation, but before the manifest records it.
     const emptying = rig.store.truncate(TABLE.id)
     await rig.settle(Promise.all([emptying, rig.store.operations.ingest(TABLE.id, [chunk([row("z", 9)])])]))
     expect(rig.visible(rig.nowSeconds)).toHaveLength(1)
   }
 })
 
-test("a tombstone stays until the rows that it may delete have come", async () => {
+test("a tombstone is not purged until the streamed rows that it may shadow have arrived", async () => {
   const rig = await prepared()
   const end = rig.store.operations.beginCopy(TABLE.id)
   rig.write(itemMutation("a", 9, { kind: "partition", second: rig.nowSeconds }))

@@ -6,7 +6,7 @@ function row(id: number, value = "x"): Buffer {
   return itemMutation("key", 1, { kind: "value", clustering: 0, column: COLUMN.a, value }, id)
 }
 
-test("hundreds of written tables take little memory, leave the log a few at a time, and are there after a restart", async () => {
+test("hundreds of written tables take little memory, flush a few at a time, and survive a restart", async () => {
   const tables = Array.from({ length: 200 }, (_, index) => testTable({ id: 1000 + index }))
   const rig = await new StoreRig(tables, { options: { commitlogTotalBytes: 256 << 10 } }).open()
   const total = (figure: "memtableBytes" | "flushing" | "sstables"): number =>

@@ -1,6 +1,6 @@
-// What can fail comes before the manifest's change, and what comes behind it changes nothing that is served: single
-// cases, each of which once lost rows, brought deleted ones back, or kept the next start from succeeding. The sweep
-// over all of them: ../refusals.test.ts.
+// Regression tests for the order of steps around a manifest update. Steps that can fail must come before the update,
+// and later steps must not change what is served. Otherwise rows are lost, deleted rows return, or the next start
+// fails. ../disk-errors.test.ts fails every disk operation systematically.
 import { expect, test } from "vitest"
 import { resolveTable } from "../../data/resolve-schema.ts"
 import type { TableSchema } from "../../data/schema.ts"
@@ -9,7 +9,7 @@ import type { Store } from "../store.ts"
 import { Machine, TABLE, values } from "../testing-machine.ts"
 import { COLUMN, TextSink, commandOf, mutationOf, simplePut, testTable } from "../testing.ts"
 
-/** Purges after a second. */
+/** A table whose tombstones are purgeable after one second. */
 const SHORT = resolveTable({ ...TABLE.descriptor, options: { ...TABLE.descriptor.options, gcGraceSeconds: 1 } }, [])
 
 function rowsOf(store: Store, table: TableSchema): string[] {
@@ -29,7 +29,7 @@ async function deleteAll(machine: Machine, store: Store): Promise<void> {
   await machine.settle(store.compact(SHORT.id))
 }
 
-test("a flush whose SSTable cannot be opened is done again, and a row that is deleted then stays deleted", async () => {
+test("a flush whose SSTable cannot be opened is retried, and a row deleted later stays deleted", async () => {
   const machine = new Machine()
   const store = await machine.open({ tables: [SHORT] })
   store.apply(simplePut("k", 1, 1, "deleted by its owner"), "client", null)
@@ -43,7 +43,7 @@ test("a flush whose SSTable cannot be opened is done again, and a row that is de
   expect(rowsOf(await machine.open({ tables: [SHORT] }), SHORT)).toEqual([])
 })
 
-test("a compaction whose output cannot be opened leaves its inputs live, and nothing else", async () => {
+test("a compaction whose output cannot be opened keeps its inputs and leaves no other file", async () => {
   const machine = new Machine()
   const store = await machine.open({ tables: [SHORT] })
   for (let clustering = 1; clustering <= 2; clustering++) {
@@ -64,7 +64,7 @@ test("a compaction whose output cannot be opened leaves its inputs live, and not
   expect(rowsOf(await machine.open({ tables: [SHORT] }), SHORT)).toEqual([])
 })
 
-test("a log segment that cannot be let go of stops no flush, takes no rows along, and goes later", async () => {
+test("a log segment that cannot be released blocks no flush, loses no rows, and is released later", async () => {
   const [second, third] = [testTable({ id: 1001 }), testTable({ id: 1002 })]
   const machine = new Machine()
   const store = await machine.open({ tables: [TABLE, second], commitlogSegmentBytes: 4096 })
@@ -79,7 +79,7 @@ test("a log segment that cannot be let go of stops no flush, takes no rows along
   await machine.settle(store.flush(TABLE.id))
   expect(machine.failures.map(({ message }) => message)).toEqual([expect.stringContaining("ENOSPC")])
   const kept = machine.disk.list("data/commitlog")[0]
-  // Memtables of new tables take the memory that flushed ones gave back.
+  // Memtables of new tables reuse the memory of flushed ones.
   store.setTables([TABLE, second, third])
   await machine.pass(3000)
   store.apply(
@@ -100,7 +100,7 @@ test("a log segment that cannot be let go of stops no flush, takes no rows along
   expect(rowsOf(await machine.open({ tables: [TABLE, second, third] }), third).length).toBe(1)
 })
 
-test("a truncation that meets a flush's change of the manifest: after a kill at any operation the store opens", async () => {
+test("the store opens after a kill at any point of a truncation that races with a flush", async () => {
   for (let later = 1; later <= 12; later++) {
     const machine = new Machine(later)
     const store = await machine.open()
@@ -122,7 +122,7 @@ test("a truncation that meets a flush's change of the manifest: after a kill at 
   }
 })
 
-test("a truncation that the disk refuses is done nonetheless, and nothing of the table comes back with what is flushed meanwhile", async () => {
+test("a truncation whose manifest write fails still takes effect, and a flush resurrects no rows", async () => {
   const machine = new Machine()
   const store = await machine.open()
   store.apply(simplePut("k", 1, 1, "old"), "client", null)
@@ -140,7 +140,7 @@ test("a truncation that the disk refuses is done nonetheless, and nothing of the
   expect(values(await machine.open())).toEqual([expect.stringContaining("new")])
 })
 
-test("a truncation that the disk refuses ends once the disk takes it", async () => {
+test("a truncation whose manifest sync fails completes on a retry", async () => {
   const machine = new Machine()
   const store = await machine.open()
   store.apply(simplePut("k", 1, 1, "old"), "client", null)
@@ -153,7 +153,7 @@ test("a truncation that the disk refuses ends once the disk takes it", async () 
   expect(values(await machine.open())).toEqual([])
 })
 
-test("log segments stay until a truncation is durable: without them a crash would bring back rows whose deletion is in the log", async () => {
+test("log segments stay until a truncation is durable, so that a crash cannot resurrect deleted rows", async () => {
   const machine = new Machine()
   const other = testTable({ id: 1001 })
   const options = { tables: [TABLE, other], commitlogSegmentBytes: 1500 }
@@ -177,7 +177,7 @@ test("log segments stay until a truncation is durable: without them a crash woul
   }
   let truncations = 0
   machine.disk.onOperation = ({ kind, path }) => {
-    // The flush of the other table gets through, the truncation does not.
+    // The manifest write of the other table's flush succeeds, but that of the truncation fails.
     if (kind === "appendFile" && path.includes("manifest") && ++truncations % 2 === 1)
       throw new DiskError("EIO", path, kind)
   }
@@ -189,13 +189,13 @@ test("log segments stay until a truncation is durable: without them a crash woul
   expect(rowsOf(await machine.open(options), TABLE)).toEqual([])
 })
 
-test("a table's directory is durable before files in it count, whoever made it", async () => {
+test("a table's directory is durable before its SSTables are live, even if an earlier process created it", async () => {
   for (let seed = 1; seed <= 20; seed++) {
     const machine = new Machine(seed)
     let store = await machine.open()
     store.apply(simplePut("k", 1, 1, "v"), "client", null)
     store.writeOut()
-    // Dies between making the directory and syncing its name.
+    // Crash between creating the directory and syncing its parent.
     machine.disk.onOperation = ({ number, kind, path }) => {
       if (kind === "makeDirectory" && path.endsWith("tables/1000")) machine.disk.crashAt(number + 1)
     }
@@ -204,7 +204,7 @@ test("a table's directory is durable before files in it count, whoever made it",
     machine.disk.onOperation = null
     machine.kill()
     store = await machine.open()
-    // And the sync is refused once.
+    // The next process's directory sync also fails once.
     machine.disk.failNext("syncDirectory", "EIO", "tables")
     await machine.settle(store.flush()).catch(() => undefined)
     await machine.pass(2000)

@@ -1,5 +1,5 @@
-// A disk that does not take memtables for a while: writes wait, in bounded time and memory, are refused with a typed
-// error, and go on when flushes do.
+// Tests writes while memtables cannot be flushed. Writes wait within time and memory limits, are rejected with a typed
+// error beyond them, and resume when flushes do.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { MutationWriter } from "../../data/mutation.ts"
@@ -38,7 +38,7 @@ function nothing(): Outcomes {
 }
 
 test.each(["hang", "are refused"] as const)(
-  "while flushes %s, no write waits longer than it may, nor with more others",
+  "while flushes %s, waiting writes are limited in time and in bytes",
   async (how) => {
     const machine = new Machine()
     const told: Error[] = []
@@ -77,7 +77,7 @@ test.each(["hang", "are refused"] as const)(
   },
 )
 
-test("writes that wait are applied once flushes go on, in their order, and refused when the store closes", async () => {
+test("waiting writes are applied in order once flushes resume, and rejected when the store closes", async () => {
   const machine = new Machine()
   const store = await machine.open({ ...OPTIONS, waitingWriteMs: 60_000 })
   const hanging = machine.hangJobs()
@@ -111,7 +111,7 @@ function putInto(tables: readonly number[]): Buffer {
   return Buffer.from(writer.end())
 }
 
-test("a write that waits does not come behind a TRUNCATE or DROP that makes the room, and its part for other tables does", async () => {
+test("a waiting write is not applied after a TRUNCATE or DROP of its table, except to other tables", async () => {
   for (const end of ["truncate", "drop"] as const) {
     const machine = new Machine()
     const store = await machine.open({ ...OPTIONS, tables: [TABLE, OTHER] })

@@ -1,5 +1,5 @@
-// A read of one row may stop early: it gives what a read of the whole partition says of that row, and leaves SSTables
-// alone.
+// A single-row read may stop early. It must return the same row as a read of the whole partition, and skip the SSTables
+// that cannot affect it.
 import fc from "fast-check"
 import { expect, test, vi } from "vitest"
 import type { ClusteringSlice } from "../../data/read-command.ts"
@@ -86,7 +86,7 @@ const row: fc.Arbitrary<RowSpec> = fc
   .map((drawn) => ({ ...drawn, marker: drawn.marker || drawn.timestamp > 5 }) as RowSpec)
 const step = fc.oneof({ weight: 2, arbitrary: row }, { weight: 1, arbitrary: fc.constant("flush" as const) })
 
-test("one row is what the partition says it is", async () => {
+test("a single-row read matches a read of the whole partition", async () => {
   await fc.assert(
     fc.asyncProperty(fc.array(step, { minLength: 4, maxLength: 24 }), (steps) =>
       withStore(async (store, settle) => {
@@ -106,7 +106,7 @@ test("one row is what the partition says it is", async () => {
   )
 })
 
-test("SSTables that cannot matter are not opened", () =>
+test("SSTables that cannot affect the row are not opened", () =>
   withStore(async (store, settle) => {
     const whole = (timestamp: number): RowSpec => ({
       clustering: 1,

@@ -1,4 +1,4 @@
-// Writers that are faster than compaction, at a thousandth of the real sizes and rates.
+// Tests the throttling of writers that outrun compaction. Sizes and rates are scaled down by a factor of a thousand.
 import { expect, test, vi } from "vitest"
 import { CompactionControl } from "../compaction/pace.ts"
 import { CompactionBehindError } from "../directory/errors.ts"
@@ -17,7 +17,10 @@ function tableOf(strategy: string, texts: Readonly<Record<string, string>> = {})
   return tableWith({ compaction: strategyOf(strategy, texts), compression: { enabled: "false" } })
 }
 
-/** Fifty writes at a time, as fast as they are taken. Resolves with the most SSTables that compaction was behind. */
+/**
+ * Writes the rows as fast as the store accepts them, fifty at a time. Resolves with the largest compaction backlog, in
+ * SSTables.
+ */
 async function write(rig: StoreRig, rows: number): Promise<number> {
   let most = 0
   for (let number = 0; number < rows; number += 50) {
@@ -28,7 +31,7 @@ async function write(rig: StoreRig, rows: number): Promise<number> {
 }
 
 test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
-  "%s: writers are slowed to the pace of compaction",
+  "%s: writers are throttled to the rate of compaction",
   async (strategy) => {
     const rig = await new StoreRig([tableOf(strategy)], { options: { ...OPTIONS, waitingWriteMs: 60_000 } }).open()
     const most = await rig.settle(write(rig, 10_000))
@@ -49,7 +52,7 @@ test.each(["SizeTiered", "Leveled", "TimeWindow", "Unified"])(
   },
 )
 
-test("whoever would wait too long is refused and has changed nothing; other tables, and one that is not compacted, are not slowed", async () => {
+test("a write that would wait too long is rejected unapplied; other or uncompacted tables are not slowed", async () => {
   const other = tableWith({}, { id: OTHER })
   const told: string[] = []
   const events = { writesSlowed: ({ name }: { name: string }) => void told.push(name) }
@@ -73,13 +76,16 @@ test("whoever would wait too long is refused and has changed nothing; other tabl
   expect(store.stats(1000).sstablesBehind).toBe(0)
 })
 
-test("unless an operator has set it, the throughput of compactions rises with their backlog", async () => {
+test("compaction throughput rises with the backlog, unless an operator has set it", async () => {
   const rig = await new StoreRig([tableOf("SizeTiered", { enabled: "false" })], {
     options: { commitlogSegmentBytes: 1 << 20 },
   }).open()
   const { compactor } = rig.store.operations
   const run = vi.spyOn(rig.process.jobs, "run")
-  /** What the one compaction may read, as its job hears it. */
+  /**
+   * Builds a backlog of `sstables`, and returns the rate limit given to the compaction job, as a multiple of the base
+   * rate.
+   */
   const rateBehind = async (sstables: number): Promise<number> => {
     rig.store.setTables([tableOf("SizeTiered", { enabled: "false" })])
     while (rig.store.stats(1000).sstables < sstables + 3) {
@@ -96,7 +102,7 @@ test("unless an operator has set it, the throughput of compactions rises with th
   expect(await rateBehind(8)).toBe(1)
 })
 
-test("a compaction that runs is calm again when the table that was behind is emptied", async () => {
+test("a running compaction returns to the base rate when the backlogged table is truncated", async () => {
   const tables = (enabled: string) =>
     [1000, OTHER].map((id) => tableWith({ compaction: strategyOf("SizeTiered", { enabled }) }, { id }))
   const rig = await new StoreRig(tables("false")).open()
@@ -114,7 +120,7 @@ test("a compaction that runs is calm again when the table that was behind is emp
   expect(rate()).toBeLessThanOrEqual(CALM_THROUGHPUT_BYTES)
 })
 
-test("a small compaction does not wait for a far larger one that has the only compactor, and has most of the throughput", async () => {
+test("a small compaction runs beside a much larger one on the only compactor, with most of the throughput", async () => {
   const large = tableWith({ compression: { enabled: "false" } }, { id: OTHER })
   const options = { compactionThroughputBytes: 20_000, concurrentCompactors: 1, commitlogSegmentBytes: 1 << 20 }
   const rig = await new StoreRig([tableOf("SizeTiered"), large], { options }).open()
@@ -126,7 +132,7 @@ test("a small compaction does not wait for a far larger one that has the only co
     await rig.flush()
   }
   const small = rig.store.compactions().find(({ table }) => table === 1000)
-  // Half of the throughput would not do.
+  // With only half of the throughput, the small compaction would not finish in this time.
   await rig.pass((1.5 * small!.totalBytes) / options.compactionThroughputBytes)
   expect(rig.store.compactions().map(({ table }) => table)).toEqual([OTHER])
   expect(rig.store.stats(1000).sstables).toBe(1)

@@ -41,7 +41,10 @@ function filled(similarity: Similarity, createGraph: CreateVectorGraph, mostByte
     }
     cache.add({ high: 0, low: index }, Buffer.from("key"), { ...rowOf({ clustering: 1, timestamp: 1 }), cells: [cell] })
   }
-  /** What a search finds, and what a sort does: [similarity, number], nearest first. */
+  /**
+   * Runs a search, and returns its results with those of an exact sort. Both are [similarity, number] pairs, nearest
+   * first.
+   */
   const search = async () => {
     const nearest = question()
     const rows = await cache.search(nearest, () => Promise.resolve())
@@ -64,7 +67,7 @@ test.each(SIMILARITIES)("%s: without a graph similarities are exact to the last 
   }
 })
 
-test.each(SIMILARITIES)("%s: a graph finds the nearest, while it is built and afterwards", async (similarity) => {
+test.each(SIMILARITIES)("%s: a graph finds the nearest vectors, during and after its build", async (similarity) => {
   const graph = createUsearchGraph(DIMENSION, similarity) as VectorGraph
   const [add, asked] = [vi.spyOn(graph, "add"), vi.spyOn(graph, "search")]
   const { cache, space, search } = filled(similarity, () => graph)
@@ -78,7 +81,8 @@ test.each(SIMILARITIES)("%s: a graph finds the nearest, while it is built and af
   expect(add).toHaveBeenCalledTimes(Math.floor(COUNT / PER_CHUNK))
   expect(asked.mock.calls.length).toBeGreaterThan(10)
   expect(hits / 200).toBeGreaterThanOrEqual(0.95)
-  // As if its thread had died: no answer rather than one without most vectors.
+  // Simulate the death of the graph's thread. The search must return no result rather than one that misses most
+  // vectors.
   graph.close()
   expect((await search()).found).toBeUndefined()
   expect([cache.isWhole, cache.isRefused, space.bytes, space.graphFailed.mock.calls.length]).toEqual([
