@@ -4,7 +4,7 @@ import { expect, test } from "vitest"
 
 const LAUNCHER = join(import.meta.dirname, "launch.mjs")
 const SENTENCE = /^Belvedere needs Node\.js 24 or newer, and this is v\d+\.\d+\.\d+: [^\n]*\n$/
-/** Makes Node.js say that it is of an older version. */
+/** A module that makes Node.js report an older version. */
 const PRETEND = `data:text/javascript,Object.defineProperty(process, "versions", { value: { ...process.versions, node: "20.1.0" } });
 Object.defineProperty(process, "version", { value: "v20.1.0" })`
 
@@ -40,11 +40,11 @@ test("an older Node.js hands the command over to the pinned one", () => {
 })
 
 const machine = machineNode()
-test.runIf(machine !== null && machine.major < 24)("and so does one that cannot read the sources", () => {
+test.runIf(machine !== null && machine.major < 24)("so does a real older Node.js that cannot parse the sources", () => {
   expect(launch(machine!.path, [])).toMatchObject(STARTED)
 })
 
-test("where there is no build to download, an older Node.js gets one sentence", () => {
+test("when there is no build to download, an older Node.js prints a one-sentence error", () => {
   const elsewhere = `${PRETEND}; Object.defineProperty(process, "arch", { value: "s390x" })`
   expect(launch(process.execPath, ["--import", elsewhere])).toMatchObject({
     status: 1,
@@ -53,11 +53,11 @@ test("where there is no build to download, an older Node.js gets one sentence", 
   })
 })
 
-test("this one starts the command line", () => {
+test("the current Node.js runs the command itself", () => {
   expect(launch(process.execPath, [])).toMatchObject(STARTED)
 })
 
-test("what users get wrong is a sentence, not a stack", () => {
+test("user errors print one sentence, not a stack trace", () => {
   const file = join(import.meta.dirname, "launch.mjs")
   expect(belvedere("start", "--empty", "--data", file)).toMatchObject({
     status: 1,

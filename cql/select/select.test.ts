@@ -13,7 +13,7 @@ const keyToken = (k: number): bigint => {
   const { high, low } = tokenOf(encodeValue(nativeType("int"), k))
   return toBigInt(high, low)
 }
-/** Partition keys 0..n-1 in token order. */
+/** Sorts partition keys by their token. */
 const inTokenOrder = (keys: number[]): number[] => keys.toSorted((a, b) => (keyToken(a) < keyToken(b) ? -1 : 1))
 
 beforeEach(() => {
@@ -79,13 +79,13 @@ describe("partitions and slices", () => {
     expect(backwards).toEqual(expected.map((text) => "3" + text).toReversed())
   })
 
-  test("keys of IN come in the order of their values, once each", () => {
+  test("the keys of an IN are returned in value order, without duplicates", () => {
     expect(column("SELECT DISTINCT k FROM t WHERE k IN (3, 1, 3, 9, 0)")).toEqual([0, 1, 3])
     expect(column("SELECT DISTINCT k FROM t WHERE k IN ?", [[3, 1]])).toEqual([1, 3])
     expect(column("SELECT a FROM t WHERE k IN (2, 1) AND c1 = 0 LIMIT 3")).toEqual(["10y", "10x", "20y"])
   })
 
-  test("scans go by token, token() restricts them", () => {
+  test("scans are in token order, and token() restricts them", () => {
     const keys = inTokenOrder([0, 1, 2, 3])
     const [first, second, third] = keys.map(keyToken) as [bigint, bigint, bigint]
     expect(column("SELECT DISTINCT k FROM t")).toEqual(keys)
@@ -151,7 +151,7 @@ describe("limits and order", () => {
     )
   })
 
-  test("a single row asked for has no next page", () => {
+  test("a query for a single row has no next page", () => {
     expect(box.select("SELECT a FROM t WHERE k = 1 AND c1 = 1 AND c2 = 'x'", [], 1).pagingState).toBe(null)
   })
 })
@@ -162,7 +162,7 @@ describe("static columns", () => {
     box.put("t", { k: 50, s: 5 })
   })
 
-  test("every row shows them; a partition that has nothing else is one row", () => {
+  test("appear in every row; a partition with only static values gives one row", () => {
     expect(rows("SELECT s, a FROM t WHERE k = 1 LIMIT 2")).toEqual([
       [111, "10y"],
       [111, "10x"],
@@ -202,7 +202,7 @@ describe("paging", () => {
     "SELECT sum(b) FROM t",
   ].filter((text) => !text.includes("+"))
 
-  test.each(statements)("%s: pages of any size give what no paging gives", (statement) => {
+  test.each(statements)("%s: any page size gives the same rows as no paging", (statement) => {
     box.put("t", { k: 1, s: 111 })
     box.put("t", { k: 50, s: 5 })
     box.put("t", { k: 51, s: 6 })
@@ -249,7 +249,7 @@ describe("paging", () => {
     )
   })
 
-  test("a paging state that is none is refused", () => {
+  test("a corrupt or truncated paging state is rejected", () => {
     const { pagingState } = box.select("SELECT a FROM t", [], 3)
     if (pagingState === null) throw new Error("there is a second page")
     for (let at = 0; at < pagingState.length; at++) {
@@ -263,14 +263,14 @@ describe("paging", () => {
   })
 })
 
-test("a paging state of other tokens is refused", () => {
+test("a paging state outside the query's token range is rejected", () => {
   const { pagingState } = box.select("SELECT a FROM t", [], 3)
   expect(() => box.select("SELECT a FROM t WHERE token(k) > 9223372036854775806", [], 3, pagingState)).toThrow(
     "Invalid value for the paging state",
   )
 })
 
-test("INs that make too many combinations are refused before these are worked out", () => {
+test("IN restrictions with too many combinations are rejected before they are expanded", () => {
   const list = `(${Array.from({ length: 200 }, (_, index) => index).join()})`
   const message = (what: string): string =>
     `the cartesian product of the IN restrictions on ${what} produces 40000 values, this exceeds fail threshold of 25000`
@@ -282,14 +282,14 @@ test("INs that make too many combinations are refused before these are worked ou
   expect(box.select(`SELECT * FROM wide WHERE a IN ${list} AND b = 1`).rows).toEqual([])
 })
 
-test("what a client says of the time, and keys that are too long, break nothing", () => {
+test("a key that is too long is rejected in token()", () => {
   box.run("CREATE TABLE long (a int, b text, PRIMARY KEY ((a, b)))")
   expect(() => box.select(`SELECT a FROM long WHERE token(a, b) > token(1, '${"x".repeat(70_000)}')`)).toThrow(
     "Key length of 70000 is longer than maximum of 65535",
   )
 })
 
-test("several requests of one plan at a time do not disturb each other", () => {
+test("concurrent executions of one plan do not interfere", () => {
   const { plan, variables } = box.compile("SELECT a FROM t WHERE k = ? AND c1 = ? AND c2 = 'x'")
   const start = (k: number): ReturnType<typeof plan.bind> => plan.bind(box.options(variables, [k, 1]), 1_700_000_000)
   const one = start(1)
@@ -300,7 +300,7 @@ test("several requests of one plan at a time do not disturb each other", () => {
   expect(box.finish(three).rows).toEqual([["31x"]])
 })
 
-test("a partition counts once, also where one command ends and the next begins", () => {
+test("a partition counts once, even at the boundary between two read commands", () => {
   box.run("CREATE TABLE many (k int, c int, PRIMARY KEY (k, c))")
   const keys = Array.from({ length: 10_001 }, (_, k) => k)
   for (const k of keys) box.put("many", { k, c: 1 })

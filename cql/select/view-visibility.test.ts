@@ -1,4 +1,4 @@
-// Law: the fast answer for simple rows is entryVisible's, for every view and every entry.
+// Law: for every view and entry, the fast visibility check on encoded simple rows agrees with `entryVisible`.
 import fc from "fast-check"
 import { expect, test } from "vitest"
 import { tokenOf } from "../../data/token.ts"
@@ -73,7 +73,8 @@ test.each(["v_first", "v_clustering", "v_composite", "no_new_key"])("%s", (name)
         const columnValue = { k: int(1), c: int(2), v: int(keyV) } as Readonly<Record<string, Buffer>>
         const key = [...view.partitionKey, ...view.clustering].map((column) => columnValue[column.name] as Buffer)
         const whole = projectEntry(base, view, { row, key: int(1), token: tokenOf(int(1)) }, key)
-        // Merges lose the witness while the context is another's.
+        // A merge drops the witness when the winning context comes from another entry, so also test entries without
+        // one.
         const entry = witnessed
           ? whole
           : { ...whole, cells: whole.cells.filter((each) => each.column !== view.view?.witness) }

@@ -1,4 +1,4 @@
-// What constants become: laws against the codecs of data/, and against the platform's own calendar.
+// Property tests for encoding CQL constants, checked against the codecs in data/ and against JavaScript's Date.
 import fc from "fast-check"
 import { describe, expect, test } from "vitest"
 import { typeName } from "../../data/types/type-name.ts"
@@ -50,7 +50,7 @@ function constantOf(text: string): Constant {
   return term
 }
 
-test("days agree with the platform's calendar, over 4,000 years both ways", () => {
+test("day numbers agree with Date over its whole range", () => {
   fc.assert(
     fc.property(fc.integer({ min: -100_000_000, max: 100_000_000 }), (days) => {
       const date = new Date(days * 86_400_000)
@@ -60,7 +60,7 @@ test("days agree with the platform's calendar, over 4,000 years both ways", () =
   )
 })
 
-test("timestamps agree with the platform's, whatever the zone", () => {
+test("timestamps agree with Date in every time zone", () => {
   const year4 = fc.date({
     min: new Date("0001-01-02T00:00:00Z"),
     max: new Date("9999-12-31T23:59:59Z"),
@@ -93,7 +93,7 @@ test.each([
   ["2026-02-28+0130", Date.UTC(2026, 1, 27, 22, 30)],
   ["2026-02-28 12:30 UTC", Date.UTC(2026, 1, 28, 12, 30)],
   ["2024-02-29", Date.UTC(2024, 1, 29)],
-  // The last day of the month, and of midnight: as Cassandra's calendar.
+  // As in Cassandra, a day past the end of the month becomes its last day, and 24:00 is the next midnight.
   ["2026-02-29", Date.UTC(2026, 1, 28)],
   ["1900-02-31", Date.UTC(1900, 1, 28)],
   ["2026-01-01T24:00", Date.UTC(2026, 0, 2)],
@@ -103,7 +103,7 @@ test.each([
   ["2026-01-00", null],
   ["2026-01-01T24:01", null],
   ["2026-1-1", null],
-  // Years beyond four digits have a sign, and stand alone.
+  // Years outside four digits need a sign, and cannot be followed by a time.
   ["+10000-01-01", Date.UTC(10000, 0, 1)],
   ["-0001-01-01", -62_198_755_200_000],
   ["0000-01-01", -62_167_219_200_000],
@@ -148,7 +148,7 @@ test.each([
   expect(constantOf(text)).toEqual({ kind: "constant", type: "duration", text })
 })
 
-test.each(["", "P", "-", "5", "1x"])("%s is no duration", (text) => expect(parseDuration(text)).toBeNull())
+test.each(["", "P", "-", "5", "1x"])("%s is not a duration", (text) => expect(parseDuration(text)).toBeNull())
 
 test.each([
   ["1d1y", "The days should be after years"],
@@ -209,7 +209,7 @@ describe("a constant that fits a type", () => {
     }
   })
 
-  test("has the type it would have on its own as the exact one", () => {
+  test("is an exact match for its preferred type", () => {
     const cases = [
       ["1", "int"],
       ["-2147483649", "bigint"],
@@ -231,7 +231,7 @@ describe("a constant that fits a type", () => {
   })
 })
 
-test("types as written are the types that are printed", () => {
+test("a type is printed as it was written", () => {
   const scope = {
     keyspace: "ks",
     types: new Map([["Addr", { name: "Addr", fields: [{ name: "a", type: type("int") }] }]]),

@@ -1,5 +1,5 @@
-// Texts that are nearly a value, and long: a pattern that looks at each character again from each of them takes
-// minutes, and the whole node with it.
+// Long texts that are almost valid must be rejected quickly. A regular expression that backtracks quadratically would
+// block the node for minutes.
 import { expect, test } from "vitest"
 import { nativeType } from "../../data/types/type-name.ts"
 import { ConfigurationError, InvalidRequestError } from "../errors.ts"
@@ -23,11 +23,11 @@ test.each([
 ])("%s is refused at once", (_, read, error) => {
   const begun = process.cpuUsage()
   expect(read).toThrow(error)
-  // It takes a few milliseconds.
+  // Linear parsing takes a few milliseconds.
   expect(process.cpuUsage(begun).user / 1000, "ms of CPU").toBeLessThan(1000)
 })
 
-test("what is written with blanks and points is read as ever", () => {
+test("valid texts with spaces and decimal points are accepted", () => {
   for (const text of ["1", "1.", "1.5", ".5", " 1.5e3d ", "+1e-3F", "-Infinity", "NaN"]) {
     expect(valueOfText(nativeType("double"), text, noTime).readDoubleBE(0)).toBe(
       Number(text.trim().replace(/[dF]$/, "")),

@@ -28,7 +28,7 @@ function draftAt(timestamp: number, ttlSeconds: number = 0): RowDraft {
   })
 }
 
-/** Both lists were set at the timestamp, to `size` elements with so many different values. */
+/** A row whose two lists were set at `timestamp` to `size` elements, with `values` distinct values. */
 function storedRow(timestamp: number, size: number, values: number = 4): Row {
   const draft = draftAt(timestamp)
   const paths = new BallotPaths(1.7e15)

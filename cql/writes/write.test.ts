@@ -1,5 +1,6 @@
-// Golden file of writes: a statement, `bind` and its values (separated by |), ----, and the mutations it makes,
-// decoded; or the error. UPDATE_GOLDENS=1 rewrites them: commit only what you can explain.
+// Golden file test for writes. A case is a statement, optional `bind` lines with values separated by |, a line "----",
+// and the decoded mutations or the error. UPDATE_GOLDENS=1 rewrites the results; commit only changes that you can
+// explain.
 import { readFileSync, writeFileSync } from "node:fs"
 import fc from "fast-check"
 import { beforeAll, describe, expect, test } from "vitest"
@@ -29,7 +30,7 @@ import { ModificationPlan } from "./write-plan.ts"
 
 const FILE = new URL("testdata/writes.txt", import.meta.url)
 const NOW_SECONDS = 1_700_000_000
-/** Stands still: what needs later times must make them itself. */
+/** The clock stands still, so code that needs increasing times must produce them itself. */
 const FUNCTIONS: FunctionContext = {
   nowMicros: () => NOW_SECONDS * 1_000_000,
   randomBytes: (count) => Buffer.alloc(count, 0x55),
@@ -61,7 +62,7 @@ function contextOf(writer: MutationWriter): EncodeContext {
   return { writer, timestampHigh: 0, timestampLow: 1000, nowSeconds: NOW_SECONDS }
 }
 
-/** Values given as terms of CQL, for the statement's variables; `unset` too. */
+/** Encodes values, given as CQL terms or `unset`, for the statement's bind variables. */
 function bind(texts: readonly string[], variables: readonly ColumnSpecification[]): BoundValues {
   return boundValues(
     texts.map((text, index) => {
@@ -79,7 +80,7 @@ function bind(texts: readonly string[], variables: readonly ColumnSpecification[
   )
 }
 
-/** `undefined` is unset. The buffer starts with bytes of something else, as a frame does. */
+/** Lays out bound values, where `undefined` means unset. The buffer starts with unrelated bytes, as a frame does. */
 function boundValues(values: readonly (Buffer | null | undefined)[]): BoundValues {
   const offsets: number[] = []
   let at = 7
@@ -149,7 +150,7 @@ function cellText(table: TableSchema, cell: Cell): string {
 }
 
 const seconds = (at: number): string => (at === NOW_SECONDS ? "now" : `now+${at - NOW_SECONDS}`)
-/** Nothing for the request's timestamp. */
+/** Formats a timestamp, or returns "" for the request's default timestamp. */
 const timeText = (high: number, low: number): string => (high === 0 && low === 1000 ? "" : ` @${int64Text(high, low)}`)
 const deletionText = (deletion: Deletion): string =>
   `deleted at ${seconds(deletion.localDeletionTime)}${timeText(deletion.timestampHigh, deletion.timestampLow)}`
@@ -251,7 +252,7 @@ test("writes make the mutations of the golden file", () => {
 })
 
 describe("the simple form", () => {
-  /** The same plan without its short cut. */
+  /** Returns the same plan with its fast path disabled. */
   function general(prepared: Prepared): Prepared {
     const plan = prepared.plan as ModificationPlan
     expect(plan.definition.simple, "the statement has the simple form").not.toBeNull()
@@ -271,7 +272,7 @@ describe("the simple form", () => {
     "UPDATE wide SET w = ?, s = ? WHERE d = ? AND c = 3 AND q = '' AND p = ?",
     "INSERT INTO complex (k, fl, fu, t, v) VALUES (?, ?, {street: 'x'}, ?, ?)",
   ]
-  test.each(STATEMENTS)("%s gives the bytes of the general way", (text) => {
+  test.each(STATEMENTS)("%s gives the same bytes as the general path", (text) => {
     const prepared = compile(text)
     const other = general(prepared)
     const value = (variable: ColumnSpecification): fc.Arbitrary<Buffer | null | undefined> => {
@@ -315,7 +316,7 @@ describe("the simple form", () => {
   })
 })
 
-test("values sent by name are found, others are refused", () => {
+test("values can be bound by name, and wrong names or counts are rejected", () => {
   const prepared = compile("INSERT INTO simple (k, a) VALUES (:key, :a)")
   const values = boundValues([Buffer.from([0, 0, 0, 5]), Buffer.from("x")])
   const named = { ...values, names: ["a", "key"] }
@@ -324,7 +325,7 @@ test("values sent by name are found, others are refused", () => {
   expect(() => encode(prepared, boundValues([Buffer.from("x")]))).toThrow("Invalid amount of bind variables")
 })
 
-test("values that lie together in the frame, apart, or in another order make the same row", () => {
+test("values give the same row whether they are adjacent in the frame, apart or reordered", () => {
   const prepared = compile("INSERT INTO simple (k, a, b) VALUES (?, ?, ?)")
   const frame = (...order: readonly string[]): BoundValues => {
     const value: Readonly<Record<string, Buffer>> = {
@@ -364,6 +365,6 @@ test("values that lie together in the frame, apart, or in another order make the
     expect(encode(prepared, frame(...order))).toEqual(together)
 })
 
-test("a prepared statement's id is that of its keyspace and text", () => {
+test("a prepared statement's id is derived from its keyspace and text", () => {
   expect(compile("INSERT INTO simple (k) VALUES (?)").id.toString("hex")).toBe("5fccc271fb2a33e1c2a290a7e2f742d4")
 })

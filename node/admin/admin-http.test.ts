@@ -1,4 +1,4 @@
-// Who may ask on the admin port.
+// Tests access control on the admin port.
 import { request } from "node:http"
 import type { AddressInfo } from "node:net"
 import { afterEach, expect, test } from "vitest"
@@ -10,7 +10,10 @@ afterEach(() => stops.splice(0).forEach((stop) => stop()))
 
 type Ask = (path: string, headers?: Record<string, string>) => Promise<number | undefined>
 
-/** `caller`: the address that the server sees its connections come from. */
+/**
+ * Starts an admin server and returns a function that sends it a request. The server sees every connection as coming
+ * from `caller`.
+ */
 async function serve(access: Pick<AdminState, "token" | "isOpen">, caller = "127.0.0.1"): Promise<Ask> {
   const log = { debug: () => {}, info: () => {}, warn: () => {}, error: () => {} }
   const server = await startAdminHttp(
@@ -41,7 +44,7 @@ async function serve(access: Pick<AdminState, "token" | "isOpen">, caller = "127
     })
 }
 
-test("on loopback everybody, but no web page", async () => {
+test("an open port serves any client except a web page of another origin", async () => {
   const ask = await serve({ token: null, isOpen: true })
   expect(await ask("/health")).toBe(200)
   expect(await ask("/health", { origin: "http://example.com" })).toBe(403)
@@ -70,7 +73,7 @@ test.each(["127.0.0.1", "127.3.2.1", "::1", "::ffff:127.0.0.1"])(
   },
 )
 
-test("with a token whoever has it", async () => {
+test("with a token, every route but /ready requires it", async () => {
   const ask = await serve({ token: "a token of this node", isOpen: false })
   expect(await ask("/health", { authorization: "Bearer a token of this node" })).toBe(200)
   for (const authorization of ["", "Bearer ", "Bearer a token of this nodE", "a token of this node"])

@@ -2,7 +2,10 @@ import { expect, test } from "vitest"
 import { gapsOf, gapsWarning } from "./backup-gaps.ts"
 import type { BackupRing } from "./backup-ring.ts"
 
-/** One letter for each node, which is its data centre; the replicas of (0, 1], (1, 2] and so on. */
+/**
+ * Builds a ring. `dataCenters` has one letter per node, naming its data centre. `replicas` lists the replicas of the
+ * ranges (0, 1], (1, 2] and so on.
+ */
 function ringOf(dataCenters: string, replicas: readonly (readonly number[])[]): BackupRing {
   const members = [...dataCenters].map((dataCenter, node) => ({
     node,

@@ -2,7 +2,7 @@ import { readFileSync } from "node:fs"
 import { expect, test } from "vitest"
 import { RECORD, encodeRecord, recordAt } from "./change-segment.ts"
 
-test("a record has the documented bytes, and is none when it is cut or changed anywhere", () => {
+test("a record has the documented bytes, and is rejected when truncated or changed anywhere", () => {
   const golden = Buffer.from(
     readFileSync(new URL("./testdata/change-record.hex", import.meta.url), "utf8").replaceAll(/#.*|\s/g, ""),
     "hex",

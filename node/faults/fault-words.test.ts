@@ -1,4 +1,4 @@
-// What can be typed behind `belvedere fault`, and what each node then does about it.
+// Tests parsing the arguments of `belvedere fault`, and the fault settings that each node gets from them.
 import { expect, test } from "vitest"
 import { ClusterFaults, type FaultyNode } from "./cluster-faults.ts"
 import { FAULT_USAGE, parseFault } from "./fault-words.ts"
@@ -15,7 +15,7 @@ test("every usage that the help shows is understood", () => {
   }
 })
 
-test("times, shares and options", () => {
+test("durations, percentages and options", () => {
   expect(parse("delay 1.5s+-20ms node1-node3")).toEqual({
     kind: "delay",
     delayMs: 1500,
@@ -96,7 +96,7 @@ function clusterOf(names: readonly string[]): { readonly nodes: FaultyNode[]; re
   return { nodes, faults: new ClusterFaults(nodes) }
 }
 
-test("each node gets its side of what is broken", async () => {
+test("each node gets its own side of a link fault", async () => {
   const {
     nodes: [one, two, three],
     faults,
@@ -119,11 +119,11 @@ test("each node gets its side of what is broken", async () => {
     "10.0.0.2:7000": { delayMs: 15, jitterMs: 1, dropShare: 0.5 },
     "10.0.0.3:7000": { delayMs: 5, dropShare: 0.75 },
   })
-  // What a node is told is what it reads.
+  // A node must parse the settings that it is sent without loss.
   expect(readNodeFaults(JSON.stringify(faults.of(one!)))).toEqual(faults.of(one!))
 })
 
-test("time that has passed stays passed for timers, and the time of day is right again after heal", async () => {
+test("healing restores the wall clock, but timers stay advanced", async () => {
   const {
     nodes: [one, two],
     faults,
@@ -139,7 +139,7 @@ test("time that has passed stays passed for timers, and the time of day is right
   expect(faults.of(two!)?.clock).toEqual({ wallMs: -3_660_000, advancedMs: 3_660_000 })
 })
 
-test("a reply for one time goes to whoever asks first", async () => {
+test("a --once reply goes to the first node that claims it", async () => {
   const {
     nodes: [one, two],
     faults,

@@ -7,7 +7,7 @@ import { DEFAULT_SCRIPT_LIMITS } from "../../cql/scripts/script-host.ts"
 import type { Snapshot } from "../../coordinator/cluster/cluster-metadata.ts"
 import { schemaEvents } from "./events.ts"
 
-/** What clients hear when the statement is run. */
+/** Runs the statement and returns the schema change events that clients would receive. */
 function eventsOf(sandbox: SchemaSandbox, statement: string): string[] {
   const before = { schema: sandbox.schema } as Snapshot
   sandbox.run(statement)
@@ -17,7 +17,7 @@ function eventsOf(sandbox: SchemaSandbox, statement: string): string[] {
   )
 }
 
-test("functions and aggregates are told of by their signatures", () => {
+test("events identify functions and aggregates by their signatures", () => {
   const sandbox = new SchemaSandbox()
   const scripts = new ScriptSandbox({
     load: loadQuickJs,
@@ -42,7 +42,7 @@ test("functions and aggregates are told of by their signatures", () => {
   expect(eventsOf(sandbox, "CREATE OR REPLACE AGGREGATE g (u) SFUNC f STYPE int INITCOND 2")).toEqual([
     "UPDATED AGGREGATE g(u)",
   ])
-  // Functions take the type as it is now, and are themselves what they were.
+  // Functions pick up the altered type, but they do not count as changed themselves.
   expect(eventsOf(sandbox, "ALTER TYPE u ADD b int")).toEqual(["UPDATED TYPE u"])
   expect(eventsOf(sandbox, "DROP AGGREGATE g")).toEqual(["DROPPED AGGREGATE g(u)"])
   expect(eventsOf(sandbox, "DROP FUNCTION f(int, u)")).toEqual(["DROPPED FUNCTION f(int, u)"])

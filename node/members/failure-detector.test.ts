@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
 import { FailureDetector } from "./failure-detector.ts"
 
-test("a node that was never heard of is dead", () => {
+test("a node that has never sent a heartbeat is down", () => {
   expect(new FailureDetector(8, 200).isAlive(2, 0)).toBe(false)
 })
 
@@ -16,7 +16,7 @@ test("phi grows with silence and a heartbeat resets it", () => {
   expect(detector.isAlive(2, 2000 + 4100)).toBe(true)
 })
 
-test("silence while the judge itself was paused does not count", () => {
+test("silence while the observing node was paused does not count", () => {
   const detector = new FailureDetector(8, 200)
   for (let nowMs = 0; nowMs <= 2000; nowMs += 200) detector.heartbeat(2, nowMs)
   detector.forgive(10_000)
@@ -24,7 +24,7 @@ test("silence while the judge itself was paused does not count", () => {
   expect(detector.isAlive(2, 2000 + 10_000 + 3800)).toBe(false)
 })
 
-test("a slower rhythm is learnt, a burst is not", () => {
+test("a longer heartbeat interval is learnt, a burst is not", () => {
   const slow = new FailureDetector(8, 200)
   for (let nowMs = 0; nowMs <= 20_000; nowMs += 400) slow.heartbeat(2, nowMs)
   expect(slow.isAlive(2, 20_000 + 6000)).toBe(true)
@@ -33,7 +33,7 @@ test("a slower rhythm is learnt, a burst is not", () => {
   expect(burst.isAlive(2, 1000 + 3600)).toBe(true)
 })
 
-test("a long pause does not count as rhythm", () => {
+test("one long gap does not change the expected interval", () => {
   const detector = new FailureDetector(8, 200)
   for (let nowMs = 0; nowMs <= 2000; nowMs += 200) detector.heartbeat(2, nowMs)
   detector.heartbeat(2, 60_000)

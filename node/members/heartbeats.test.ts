@@ -6,7 +6,10 @@ import { LANE, type Network, type NetworkHandlers } from "../../runtime/network.
 import { throwBug } from "../../runtime/simulated/loud-bugs.ts"
 import { HEARTBEAT_INTERVAL_MS, Heartbeats } from "./heartbeats.ts"
 
-/** One node with one peer, and a clock that is moved by hand: timers run when the process gets to run. */
+/**
+ * One node with one peer and a manual clock. Timers fire only when the test calls `tick`, which lets it model a paused
+ * process.
+ */
 class Bench {
   nowMs = 0
   readonly heard: string[] = []
@@ -50,7 +53,7 @@ class Bench {
     heartbeats.start()
   }
 
-  /** The timer that is due fires. */
+  /** Fires the heartbeat timer. */
   tick(): void {
     this.#due?.()
   }
@@ -59,7 +62,7 @@ class Bench {
     const envelope = new ByteWriter(16)
     envelope.uint8(VERB.heartbeat)
     envelope.uint8(0)
-    // Request, epoch, patience; term, leader, index.
+    // The envelope's request id, epoch and timeout, then the Raft term, leader and index.
     for (let field = 0; field < 6; field++) envelope.uint32(0)
     this.#handlers?.message(2, LANE.control, envelope.take())
   }
@@ -73,7 +76,7 @@ class Bench {
   }
 }
 
-test("silence makes a peer down, its heartbeat up again", () => {
+test("silence marks a peer as down, and a heartbeat marks it as up again", () => {
   const bench = new Bench()
   bench.run(2000, true)
   expect(bench.heard).toEqual(["2 up"])
@@ -83,7 +86,7 @@ test("silence makes a peer down, its heartbeat up again", () => {
   expect(bench.heard).toEqual(["2 up", "2 down", "2 up"])
 })
 
-test("a node that did not run for a while does not accuse its peer, whose heartbeats it has not read yet", () => {
+test("a node that was paused does not mark its peer as down before reading its heartbeats", () => {
   const bench = new Bench()
   bench.run(2000, true)
   bench.nowMs += 30_000
@@ -92,7 +95,7 @@ test("a node that did not run for a while does not accuse its peer, whose heartb
   bench.arrive()
   bench.run(1000, true)
   expect(bench.heard).toEqual(["2 up"])
-  // A peer that is gone is found out all the same, counted from the end of the pause.
+  // A peer that is really down is still detected, counting from the end of the pause.
   bench.nowMs += 30_000
   bench.tick()
   bench.run(5000, false)

@@ -17,7 +17,7 @@ const CONFIG = {
   tokensPerNode: 16,
 } as Partial<NodeConfig> as NodeConfig
 
-/** Each address answers what stands there; others are silent. */
+/** A fake network in which each address in `answers` returns its given response, and others refuse the connection. */
 function networkOf(answers: Readonly<Record<string, Buffer>>): { network: JoinNetwork; questions: Buffer[] } {
   const questions: Buffer[] = []
   const network: JoinNetwork = {
@@ -51,7 +51,7 @@ test.each([
   ],
   ["one that names itself for ever", { "10.0.0.2": ["redirect", "10.0.0.2:7000"] }, { kind: "later" }],
   ["an empty node", { "10.0.0.2": ["empty", true, "host"] }, { kind: "empty", isFirst: true, hostId: "host" }],
-  // A member has spoken: nobody may take its cluster for empty.
+  // A member has responded, so the cluster exists, and the joining node must not conclude that it is empty.
   [
     "one whose leader has lost its disk",
     { "10.0.0.2": ["redirect", "10.0.0.3:7000"], "10.0.0.3": ["empty", true, "host"] },
@@ -61,7 +61,7 @@ test.each([
   ["a welcome that is no JSON", { "10.0.0.2": ["welcome", 3, "{"] }, { kind: "later" }],
   ["an address that is none", { "10.0.0.2": ["redirect", ":"] }, { kind: "later" }],
   ["words nobody knows", { "10.0.0.2": ["hm"] }, { kind: "later" }],
-] as const)("asking %s", async (_whom, answers, expected) => {
+] as const)("a join request to %s", async (_whom, answers, expected) => {
   const { network } = networkOf(
     Object.fromEntries(
       Object.entries(answers).map(([address, message]) => [address, encodeControl(message as readonly string[])]),
@@ -70,7 +70,7 @@ test.each([
   expect(await askToJoin({ config: CONFIG, hostId: "own", network }, "10.0.0.2")).toMatchObject(expected)
 })
 
-test("a question is read again, and nothing else is taken for one", async () => {
+test("a join request survives a round trip, and nothing else is parsed as one", async () => {
   const { network, questions } = networkOf({})
   await askToJoin({ config: CONFIG, hostId: "own", network }, "10.0.0.2")
   const [question] = questions as [Buffer]
@@ -90,7 +90,7 @@ test("a question is read again, and nothing else is taken for one", async () => 
     expect(readQuestion(encodeControl(wrong))).toBeNull()
 })
 
-test("a question with a malformed descriptor or too many tokens is ignored", () => {
+test("a join request with a malformed descriptor or too many tokens is ignored", () => {
   const read = (fields: object, tokens = 16): unknown =>
     readQuestion(encodeControl(["join", JSON.stringify({ ...describeSelf(CONFIG, "own"), ...fields }), tokens, true]))
   expect(read({})).not.toBeNull()

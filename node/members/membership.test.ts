@@ -38,7 +38,7 @@ const CONFIG: NodeConfig = {
   autoSnapshot: false,
 }
 
-test("a cluster begins at its first seed only", () => {
+test("only the first seed founds a cluster", () => {
   expect(isFirstSeed(CONFIG)).toBe(true)
   expect(isFirstSeed({ ...CONFIG, seeds: ["127.0.0.1"] })).toBe(true)
   expect(isFirstSeed({ ...CONFIG, seeds: ["127.0.0.1:7001"] })).toBe(false)
@@ -46,17 +46,17 @@ test("a cluster begins at its first seed only", () => {
   expect(isFirstSeed({ ...CONFIG, address: "0.0.0.0", broadcastAddress: "10.0.0.9", seeds: ["10.0.0.9"] })).toBe(true)
 })
 
-test("the first node has number 1, its tokens, and votes alone", () => {
+test("the first node gets number 1 and its tokens, and is the only voter", () => {
   const { self, state } = beginCluster(CONFIG, "00000000-0000-4000-8000-000000000001", new SimulatedRandom(1))
   expect([self, state.voters, state.epoch]).toEqual([1, [1], 1])
   expect(new Set(state.nodes[0]?.tokens).size).toBe(16)
 })
 
-test("members of a cluster that began before clusters had ids agree on one", () => {
+test("members of a cluster founded before cluster ids existed agree on an id", () => {
   const directory = join(import.meta.dirname, "testdata/directory-without-cluster-id")
   const membership = readMembership(new RealDisk(), directory)
   expect([membership?.self, membership?.state.voters]).toEqual([2, [1]])
-  // Of the node that began it.
+  // The cluster id is the host id of the founding node.
   expect(membership?.state.clusterId).toBe("00063728-5482-4766-91a9-7ceef8d656a4")
   expect(readStateFile(new RealDisk(), `${directory}/identity`)).toMatchObject({
     formatVersion: 1,
@@ -99,7 +99,7 @@ test("events between snapshots: keyspaces created and dropped, nodes new and gon
   expect(buildSnapshot(emptyState("x"), [], null).nodes.size).toBe(0)
 })
 
-test("log lines have Cassandra's pattern and a least level", () => {
+test("log lines follow Cassandra's pattern, and respect the minimum level", () => {
   const log = createLog("INFO", (line) => lines.push(line))
   log.debug("no")
   log.warn("Startup complete")

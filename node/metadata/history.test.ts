@@ -30,7 +30,10 @@ function extend(
   return longer
 }
 
-/** The entries in `unrecorded` are applied by an older release, which keeps the list as it is. */
+/**
+ * Computes the history of a log. Entries for which `unrecorded` is true are applied as by an older release, which does
+ * not update the list of timelines.
+ */
 function historyOfLog(log: readonly LogEntry<null>[], unrecorded = (_index: number) => false): History {
   return log.reduce<History>(
     (history, entry) =>
@@ -51,7 +54,7 @@ test("two logs have diverged exactly if neither is a prefix of the other", () =>
   )
 })
 
-test("gaps that an older release left never make one log look like two", () => {
+test("gaps left by an older release never make a log appear to diverge from its own prefix", () => {
   fc.assert(
     fc.property(leaders, fc.nat(12), fc.nat(4095), fc.nat(4095), (common, cut, oneGaps, otherGaps) => {
       const log = extend([], common, 100)

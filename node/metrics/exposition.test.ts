@@ -1,7 +1,7 @@
 import { expect, test } from "vitest"
 import { type Sample, metricsPieces } from "./exposition.ts"
 
-test("a family has one head, and none without samples", () => {
+test("a metric family has one header, or none if it has no samples", () => {
   const families = [
     { name: "none", type: "gauge", help: "Nothing.", samples: [] },
     {
@@ -17,7 +17,7 @@ test("a family has one head, and none without samples", () => {
   )
 })
 
-test("a piece costs only its own samples, and all pieces have each sample once", () => {
+test("each piece generates only its own samples, and every sample appears once", () => {
   let made = 0
   function* samples(): Generator<Sample> {
     while (made < 1001) yield { labels: {}, value: made++ }

@@ -2,7 +2,10 @@ import { expect, test } from "vitest"
 import type { NodeDescriptor, NodeState } from "../../data/topology.ts"
 import { GONE_MS, chooseVoters } from "./choose-voters.ts"
 
-/** Racks by node from 1 on; who is gone and for how long; who lags. */
+/**
+ * Calls `chooseVoters` on node 1. `racks` has one letter per node, starting at node 1, or "-" for a non-member.
+ * `goneMs` gives how long each node has been down, and `lagging` lists the nodes that have not caught up.
+ */
 function choose(
   voters: readonly number[],
   racks: string,

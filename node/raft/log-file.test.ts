@@ -15,7 +15,7 @@ function contents(disk: SimulatedDisk, state = START): string {
   return `term ${hardState.term} vote ${hardState.vote} behind ${start.index}: ${entries.map(({ data }) => data).join(" ")}, ${commit} committed`
 }
 
-test("what was added is there at the next start; an entry takes the place of others", async () => {
+test("added records survive a restart, and an entry replaces those from its index on", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("d")
@@ -38,7 +38,7 @@ test("what was added is there at the next start; an entry takes the place of oth
   )
 })
 
-test("a loss of power at any disk operation leaves what was durable, and at most the step that was being taken", async () => {
+test("a power loss at any disk operation keeps the durable records, plus at most the one being written", async () => {
   const states = [
     "term 1 vote 0 behind 3: , 3 committed",
     "term 1 vote 0 behind 3: 4, 3 committed",
@@ -73,7 +73,7 @@ test("a loss of power at any disk operation leaves what was durable, and at most
   }
 })
 
-test("a loss of power while a long record is written leaves any of its blocks, and never keeps the node from starting", async () => {
+test("a power loss that keeps any subset of a long record's blocks never prevents a restart", async () => {
   const outcomes = new Set<string>()
   for (let seed = 1; seed <= 300; seed++) {
     const clock = new SimulatedClock()
@@ -97,7 +97,7 @@ test("a loss of power while a long record is written leaves any of its blocks, a
   ])
 })
 
-test("a record that the disk refused is written again, with everything before it", async () => {
+test("after a failed write, the record is written again with everything before it", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("d")
@@ -121,7 +121,7 @@ test("a record that the disk refused is written again, with everything before it
   expect(contents(disk)).toBe("term 1 vote 0 behind 3: 4 5, 3 committed")
 })
 
-test("damage before the last record is told, with the file's name", async () => {
+test("corruption before the last record is reported with the file name", async () => {
   const clock = new SimulatedClock()
   const disk = new SimulatedDisk({ clock })
   disk.makeDirectory("d")
@@ -132,7 +132,7 @@ test("damage before the last record is told, with the file's name", async () => 
     .then(() => file.add({ entries: [entry(5)] }))
     .then(() => (isAdded = true))
   await clock.scheduler.run(() => isAdded)
-  // In the content, and in the length.
+  // Corrupt the record's content, then two bytes of its length.
   for (const offset of [20, 10, 11]) {
     disk.corrupt("d/metadata.log", offset)
     expect(() => LogFile.open<string>(disk, "d", START)).toThrow(

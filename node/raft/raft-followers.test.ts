@@ -4,7 +4,7 @@ import { Followers } from "./raft-followers.ts"
 import { RaftLog } from "./raft-log.ts"
 import type { RaftMessage } from "./raft-messages.ts"
 
-test("a follower that lacks many large entries gets them in messages that the network takes", () => {
+test("a follower that lacks many large entries gets them in messages below the size limit", () => {
   const log = new RaftLog<string>({ index: 1, term: 1, voters: [1] }, [])
   const sent: RaftMessage<string>[] = []
   const now = { tick: 0, term: 1, commit: 1 }

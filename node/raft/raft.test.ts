@@ -1,10 +1,10 @@
-// Raft's own promises, checked after every step of random histories: messages are lost, repeated and late, nodes crash
-// and lose what was not saved, logs are cut short, voters change.
+// Checks Raft's safety and liveness properties on random histories, in which messages are lost, repeated and delayed,
+// nodes crash and lose unsaved state, logs are compacted, and voters change. Laws 1 to 3 are checked after every step.
 //
-// 1. A term has one leader.
-// 2. What is committed anywhere is committed everywhere, the same, for good.
-// 3. A leader has everything that was committed before it.
-// 4. Once all is well there is a leader, and what it is given is committed by all.
+// 1. A term has at most one leader.
+// 2. An entry that is committed anywhere is committed permanently, and is the same on every node.
+// 3. A leader has every entry that was committed before its election.
+// 4. Once the faults stop, a leader is elected, and all nodes commit what it proposes.
 import { expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { assert } from "../../runtime/pure.ts"
@@ -23,9 +23,9 @@ type Letter = {
 interface Node {
   raft: Raft<Data> | null
   log: SavedLog<Data>
-  /** The metadata state's file. */
+  /** The node's snapshot, which models the metadata state file. */
   state: LogStart
-  /** Being saved; its messages wait. */
+  /** The output that is being written to disk. Its messages are held until the write completes. */
   saving: RaftOutput<Data> | null
   applied: number
 }
@@ -66,7 +66,7 @@ class History {
     this.look(id)
   }
 
-  /** What was being saved may have come through, or not. */
+  /** Crashes a node. A write in progress may or may not have reached the disk. */
   crash(id: number): void {
     const node = this.nodes.get(id)!
     if (node.saving !== null && this.random.below(2) === 0) this.save(node, node.saving)
@@ -84,11 +84,11 @@ class History {
 
   post(from: number, to: number, content: Letter["content"]): void {
     if (!this.isCalm && this.random.below(8) === 0) return
-    // By way of JSON, as between processes.
+    // Pass the message through JSON, as between processes.
     this.letters.push(JSON.parse(JSON.stringify({ from, to, content })) as Letter)
   }
 
-  /** Begins to save what there is to save, or ends it. */
+  /** Completes the node's disk write in progress, or begins the next one. */
   work(id: number): void {
     const node = this.nodes.get(id)!
     const { raft, saving } = node
@@ -130,7 +130,7 @@ class History {
     this.look(letter.to)
   }
 
-  /** Applies what is committed; now and then the state is saved, and the log cut short. */
+  /** Applies the committed entries. Sometimes it also saves a snapshot and compacts the log. */
   apply(id: number): void {
     const node = this.nodes.get(id)!
     const { raft } = node
@@ -167,7 +167,7 @@ class History {
     this.look(id)
   }
 
-  /** Laws 1 to 3. */
+  /** Checks laws 1 to 3 on one node. */
   look(id: number): void {
     const { raft } = this.nodes.get(id)!
     if (raft === null) return
@@ -205,7 +205,7 @@ class History {
     else this.nodes.get(id)!.raft!.peerChanged(1 + this.random.below(this.nodes.size), this.random.below(2) === 0)
   }
 
-  /** Law 4. */
+  /** Stops the faults and checks law 4. */
   settle(): void {
     this.isCalm = true
     for (const [id, { raft }] of this.nodes) if (raft === null) this.start(id)
@@ -234,7 +234,7 @@ class History {
   }
 }
 
-test("what was committed stays, and a term has one leader, whatever is lost, late or restarted", () => {
+test("committed entries stay and a term has one leader, despite lost or late messages and restarts", () => {
   const only = process.env["RAFT_SEED"]
   const first = Number(process.env["RAFT_FIRST_SEED"] ?? 1)
   const seeds =
@@ -252,11 +252,11 @@ test("what was committed stays, and a term has one leader, whatever is lost, lat
       throw new Error(`RAFT_SEED=${seed}: ${(error as Error).message}`, { cause: error })
     }
   }
-  // Histories in which nothing happens show nothing.
+  // Histories that commit almost nothing would prove nothing.
   expect(committed / seeds.length).toBeGreaterThan(20)
 })
 
-test("nodes that all stood at the same time have a leader soon after", () => {
+test("nodes whose election timeouts fire together elect a leader soon after", () => {
   for (let seed = 1; seed <= 50; seed++) {
     const log = {
       hardState: { term: 0, vote: 0 },
@@ -281,7 +281,7 @@ test("nodes that all stood at the same time have a leader soon after", () => {
     for (; !rafts.some(({ role }) => role === "leader"); ticks++) {
       for (const raft of rafts) raft.tick()
       isTied = false
-      // All take a step before anybody hears of it.
+      // Every node takes its step before any message is delivered.
       for (let isWorking = true; isWorking;) {
         const outputs = rafts.map((raft) => raft.take())
         isWorking = outputs.some((output) => output !== null)

@@ -53,7 +53,7 @@ function hasMajority(electorate: Electorate, voters: readonly number[]): boolean
   return up.length * 2 > voters.length
 }
 
-/** The voters when no change is left. Checks every step. */
+/** Applies voter changes until none is left, checking that each is safe. Returns the final voters. */
 function settle(start: Electorate, seed: number): readonly number[] {
   let { voters, self } = start
   for (let step = 0; step <= MOST_STEPS; step++) {
@@ -83,7 +83,10 @@ function settle(start: Electorate, seed: number): readonly number[] {
   throw new Error(`seed ${seed}: the voters keep changing`)
 }
 
-/** Whether the loss of any data centre leaves a majority, the same for racks, and the number of voters. */
+/**
+ * A sortable score of three digits: whether a majority survives the loss of any data centre, the same for any rack, and
+ * the number of voters.
+ */
 function tolerance(voters: readonly NodeDescriptor[]): string {
   const survives = DOMAINS.map((domain) =>
     voters.every((lost) => voters.filter((voter) => domain(voter) !== domain(lost)).length * 2 > voters.length),
@@ -120,7 +123,7 @@ test("a healthy cluster ends with the most tolerant voters, and no other leader 
   }
 })
 
-test("beside an older release the number of voters is the one that it insists on, so it changes nothing", () => {
+test("with a member on an older release, the number of voters is the one that this release requires", () => {
   for (let seed = 0; seed < SEEDS; seed++) {
     const electorate = { ...draw(new SimulatedRandom(seed), false), hasOutdatedMember: true }
     const { length } = electorate.members

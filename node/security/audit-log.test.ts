@@ -5,7 +5,7 @@ import { expect, test } from "vitest"
 import { withoutPasswords } from "../../cql/language/redaction.ts"
 import { AuditLog } from "./audit-log.ts"
 
-test("a line for each request of the categories asked for, which nobody can forge, without passwords", () => {
+test("logs one unforgeable line for each request in the enabled categories, without passwords", () => {
   const directory = mkdtempSync(join(tmpdir(), "audit-"))
   const path = join(directory, "audit.log")
   const log = new AuditLog(path, ["AUTH", "DCL"], () => 1000, { error: (line) => expect.fail(line) })
@@ -14,7 +14,7 @@ test("a line for each request of the categories asked for, which nobody can forg
   audit("AUTH", { ...client, role: "x\n|user:cassandra" }, "LOGIN FAILURE")
   audit("QUERY", client, "SELECT 1")
   audit("DCL", { ...client, keyspace: "ks" }, "ALTER ROLE app\nWITH PASSWORD = 'it''s secret' AND LOGIN = true")
-  // Neither the word nor padding hides a statement.
+  // Neither the word "password" in a comment nor padding hides a statement from the log.
   audit("DCL", client, `/* password ' */ -- \n${" ".repeat(20_000)}DROP ROLE admin`)
   log.close()
   expect(readFileSync(path, "utf8")).toBe(

@@ -13,7 +13,7 @@ function read(text: string): YamlWords {
   return readCassandraYaml(path)
 }
 
-test("settings become words of the command line, with their units", () => {
+test("settings become command-line arguments, with their units converted", () => {
   expect(
     read(`
 cluster_name: 'Test Cluster'
@@ -70,7 +70,7 @@ test("classes are named with and without parameters", () => {
   expect(() => read("authenticator: [1]")).toThrow("authenticator must name a class")
 })
 
-test("what the file asks for in security is turned on", () => {
+test("security settings in the file are enabled", () => {
   expect(
     read(`
 client_encryption_options: { enabled: true, keystore: node.pem }
@@ -98,7 +98,7 @@ native_transport_max_requests_per_second: 10
   })
 })
 
-test("names of before 4.1 have their unit in them", () => {
+test("setting names from before Cassandra 4.1 include their unit", () => {
   expect(
     read("read_request_timeout_in_ms: 7000\ncommitlog_segment_size_in_mb: 16\ncompaction_throughput_mb_per_sec: 16"),
   ).toEqual({
@@ -107,7 +107,7 @@ test("names of before 4.1 have their unit in them", () => {
   })
 })
 
-test("what is so anyway is silent; what changes nothing is named", () => {
+test("settings that match the built-in behaviour pass silently; ignored ones are listed", () => {
   expect(
     read(
       "partitioner: org.apache.cassandra.dht.Murmur3Partitioner\nmaterialized_views_enabled: false\nkey_cache_size:\nfrobnicate: 3\nauto_snapshot: true\n",
@@ -132,7 +132,7 @@ test.each([
   expect(() => read(text)).toThrow("cassandra.yaml: ")
 })
 
-test("data centre and rack are read beside it", () => {
+test("data centre and rack are read from cassandra-rackdc.properties", () => {
   writeFileSync(join(directory, "cassandra-rackdc.properties"), "# place\ndc=dc2\nrack = r7\n")
   expect(read("num_tokens: 1").words).toEqual(["--tokens", "1", "--data-center", "dc2", "--rack", "r7"])
 })

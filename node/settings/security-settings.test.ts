@@ -7,7 +7,7 @@ import { securitySettings } from "./security-settings.ts"
 
 const WORDS = { authenticator: "AllowAllAuthenticator", authorizer: "AllowAllAuthorizer", defaultSuperuser: false }
 
-test("the superuser's password is the environment's, Cassandra's when asked for, else made up", () => {
+test("the superuser's password comes from the environment, is Cassandra's default on request, or is left to be generated", () => {
   const passwordOf = (words: object, environment: NodeJS.ProcessEnv): string | null =>
     securitySettings({ ...WORDS, ...words }, environment).superuserPassword
   expect(passwordOf({}, {})).toBeNull()
@@ -16,13 +16,13 @@ test("the superuser's password is the environment's, Cassandra's when asked for,
   expect(passwordOf({ defaultSuperuser: true }, {})).toBe("cassandra")
 })
 
-test("permissions need logins", () => {
+test("authorization requires authentication", () => {
   expect(() => securitySettings({ ...WORDS, authorizer: "CassandraAuthorizer" }, {})).toThrow(
     "AllowAllAuthenticator can't be used with CassandraAuthorizer",
   )
 })
 
-test("encryption options are cassandra.yaml's", () => {
+test("encryption options have the same form as in cassandra.yaml", () => {
   expect(encryptionSettings("client", "{enabled: false, keystore: x}")).toBeNull()
   expect(
     encryptionSettings(
@@ -57,7 +57,7 @@ test.each([
   expect(() => encryptionSettings(side, text)).toThrow(message)
 })
 
-test("a secret is the first line of its file, and not a short one", () => {
+test("a secret is the first line of its file, and has a minimum length", () => {
   const path = join(tmpdir(), `secret-${process.pid}`)
   writeFileSync(path, "  0123456789abcdef  \nmore\n")
   expect(secretOf(path)).toBe("0123456789abcdef")

@@ -3,7 +3,7 @@ import type { Clock } from "../../runtime/clock.ts"
 import { BugLog } from "./bug-log.ts"
 import type { Log } from "./log.ts"
 
-test("a bug is logged with stack and statement, and counted; a flood of them is counted only", () => {
+test("a bug is counted and logged with its stack and statement; a flood of bugs is only counted", () => {
   const lines: string[] = []
   let nowMs = 5_000
   const bugs = new BugLog(

@@ -17,12 +17,12 @@ afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
 const saved = (): Identity => readStateFile(disk, `${directory}/identity`) as Identity
 
-test("a directory of an earlier format keeps its host id, and is closed to the releases that wrote it", async () => {
+test("a directory of an earlier format keeps its host id, and earlier releases can no longer open it", async () => {
   cpSync(join(import.meta.dirname, "../members/testdata/directory-without-cluster-id"), directory, { recursive: true })
   const before = saved()
   const after = await openIdentity(disk, directory, before.clusterName, random)
   expect(before.formatVersion).toBe(1)
-  // They would not see the metadata log, and take up the schema of before.
+  // The format version rises because earlier releases would ignore the metadata log and use an outdated schema.
   expect(after).toEqual({ ...before, formatVersion: 2, incarnation: before.incarnation + 1 })
   expect(saved()).toEqual(after)
 })

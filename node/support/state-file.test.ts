@@ -5,13 +5,13 @@ import { SimulatedDisk } from "../../runtime/simulated/simulated-disk.ts"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { decodeStateFile, encodeStateFile, makeDurableDirectory, readStateFile, writeStateFile } from "./state-file.ts"
 
-test("round trip, and every damaged byte and every cut is noticed", () => {
+test("survives a round trip, and every corrupt byte or truncation is detected", () => {
   const file = encodeStateFile({ epoch: 3, name: "ä" })
   expect(decodeStateFile(file)).toEqual({ epoch: 3, name: "ä" })
   for (let size = 0; size < file.length; size++)
     expect(() => decodeStateFile(file.subarray(0, size))).toThrow(CorruptionError)
   for (let at = 0; at < file.length; at++) {
-    // The reserved field carries nothing.
+    // The reserved field is not checked.
     if (at === 6 || at === 7) continue
     const damaged = Buffer.from(file)
     damaged[at] = (damaged[at] as number) ^ 0x10
@@ -25,7 +25,7 @@ test("a newer version is refused by name", () => {
   expect(() => decodeStateFile(file)).toThrow(/state file version 1, found 2/)
 })
 
-test("a loss of power at any disk operation leaves the old or the new content", async () => {
+test("a power loss at any disk operation leaves the old or the new content", async () => {
   for (let operation = 1; ; operation++) {
     const clock = new SimulatedClock()
     const disk = new SimulatedDisk({ clock })

@@ -40,7 +40,7 @@ function describe(text: string): string[] {
   return values.filter((_, index) => index % (values.length / count) === 3)
 }
 
-test("a virtual table is a comment", () => {
+test("a virtual table is described inside a comment", () => {
   expect(describe("DESCRIBE TABLE system_views.clients")).toEqual([
     `/*
 Warning: Table system_views.clients is a virtual table and cannot be recreated with CQL.
@@ -67,19 +67,19 @@ VIRTUAL TABLE system_views.clients (
   ])
 })
 
-test("system_views has Cassandra's tables and columns, activity, refused_hints, slow_queries, those of views and gossip_info.alive apart", async () => {
+test("system_views has Cassandra's tables and columns, plus activity, refused_hints, slow_queries, view tables and gossip_info.alive", async () => {
   await expect(`${describe("DESCRIBE KEYSPACE system_views").join("\n\n")}\n`).toMatchFileSnapshot(
     "testdata/system-views.txt",
   )
 })
 
-test("FULL SCHEMA tells all, SCHEMA none of the system's", () => {
+test("FULL SCHEMA includes the system keyspaces, and SCHEMA does not", () => {
   const elements = systemKeyspaces().reduce((sum, keyspace) => sum + 1 + keyspace.tables.size, 0)
   expect(describe("DESCRIBE FULL SCHEMA")).toHaveLength(elements)
   expect(describe("DESCRIBE SCHEMA")).toEqual([])
 })
 
-test("the stored form of every system table, run again, is the same text", () => {
+test("executing the DESCRIBE output of every stored system table recreates its columns and options", () => {
   for (const keyspace of systemKeyspaces()) {
     if (keyspace.virtual) continue
     const sandbox = new SchemaSandbox()

@@ -60,7 +60,7 @@ function source(nodes: readonly NodeDescriptor[], over: Partial<SystemSource> = 
   }
 }
 
-/** Every row as an object of decoded values; collections of several cells as arrays of their paths. */
+/** Returns every row as an object of decoded values. A non-frozen collection becomes an array of its cell paths. */
 function rowsOf(table: VirtualTable): Record<string, unknown>[] {
   const rows: Record<string, unknown>[] = []
   let keyValues: Record<string, unknown> = {}
@@ -140,7 +140,7 @@ test("no table id occurs twice and only tracing, the histories of compactions an
   ])
 })
 
-test("system.local tells what drivers need", () => {
+test("system.local has the columns that drivers need", () => {
   const [row] = rowsOf(table("system.local", source([node(1), node(2)])))
   expect(row).toMatchObject({
     key: "local",
@@ -230,7 +230,7 @@ test("every virtual table can be read", () => {
   for (const each of createVirtualTables(of).values()) expect(() => rowsOf(each)).not.toThrow()
 })
 
-test("compactions that run are sstable_tasks, those that ended are compaction_history", async () => {
+test("running compactions appear in sstable_tasks, and finished ones in compaction_history", async () => {
   const { id: tableId } = systemKeyspaces()
     .find(({ name }) => name === "system_traces")!
     .tables.get("events")!

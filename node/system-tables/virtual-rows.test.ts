@@ -12,7 +12,8 @@ import { systemTable } from "./system-table.ts"
 import { INT, TEXT, map, set } from "./system-types.ts"
 import { type SystemRow, VirtualRows } from "./virtual-rows.ts"
 
-// One key column, two clustering columns of which the second descends, and columns of one and of several cells.
+// One partition key column, two clustering columns (the second descending), and both single-cell and multi-cell
+// columns.
 const descriptor = systemTable("system", {
   id: 999,
   name: "t",
@@ -82,7 +83,7 @@ function read(
   return found
 }
 
-// The same read, said with filters and sorts over the plain rows.
+// The oracle: the same read, expressed as filters and sorts over the plain rows.
 function expected(rows: readonly PlainRow[], command: ReadCommand, bounds: readonly Bounds[] | null): PlainRow[] {
   const { target, after, reversed } = command
   const direction = reversed ? -1 : 1
@@ -201,7 +202,7 @@ test("law: a read equals a filter over the plain list", () => {
   )
 })
 
-test("law: pages put together are the whole", () => {
+test("law: the pages add up to the whole result", () => {
   fc.assert(
     fc.property(rowsArbitrary, fc.boolean(), fc.integer({ min: 1, max: 5 }), (rows, reversed, pageSize) => {
       const systemRows = rows as unknown as SystemRow[]

@@ -1,5 +1,5 @@
-// The decisions alone; that a store reports failures is tested in storage/, that service ends in
-// cluster-tests/processes.
+// Tests only the policy's decisions. Tests in storage/ check that the store reports failures, and tests in
+// cluster-tests/processes that the node stops serving.
 import { expect, test } from "vitest"
 import { DiskError } from "../../runtime/disk.ts"
 import { CommitLogError, CorruptFileError, DiskFullError, MemtablesFullError } from "../../storage/directory/errors.ts"
@@ -55,7 +55,7 @@ test.each([
   }
 })
 
-test("service ends once, and a full disk is no failure under any policy", () => {
+test("the node stops serving only once, and a full disk triggers no policy", () => {
   const { policy, done } = policyOf("stop", "stop")
   policy.logFailed(new DiskFullError(FULL))
   policy.backgroundFailed(FULL)

@@ -19,14 +19,14 @@ test("a seed gives the same run again, with a node that joins, one that leaves a
   expect(await run(text)).toEqual(first)
 })
 
-test("a counter update that loses its quorum while the leader syncs is not told as unavailable", async () => {
+test("a counter update that loses its quorum while the leader syncs is not reported as unavailable", async () => {
   const text =
     "cluster nodes=2 copies=2 sync=batch\nload counters\ndisk-slow node1 500ms\nwait 300ms\nkill node2\nwait 2s\ncheck"
   expect((await run(text)).failure).toBeNull()
 })
 
-test("a TRUNCATE that is refused for want of a majority of the voters removes nothing, and fails no seed", async () => {
-  // Four of seven replicas are a quorum, but two of five voters are no majority.
+test("a TRUNCATE rejected for lack of a voter majority removes nothing, and does not fail the run", async () => {
+  // Four of seven replicas are a quorum, but two of five voters are not a majority.
   const text =
     "cluster nodes=7 copies=7\nload truncations\nwait 300ms\nkill node1\nkill node2\nkill node3\nwait 6s\ncheck"
   const { failure, history } = await run(text, 2)
@@ -39,14 +39,14 @@ test.each([
   ["SELECT k FROM ks.t => error", "expected error"],
   ["eventually SELECT k FROM ks.u", "error invalid"],
   ["SELECT k FROM ks.t => ONE SELECT k FROM ks.t WHERE k = 'a'", "ghost row"],
-])("what does not hold fails at its line: %s", async (line, message) => {
+])("an unmet expectation fails at its line: %s", async (line, message) => {
   expect((await run(ONE_ROW + line)).failure).toMatchObject({
     message: expect.stringContaining(message),
     step: { line: 5 },
   })
 })
 
-test("a write to the only replica times out while its disk hangs, and heal ends what the disk holds", async () => {
+test("a write to the only replica times out while its disk hangs, and heal releases the disk", async () => {
   const write = "INSERT INTO ks.t (k) VALUES ('a')"
   const text = `${ONE_ROW.replace("nodes=1", "nodes=1 sync=batch")}disk-slow node1 1h\n${write} => error\nheal\neventually ${write}`
   expect((await run(text)).failure).toBeNull()
@@ -56,16 +56,16 @@ test.each([
   ["--table ks.t", "TRUNCATE ks.t"],
   ["--table KS.T", "SELECT k FROM ks.t"],
   ["--statement alter", "ALTER TABLE ks.t ADD v int"],
-])("a rule for replies with %s meets %s", async (rule, statement) => {
+])("a reply rule with %s matches %s", async (rule, statement) => {
   expect((await run(`${ONE_ROW}reply ${rule} --error Overloaded\n${statement} => error overloaded`)).failure).toBeNull()
 })
 
-test("a user's check that answers false has failed", async () => {
+test("a user's check that returns false fails the run", async () => {
   const { failure } = await run(`cluster nodes=1\nload "${import.meta.dirname}/testdata/never-right.mjs"\ncheck`)
   expect(failure?.message).toContain("check() returned false")
 })
 
-test("time lines show statements and faults, and values are no markup", async () => {
+test("timelines show statements and faults, and values are escaped in HTML", async () => {
   const result = await run(`${ONE_ROW}reply --error Overloaded\nSELECT k FROM ks.t => error overloaded`)
   expect(textTimeLine(result.history)).toMatch(
     /== reply --error Overloaded\n.* node1 QUORUM SELECT k FROM ks.t => error overloaded/,
@@ -85,6 +85,6 @@ test.each([
   ["SELECT 1 =>", "expected an answer"],
   ["heal\ncluster nodes=2", "stands first"],
   ["cluster constructor=1", "no knob is called"],
-])("a mistake is told before anything runs: %j", (text, message) => {
+])("a mistake is reported before anything runs: %j", (text, message) => {
   expect(() => parseScenario(text)).toThrow(message)
 })

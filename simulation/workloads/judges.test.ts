@@ -1,4 +1,4 @@
-// The judges of the fault rounds see what they are there for.
+// Checks that each workload's `judge` method detects the anomalies that it exists to find.
 import { expect, test } from "vitest"
 import { SimulatedRandom } from "../../runtime/simulated/simulated-random.ts"
 import { Batches } from "./batches.ts"
@@ -11,7 +11,10 @@ import type { Outcome, Rows, Session, Workload } from "./workload.ts"
 const DONE: Outcome = { kind: "done", rows: [] }
 const UNKNOWN: Outcome = { kind: "unknown", rows: [] }
 
-/** A server that gives these answers, the last one for ever, and keeps what it was asked. */
+/**
+ * A fake server that returns the given outcomes in order, repeating the last one, and records the statements that it
+ * receives.
+ */
 function server(...answers: readonly Outcome[]): Session & { readonly asked: string[] } {
   const asked: string[] = []
   return { asked, ask: (text) => Promise.resolve(answers[Math.min(asked.push(text), answers.length) - 1]!) }
@@ -22,13 +25,13 @@ async function steps(workload: Workload, session: Session, count: number): Promi
   for (let step = 0; step < count; step++) await workload.step(1, session, random)
 }
 
-/** Wrong things and unfinished ones, counted. */
+/** Returns the numbers of wrong and of unfinished findings. */
 function verdict(workload: Workload, ...answers: readonly Rows[]): readonly [number, number] {
   const { wrong, unfinished } = workload.judge(answers)
   return [wrong.length, unfinished.length]
 }
 
-test("rows: lost, old, torn, back, and a view that differs", async () => {
+test("rows: lost, stale, torn, resurrected, and a view that differs", async () => {
   const workload = new Registers()
   const session = server(DONE)
   await steps(workload, session, 300)
@@ -50,7 +53,7 @@ test("rows: lost, old, torn, back, and a view that differs", async () => {
   expect(verdict(workload, [[first[0]!, first[1]!, "'b0'"], ...others], right)).toEqual([1, 2])
   expect(verdict(workload, right, others)).toEqual([0, 1])
   expect(verdict(workload, right, [...right, first])).toEqual([0, 1])
-  // What nobody knows may be there or not, and nothing older than what was acknowledged.
+  // After a write of unknown outcome, the row may hold either that write or the last acknowledged one.
   await workload.step(1, server(UNKNOWN), { ...new SimulatedRandom(1), below: () => 7 } as never)
   const id = String(1 + workload.clients * 7)
   const rest = right.filter(([other]) => other !== id)
@@ -60,7 +63,7 @@ test("rows: lost, old, torn, back, and a view that differs", async () => {
   }
 })
 
-test("conditional updates: lost, twice, and one that was told as not applied", async () => {
+test("conditional updates: lost, applied twice, and applied although reported as not applied", async () => {
   const workload = new Increments()
   const applied = { kind: "done", rows: [["true"]] } as const
   // A serial read first; then two are applied, one is not, one is uncertain.
@@ -82,7 +85,7 @@ test("conditional updates: lost, twice, and one that was told as not applied", a
   )
 })
 
-test("counters: less than acknowledged, more than asked for", async () => {
+test("counters: less than acknowledged, more than attempted", async () => {
   const workload = new Counters()
   const add = (outcome: Outcome): Promise<void> => workload.step(0, server(outcome), { below: () => 3 } as never)
   await add(DONE)
@@ -92,7 +95,7 @@ test("counters: less than acknowledged, more than asked for", async () => {
   expect([3, 4, 8, 9].map(judge)).toEqual([1, 0, 0, 1])
 })
 
-test("batches: acknowledged in half, unknown in half", async () => {
+test("batches: half applied after an acknowledgement, or after an unknown outcome", async () => {
   const workload = new Batches()
   await steps(workload, server(DONE, UNKNOWN), 2)
   expect(verdict(workload, [["1"]], [["-1"]])).toEqual([0, 0])
@@ -102,14 +105,14 @@ test("batches: acknowledged in half, unknown in half", async () => {
   expect(verdict(workload, [], [])).toEqual([1, 0])
 })
 
-test("truncated rows: back, lost, and a view that differs", async () => {
+test("truncations: a resurrected row, a lost row, and a view that differs", async () => {
   const workload = new Truncations()
   const random = new SimulatedRandom(1)
   await workload.renew(server(DONE))
   const step = (client: number, ...outcomes: readonly Outcome[]): Promise<void> =>
     workload.step(client, server(...outcomes), random)
   for (let id = 1; id <= 10; id++) await step(0, id === 2 ? UNKNOWN : DONE)
-  // Begun before TRUNCATE is asked for, and ended after: it may be there or not.
+  // This write begins before the TRUNCATE and ends after it, so its row may or may not exist.
   let answer = (_: Outcome): void => undefined
   const during = workload.step(
     1,
@@ -141,7 +144,7 @@ test("truncated rows: back, lost, and a view that differs", async () => {
     [1, 0],
   ])
   expect(verdict(workload, [["12", "0"]], [])).toEqual([0, 1])
-  // Truncated again, and whoever reads at once still sees a row.
+  // Truncate again. The read right after it still returns an old row.
   await expect(
     (async () => {
       for (let count = 0; count < 100; count++) await step(0, DONE, { kind: "done", rows: [["12", "0"]] })
