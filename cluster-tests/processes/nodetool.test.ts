@@ -231,7 +231,7 @@ test.each([
 const LASTING = ["decommission", "removenode", "assassinate", "rebuild", "drain"]
 
 test("the commands of the manual run as they are printed", async () => {
-  const manual = readFileSync(join(import.meta.dirname, "../../docs/operations/operations.md"), "utf8")
+  const manual = readFileSync(join(import.meta.dirname, "../../docs/reference/nodetool.md"), "utf8")
   const blocks = [...manual.matchAll(/```sh\n([\s\S]*?)```/g)].map(([, block]) => block as string)
   const commands = blocks
     .flatMap((block) => block.split("\n"))

@@ -4,7 +4,7 @@ import type { TableId, TableSchema } from "../../data/schema.ts"
 import type { CommitLogSync } from "../log/commit-log.ts"
 
 /**
- * The response to a disk failure under the commit log; see docs/operations/operations.md. The node, not the store, ends
+ * The response to a disk failure under the commit log; see docs/operations/durability.md. The node, not the store, ends
  * the process or stops its services.
  */
 export type CommitFailurePolicy = "stop" | "stop_commit" | "ignore" | "die"
